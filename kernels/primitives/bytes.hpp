@@ -11,7 +11,9 @@
 namespace mergewise {
 
 #ifdef __CUDA_ARCH__
-/// On a GPU memcpy() goes byte by byte unless it knows better.
+/// On a GPU memcpy() goes byte by byte unless it knows better. The aligned accesses below are
+/// intrinsics, for global memory only: nvcc would merge a plain access with the memcpy() beside it
+/// into one that is aligned and unguarded.
 template <typename T>
 __device__ inline bool aligned_for(const std::byte* bytes) {
   return reinterpret_cast<std::uintptr_t>(bytes) % sizeof(T) == 0;
@@ -23,7 +25,7 @@ template <typename T>
 MERGEWISE_HD inline T load(const std::byte* bytes, std::uint64_t index = 0) {
   const std::byte* const from = bytes + index * sizeof(T);
 #ifdef __CUDA_ARCH__
-  if (aligned_for<T>(from)) return *reinterpret_cast<const T*>(from);
+  if (aligned_for<T>(from)) return __ldca(reinterpret_cast<const T*>(from));
 #endif
   T value;
   std::memcpy(&value, from, sizeof value);
@@ -35,7 +37,7 @@ MERGEWISE_HD inline void store(std::byte* bytes, std::uint64_t index, T value) {
   std::byte* const to = bytes + index * sizeof(T);
 #ifdef __CUDA_ARCH__
   if (aligned_for<T>(to)) {
-    *reinterpret_cast<T*>(to) = value;
+    __stwb(reinterpret_cast<T*>(to), value);
     return;
   }
 #endif
