@@ -3,7 +3,7 @@
 // products their side, of all else the elements (fp32). Small ones show what starting costs. Rates
 // count what the best of some turns took on the GPU.
 #include "bench/device/cuda/cuda_device.hpp"
-#include "kernels/compress/cuda_compressor.hpp"
+#include "bench/micro/compressor_rig.hpp"
 #include "kernels/compute/ceilings.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 
@@ -14,7 +14,6 @@
 #include <cstdint>
 #include <cstdio>
 #include <memory>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -42,52 +41,16 @@ void copy(benchmark::State& state) {
   state.counters["bytes/s"] = rate;
 }
 
-template <typename T>
-std::span<T> values_in(Buffer& buffer) {
-  return {reinterpret_cast<T*>(buffer.data()), static_cast<std::size_t>(buffer.size()) / sizeof(T)};
-}
-
-// A single rank's gradient, of one tensor. Bytes are the gradient's, whatever is sent of them.
+// Bytes are the gradient's, whatever is sent of them.
 void compressor(benchmark::State& state, const std::string& id) {
-  const auto elements = static_cast<std::size_t>(state.range());
-  const auto device = make_cuda_device();
-  const auto stream = device->create_stream(StreamRole::kCompute);
-  const auto coder = make_cuda_compressor(compressor_spec(id, {}, 1), as_cuda(*stream));
-  const GroupLayout group(0, {elements});
-  const auto allocate = [&](std::size_t bytes) {
-    return device->allocate(static_cast<Bytes>(bytes));
+  CompressorRig rig(id, static_cast<std::size_t>(state.range()));
+  const auto rate = [&](const auto& work) {
+    return best_rate(rig.device(), rig.stream(), 4 * static_cast<double>(state.range()),
+                     kRepetitions, work);
   };
-  const auto gradient = allocate(4 * elements);
-  const auto mean = allocate(4 * elements);
-  const auto memory = allocate(4 * elements * coder->memory_floats());
-  const auto message = allocate(coder->message_bytes(group));
-  const auto scratch = allocate(coder->scratch_bytes(group));
-  const auto facts = allocate(sizeof(MessageFacts));
-  std::vector<float> values(elements);
-  std::uint32_t random = 1;
-  for (float& value : values) {
-    random = random * 1664525 + 1013904223;
-    value = static_cast<float>(static_cast<std::int32_t>(random)) * 0x1p-31F;
-  }
-  device->upload(std::as_bytes(std::span(values)).data(), gradient->data(), gradient->size());
-
-  CompressStep step;
-  const auto compress = [&] {
-    coder->compress(group, step, values_in<float>(*gradient), values_in<float>(*memory),
-                    values_in<std::byte>(*message), values_in<std::byte>(*scratch),
-                    values_in<MessageFacts>(*facts).front());
-    ++step.iteration;
-  };
-  // The facts begin with the message's bytes, which stand for what the ranks would have said.
-  const auto sizes = values_in<std::uint64_t>(*facts).first(coder->varies() ? 1 : 0);
-  const auto decompress = [&] {
-    coder->decompress(group, step, values_in<std::byte>(*message), sizes, values_in<float>(*mean));
-  };
-  const auto bytes = static_cast<double>(gradient->size());
   for (auto _ : state) {
-    state.counters["compress bytes/s"] = best_rate(*device, *stream, bytes, kRepetitions, compress);
-    state.counters["decompress bytes/s"] =
-        best_rate(*device, *stream, bytes, kRepetitions, decompress);
+    state.counters["compress bytes/s"] = rate([&] { rig.compress(); });
+    state.counters["decompress bytes/s"] = rate([&] { rig.decompress(); });
   }
 }
 

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+// A compressor on the first GPU, with a single rank's random gradient of one tensor.
+#pragma once
+
+#include "bench/device/cuda/cuda_device.hpp"
+#include "kernels/compress/cuda_compressor.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+class CompressorRig {
+ public:
+  /// Throws InputError for an unknown id, UnsupportedError where there is no GPU.
+  CompressorRig(const std::string& id, std::size_t elements)
+      : coder_(make_cuda_compressor(compressor_spec(id, {}, 1), as_cuda(*stream_))),
+        group_(0, {elements}),
+        gradient_(allocate<float>(elements)),
+        mean_(allocate<float>(elements)),
+        memory_(allocate<float>(elements * coder_->memory_floats())),
+        message_(allocate<std::byte>(coder_->message_bytes(group_))),
+        scratch_(allocate<std::byte>(coder_->scratch_bytes(group_))),
+        facts_(allocate<MessageFacts>(1)) {
+    std::vector<float> values(elements);
+    std::uint32_t random = 1;
+    for (float& value : values) {
+      random = random * 1664525 + 1013904223;
+      value = static_cast<float>(static_cast<std::int32_t>(random)) * 0x1p-31F;
+    }
+    device_->upload(std::as_bytes(std::span(values)).data(),
+                    std::as_writable_bytes(gradient_).data(),
+                    static_cast<Bytes>(gradient_.size_bytes()));
+  }
+
+  /// Enqueues the next iteration's compression on stream().
+  void compress() {
+    coder_->compress(group_, step_, gradient_, memory_, message_, scratch_, facts_.front());
+    ++step_.iteration;
+  }
+  /// Enqueues the decompression of the latest message.
+  void decompress() {
+    // Its own size stands for what the ranks would have said.
+    coder_->decompress(group_, step_, message_, {&facts_.front().bytes, coder_->varies() ? 1U : 0U},
+                       mean_);
+  }
+
+  [[nodiscard]] Device& device() { return *device_; }
+  [[nodiscard]] Stream& stream() { return *stream_; }
+
+ private:
+  template <typename T>
+  std::span<T> allocate(std::size_t count) {
+    buffers_.push_back(device_->allocate(static_cast<Bytes>(count * sizeof(T))));
+    return {reinterpret_cast<T*>(buffers_.back()->data()), count};
+  }
+
+  std::unique_ptr<CudaDevice> device_ = make_cuda_device();
+  std::vector<std::unique_ptr<Buffer>> buffers_;
+  std::unique_ptr<Stream> stream_ = device_->create_stream(StreamRole::kCompute);
+  std::unique_ptr<Compressor> coder_;
+  GroupLayout group_;
+  CompressStep step_;
+  std::span<float> gradient_;
+  std::span<float> mean_;
+  std::span<float> memory_;
+  std::span<std::byte> message_;
+  std::span<std::byte> scratch_;
+  std::span<MessageFacts> facts_;
+};
+
+}  // namespace mergewise
