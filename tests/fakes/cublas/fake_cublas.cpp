@@ -76,6 +76,9 @@ void multiply(const Product& p, const void* a_data, const void* b_data, void* c_
               std::inner_product(a.data() + row * p.k, a.data() + (row + 1) * p.k,
                                  b.data() + column * p.k, before));
       }
+      const std::int64_t size = p.type == CUDA_R_32F ? 4 : 2;
+      fake_cuda::mark_written(
+          static_cast<std::byte*>(c_data) + (i * p.c_stride + column * p.ldc) * size, p.m * size);
     }
   }
 }

@@ -77,5 +77,7 @@ class DeviceOnly {
 cudaError_t enqueue(Call call, cudaStream_t stream, const std::function<cudaError_t()>& work);
 /// The same for a call on no stream: notes it, and tells whether it shall fail.
 [[nodiscard]] cudaError_t note(Call call);
+/// To be called for what such work wrote, or tests/ptx refuses a kernel's reading it.
+void mark_written(const void* pointer, std::size_t bytes);
 
 }  // namespace mergewise::fake_cuda

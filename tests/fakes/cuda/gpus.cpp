@@ -35,8 +35,9 @@ std::string& launch_fault() {
   return fault;
 }
 
-void launch(const char* kernel, const dim3& grid, const dim3& block, std::size_t shared_bytes,
-            cudaStream_t stream, const std::function<void()>& body) {
+void enqueue_kernel(const std::string& name, const dim3& grid, const dim3& block,
+                    std::size_t shared_bytes, cudaStream_t stream,
+                    const std::function<std::string()>& run) {
   const simt::Dim3 blocks(grid.x, grid.y, grid.z);
   const simt::Dim3 threads(block.x, block.y, block.z);
   const bool valid = blocks.count() > 0 && grid.x <= kMaxGridX &&
@@ -51,9 +52,18 @@ void launch(const char* kernel, const dim3& grid, const dim3& block, std::size_t
     result(cudaErrorInvalidResourceHandle);
     return;
   }
-  enqueue({.name = std::string("kernel ") + kernel}, stream, [=] {
-    launch_fault() = simt::Executor::instance().run(blocks, threads, shared_bytes, body);
+  enqueue({.name = "kernel " + name}, stream, [run] {
+    launch_fault() = run();
     return launch_fault().empty() ? cudaSuccess : cudaErrorLaunchFailure;
+  });
+}
+
+void launch(const char* kernel, const dim3& grid, const dim3& block, std::size_t shared_bytes,
+            cudaStream_t stream, const std::function<void()>& body) {
+  enqueue_kernel(kernel, grid, block, shared_bytes, stream, [=] {
+    return simt::Executor::instance().run(simt::Dim3(grid.x, grid.y, grid.z),
+                                          simt::Dim3(block.x, block.y, block.z), shared_bytes,
+                                          body);
   });
 }
 

@@ -4,8 +4,10 @@
 
 #include <sys/mman.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <cstring>
+#include <span>
 
 using namespace mergewise::fake_cuda;
 
@@ -41,6 +43,8 @@ cudaError_t allocate(const char* call, void** pointer, std::size_t bytes, Memory
   void* const memory = fits ? new_memory(kind, bytes) : nullptr;
   if (memory == nullptr) return result(cudaErrorMemoryAllocation);
   all.memory.emplace(memory, Memory{kind, bytes, current_gpu()});
+  if (all.tracks_writes && kind != Memory::Kind::kPinned)
+    all.memory.at(memory).written.resize(bytes);
   const DeviceAccess protects_it_at_its_end;
   *pointer = memory;
   return cudaSuccess;
@@ -63,12 +67,33 @@ cudaError_t release(const char* call, void* pointer) {
   return error;
 }
 
+// Which of these bytes were written, as far as they lie in memory of which that is known.
+std::span<std::uint8_t> marks_of(const void* pointer, std::size_t bytes) {
+  const std::lock_guard lock(state().mutex);
+  const auto next = state().memory.upper_bound(const_cast<void*>(pointer));
+  if (next == state().memory.begin()) return {};
+  auto& [begin, piece] = *std::prev(next);
+  const auto offset =
+      reinterpret_cast<std::uintptr_t>(pointer) - reinterpret_cast<std::uintptr_t>(begin);
+  if (offset >= piece.written.size()) return {};
+  return {&piece.written[offset], std::min(bytes, piece.written.size() - offset)};
+}
+
+// A copy of what nothing wrote is no fault, but it is not worth more than its source.
+void copy_marks(const void* to, const void* from, std::size_t bytes) {
+  const auto source = marks_of(from, bytes);
+  const auto target = marks_of(to, bytes);
+  if (source.empty() || target.empty()) return mark_written(to, bytes);
+  std::memmove(target.data(), source.data(), std::min(source.size(), target.size()));
+}
+
 cudaError_t copy(const char* call, void* to, const void* from, std::size_t bytes,
                  cudaStream_t stream) {
   return enqueue({.name = call, .bytes = static_cast<std::int64_t>(bytes)}, stream, [=] {
     if (bytes == 0) return cudaSuccess;
     if (to == nullptr || from == nullptr) return cudaErrorInvalidValue;
     std::memmove(to, from, bytes);
+    copy_marks(to, from, bytes);
     return cudaSuccess;
   });
 }
@@ -79,11 +104,17 @@ cudaError_t fill(const char* call, void* pointer, int value, std::size_t bytes,
     if (bytes == 0) return cudaSuccess;
     if (pointer == nullptr) return cudaErrorInvalidValue;
     std::memset(pointer, value, bytes);
+    mark_written(pointer, bytes);
     return cudaSuccess;
   });
 }
 
 }  // namespace
+
+void mergewise::fake_cuda::mark_written(const void* pointer, std::size_t bytes) {
+  const auto marks = marks_of(pointer, bytes);
+  if (!marks.empty()) std::memset(marks.data(), 1, marks.size());
+}
 
 cudaError_t cudaMalloc(void** pointer, std::size_t bytes) {
   const bool pages = state().device_only;

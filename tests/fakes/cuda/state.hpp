@@ -52,6 +52,7 @@ struct Memory {
   Kind kind;
   std::size_t bytes;
   int gpu;
+  std::vector<std::uint8_t> written{};  // 1 for each byte that was; empty where nobody looks
 };
 
 struct State {
@@ -66,6 +67,7 @@ struct State {
   bool has_failed = false;
 
   std::map<void*, Memory> memory;
+  bool tracks_writes = false;  // of the memory that is allocated from now on
   std::set<cudaStream_t> streams;
   std::set<cudaEvent_t> events;
   std::set<cudaGraph_t> graphs;
@@ -89,6 +91,12 @@ int& current_gpu();
 cudaError_t result(cudaError_t error);
 /// For cudaGetErrorString(cudaErrorLaunchFailure), of this thread's latest launch.
 std::string& launch_fault();
+
+/// Holds a launch to CUDA's rules, and enqueues `run`, which returns the kernel's fault or "".
+/// cudaGetLastError() tells how it went.
+void enqueue_kernel(const std::string& name, const dim3& grid, const dim3& block,
+                    std::size_t shared_bytes, cudaStream_t stream,
+                    const std::function<std::string()>& run);
 
 /// While one lives, the device's memory can be touched.
 class DeviceAccess {

@@ -140,6 +140,7 @@ void perform(std::size_t ranks, const std::function<const Request&(std::size_t)>
   };
   const auto give = [&](std::size_t rank, std::size_t begin, std::size_t size) {
     std::copy_n(result.data() + begin, size, request(rank).receive);
+    fake_cuda::mark_written(request(rank).receive, size);
   };
   switch (first.function) {
     case Function::kJoin:
