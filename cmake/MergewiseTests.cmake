@@ -56,3 +56,28 @@ function(mergewise_test name)
       LABELS "${arg_LABELS}" TIMEOUT ${arg_TIMEOUT} PROCESSORS ${arg_PROCESSORS})
   endif()
 endfunction()
+
+# mergewise_pretend(NAME [LIBRARY...]): NAME_pretended, the objects of the program NAME on the GPU of tests/ptx.
+add_custom_target(pretended)
+function(mergewise_pretend name)
+  add_executable(${name}_pretended $<TARGET_OBJECTS:${name}>)
+  target_link_libraries(${name}_pretended PRIVATE mergewise_pretended ${ARGN})
+  set_target_properties(${name}_pretended PROPERTIES
+    OUTPUT_NAME ${name} LINKER_LANGUAGE CXX RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/pretended/libexec)
+  add_dependencies(pretended ${name}_pretended)
+endfunction()
+
+# mergewise_gpu_test(NAME SOURCES a.cpp ... [SUITES device_contract ...] DEPENDS mergewise::device_cuda ...): tests that
+# run on a GPU where there is one, in ci/gpu_check.sh, and on the pretended GPU in both orders of blocks and threads.
+function(mergewise_gpu_test name)
+  cmake_parse_arguments(arg "" "" "SOURCES;SUITES;DEPENDS" ${ARGN})
+  mergewise_test(${name} SOURCES ${arg_SOURCES} DEPENDS ${arg_SUITES} ${arg_DEPENDS} LABELS gpu)
+  mergewise_gpu_check(${name})
+  if(TARGET mergewise_pretended)
+    mergewise_pretend(${name} ${arg_SUITES} GTest::gmock GTest::gtest_main)
+    foreach(order forward reverse)
+      gtest_discover_tests(${name}_pretended DISCOVERY_TIMEOUT 60 TEST_PREFIX Pretended.${order}. PROPERTIES
+        LABELS pretended TIMEOUT 300 ENVIRONMENT PTX_ORDER=${order})
+    endforeach()
+  endif()
+endfunction()

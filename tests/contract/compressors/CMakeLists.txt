@@ -35,9 +35,7 @@ if(TARGET mergewise_kernels_cuda)
     SOURCES cuda_test.cpp
     DEPENDS mergewise::kernels_cuda
     LABELS contract)
-  mergewise_test(contract_compressors_gpu
+  mergewise_gpu_test(contract_compressors_gpu
     SOURCES gpu_test.cpp
-    DEPENDS mergewise::kernels_cuda
-    LABELS gpu)
-  mergewise_gpu_check(contract_compressors_gpu)
+    DEPENDS mergewise::kernels_cuda)
 endif()

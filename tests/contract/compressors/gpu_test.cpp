@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The compressors on a GPU, where there is one, give the host's bits.
 #include "bench/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/handles.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "tests/contract/compressors/outcomes.hpp"
@@ -68,10 +69,12 @@ class CopyingCompressor final : public Compressor {
     const OnGpu<float> gradient_there(*device_, gradient);
     const OnGpu<float> memory_there(*device_, memory);
     const OnGpu<std::byte> message_there(*device_, message);
-    const OnGpu<std::byte> scratch_there(*device_, scratch);
+    // It stays unwritten, so that a kernel which relies on its content is found.
+    const GpuMemory unwritten = make_gpu_memory(8 + scratch.size(), device_->gpu_rank());
+    const std::span scratch_there(static_cast<std::byte*>(unwritten.get()) + 8, scratch.size());
     const OnGpu<MessageFacts> facts_there(*device_, {&facts, 1});
     compressor_->compress(group, step, gradient_there.span(), memory_there.span(),
-                          message_there.span(), scratch_there.span(), facts_there.span().front());
+                          message_there.span(), scratch_there, facts_there.span().front());
     stream_->synchronize();
     memory_there.give_back(memory);
     message_there.give_back(message);

@@ -13,9 +13,8 @@ if(TARGET mergewise::device_cuda_faked)
     LABELS contract)
 endif()
 if(TARGET mergewise_device_cuda)
-  mergewise_test(contract_device_gpu
+  mergewise_gpu_test(contract_device_gpu
     SOURCES real_gpus_test.cpp
-    DEPENDS device_contract mergewise::device_cuda
-    LABELS gpu)
-  mergewise_gpu_check(contract_device_gpu)
+    SUITES device_contract
+    DEPENDS mergewise::device_cuda)
 endif()

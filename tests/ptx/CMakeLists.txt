@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+mergewise_library(ptx
+  SOURCES control_instructions.cpp float_instructions.cpp instruction_set.cpp integer_instructions.cpp launch.cpp
+          memory.cpp memory_instructions.cpp module.cpp move_instructions.cpp races.cpp scheduler.cpp syntax.cpp
+  PRIVATE fmt::fmt)
+# Each instruction rounds by itself. -O3 would compile for longer than it saves.
+target_compile_options(mergewise_ptx PRIVATE -ffp-contract=off $<$<CONFIG:Release>:-O2>)
+# It runs where it was built, and a warp fits vector instructions well.
+file(STRINGS /proc/cpuinfo processor REGEX "^flags" LIMIT_COUNT 1)
+if(processor MATCHES " avx2" AND NOT CMAKE_CROSSCOMPILING)
+  target_compile_options(mergewise_ptx PRIVATE -mavx2)
+endif()
+
+pkg_check_modules(ZSTD QUIET IMPORTED_TARGET libzstd)
+if(ZSTD_FOUND)
+  mergewise_library(ptx_runtime
+    SOURCES fat_binary.cpp runtime.cpp
+    DEPENDS mergewise::ptx mergewise::fake_cuda
+    PRIVATE fmt::fmt PkgConfig::ZSTD)
+  mergewise_untimed(mergewise_ptx_runtime)
+endif()
+
+set(virtual_targets ${CMAKE_CUDA_ARCHITECTURES})
+list(FILTER virtual_targets EXCLUDE REGEX "-real$|^native$")
+if(NOT mergewise_cuda OR NOT virtual_targets OR NOT ZSTD_FOUND)
+  message(STATUS "The pretended GPU: left out (it needs nvcc, a virtual GPU target and libzstd)")
+  return()
+endif()
+
+# What links this runs the product's own CUDA objects on the interpreter.
+add_library(mergewise_pretended INTERFACE)
+target_link_libraries(mergewise_pretended INTERFACE mergewise::kernels mergewise::ptx_runtime mergewise::fake_cublas fmt::fmt)
+foreach(part device_cuda kernels_cuda kernels_compute_cuda)
+  target_sources(mergewise_pretended INTERFACE $<TARGET_OBJECTS:mergewise_${part}>)
+endforeach()
+
+add_executable(ptx_count count.cpp)
+target_link_libraries(ptx_count PRIVATE mergewise_pretended)
+mergewise_untimed(ptx_count)
+
+# The program and its checks on pretended GPUs, laid out as in a bundle.
+if(TARGET mergewise_gpu)
+  set(folder ${PROJECT_BINARY_DIR}/pretended)
+  add_library(mergewise_gpu_pretended MODULE $<TARGET_OBJECTS:mergewise_gpu>)
+  foreach(part device_cuda collective_nccl collective_cuda_link kernels_cuda kernels_compute_cuda
+               ptx ptx_runtime simt fake_cuda fake_cublas fake_nccl)
+    set_target_properties(mergewise_${part} PROPERTIES POSITION_INDEPENDENT_CODE ON)
+    target_sources(mergewise_gpu_pretended PRIVATE $<TARGET_OBJECTS:mergewise_${part}>)
+  endforeach()
+  target_compile_options(mergewise_ptx PRIVATE -fno-semantic-interposition)
+  target_link_libraries(mergewise_gpu_pretended PRIVATE fmt::fmt PkgConfig::ZSTD)
+  set_target_properties(mergewise_gpu_pretended PROPERTIES
+    PREFIX "" OUTPUT_NAME mergewise_gpu LINKER_LANGUAGE CXX LIBRARY_OUTPUT_DIRECTORY ${folder}/lib)
+  # A link would not do: the program looks for its modules beside its own file.
+  add_custom_command(OUTPUT ${folder}/bin/mergewise DEPENDS mergewise
+                     COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:mergewise> ${folder}/bin/mergewise)
+  add_custom_target(pretended_program ALL DEPENDS ${folder}/bin/mergewise mergewise_gpu_pretended)
+  add_dependencies(pretended pretended_program ptx_count)
+endif()

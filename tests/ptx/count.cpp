@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// What each compressor's kernels do with a gradient of one tensor, as lines of JSON for count.py.
+// Usage: ptx_count ELEMENTS [COMPRESSOR...]
+#include "bench/micro/compressor_rig.hpp"
+#include "tests/ptx/runtime.hpp"
+
+#include <fmt/format.h>
+
+#include <exception>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+namespace {
+
+void print_counts(const std::string& id, const char* direction) {
+  const ptx::Counts counts = ptx::take_counts();
+  fmt::print(R"({{"compressor": "{}", "direction": "{}", "launches": {}, "instructions": {}, )"
+             R"("bytes_read": {}, "bytes_written": {}, "sectors": {}, "uncoalesced_sectors": {}}})"
+             "\n",
+             id, direction, counts.launches, counts.instructions, counts.bytes_read,
+             counts.bytes_written, counts.sectors, counts.uncoalesced_sectors);
+}
+
+void count(const std::string& id, std::size_t elements) {
+  CompressorRig rig(id, elements);
+  rig.compress();  // Later iterations find something in the compressor's memory.
+  (void)ptx::take_counts();
+  rig.compress();
+  print_counts(id, "compress");
+  rig.decompress();
+  print_counts(id, "decompress");
+}
+
+}  // namespace
+
+}  // namespace mergewise
+
+int main(int argc, char** argv) try {
+  const std::vector<std::string> arguments(argv, argv + argc);
+  const std::size_t elements = std::stoull(arguments.at(1));
+  const std::vector<std::string> named(arguments.begin() + 2, arguments.end());
+  for (const std::string& id : named.empty() ? mergewise::compressor_ids() : named) {
+    if (id != "none") mergewise::count(id, elements);
+  }
+} catch (const std::exception& error) {
+  fmt::print(stderr, "ptx_count: {}\n", error.what());
+  return 2;
+}
