@@ -3,6 +3,7 @@
 # Installs what is missing, builds, and runs every test; all parts run, then the verdict.
 # Usage: ci/test.sh [PART...]     (parts: release asan tsan python; default: all of them)
 #        ci/test.sh quick         (between commits: the unit tests, and the commands that start no ranks)
+#        ci/test.sh pretended     (those tests of release and python that run on the pretended GPUs of tests/ptx)
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 source ci/beside.sh
@@ -91,10 +92,15 @@ tsan_part() {
   sanitized tsan
 }
 python_part() {
-  built python ci/build.sh release mergewise || return
+  built python ci/build.sh release mergewise pretended || return
   # PyTorch's second thread would mostly spin.
   OMP_NUM_THREADS=1 run python "$pytest_verdict" "${pytest[@]}" reports/tests tests/browser tests/torch
-  run python "$pytest_verdict" "${pytest[@]}" tests/program ci/tests
+  run python "$pytest_verdict" "${pytest[@]}" tests/program tests/pretended ci/tests
+}
+pretended_part() {
+  built pretended ci/build.sh release pretended || return
+  run pretended "$ctest_verdict" ctest --preset release -j "$jobs" -L pretended
+  run pretended "$pytest_verdict" "${pytest[@]}" tests/pretended
 }
 quick_part() {
   built quick ci/build.sh release || return
@@ -106,7 +112,7 @@ mapfile -t parts < <(printf '%s\n' "$@" | awk '!seen[$0]++')
 if [ $# -eq 0 ]; then parts=(release python asan tsan); fi
 for part in "${parts[@]}"; do
   declare -F "${part}_part" >/dev/null || {
-    echo "test: no part '$part'; there are: release asan tsan python quick" >&2
+    echo "test: no part '$part'; there are: release asan tsan python quick pretended" >&2
     exit 2
   }
 done
