@@ -5,6 +5,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/units.hpp"
 #include "bench/result/result.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -50,8 +51,9 @@ nlohmann::json compare_launches(const std::vector<nlohmann::json>& results) {
     const auto& first = results[0]["cases"][i];
     nlohmann::json medians = nlohmann::json::array();
     std::vector<double> known;
+    const bool timed = !why_untimed(first.value("flags", std::vector<std::string>{}));
     for (const auto& result : results) {
-      const auto& summary = result.at("cases").at(i).at("summary");
+      const auto summary = timed ? result.at("cases").at(i).at("summary") : nlohmann::json();
       medians.push_back(summary.is_null() ? nlohmann::json(nullptr) : summary["median_ns"]);
       if (!summary.is_null()) known.push_back(summary["median_ns"].get<double>());
     }

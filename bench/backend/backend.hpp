@@ -30,6 +30,7 @@ struct Connection {
   std::unique_ptr<Communicator> network;  ///< null on ranks that take no part
   std::unique_ptr<EmulatedLink> link;     ///< around it; null without an emulated link
   std::optional<double> gbps;             ///< what the slowest link states or emulates; if known
+  std::vector<std::string> flags{};       ///< of all that is measured over it: docs/result.md
 
   /// What collectives go through; null on ranks that take no part.
   [[nodiscard]] Communicator* communicator() const {

@@ -7,6 +7,7 @@
 #include "bench/collective/nccl/nccl_communicator.hpp"
 #include "bench/core/error.hpp"
 #include "bench/device/cuda/cuda_device.hpp"
+#include "bench/result/untimed.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 
@@ -87,6 +88,7 @@ class GpuBackend final : public Backend {
   [[nodiscard]] Connection connect(ControlPlane& control, int ranks, const NetworkOptions& network,
                                    const std::optional<LinkModel>& link, int link_ranks) override {
     Connection connection;
+    if (device_->gpu().pretended()) connection.flags.emplace_back(kPretendedFlag);
     if (link) {
       MERGEWISE_CHECK(ranks == 1, "an emulated link was to join several GPUs");
       if (control.rank() == 0) {
@@ -99,7 +101,8 @@ class GpuBackend final : public Backend {
     NcclOptions options = nccl_;
     options.deadline_ns = network.deadline_ns;
     options.on_stuck = [&control](const std::string& failure) { leave(control, failure); };
-    return {make_nccl_communicator(control, ranks, *device_, options), nullptr, std::nullopt};
+    connection.network = make_nccl_communicator(control, ranks, *device_, options);
+    return connection;
   }
   // NCCL's failures name the collective instead: a mark on the stream would be measured with it.
   [[nodiscard]] Replayer::GroupHook mark_groups(ControlPlane& /*control*/) override { return {}; }

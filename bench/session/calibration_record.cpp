@@ -135,6 +135,7 @@ std::string calibration_text(const CalibrationRecord& record) {
   std::string text = fmt::format("{}, {}; link: {}\n", record.name, counted(record.ranks, "rank"),
                                  link_text(record));
   if (!record.communicator.empty()) text += record.communicator + "\n";
+  if (record.untimed) return text + fmt::format("Note: {}\n", *record.untimed);
   if (record.layers) {
     text += fmt::format("Layer times: {} ({}), forward {}, backward {}\n", record.layers->times,
                         record.layers->times_from, human_time(record.layers->forward_ns),

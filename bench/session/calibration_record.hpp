@@ -42,8 +42,9 @@ struct CalibrationRecord {
   std::optional<LayerRecord> layers;  ///< where a network was given
   std::vector<Calibration> calibrations;
   std::optional<Calibration> copies;
-  std::string profile;             ///< the file; "" where none was written
-  std::vector<std::string> notes;  ///< sentences: what was left out, and why
+  std::string profile;                   ///< the file; "" where none was written
+  std::vector<std::string> notes;        ///< sentences: what was left out, and why
+  std::optional<std::string> untimed{};  ///< why its times are not shown: why_untimed()
 };
 
 [[nodiscard]] nlohmann::json to_json(const CalibrationRecord& record);

@@ -5,6 +5,7 @@
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/workload_profile.hpp"
 #include "bench/replay/exchange.hpp"
+#include "bench/result/untimed.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/session/calibration_facts.hpp"
 #include "bench/session/ending.hpp"
@@ -104,6 +105,8 @@ void CalibrationSession::connect(const NetworkOptions& network) {
       backend_.connect(control_, group_.ranks, network, request_.link, group_.ranks);
   record_.communicator = group_.communicator()->description();
   record_.link_gbps = group_.connection.gbps;
+  record_.untimed = why_untimed(group_.connection.flags);
+  if (record_.untimed) record_.notes.push_back(*record_.untimed);
 }
 
 bool CalibrationSession::measure() {
@@ -273,6 +276,7 @@ void CalibrationSession::write(bool complete) {
   if (control_.rank() != 0) return;
   if (workload_ && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
+    if (record_.untimed) profile.name += fmt::format(" ({})", *record_.untimed);
     if (request_.copies_in_profile) profile.pack = profile.unpack = copies_;
     for (const ChoiceConfig& choice : request_.compressors) {
       const auto found = group_.compressors.find(label_of(choice));

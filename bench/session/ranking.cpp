@@ -3,6 +3,7 @@
 
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
 
@@ -84,6 +85,28 @@ double order_key(const CaseRecord& record) {
   return record.summary ? record.summary->median : std::numeric_limits<double>::infinity();
 }
 
+std::string time_table(std::vector<CaseRecord> set) {
+  std::stable_sort(set.begin(), set.end(), [](const CaseRecord& a, const CaseRecord& b) {
+    return order_key(a) < order_key(b);
+  });
+  std::vector<std::vector<std::string>> rows;
+  for (const CaseRecord& record : set) rows.push_back(row_of(record));
+  return format_table({"strategy", "groups", "iteration [95 %]", "cost of comm.", "hidden",
+                       "predicted", "pred. error", "over optimum", "remarks"},
+                      rows);
+}
+
+std::string verdict_table(const std::vector<CaseRecord>& set) {
+  std::vector<std::vector<std::string>> rows;
+  for (const CaseRecord& record : set) {
+    const bool ok = record.status == CaseStatus::kOk;
+    rows.push_back(
+        {record.strategy,
+         ok ? "verified" : fmt::format("{}: {}", name_of(record.status), record.reason)});
+  }
+  return format_table({"strategy", "sums"}, rows, 2);
+}
+
 }  // namespace
 
 std::string ranking(const std::vector<CaseRecord>& cases) {
@@ -94,17 +117,11 @@ std::string ranking(const std::vector<CaseRecord>& cases) {
     while (end < cases.size() && same_set(cases[begin], cases[end])) ++end;
     std::vector<CaseRecord> set(cases.begin() + static_cast<std::ptrdiff_t>(begin),
                                 cases.begin() + static_cast<std::ptrdiff_t>(end));
-    std::stable_sort(set.begin(), set.end(), [](const CaseRecord& a, const CaseRecord& b) {
-      return order_key(a) < order_key(b);
-    });
-    std::vector<std::vector<std::string>> rows;
-    for (const CaseRecord& record : set) rows.push_back(row_of(record));
-    text +=
-        fmt::format("{}, batch {}, {}, compressor {} (times in ms)\n{}\n", set[0].workload,
-                    set[0].batch, counted(set[0].ranks, "rank"), set[0].compressor,
-                    format_table({"strategy", "groups", "iteration [95 %]", "cost of comm.",
-                                  "hidden", "predicted", "pred. error", "over optimum", "remarks"},
-                                 rows));
+    const auto untimed = why_untimed(set[0].flags);
+    text += fmt::format("{}, batch {}, {}, compressor {} ({})\n{}\n", set[0].workload, set[0].batch,
+                        counted(set[0].ranks, "rank"), set[0].compressor,
+                        untimed.value_or("times in ms"),
+                        untimed ? verdict_table(set) : time_table(set));
     begin = end;
   }
   return text;

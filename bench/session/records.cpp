@@ -4,6 +4,7 @@
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
+#include "bench/result/untimed.hpp"
 #include "bench/session/calibration_facts.hpp"
 #include "bench/stats/summary.hpp"
 #include "bench/strategies/registry.hpp"
@@ -176,10 +177,11 @@ std::vector<CaseRecord> make_records(const CaseSet& set, const ContestResult& co
 
 std::vector<TraceCase> make_traces(const CaseSet& set, const ContestResult& contest) {
   std::vector<TraceCase> traces;
+  const auto untimed = why_untimed(set.flags);
   for (std::size_t i = 0; i < set.strategies.size(); ++i) {
     if (contest.contestants[i].spans.empty()) continue;
-    traces.push_back({fmt::format("{} {}, {}", title_of(set), set.strategies[i].strategy,
-                                  counted(set.ranks, "rank")),
+    traces.push_back({fmt::format("{} {}, {}{}", title_of(set), set.strategies[i].strategy,
+                                  counted(set.ranks, "rank"), untimed ? ": " + *untimed : ""),
                       contest.contestants[i].spans, set.strategies[i].planned.timeline});
   }
   return traces;

@@ -8,6 +8,7 @@
 #include "bench/prepare/workload_profile.hpp"
 #include "bench/replay/calibrate.hpp"
 #include "bench/result/environment.hpp"
+#include "bench/result/untimed.hpp"
 #include "bench/session/compression_error.hpp"
 #include "bench/session/measured_evaluator.hpp"
 #include "bench/session/records.hpp"
@@ -40,6 +41,7 @@ Buffers buffers_of(const RunConfig& config) {
 }
 
 std::string running_medians(const CaseSet& set, const ContestResult& so_far) {
+  if (why_untimed(set.flags)) return "";
   std::string text;
   for (std::size_t i = 0; i < set.strategies.size(); ++i) {
     const ContestantResult& measured = so_far.contestants[i];
@@ -135,6 +137,7 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   set.link = link_;
   set.timed = timed_;
   set.graphs = config_.graphs;
+  set.flags = group.connection.flags;
   if (link_) set.flags.emplace_back("link_emulated");
   if (oversubscribed(ranks)) set.flags.emplace_back("oversubscribed");
   return set;
@@ -229,6 +232,7 @@ Searcher Session::searcher(const CaseSet& set, Replayer* replayer, std::size_t s
     }
     settings.stop_requested = stop_requested;
     settings.observe = [&](const Probe& probe) {
+      if (why_untimed(set.flags)) return;
       progress_.show(settings.label + ": searching",
                      fmt::format("{} groups {}", probe.ends.size(), human_time(probe.iteration_ns)),
                      0);

@@ -9,6 +9,7 @@ from statistics import median
 
 from mergewise_report.results import Case
 from mergewise_report.units import binary_size, duration, plural, ratio, size
+from mergewise_report.untimed import is_untimed
 
 # With fewer samples even [min, max] is no 90 % interval of the median (1 - 2 * 0.5^4 = 87.5 %).
 FEWEST_FOR_AN_INTERVAL = 5
@@ -47,6 +48,7 @@ def is_timed(case):
     return (
         case.status in ("ok", "partial")
         and case.verified
+        and not is_untimed(case)
         and case.summary is not None
         and case.summary.median_ns is not None
     )

@@ -4,7 +4,7 @@
 import json
 from dataclasses import dataclass, field
 
-from mergewise_report import compression, gpu, metrics, simulation, tables, units, words
+from mergewise_report import compression, gpu, metrics, simulation, tables, units, untimed, words
 from mergewise_report.figures import (
     bars,
     canvas,
@@ -84,6 +84,7 @@ class RunView:
     compression: list = field(default_factory=list)
     simulation: object = None
     sections_left_out: int = 0
+    verdicts: list = field(default_factory=list)  # of the cases whose times are not shown
 
 
 def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
@@ -105,7 +106,8 @@ def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
     )
 
 
-def _run(result, ident, left, errors):
+def _run(whole, ident, left, errors):
+    result = untimed.timed_part(whole)
     views = []
     found = metrics.settings(result)
     shown = found if not result.simulated or len(found) <= MOST_SIMULATED_SECTIONS else []
@@ -115,9 +117,10 @@ def _run(result, ident, left, errors):
         views.append(_section(section, f"{ident}s{index + 1}", illustrated))
     return RunView(
         ident=ident,
-        result=result,
+        result=whole,
         started=tables.moment(result.started),
-        banners=words.banners(result),
+        banners=words.banners(whole),
+        verdicts=untimed.verdicts(whole),
         sections=views,
         calibrations=_calibrations(result, ident),
         costs=tables.given_costs(result),

@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass
 
-from mergewise_report import gpu, metrics
+from mergewise_report import gpu, metrics, untimed
 from mergewise_report.units import between, duration, join_words, number, percent, plural
 
 FLAGS = {
@@ -236,8 +236,10 @@ def banners(result):
                 "missing or were stopped early.",
             )
         )
-    found += _link_banner(result)
-    found += _flag_banners(result)
+    found += [Banner("caution", *reason) for reason in untimed.reasons(result)]
+    timed = untimed.timed_part(result)
+    found += _link_banner(timed)
+    found += _flag_banners(timed)
     return found
 
 

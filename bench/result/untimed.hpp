@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// The flags of cases that show whether sums are right, but whose times must not pass for speeds.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+inline constexpr const char* kPretendedFlag = "pretended";
+
+/// A clause for people; nothing where the times may be shown.
+[[nodiscard]] inline std::optional<std::string> why_untimed(const std::vector<std::string>& flags) {
+  for (const std::string& flag : flags) {
+    if (flag == kPretendedFlag) return "pretended GPUs, whose times mean nothing";
+  }
+  return std::nullopt;
+}
+
+}  // namespace mergewise

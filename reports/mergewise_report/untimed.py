@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cases that show whether sums are right, but whose times must not pass for speeds."""
+
+from dataclasses import replace
+
+from mergewise_report.results import Case, Result
+
+# By flag: the title and the text of a banner.
+_REASONS = {
+    "pretended": (
+        "Pretended GPUs.",
+        "A processor interpreted their kernels. That shows whether the sums are right, and nothing about speed, so no "
+        "time is shown.",
+    ),
+}
+
+
+def is_untimed(case: Case) -> bool:
+    return any(flag in _REASONS for flag in case.flags)
+
+
+def reasons(result: Result) -> list[tuple[str, str]]:
+    return [reason for flag, reason in _REASONS.items() if any(flag in case.flags for case in result.cases)]
+
+
+def verdicts(result: Result) -> list[Case]:
+    return [case for case in result.cases if is_untimed(case)]
+
+
+def timed_part(result: Result) -> Result:
+    """The result without those cases, and without the costs that were measured for them."""
+    # A run that ended early may have costs, but no case to carry the flag.
+    gpu = result.environment.get("gpu")
+    if not verdicts(result) and not (isinstance(gpu, dict) and gpu.get("name") == "Fake GPU"):
+        return result
+    cases = tuple(case for case in result.cases if not is_untimed(case))
+    kept = {case.profile for case in cases}
+    return replace(
+        result,
+        cases=cases,
+        profiles={key: profile for key, profile in result.profiles.items() if key in kept},
+        calibrations=tuple(one for one in result.calibrations if one.profile in kept),
+    )
