@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import jsonschema
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -51,10 +52,25 @@ class Machine:
         return self.call(self.program, "run", config, "--out", ".", *arguments, status=status, **variables)
 
     def result(self) -> dict[str, Any]:
-        return json.loads((self.folder / "result.json").read_text())
+        """Held to its schema."""
+        result = json.loads((self.folder / "result.json").read_text())
+        schema = json.loads((ROOT / "docs/schema/result.schema.json").read_text())
+        schema["$defs"]["profile"] = json.loads((ROOT / "docs/schema/profile.schema.json").read_text())
+        jsonschema.Draft202012Validator(schema).validate(result)
+        return result
 
     def verified(self) -> set[tuple[str, str]]:
         return {(case["strategy"], case["compressor"]) for case in self.result()["cases"] if case["verified"]}
+
+    def calls(self, rank: int) -> set[tuple[int, str]]:
+        """GPU and name of what a rank called, under PTX_CALLS=."""
+        lines = (self.folder / f"calls.{rank}").read_text().splitlines()
+        return {(int(gpu), name) for gpu, name in (line.split(" ", 1) for line in lines)}
+
+    def page(self) -> str:
+        self.call(sys.executable, "-m", "mergewise_report", "html", "result.json", "-o", "report.html",
+                  PYTHONPATH=str(ROOT / "reports"))
+        return (self.folder / "report.html").read_text()
 
     def compressors(self) -> list[str]:
         listed = json.loads(self.call(self.program, "list", "compressors", "--format", "json"))

@@ -33,6 +33,7 @@ cudaError_t note(Call call) {
   State& all = state();
   const std::lock_guard lock(all.mutex);
   call.gpu = current_gpu();
+  if (all.observer) all.observer(call);
   if (all.noting) all.calls.push_back(std::move(call));
   if (all.gpus == 0) return result(cudaErrorNoDevice);
   if (all.calls_to_failure > 0 && --all.calls_to_failure == 0) {

@@ -59,6 +59,7 @@ struct State {
   std::recursive_mutex mutex;  // guards all of it, not the work on streams
   int gpus = 1;
 
+  std::function<void(const Call&)> observer;  // of every call; may be empty
   bool noting = false;
   std::vector<Call> calls;
   int calls_to_failure = 0;  // 0: none is to come

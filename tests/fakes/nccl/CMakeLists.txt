@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Linked by tests in the place of NCCL, with mergewise::collective_nccl_faked.
 mergewise_library(fake_nccl
-  SOURCES fake_nccl.cpp
+  SOURCES fake_nccl.cpp process_ranks.cpp request.cpp
   DEPENDS mergewise::fake_cuda
   PRIVATE mergewise::collective fmt::fmt)
 # In an included source, g++ objects to a class with a member of an unnamed namespace.

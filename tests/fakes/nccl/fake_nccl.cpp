@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/fakes/nccl/fake_nccl.hpp"
 
-#include "bench/collective/half_sum.hpp"
 #include "tests/fakes/cuda/fake_gpus.hpp"
+#include "tests/fakes/nccl/process_ranks.hpp"
+#include "tests/fakes/nccl/request.hpp"
 
 #include <fmt/format.h>
 #include <nccl.h>
@@ -18,35 +19,11 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
 namespace mergewise::fake_nccl {
 namespace {
-
-enum class Function {
-  kJoin,
-  kAllReduce,
-  kReduceScatter,
-  kAllGather,
-  kReduce,
-  kBroadcast,
-  kRegister
-};
-
-/// What a rank asks for; all ranks must ask for the same.
-struct Request {
-  Function function;
-  std::size_t count = 0;
-  ncclDataType_t type = ncclInt8;
-  int root = 0;
-  const std::byte* send = nullptr;
-  std::byte* receive = nullptr;
-
-  [[nodiscard]] auto common() const { return std::tuple(function, count, type, root); }
-};
-using Requests = std::vector<Request>;
 
 /// The ranks of a communicator.
 struct Clique {
@@ -56,6 +33,7 @@ struct Clique {
   int round = 0;
   bool agreed = true;  // in the round before
   bool abandoned = false;
+  std::unique_ptr<ProcessRanks> processes;  // null where ranks are threads
 };
 
 struct State {
@@ -63,6 +41,8 @@ struct State {
   std::condition_variable changed;
   std::map<std::string, std::shared_ptr<Clique>> cliques;  // by unique id
   int ids = 0;
+  bool processes = false;
+  int version = NCCL_VERSION_CODE;
   std::set<ncclComm_t> communicators;
   std::multiset<Trouble::Kind> troubles;
 };
@@ -85,87 +65,6 @@ Group& group() {
   return group;
 }
 
-struct Type {
-  const char* name;
-  std::size_t size;
-};
-Type type_of(ncclDataType_t type) {
-  switch (type) {
-    case ncclFloat32:
-      return {"fp32", 4};
-    case ncclInt32:
-      return {"int32", 4};
-    case ncclFloat16:
-      return {"fp16", 2};
-    case ncclBfloat16:
-      return {"bf16", 2};
-    default:
-      return {"bytes", 1};
-  }
-}
-
-template <typename T>
-void add_each(std::byte* sum, const std::byte* values, std::size_t count) {
-  for (std::size_t i = 0; i < count; ++i) {
-    T both[2];
-    std::memcpy(&both[0], sum + i * sizeof(T), sizeof(T));
-    std::memcpy(&both[1], values + i * sizeof(T), sizeof(T));
-    both[0] += both[1];
-    std::memcpy(sum + i * sizeof(T), &both[0], sizeof(T));
-  }
-}
-
-void add(ncclDataType_t type, std::byte* sum, const std::byte* values, std::size_t count) {
-  if (type == ncclFloat32) return add_each<float>(sum, values, count);
-  if (type == ncclInt32) return add_each<std::uint32_t>(sum, values, count);
-  auto* halves = reinterpret_cast<std::uint16_t*>(sum);
-  add_halves(type == ncclFloat16 ? DType::kFloat16 : DType::kBfloat16, halves, halves,
-             reinterpret_cast<const std::uint16_t*>(values), count);
-}
-
-/// What all ranks' requests of the same collective give: `request(rank)` is one's.
-void perform(std::size_t ranks, const std::function<const Request&(std::size_t)>& request) {
-  const Request& first = request(0);
-  const std::size_t bytes = first.count * type_of(first.type).size;
-  const auto root = static_cast<std::size_t>(first.root);
-  std::vector<std::byte> result;
-  const auto append = [&result](const std::byte* from, std::size_t size) {
-    result.insert(result.end(), from, from + size);
-  };
-  const auto sum = [&](std::size_t blocks) {
-    append(first.send, blocks * bytes);
-    for (std::size_t rank = 1; rank < ranks; ++rank) {
-      add(first.type, result.data(), request(rank).send, blocks * first.count);
-    }
-  };
-  const auto give = [&](std::size_t rank, std::size_t begin, std::size_t size) {
-    std::copy_n(result.data() + begin, size, request(rank).receive);
-    fake_cuda::mark_written(request(rank).receive, size);
-  };
-  switch (first.function) {
-    case Function::kJoin:
-    case Function::kRegister:
-      return;
-    case Function::kReduce:
-      sum(1);
-      return give(root, 0, bytes);
-    case Function::kReduceScatter:
-      sum(ranks);
-      for (std::size_t rank = 0; rank < ranks; ++rank) give(rank, rank * bytes, bytes);
-      return;
-    case Function::kAllReduce:
-      sum(1);
-      break;
-    case Function::kBroadcast:
-      append(request(root).send, bytes);
-      break;
-    case Function::kAllGather:
-      for (std::size_t rank = 0; rank < ranks; ++rank) append(request(rank).send, bytes);
-      break;
-  }
-  for (std::size_t rank = 0; rank < ranks; ++rank) give(rank, 0, result.size());
-}
-
 /// Whether all asked for the same; then it is done.
 bool perform(const Clique& clique) {
   const Requests& first = clique.requests.front();
@@ -176,14 +75,16 @@ bool perform(const Clique& clique) {
     }
   }
   for (std::size_t i = 0; i < first.size(); ++i) {
-    perform(clique.requests.size(),
-            [&](std::size_t rank) -> const Request& { return clique.requests[rank][i]; });
+    fake_nccl::perform(clique.requests.size(), [&](std::size_t rank) -> const Request& {
+      return clique.requests[rank][i];
+    });
   }
   return true;
 }
 
 /// The last rank that comes does the work of all.
 bool meet(Clique& clique, int rank, Requests requests) {
+  if (clique.processes) return clique.processes->meet(requests);
   std::unique_lock lock(state().mutex);
   if (clique.abandoned) return false;
   clique.requests[static_cast<std::size_t>(rank)] = std::move(requests);
@@ -220,7 +121,12 @@ namespace {
 ncclResult_t launch(const char* name, ncclComm_t comm, cudaStream_t stream, Requests requests) {
   return result_of(mergewise::fake_cuda::enqueue(
       {.name = name}, stream, [clique = comm->clique, rank = comm->rank, requests] {
-        return meet(*clique, rank, requests) ? cudaSuccess : cudaErrorUnknown;
+        if (!meet(*clique, rank, requests)) return cudaErrorUnknown;
+        const std::lock_guard lock(state().mutex);
+        if (has(Trouble::Kind::kWrongSums) && requests[0].function == Function::kAllReduce) {
+          requests[0].receive[type_of(requests[0].type).size - 1] ^= std::byte{0x40};
+        }
+        return has(Trouble::Kind::kFailingLaunches) ? cudaErrorUnknown : cudaSuccess;
       }));
 }
 
@@ -252,7 +158,7 @@ ncclResult_t leave(const char* name, ncclComm_t comm) {
 }  // namespace
 
 ncclResult_t ncclGetVersion(int* version) {
-  *version = NCCL_VERSION_CODE;
+  *version = state().version;
   return result_of(note({.name = "ncclGetVersion"}));
 }
 const char* ncclGetErrorString(ncclResult_t result) {
@@ -263,7 +169,9 @@ const char* ncclGetLastError(ncclComm_t /*comm*/) { return "the fake's last erro
 ncclResult_t ncclGetUniqueId(ncclUniqueId* id) {
   const std::lock_guard lock(state().mutex);
   *id = {};
-  std::snprintf(id->internal, sizeof id->internal, "%d", ++state().ids);
+  const std::string text =
+      state().processes ? ProcessRanks::new_id() : std::to_string(++state().ids);
+  text.copy(id->internal, sizeof id->internal - 1);
   return result_of(note({.name = "ncclGetUniqueId"}));
 }
 
@@ -276,7 +184,11 @@ ncclResult_t ncclCommInitRankConfig(ncclComm_t* comm, int ranks, ncclUniqueId id
                            set(config->minCTAs), set(config->maxCTAs), set(config->CTAPolicy))}));
   if (result != ncclSuccess) return result;
   std::shared_ptr<Clique> clique;
-  {
+  if (state().processes) {
+    clique = std::make_shared<Clique>(ranks);
+    clique->processes = ProcessRanks::connect(id.internal, rank, ranks);
+    if (clique->processes == nullptr) return ncclRemoteError;
+  } else {
     const std::lock_guard lock(state().mutex);
     auto& known = state().cliques[id.internal];
     if (known == nullptr) known = std::make_shared<Clique>(ranks);
@@ -361,6 +273,9 @@ ncclResult_t ncclBroadcast(const void* send, void* receive, std::size_t count, n
 }
 
 namespace mergewise::fake_nccl {
+
+void use_processes() { state().processes = true; }
+void set_version(int version) { state().version = version; }
 
 int communicators() {
   const std::lock_guard lock(state().mutex);

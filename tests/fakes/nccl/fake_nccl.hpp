@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // What tests set and see of the NCCL that tests/fakes/nccl pretends: the functions that we call, on
-// the GPUs of tests/fakes/cuda, for ranks that are threads of one process. A launch is in its call
+// the GPUs of tests/fakes/cuda, for ranks that are threads or processes. A launch is in its call
 // until all ranks made the same one, and has done its work when it returns. Calls are noted among
 // those of FakeGpus, as "ncclBroadcast of 5 fp32 from 1", and fail in their turn there.
 #pragma once
 
 namespace mergewise::fake_nccl {
+
+/// From now on ranks are processes of this host instead of threads. Before any thread calls NCCL.
+void use_processes();
+/// What ncclGetVersion() says instead of the header's version; likewise.
+void set_version(int version);
 
 /// How many communicators there are.
 [[nodiscard]] int communicators();
@@ -18,9 +23,11 @@ void give_up();
 class Trouble {
  public:
   enum class Kind {
-    kLostPeer,        ///< ncclCommGetAsyncError() finds it
-    kHangingAborts,   ///< ncclCommAbort() does not return
-    kNoRegistration,  ///< ncclCommWindowRegister() has no effect, as without NVLink
+    kLostPeer,         ///< ncclCommGetAsyncError() finds it
+    kWrongSums,        ///< an all-reduce has a wrong bit in its first element
+    kFailingLaunches,  ///< collectives return an error
+    kHangingAborts,    ///< ncclCommAbort() does not return
+    kNoRegistration,   ///< ncclCommWindowRegister() has no effect, as without NVLink
   };
   explicit Trouble(Kind kind);
   ~Trouble();

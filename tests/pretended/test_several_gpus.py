@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Ranks that are processes, each with a GPU of its own, joined by the fake NCCL."""
+
+import os
+import re
+import signal
+from itertools import product
+
+import pytest
+from processes import end, kill_a_rank, lines_until, ranks_of
+from strategy_ids import REPLAYABLE
+
+ENDLESS = {"block": 2, "max": 100000, "target": 1e-9}
+
+
+@pytest.mark.parametrize("keys", [
+    {"compute": {"mode": "gemm"}},
+    {"graphs": True, "nccl": {"register_buffers": True, "uneven_shards": "padded"}},
+    {"nccl": {"merge": "group_call"}},
+], ids=["real work", "graphs", "group calls"])
+def test_four_ranks_replay_every_strategy(machine, keys):
+    machine.run("--ranks", 4, ranks=[4], strategies=sorted(REPLAYABLE), **keys)
+    assert machine.verified() == set(product(REPLAYABLE, ["none"]))
+    for case in machine.result()["cases"]:
+        assert case["communicator"].startswith("NCCL") and case["plan"]["hash"]
+        assert {span["lane"] for span in case["spans"]} == {"compute", "communication"}
+
+
+def test_three_ranks_of_four_exchange_every_compressors_messages(machine):
+    compressors = machine.compressors()
+    machine.run("--ranks", 4, ranks=[3], strategies=["wfbp", "single"], compressors=compressors)
+    assert machine.verified() == set(product(["wfbp", "single"], compressors))
+
+
+def test_results_are_marked_and_no_time_is_shown(machine):
+    output = machine.run(ranks=[2], strategies=["wfbp", "mergecomp"])
+    assert all("pretended" in case["flags"] for case in machine.result()["cases"])
+    assert "pretended GPUs" in (machine.folder / "trace.json").read_text()
+    for shown in (output, machine.page(), machine.run("--launches", 2)):
+        assert "retended GPUs" in shown and "verified" in shown
+        assert not re.search(r"\d\s[muµn]s\b|<svg|wfbp .*\d\.\d", shown)
+
+
+def test_a_wrong_bit_on_one_rank_fails_the_case(machine):
+    machine.run(ranks=[4], status=3, PTX_TROUBLE="wrong_sums@2")
+    (case,) = machine.result()["cases"]
+    assert case["status"] == "failed" and "rank 2" in case["reason"] and not case["samples_ns"]
+
+
+@pytest.mark.parametrize("trouble", ["failing_launches", "lost_peer"])
+def test_an_error_of_nccl_ends_all_ranks_and_names_its_own(machine, trouble):
+    output = machine.run(ranks=[4], iterations=ENDLESS, status=3, PTX_TROUBLE=f"{trouble}@1")
+    assert "rank 1: NCCL's" in output and output.count("mergewise:") == 1
+
+
+def test_ranks_with_different_plans_are_told_by_their_hashes(machine):
+    ranks = []
+    for rank, strategy in enumerate(["wfbp", "single"]):
+        config = machine.config(ranks=[2], strategies=[strategy]).rename(machine.folder / f"{rank}.yaml")
+        ranks.append(machine.start(machine.program, "run", config, "--rendezvous", f"file:{machine.folder}",
+                                   "--address", "127.0.0.1", RANK=str(rank), WORLD_SIZE="2"))
+    for status, errors in [end(process, 60) for process in ranks]:
+        assert status == 3 and re.search("rank 1 .*plan", errors), errors
+
+
+def test_a_killed_rank_is_named_and_what_was_measured_is_kept(machine):
+    process = machine.start(machine.program, "run", machine.config(ranks=[4], iterations=ENDLESS), "--out", ".")
+    lines_until(process, "measuring")
+    kill_a_rank(process, 4, 2)
+    (case,) = machine.result()["cases"]
+    assert case["status"] == "partial" and case["samples_ns"]
+
+
+def test_a_stalled_rank_is_named(machine):
+    process = machine.start(machine.program, "run", machine.config(ranks=[2], iterations=ENDLESS, deadline="3s"))
+    lines_until(process, "measuring")
+    os.kill(ranks_of(process.pid)[1], signal.SIGSTOP)
+    status, errors = end(process, 60)
+    assert status == 3 and "rank 1" in errors.partition("mergewise:")[2]
