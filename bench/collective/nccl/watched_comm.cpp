@@ -166,7 +166,10 @@ void WatchedComm::look() {
 // In a thread of its own, which is left behind if NCCL hangs there.
 bool WatchedComm::returns(ncclResult_t (*last)(ncclComm_t), ncclComm_t comm) const {
   if (comm == nullptr) return true;
-  std::packaged_task<void()> task([last, comm] { (void)last(comm); });
+  std::packaged_task<void()> task([last, comm, gpu = device_.gpu_rank().gpu] {
+    (void)cudaSetDevice(gpu);
+    (void)last(comm);
+  });
   const std::future<void> returned = task.get_future();
   std::thread(std::move(task)).detach();
   return returned.wait_for(duration(options_.grace_ns)) == std::future_status::ready;

@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What must be right before the first collective: GPU, network, versions and settings."""
+
+# These open no context on the calling thread's GPU.
+WITHOUT_CONTEXT = {"cudaGetDeviceCount", "cudaGetDeviceProperties", "cudaSetDevice", "ncclGetVersion"}
+
+
+def test_no_thread_of_a_rank_touches_another_gpu_while_it_calibrates_or_closes(machine):
+    output = machine.call(machine.program, "calibrate", "--device", "cuda", "--ranks", 2, "--largest", 4,
+                          "--collectives", "all_reduce", "--variants", "beside_compute", "--out", "profile.json",
+                          PTX_CALLS=".", PTX_RACES="0")
+    assert {name for gpu, name in machine.calls(1) if gpu != 1} - WITHOUT_CONTEXT == set()
+    assert {(1, "cudaEventSynchronize"), (1, "cublasGemmEx"), (1, "ncclCommDestroy")} <= machine.calls(1)
+    assert "pretended GPUs" in output and "Gbit/s" not in output
