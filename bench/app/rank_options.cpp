@@ -43,7 +43,10 @@ void add_rank_options(CLI::App& command, RankArguments& arguments, const std::st
       .add_option("--rendezvous", arguments.rendezvous,
                   "Where ranks meet: file:DIR or tcp:HOST:PORT (default: MASTER_ADDR, MASTER_PORT)")
       ->group(kLauncher);
-  command.add_option("--interface", arguments.interface, "Network interface to use, e.g. eth0")
+  command
+      .add_option("--interface", arguments.interface,
+                  "Network interface to use, e.g. eth0. NCCL takes it unless NCCL_SOCKET_IFNAME is "
+                  "set, but still sends data over InfiniBand unless NCCL_IB_DISABLE=1")
       ->group(kLauncher);
   command.add_option("--address", arguments.address, "Own address to use instead of an interface")
       ->group(kLauncher);
@@ -83,8 +86,8 @@ Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& ide
 
 NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns) {
   if (!arguments.deadline.empty()) deadline_ns = parse_duration(arguments.deadline);
-  if (local_launch()) return {"", "127.0.0.1", deadline_ns};
-  return {arguments.interface, arguments.address, deadline_ns};
+  if (local_launch()) return {"", "127.0.0.1", deadline_ns, arguments.interface};
+  return {arguments.interface, arguments.address, deadline_ns, arguments.interface};
 }
 
 bool become_rank() {

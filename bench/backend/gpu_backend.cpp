@@ -15,6 +15,7 @@
 #include <nlohmann/json.hpp>
 
 #include <cstdio>
+#include <cstdlib>
 #include <map>
 #include <utility>
 
@@ -46,6 +47,13 @@ NcclOptions nccl_options(const RunConfig::Nccl& nccl) {
   options.uneven_shards =
       nccl.uneven_shards == "padded" ? UnevenShards::kPadded : UnevenShards::kGrouped;
   return options;
+}
+
+// NCCL reads it when it makes its first id. Without the "=" it would take eth10 for eth1 too.
+void name_interface(const NetworkOptions& network) {
+  const std::string& name =
+      network.interface.empty() ? network.library_interface : network.interface;
+  if (!name.empty()) setenv("NCCL_SOCKET_IFNAME", ("=" + name).c_str(), 0);
 }
 
 // NCCL cannot be stopped, so neither can anything that waits for it.
@@ -98,6 +106,7 @@ class GpuBackend final : public Backend {
       connection.gbps = link->gbps;
       return connection;
     }
+    name_interface(network);
     NcclOptions options = nccl_;
     options.deadline_ns = network.deadline_ns;
     options.on_stuck = [&control](const std::string& failure) { leave(control, failure); };

@@ -52,6 +52,8 @@ struct NetworkOptions {
                         ///< else the address that reaches rank 0 (never 127.x from a host name)
   Nanoseconds deadline_ns =
       60e9;  ///< for the rendezvous, for silence of a rank, and for collectives
+  /// For a library that finds its own network: the one that was named, also among local children.
+  std::string library_interface{};
 };
 
 }  // namespace mergewise

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What must be right before the first collective: GPU, network, versions and settings."""
 
+import pytest
+
 # These open no context on the calling thread's GPU.
 WITHOUT_CONTEXT = {"cudaGetDeviceCount", "cudaGetDeviceProperties", "cudaSetDevice", "ncclGetVersion"}
 
@@ -12,3 +14,15 @@ def test_no_thread_of_a_rank_touches_another_gpu_while_it_calibrates_or_closes(m
     assert {name for gpu, name in machine.calls(1) if gpu != 1} - WITHOUT_CONTEXT == set()
     assert {(1, "cudaEventSynchronize"), (1, "cublasGemmEx"), (1, "ncclCommDestroy")} <= machine.calls(1)
     assert "pretended GPUs" in output and "Gbit/s" not in output
+
+
+@pytest.mark.parametrize(("ranks", "variables", "expected"), [
+    (1, {}, "=lo"), (2, {}, "=lo"), (2, {"NCCL_SOCKET_IFNAME": "own"}, "own")])
+def test_the_interface_reaches_nccl_unless_the_user_named_one_for_it(machine, ranks, variables, expected):
+    machine.run("--interface", "lo", ranks=[ranks], PTX_CALLS=".", **variables)
+    assert machine.result()["environment"]["settings"]["NCCL_SOCKET_IFNAME"] == expected
+    assert (0, f"ncclGetUniqueId on {expected}") in machine.calls(0)
+
+
+def test_the_help_says_that_infiniband_ignores_the_interface(machine):
+    assert "NCCL_IB_DISABLE=1" in machine.call(machine.program, "run", "--help")

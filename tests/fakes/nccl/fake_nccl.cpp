@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <condition_variable>
 #include <cstdint>
+#include <cstdlib>
 #include <cstring>
 #include <functional>
 #include <map>
@@ -172,7 +173,10 @@ ncclResult_t ncclGetUniqueId(ncclUniqueId* id) {
   const std::string text =
       state().processes ? ProcessRanks::new_id() : std::to_string(++state().ids);
   text.copy(id->internal, sizeof id->internal - 1);
-  return result_of(note({.name = "ncclGetUniqueId"}));
+  std::string name = "ncclGetUniqueId";
+  if (const char* interface = std::getenv("NCCL_SOCKET_IFNAME"))
+    name += fmt::format(" on {}", interface);
+  return result_of(note({.name = name}));
 }
 
 ncclResult_t ncclCommInitRankConfig(ncclComm_t* comm, int ranks, ncclUniqueId id, int rank,
