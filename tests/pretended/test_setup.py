@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What must be right before the first collective: GPU, network, versions and settings."""
 
+import json
+
 import pytest
 
 # These open no context on the calling thread's GPU.
@@ -26,3 +28,9 @@ def test_the_interface_reaches_nccl_unless_the_user_named_one_for_it(machine, ra
 
 def test_the_help_says_that_infiniband_ignores_the_interface(machine):
     assert "NCCL_IB_DISABLE=1" in machine.call(machine.program, "run", "--help")
+
+
+def test_the_override_of_tf32_is_recorded(machine):
+    machine.run(NVIDIA_TF32_OVERRIDE="0", NVIDIA_API_KEY="secret")
+    assert machine.result()["environment"]["settings"]["NVIDIA_TF32_OVERRIDE"] == "0"
+    assert "secret" not in json.dumps(machine.result())
