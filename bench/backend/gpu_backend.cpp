@@ -110,6 +110,9 @@ class GpuBackend final : public Backend {
     NcclOptions options = nccl_;
     options.deadline_ns = network.deadline_ns;
     options.on_stuck = [&control](const std::string& failure) { leave(control, failure); };
+    options.on_slow_close = [](const std::string& warning) {
+      fmt::print(stderr, "Warning: {}; what was measured is not affected\n", warning);
+    };
     connection.network = make_nccl_communicator(control, ranks, *device_, options);
     return connection;
   }

@@ -39,6 +39,9 @@ struct NcclOptions {
   /// Called from a thread of the communicator when NCCL cannot be stopped, with the failure. Only
   /// leaving the process helps then, without running its destructors.
   std::function<void(const std::string& failure)> on_stuck = [](const std::string&) {};
+  /// Called instead when nothing failed and only closing takes longer than `grace_ns`, which it
+  /// does while another rank is still busy.
+  std::function<void(const std::string& warning)> on_slow_close = [](const std::string&) {};
 };
 
 /// A communicator over the first `ranks` ranks of the control plane, which all call this, as may

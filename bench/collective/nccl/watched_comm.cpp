@@ -43,10 +43,10 @@ WatchedComm::~WatchedComm() {
   }
   changed_.notify_all();
   watcher_.join();
-  if (!returns(failure_.empty() ? &ncclCommDestroy : &ncclCommAbort, comm_)) {
-    options_.on_stuck(
-        fmt::format("rank {}: NCCL does not close {} ranks' connection", rank_, ranks_));
-  }
+  if (returns(failure_.empty() ? &ncclCommDestroy : &ncclCommAbort, comm_)) return;
+  const auto& tell = failure_.empty() ? options_.on_slow_close : options_.on_stuck;
+  tell(fmt::format("rank {}: NCCL does not close {} ranks' connection within {}", rank_, ranks_,
+                   human_time(options_.grace_ns)));
 }
 
 void WatchedComm::connect(const ncclUniqueId& id) {

@@ -205,7 +205,13 @@ ncclResult_t ncclCommInitRankConfig(ncclComm_t* comm, int ranks, ncclUniqueId id
   return ncclSuccess;
 }
 
-ncclResult_t ncclCommDestroy(ncclComm_t comm) { return leave("ncclCommDestroy", comm); }
+ncclResult_t ncclCommDestroy(ncclComm_t comm) {
+  {
+    std::unique_lock lock(state().mutex);
+    state().changed.wait(lock, [] { return !has(Trouble::Kind::kSlowClosing); });
+  }
+  return leave("ncclCommDestroy", comm);
+}
 ncclResult_t ncclCommAbort(ncclComm_t comm) {
   {
     std::unique_lock lock(state().mutex);

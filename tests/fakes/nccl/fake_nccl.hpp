@@ -26,6 +26,7 @@ class Trouble {
     kLostPeer,         ///< ncclCommGetAsyncError() finds it
     kWrongSums,        ///< an all-reduce has a wrong bit in its first element
     kFailingLaunches,  ///< collectives return an error
+    kSlowClosing,      ///< ncclCommDestroy() does not return
     kHangingAborts,    ///< ncclCommAbort() does not return
     kNoRegistration,   ///< ncclCommWindowRegister() has no effect, as without NVLink
   };

@@ -15,6 +15,7 @@
 #include <future>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace mergewise {
@@ -226,6 +227,22 @@ TEST(NcclCommunicator, FailsTheStreamWhenNcclFindsAPeerLost) {
     EXPECT_EQ(use_until_failure(*communicator, *later), error);
   });
   EXPECT_EQ(fake_nccl::communicators(), 0);
+}
+
+TEST(NcclCommunicator, OnlyWarnsWhenAFinishedRunClosesSlowly) {
+  const fake_cuda::FakeGpus gpus;
+  std::string warning;
+  run_ranks(1, [&](ControlPlane& control) {
+    const auto device = make_cuda_device();
+    NcclOptions options;
+    options.grace_ns = 1e6;
+    options.on_stuck = [](const std::string& failure) { ADD_FAILURE() << failure; };
+    options.on_slow_close = [&](const std::string& text) { warning = text; };
+    const Trouble slow(Trouble::Kind::kSlowClosing);
+    make_nccl_communicator(control, 1, *device, options).reset();
+  });
+  EXPECT_THAT(warning, HasSubstr("rank 0: NCCL does not close"));
+  while (fake_nccl::communicators() > 0) std::this_thread::yield();
 }
 
 TEST(NcclCommunicator, TellsWhenNcclCannotBeStopped) {
