@@ -34,3 +34,8 @@ def test_the_override_of_tf32_is_recorded(machine):
     machine.run(NVIDIA_TF32_OVERRIDE="0", NVIDIA_API_KEY="secret")
     assert machine.result()["environment"]["settings"]["NVIDIA_TF32_OVERRIDE"] == "0"
     assert "secret" not in json.dumps(machine.result())
+
+
+def test_nccl_takes_a_least_number_of_ctas_without_a_most(machine):
+    machine.run(nccl={"min_ctas": 4}, PTX_CALLS=".")
+    assert (0, "ncclCommInitRankConfig with 4 to 64 CTAs by policy 0") in machine.calls(0)

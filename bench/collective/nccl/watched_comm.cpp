@@ -52,7 +52,11 @@ WatchedComm::~WatchedComm() {
 void WatchedComm::connect(const ncclUniqueId& id) {
   ncclConfig_t config = NCCL_CONFIG_INITIALIZER;
   config.blocking = 1;
-  if (options_.min_ctas > 0) config.minCTAs = options_.min_ctas;
+  if (options_.min_ctas > 0) {
+    constexpr int kMostChannels = 64;
+    config.minCTAs = options_.min_ctas;
+    config.maxCTAs = kMostChannels;  // NCCL refuses a minimum while the maximum is undefined.
+  }
   if (options_.max_ctas > 0) config.maxCTAs = options_.max_ctas;
   config.CTAPolicy = static_cast<int>(options_.cta_policy);
   call(connection(), [&](ncclComm_t) {

@@ -182,6 +182,7 @@ ncclResult_t ncclGetUniqueId(ncclUniqueId* id) {
 ncclResult_t ncclCommInitRankConfig(ncclComm_t* comm, int ranks, ncclUniqueId id, int rank,
                                     ncclConfig_t* config) {
   *comm = nullptr;
+  if (config->minCTAs > config->maxCTAs) return ncclInvalidArgument;  // as NCCL, also if undefined
   const auto set = [](int value) { return value == NCCL_CONFIG_UNDEF_INT ? 0 : value; };
   const ncclResult_t result = result_of(note(
       {.name = fmt::format("ncclCommInitRankConfig with {} to {} CTAs by policy {}",
