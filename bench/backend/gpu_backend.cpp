@@ -163,9 +163,11 @@ class NvidiaModule final : public GpuModule {
     if (list.gpus.empty()) throw UnsupportedError("no GPU can be used: " + list.reason);
     std::vector<std::string> texts;
     for (const Gpu& gpu : list.gpus) {
+      if (!gpu.too_old.empty()) continue;
       texts.push_back(fmt::format("GPU {}: {}, {}, {}", gpu.number, gpu.name,
                                   human_bytes(gpu.memory), gpu.uuid));
     }
+    if (texts.empty()) throw UnsupportedError("no GPU can be used: " + list.gpus.front().too_old);
     return texts;
   }
   [[nodiscard]] std::unique_ptr<Backend> make_backend(const RankIdentity& identity,

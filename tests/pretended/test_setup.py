@@ -39,3 +39,8 @@ def test_the_override_of_tf32_is_recorded(machine):
 def test_nccl_takes_a_least_number_of_ctas_without_a_most(machine):
     machine.run(nccl={"min_ctas": 4}, PTX_CALLS=".")
     assert (0, "ncclCommInitRankConfig with 4 to 64 CTAs by policy 0") in machine.calls(0)
+
+
+def test_a_gpu_older_than_the_kernels_is_refused_by_name(machine):
+    (line,) = machine.run(ranks=[2], status=2, PTX_CAPABILITY="70").splitlines()
+    assert "GPU 0 (Fake GPU) has compute capability 7.0" in line

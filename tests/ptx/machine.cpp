@@ -22,6 +22,9 @@ class Machine {
     const char* const gpus = std::getenv("PTX_GPUS");
     if (rank != nullptr) rank_ = rank;
     fake_cuda::state().gpus = gpus != nullptr ? std::stoi(gpus) : 8;
+    if (const char* capability = std::getenv("PTX_CAPABILITY")) {
+      fake_cuda::state().capability = std::stoi(capability);
+    }
     fake_nccl::use_processes();
     if (const char* version = std::getenv("PTX_NCCL_VERSION"))
       fake_nccl::set_version(std::stoi(version));

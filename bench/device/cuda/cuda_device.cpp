@@ -159,6 +159,7 @@ std::unique_ptr<CudaDevice> make_cuda_device(const CudaDeviceOptions& options) {
   if (list.gpus.empty()) throw UnsupportedError("there is no GPU to run on: " + list.reason);
   const std::size_t turn = static_cast<std::size_t>(options.local_rank) % list.gpus.size();
   const Gpu& gpu = list.gpus[turn];
+  if (!gpu.too_old.empty()) throw UnsupportedError(gpu.too_old);
   check_call(cudaSetDevice(gpu.number), "cudaSetDevice", {gpu.number, options.rank});
   return std::make_unique<GpuDevice>(gpu, options);
 }

@@ -21,6 +21,7 @@ struct Gpu {
       uuid;  ///< as nvidia-smi writes it: "GPU-..."; the same GPU has the same one everywhere
   Bytes memory = 0;
   int multiprocessors = 0;
+  std::string too_old{};  ///< why the kernels cannot run on it; empty where they can
 
   /// It is one of those that this project's tests stand in the place of CUDA's.
   [[nodiscard]] bool pretended() const { return name == "Fake GPU"; }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/timer_kernels.hpp"
 
 #include <cuda_runtime_api.h>
 #include <fmt/format.h>
@@ -16,6 +17,16 @@ std::string text(const cudaUUID_t& uuid) {
     text += fmt::format("{:02x}", static_cast<unsigned char>(uuid.bytes[i]));
   }
   return text;
+}
+
+std::string why_too_old(int number, const cudaDeviceProp& facts) {
+  const int oldest = oldest_capability();
+  if (10 * facts.major + facts.minor >= oldest) return "";
+  return fmt::format(
+      "GPU {} ({}) has compute capability {}.{}, but this build needs {}.{}{} or later: choose "
+      "another by CUDA_VISIBLE_DEVICES",
+      number, facts.name, facts.major, facts.minor, oldest / 10, oldest % 10,
+      oldest == 80 ? " (Ampere)" : "");
 }
 
 GpuList none(const char* call, cudaError_t error) {
@@ -40,7 +51,8 @@ GpuList list_gpus() {
       return none("cudaGetDeviceProperties", error);
     }
     list.gpus.push_back({number, facts.name, text(facts.uuid),
-                         static_cast<Bytes>(facts.totalGlobalMem), facts.multiProcessorCount});
+                         static_cast<Bytes>(facts.totalGlobalMem), facts.multiProcessorCount,
+                         why_too_old(number, facts)});
   }
   return list;
 }

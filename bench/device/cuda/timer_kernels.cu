@@ -14,6 +14,14 @@ __global__ void hold_kernel(const std::uint64_t* stamp, std::uint64_t delay) {
 
 }  // namespace
 
+int oldest_capability() {
+#ifdef __CUDA_ARCH_LIST__
+  return std::min({__CUDA_ARCH_LIST__}) / 10;
+#else
+  return 80;  // as in a bundle
+#endif
+}
+
 void enqueue_stamp(std::uint64_t* stamp, cudaStream_t stream) {
   launch(Kernel{"stamp", &stamp_kernel}, {1, 1}, stream, stamp);
 }

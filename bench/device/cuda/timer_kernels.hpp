@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Holding a stream by the GPU's own clock. Both throw BackendError when the kernel cannot be
-// launched.
+// Holding a stream by the GPU's own clock. What enqueues throws BackendError when its kernel cannot
+// be launched.
 #pragma once
 
 #include <cuda_runtime_api.h>
@@ -8,6 +8,9 @@
 #include <cstdint>
 
 namespace mergewise {
+
+/// The oldest compute capability that kernels were compiled for: 80 stands for 8.0.
+[[nodiscard]] int oldest_capability();
 
 /// Writes the clock to device memory when the stream comes to it.
 void enqueue_stamp(std::uint64_t* stamp, cudaStream_t stream);

@@ -137,7 +137,8 @@ cudaError_t cudaGetDeviceProperties(cudaDeviceProp* properties, int device) {
   properties->uuid.bytes[15] = static_cast<char>(device);
   properties->totalGlobalMem = kGpuMemory;
   properties->multiProcessorCount = kMultiprocessors;
-  properties->major = 9;
+  properties->major = state().capability / 10;
+  properties->minor = state().capability % 10;
   properties->warpSize = static_cast<int>(mergewise::simt::kWarpSize);
   return cudaSuccess;
 }
@@ -151,10 +152,10 @@ cudaError_t cudaDeviceGetAttribute(int* value, cudaDeviceAttr attribute, int dev
       *value = kMultiprocessors;
       return cudaSuccess;
     case cudaDevAttrComputeCapabilityMajor:
-      *value = 9;
+      *value = state().capability / 10;
       return cudaSuccess;
     case cudaDevAttrComputeCapabilityMinor:
-      *value = 0;
+      *value = state().capability % 10;
       return cudaSuccess;
     default:
       return result(cudaErrorNotSupported);

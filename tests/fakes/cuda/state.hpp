@@ -58,6 +58,7 @@ struct Memory {
 struct State {
   std::recursive_mutex mutex;  // guards all of it, not the work on streams
   int gpus = 1;
+  int capability = 990;  // 99.0, so that kernels for any target run
 
   std::function<void(const Call&)> observer;  // of every call; may be empty
   bool noting = false;
