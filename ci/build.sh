@@ -33,6 +33,7 @@ if ! configure || { grep -q 'require your cache to be deleted' "$log" && ! confi
   echo "build: configuring $preset failed" >&2
   exit 1
 fi
+grep -A 2 'or later is needed' "$log" >&2 || true
 echo "build: $preset -> build/$preset"
 quiet=()
 if ! [ -t 1 ]; then quiet=(-- --quiet); fi

@@ -31,6 +31,23 @@ constexpr Purpose kActivity{"no activity of GPUs can be recorded", "where nvcc a
                   consequence, reason.substr(0, end)));
 }
 
+// Of the NCCL that a module was loaded with, if it has one.
+void check_nccl(const char* consequence, void* library) {
+  constexpr int kOldest = 22800;
+  void* const function = library == nullptr ? nullptr : dlsym(library, "ncclGetVersion");
+  int version = 0;
+  if (function == nullptr || reinterpret_cast<int (*)(int*)>(function)(&version) != 0 ||
+      version >= kOldest)
+    return;
+  Dl_info place{};
+  dladdr(function, &place);
+  const int major = version < 10000 ? 1000 : 10000;  // NCCL counts differently since 2.9.
+  throw UnsupportedError(fmt::format(
+      "{}: NCCL 2.28 or later is needed, found {}.{}.{} at {}: install a later one, and name its "
+      "folder first in LD_LIBRARY_PATH",
+      consequence, version / major, version % major / 100, version % 100, place.dli_fname));
+}
+
 template <typename Function>
 Function* load(const Purpose& purpose, const std::filesystem::path& file, const char* name) {
   if (!std::filesystem::exists(file)) {
@@ -40,7 +57,13 @@ Function* load(const Purpose& purpose, const std::filesystem::path& file, const 
   }
   // A full path: the dynamic linker looks nowhere else.
   void* const library = dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
-  if (library == nullptr) refuse(purpose.consequence, file, dlerror());
+  if (library == nullptr) {
+    const std::string reason = dlerror();
+    // An old NCCL lacks functions, but tells its version as long as nothing asks for those.
+    check_nccl(purpose.consequence, dlopen(file.c_str(), RTLD_LAZY | RTLD_LOCAL));
+    refuse(purpose.consequence, file, reason);
+  }
+  check_nccl(purpose.consequence, library);
   void* const function = dlsym(library, name);
   if (function == nullptr) refuse(purpose.consequence, file, dlerror());
   return reinterpret_cast<Function*>(function);

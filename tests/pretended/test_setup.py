@@ -44,3 +44,8 @@ def test_nccl_takes_a_least_number_of_ctas_without_a_most(machine):
 def test_a_gpu_older_than_the_kernels_is_refused_by_name(machine):
     (line,) = machine.run(ranks=[2], status=2, PTX_CAPABILITY="70").splitlines()
     assert "GPU 0 (Fake GPU) has compute capability 7.0" in line
+
+
+def test_an_old_nccl_is_named_once_with_its_version_and_place(machine):
+    (line,) = machine.run(ranks=[2], status=2, PTX_NCCL_VERSION="22705").splitlines()
+    assert "NCCL 2.28 or later is needed, found 2.27.5 at /" in line
