@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/backend/gpu_module.hpp"
 
+#include "bench/backend/python_libraries.hpp"
 #include "bench/core/error.hpp"
 #include "bench/prepare/data_folder.hpp"
 
@@ -19,16 +20,21 @@ constexpr Purpose kGpu{"no GPU can be used", "where nvcc is"};
 constexpr Purpose kActivity{"no activity of GPUs can be recorded", "where nvcc and cupti.h are"};
 
 // From "libnccl.so.2: cannot open shared object file: No such file or directory".
+std::string missing_library(const std::string& reason) {
+  const std::size_t end = reason.find(": cannot open shared object file");
+  return end == std::string::npos ? "" : reason.substr(0, end);
+}
+
 [[noreturn]] void refuse(const char* consequence, const std::filesystem::path& file,
                          const std::string& reason) {
-  const std::size_t end = reason.find(": cannot open shared object file");
-  if (end == std::string::npos) {
+  const std::string missing = missing_library(reason);
+  if (missing.empty()) {
     throw UnsupportedError(fmt::format("{}: {} cannot be loaded ({}): install the program again",
                                        consequence, file.string(), reason));
   }
   throw UnsupportedError(
       fmt::format("{}: {} is not found: install it, or name its folder in LD_LIBRARY_PATH",
-                  consequence, reason.substr(0, end)));
+                  consequence, missing));
 }
 
 // Of the NCCL that a module was loaded with, if it has one.
@@ -48,6 +54,27 @@ void check_nccl(const char* consequence, void* library) {
       consequence, version / major, version % major / 100, version % 100, place.dli_fname));
 }
 
+// A library that is loaded already serves whatever needs its name, so those that the dynamic linker
+// misses are loaded from among Python's packages, one after the other.
+void* open_module(const char* consequence, const std::filesystem::path& file) {
+  for (std::string before;;) {
+    // A full path: the dynamic linker looks nowhere else.
+    if (void* const library = dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL)) return library;
+    const std::string reason = dlerror();
+    const std::string missing = missing_library(reason);
+    const auto found =
+        missing.empty() || missing == before ? std::nullopt : find_python_library(missing);
+    if (!found) {
+      // An old NCCL lacks functions, but tells its version as long as nothing asks for those.
+      check_nccl(consequence, dlopen(file.c_str(), RTLD_LAZY | RTLD_LOCAL));
+      refuse(consequence, file, reason);
+    }
+    if (dlopen(found->c_str(), RTLD_NOW | RTLD_LOCAL) == nullptr)
+      refuse(consequence, *found, dlerror());
+    before = missing;
+  }
+}
+
 template <typename Function>
 Function* load(const Purpose& purpose, const std::filesystem::path& file, const char* name) {
   if (!std::filesystem::exists(file)) {
@@ -55,14 +82,7 @@ Function* load(const Purpose& purpose, const std::filesystem::path& file, const 
         "{}: there is no {}: build the program {}, and keep lib/ beside bin/ when you move it",
         purpose.consequence, file.string(), purpose.made));
   }
-  // A full path: the dynamic linker looks nowhere else.
-  void* const library = dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
-  if (library == nullptr) {
-    const std::string reason = dlerror();
-    // An old NCCL lacks functions, but tells its version as long as nothing asks for those.
-    check_nccl(purpose.consequence, dlopen(file.c_str(), RTLD_LAZY | RTLD_LOCAL));
-    refuse(purpose.consequence, file, reason);
-  }
+  void* const library = open_module(purpose.consequence, file);
   check_nccl(purpose.consequence, library);
   void* const function = dlsym(library, name);
   if (function == nullptr) refuse(purpose.consequence, file, dlerror());

@@ -2,9 +2,11 @@
 """A bundle works wherever it is put, with nothing of the checkout that made it."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -68,6 +70,52 @@ def test_it_holds_what_its_page_promises(bundle):
     (wheel,) = bundle.glob("*.whl")
     listed = subprocess.run([sys.executable, "-m", "zipfile", "-l", wheel], capture_output=True, text=True, check=True)
     assert "mergewise_report/templates/" in listed.stdout
+
+
+@pytest.fixture
+def nccl(bundle):
+    """The one that this machine has."""
+    module = bundle / "lib/mergewise_gpu.so"
+    if not module.exists():
+        pytest.skip("the program was built without nvcc or NCCL")
+    return Path(re.search(r"libnccl.so.2 => (\S+)", subprocess.check_output(["ldd", module], text=True))[1]).resolve()
+
+
+def devices_of(program, **environment):
+    return subprocess.check_output([program, "list", "devices"], text=True, env=environment)
+
+
+@pytest.mark.parametrize(("variable", "value"), [
+    ("VIRTUAL_ENV", ".local"), ("CONDA_PREFIX", ".local"), ("PATH", ".local/bin"), ("HOME", ""),
+    ("PYTHONPATH", ".local/lib/python3.12/site-packages")])
+def test_the_nccl_beside_pytorch_serves_where_there_is_no_other(bundle, nccl, tmp_path, variable, value):
+    """The machine's own is hidden by another name, which the module asks for and only Python's packages have."""
+    home = tmp_path / "a [home]"
+    wheel = home / ".local/lib/python3.12/site-packages/nvidia/nccl/lib"
+    wheel.mkdir(parents=True)
+    (home / ".local/bin").mkdir()
+    subprocess.run(["cc", "-shared", "-Wl,-soname,libonly.so.2,--no-as-needed", nccl, "-o", wheel / "libonly.so.2"],
+                   check=True)
+    copy = shutil.copytree(bundle, tmp_path / "bundle")
+    subprocess.run(["patchelf", "--replace-needed", "libnccl.so.2", "libonly.so.2", copy / "lib/mergewise_gpu.so"],
+                   check=True)
+    assert "libonly.so.2 is not found" in devices_of(copy / "bin/mergewise")
+    assert devices_of(copy / "bin/mergewise", **{variable: str(home / value)}) == devices_of(bundle / "bin/mergewise")
+
+
+def test_an_nccl_that_lacks_newer_functions_is_named_as_too_old(bundle, nccl, tmp_path):
+    old = ("int ncclGetVersion(int* version) { *version = 22105; return 0; }"
+           "void ncclCommAbort() {} void ncclCommDestroy() {}")
+    subprocess.run(["cc", "-shared", "-xc", "-", "-o", tmp_path / "libnccl.so.2"], input=old, text=True, check=True)
+    said = " ".join(devices_of(bundle / "bin/mergewise", LD_LIBRARY_PATH=str(tmp_path)).split())
+    assert f"NCCL 2.28 or later is needed, found 2.21.5 at {tmp_path}/libnccl.so.2" in said
+
+
+@pytest.mark.parametrize(("before", "end"), [("/driver", "/lib:/driver"), ("", "/lib")])
+def test_the_pages_library_path_keeps_the_old_one(before, end):
+    (line,) = re.findall("^export LD_LIBRARY_PATH.*", (SOURCE / "docs/bundle.md").read_text(), re.MULTILINE)
+    script = f'LD_LIBRARY_PATH={before}; {line}; printf %s "$LD_LIBRARY_PATH"'
+    assert subprocess.check_output(["sh", "-c", script], text=True).endswith(end)
 
 
 def test_one_that_is_too_large_is_refused(repository, tmp_path):
