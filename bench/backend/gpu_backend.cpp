@@ -114,6 +114,9 @@ class GpuBackend final : public Backend {
       fmt::print(stderr, "Warning: {}; what was measured is not affected\n", warning);
     };
     connection.network = make_nccl_communicator(control, ranks, *device_, options);
+    if (connection.network != nullptr && connection.network->shares_gpu()) {
+      connection.flags.emplace_back(kSharedGpuFlag);
+    }
     return connection;
   }
   // NCCL's failures name the collective instead: a mark on the stream would be measured with it.

@@ -41,6 +41,8 @@ class Communicator {
   /// Among how many the elements of a reduce-scatter or all-gather are shared: size(), but where a
   /// single GPU stands for several.
   [[nodiscard]] virtual int shards() const { return size(); }
+  /// Some ranks take turns on one GPU: sums are right, but times say nothing.
+  [[nodiscard]] virtual bool shares_gpu() const { return false; }
 
   /// In-place sum of `count` elements of this type over all ranks, the same bits on all of them.
   /// Halves are added as a ring does: each sum of two in fp32, rounded to nearest (ties to even).

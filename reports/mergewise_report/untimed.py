@@ -12,6 +12,10 @@ _REASONS = {
         "A processor interpreted their kernels. That shows whether the sums are right, and nothing about speed, so no "
         "time is shown.",
     ),
+    "shared_gpu": (
+        "Ranks shared a GPU.",
+        "They took turns on it. That shows whether the sums are right, and nothing about speed, so no time is shown.",
+    ),
 }
 
 

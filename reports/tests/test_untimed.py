@@ -3,7 +3,6 @@ import re
 
 import pytest
 import sample_results
-
 from mergewise_report import untimed
 from mergewise_report.document import ResultError
 from mergewise_report.prediction_error import errors_of
@@ -11,7 +10,7 @@ from mergewise_report.prediction_error import errors_of
 SPEED = re.compile(r"\d\s(?:[mµn]?s|Gb/s)\b(?! =)|<svg")  # The guide defines "1 Gb/s = ...".
 
 
-@pytest.fixture(params=["pretended"])
+@pytest.fixture(params=["pretended", "shared_gpu"])
 def flagged(request):
     document = sample_results.real_network()
     for case in document["cases"]:

@@ -49,3 +49,10 @@ def test_a_gpu_older_than_the_kernels_is_refused_by_name(machine):
 def test_an_old_nccl_is_named_once_with_its_version_and_place(machine):
     (line,) = machine.run(ranks=[2], status=2, PTX_NCCL_VERSION="22705").splitlines()
     assert "NCCL 2.28 or later is needed, found 2.27.5 at /" in line
+
+
+@pytest.mark.parametrize(("version", "enabled"), [("22907", "1"), ("23000", "0")])
+def test_ranks_share_a_gpu_only_where_nccl_can_and_is_told_to(machine, version, enabled):
+    output = machine.run(ranks=[2], status=3, PTX_GPUS="1", PTX_NCCL_VERSION=version,
+                         NCCL_MULTI_RANK_GPU_ENABLE=enabled)
+    assert "ranks 0, 1 use the same GPU" in output

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <cstdlib>
 #include <cstring>
 #include <map>
 #include <utility>
@@ -39,17 +40,28 @@ std::vector<std::string> exchange(ControlPlane& control, const std::string& scop
   return all;
 }
 
-void refuse_shared_gpus(const std::vector<std::string>& uuids) {
+bool may_share_gpus() {
+  constexpr int kSince = 23000;
+  const char* const enabled = std::getenv("NCCL_MULTI_RANK_GPU_ENABLE");
+  int version = 0;
+  return enabled != nullptr && std::strcmp(enabled, "1") == 0 &&
+         ncclGetVersion(&version) == ncclSuccess && version >= kSince;
+}
+
+// Returns whether ranks share a GPU, which is refused unless the user has asked NCCL for it.
+bool check_shared_gpus(const std::vector<std::string>& uuids) {
   std::map<std::string, std::vector<std::size_t>> ranks_of;
   for (std::size_t rank = 0; rank < uuids.size(); ++rank) ranks_of[uuids[rank]].push_back(rank);
   for (const auto& [uuid, ranks] : ranks_of) {
     if (ranks.size() < 2) continue;
+    if (may_share_gpus()) return true;
     throw UnsupportedError(fmt::format(
         "ranks {} use the same GPU {}, where their NCCL kernels would wait for one another and "
         "need not run at the same time: start no more ranks on a machine than it has GPUs, or one "
         "rank with an emulated 'link'",
         fmt::join(ranks, ", "), uuid));
   }
+  return false;
 }
 
 ncclUniqueId share_id(ControlPlane& control, const std::string& scope) {
@@ -117,10 +129,12 @@ class RegisteredBuffer : public Buffer {
 
 class NcclCommunicator : public Communicator {
  public:
-  NcclCommunicator(CudaDevice& device, int rank, int ranks, const NcclOptions& options)
+  NcclCommunicator(CudaDevice& device, int rank, int ranks, bool shares_gpu,
+                   const NcclOptions& options)
       : device_(device),
         rank_(rank),
         ranks_(ranks),
+        shares_gpu_(shares_gpu),
         options_(options),
         comm_(device, rank, ranks, options) {}
   void connect(const ncclUniqueId& id) { comm_.connect(id); }
@@ -129,6 +143,7 @@ class NcclCommunicator : public Communicator {
   [[nodiscard]] std::string description() const override;
   [[nodiscard]] int rank() const override { return rank_; }
   [[nodiscard]] int size() const override { return ranks_; }
+  [[nodiscard]] bool shares_gpu() const override { return shares_gpu_; }
 
   void all_reduce(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
     if (count == 0) return;
@@ -185,6 +200,7 @@ class NcclCommunicator : public Communicator {
   CudaDevice& device_;
   const int rank_;
   const int ranks_;
+  const bool shares_gpu_;
   const NcclOptions options_;
   WatchedComm comm_;
   std::vector<std::unique_ptr<Buffer>> padded_;  // the last is used, others may be on the stream
@@ -299,8 +315,9 @@ std::unique_ptr<Communicator> make_nccl_communicator(ControlPlane& control, int 
   }
   if (control.rank() >= ranks) return nullptr;
   const std::string scope = control.numbered(fmt::format("nccl/{}", ranks));
-  refuse_shared_gpus(exchange(control, scope, ranks, device.gpu().uuid));
-  auto communicator = std::make_unique<NcclCommunicator>(device, control.rank(), ranks, options);
+  const bool shared = check_shared_gpus(exchange(control, scope, ranks, device.gpu().uuid));
+  auto communicator =
+      std::make_unique<NcclCommunicator>(device, control.rank(), ranks, shared, options);
   communicator->connect(share_id(control, scope));
   return communicator;
 }

@@ -47,7 +47,8 @@ struct NcclOptions {
 /// A communicator over the first `ranks` ranks of the control plane, which all call this, as may
 /// the others, which get null. Its streams are the device's, one at a time. A failure or passed
 /// deadline fails the stream, and stops NCCL on this rank. The device outlives it. Throws
-/// UnsupportedError where ranks share a GPU, BackendError where they cannot be connected.
+/// UnsupportedError where ranks share a GPU (but for NCCL 2.30 or later with
+/// NCCL_MULTI_RANK_GPU_ENABLE=1), BackendError where they cannot be connected.
 [[nodiscard]] std::unique_ptr<Communicator> make_nccl_communicator(ControlPlane& control, int ranks,
                                                                    CudaDevice& device,
                                                                    const NcclOptions& options);
