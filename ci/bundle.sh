@@ -6,6 +6,7 @@
 set -euo pipefail
 
 most_mib=60
+most_with_tree_mib=64 # so that the sources can travel along to a machine with a GPU
 
 die() { echo "bundle: $*" >&2; exit 1; }
 
@@ -51,6 +52,12 @@ cp -r reports "$scratch"
 size=$(du --summarize --apparent-size --block-size=1M "$bundle" | cut -f 1)
 [ "$size" -le "$most_mib" ] || die "it has $size MiB, at most $most_mib are allowed: see which file of $(
   find "$bundle" -type f -printf '%s %P\n' | sort -rn | head -n 3 | tr '\n' ' ') grew"
+if [ -e .git ] && git rev-parse --quiet --verify HEAD >/dev/null; then
+  tree=$(git ls-tree -r --long HEAD | awk '{bytes += $4} END {print bytes}')
+  together=$((tree + $(du --summarize --bytes "$bundle" | cut -f 1)))
+  [ "$together" -lt $((most_with_tree_mib << 20)) ] ||
+    die "with the source tree it has $((together >> 20)) MiB, expected less than $most_with_tree_mib: see what grew"
+fi
 mkdir -p "$(dirname "$target")"
 if [[ "$target" == *.tar.gz ]]; then tar -C "$scratch" -czf "$target" mergewise; else mv "$bundle" "$target"; fi
 echo "bundle: $target, $size MiB unpacked"

@@ -118,15 +118,19 @@ def test_the_pages_library_path_keeps_the_old_one(before, end):
     assert subprocess.check_output(["sh", "-c", script], text=True).endswith(end)
 
 
-def test_one_that_is_too_large_is_refused(repository, tmp_path):
+@pytest.mark.parametrize(("mib", "words"), [(61, ["bin/mergewise", "at most 60"]), (59, ["tree", "less than 64"])])
+def test_one_that_is_too_large_is_refused(repository, tmp_path, mib, words):
     """With an installation, and a Python, that do nothing but write a large file."""
     for name, body in {"ci/build.sh": "", ".venv/bin/python": "", "bin/patchelf": "", "bin/ldd": "",
-                       "bin/cmake": 'mkdir -p "$4/bin"; truncate -s 61M "$4/bin/mergewise"'}.items():
+                       "bin/cmake": f'mkdir -p "$4/bin"; truncate -s {mib}M "$4/bin/mergewise"'}.items():
         repository.write(name, f"#!/usr/bin/env bash\n{body}\n").chmod(0o755)
     for name in ("reports/a.py", "LICENSE", "docs/bundle.md"):
         repository.write(name, "")
+    repository.write("large", "x" * (5 << 20))
+    subprocess.run("git add large && git -c user.name=test -c user.email= commit -qm large", shell=True,
+                   cwd=repository.root, check=True)
     done = subprocess.run(["ci/bundle.sh", tmp_path / "bundle"], cwd=repository.root, capture_output=True, text=True,
                           env={**os.environ, "PATH": f"{repository.root}/bin:{os.environ['PATH']}"})
     assert done.returncode == 1
-    assert "bin/mergewise" in done.stderr and "at most 60" in done.stderr
+    assert all(word in done.stderr for word in words), done.stderr
     assert not (tmp_path / "bundle").exists()
