@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks and measures what needs a GPU, in at most 8 minutes: tests, what the GPU can do at most and its compressors
-# beside that, replays, and the tests once more under NVIDIA's sanitizer where there is one. One JSON has everything, a
-# table the essence. Runs in a checkout after ci/build.sh; needs nothing else.
+# Checks and measures what needs a GPU, in at most 8 minutes: tests, NCCL, what the GPU can do at most and its
+# compressors beside that, replays, and the tests once more under NVIDIA's sanitizer where there is one. One JSON has
+# everything, one screen the essence. Runs from a bundle's folder, or in a checkout after ci/build.sh; needs nothing else.
 # Usage: ci/gpu_check.sh [--out FILE.json]     (default: gpu_check.json)
 # Exit status: 0, 3 when a step failed (the others run nevertheless), 2 when there is no GPU.
 set -uo pipefail
+export LC_ALL=C # for the decimal points that awk reads and writes
 
 limit=460 # seconds for all steps; ending one takes some more
 
@@ -17,9 +18,9 @@ case "$#:${1:-}" in
   *) die "usage: gpu_check.sh [--out FILE.json]" ;;
 esac
 here=$(cd "$(dirname "$0")" && pwd)
-mergewise=$here/bin/mergewise programs=$here/libexec
+mergewise=$here/bin/mergewise programs=$here/libexec configs=$here/share/mergewise/configs
 if ! [ -x "$mergewise" ]; then
-  programs=$here/../build/release/bin mergewise=$here/../build/release/bin/mergewise
+  programs=$here/../build/release/bin mergewise=$here/../build/release/bin/mergewise configs=$here/../configs
 fi
 cupti=$(dirname "$mergewise")/../lib/mergewise_cupti.so
 [ -x "$mergewise" ] || die "there is no $mergewise: run ci/build.sh first"
@@ -32,9 +33,13 @@ touch "$out" || die "cannot write $out"
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-steps=$scratch/steps.json table=$scratch/table
-touch "$steps" "$table"
-failed=no separator=''
+steps=$scratch/steps.json problems=$scratch/problems
+touch "$steps" "$problems" "$scratch/rates.json" "$scratch/replays"
+cp "$configs/models/tiny.yaml" "$scratch" || die "keep share/ beside this script"
+failed=no separator='' passed=''
+# The GPUs of the project's own tests take the smallest sizes, and their times are not shown.
+pretended=false
+if [[ "$gpus" == *"Fake GPU"* ]]; then pretended=true; fi
 
 # Standard input as a JSON string.
 quoted() {
@@ -42,14 +47,15 @@ quoted() {
     awk 'BEGIN {printf "\""} NR > 1 {printf "\\n"} {printf "%s", $0} END {printf "\""}'
 }
 
-# note NAME VERDICT SECONDS TEXT: a step's rows of the table, and its part of the JSON, with the last of its output and the
+# note NAME VERDICT SECONDS TEXT: a step's part of the screen, and of the JSON, with the last of its output and the
 # document that it left in $result.
 note() {
-  local name=$1 verdict=$2 seconds=$3 text=$4 line
-  while read -r line; do
-    printf '%-36s %-8s %s\n' "$name" "$verdict" "$line" >>"$table"
-    name='' verdict=''
-  done <<<"$text"
+  local seconds=$3 text=$4
+  if [ "$2" = ok ]; then
+    passed+="${passed:+, }$1"
+  else
+    printf '%-34s %-8s %.300s\n' "$1" "$2" "$text" >>"$problems"
+  fi
   {
     printf '%s{"name": "%s", "verdict": "%s", "seconds": %s, "output": ' "$separator" "$1" "$2" "$seconds"
     if [ -s "$scratch/log" ]; then tail -c 20000 "$scratch/log" | quoted; else quoted <<<"$text"; fi
@@ -59,61 +65,95 @@ note() {
   separator=$',\n'
 }
 
-# step NAME SECONDS PATTERN COMMAND...: runs it, for so long at most; the table shows the lines that match the pattern.
-step() {
-  local name=$1 most=$2 pattern=$3 begin=$SECONDS status text
-  shift 3
+leave_out() {
   : >"$scratch/log"
+  note "$1" "left out" 0 "$2"
+}
+
+# step NAME SECONDS COMMAND...: runs it, for so long at most. Fails unless it ran and passed.
+step() {
+  local name=$1 most=$2 begin=$SECONDS status text
+  shift 2
   if [ "$most" -gt $((limit - SECONDS)) ]; then most=$((limit - SECONDS)); fi
   if [ "$most" -lt 5 ]; then
-    note "$name" "left out" 0 "no time was left"
-    return
+    leave_out "$name" "no time was left"
+    return 1
   fi
   echo "gpu_check: $name" >&2
   timeout --kill-after=5 "$most" "$@" >"$scratch/log" 2>&1 </dev/null
   status=$?
   if [ "$status" -eq 0 ]; then
-    text=$(grep -E "$pattern" "$scratch/log" | tr -s ' ')
-    note "$name" ok $((SECONDS - begin)) "$text"
+    note "$name" ok $((SECONDS - begin)) ""
     return
   fi
   failed=yes
-  text="status $status: $(grep -v '^[[:space:]]*$' "$scratch/log" | tail -n 1 | tr -s ' ')"
+  # The first line that names a cause, else the last one.
+  text=$(grep -m 1 -E '^mergewise: |(failed|partial): |\[  FAILED  \]' "$scratch/log" ||
+    grep -v '^[[:space:]]*$' "$scratch/log" | tail -n 1)
+  text="status $status: $(tr -s ' ' <<<"$text")"
   if [ "$status" -eq 124 ] || [ "$status" -eq 137 ]; then text="took longer than $most s"; fi
   note "$name" FAILED $((SECONDS - begin)) "$text"
+  return 1
 }
 
-# replay NAME MODEL BATCH STRATEGIES [KEYS]: with real layer work; a GPU that is alone gets an emulated link.
+# run_config NAME SECONDS KEY...: a step that runs a config with these lines.
+run_config() {
+  local id=${1// /_}
+  local result=$scratch/$id/result.json
+  printf '%s\n' "name: $id" 'device: cuda' 'collective: nccl' "${@:3}" >"$scratch/$id.yaml"
+  step "$1" "$2" "$mergewise" run "$scratch/$id.yaml" --out "$scratch/$id"
+}
+
+# verify NAME RANKS [KEY...]: a tiny network through NCCL itself, right or wrong.
+verify() {
+  run_config "nccl $1" 40 'workloads: [{file: tiny.yaml}]' 'strategies: [wfbp, single, dear]' "ranks: [$2]" \
+    'iterations: {block: 1, max: 1}' 'deadline: 20s' "${@:3}"
+}
+
+# replay NAME MODEL BATCH STRATEGIES [KEY]: with real layer work; a GPU that is alone gets an emulated link.
 replay() {
-  local link='' activity=false budget=40
+  local workload="model: $2, batch: $3" link='' activity=false budget=40 most=50
   if [ -n "${5:-}" ]; then budget=20; fi
   if [ "$count" -eq 1 ]; then link='link: {a_us: 20, gbps: 400, ranks: 8}'; fi
   if ldd "$cupti" 2>/dev/null | grep -q 'libcupti.*=> /'; then activity=true; fi
-  cat >"$scratch/$1.yaml" <<END
-name: $1
-workloads: [{model: $2, batch: $3}]
-strategies: [$4]
-ranks: [$count]
-device: cuda
-collective: nccl
-compute: {mode: gemm}
-${5:-}
-$link
-activity: $activity
-iterations: {block: 5, max: 50, target: 0.02}
-budget: ${budget}s
-END
-  result=$scratch/$1/result.json
-  step "replay $1" 90 '^ *(strategy|wfbp|single|ddp|mg_wfbp|optimal|dear) ' \
-    "$mergewise" run "$scratch/$1.yaml" --out "$scratch/$1"
-  result=
+  if $pretended; then workload='file: tiny.yaml' most=5; fi
+  run_config "replay $1" 90 "workloads: [{$workload}]" "strategies: [$4]" "ranks: [$count]" 'compute: {mode: gemm}' \
+    "${5:-}" "$link" "activity: $activity" "iterations: {block: 5, max: $most, target: 0.02}" "budget: ${budget}s" || return
+  awk -v name="$1" '$4 ~ /^\[/ && $3 ~ /^[0-9.]+$/ {times = times "  " $1 " " $3}
+                    END {printf "%-15s%s\n", name, times}' "$scratch/log" >>"$scratch/replays"
+}
+
+# The ceilings and shares in micro_gpu's JSON. Of each benchmark the last size counts, which is the largest.
+show_rates() {
+  awk -F '"' '
+    $2 == "name" {name = $4; sub(/\/.*/, "", name); if (!seen[name]++) names[++count] = name}
+    {value[name, $2] = substr($3, 2) + 0}
+    END {
+      for (i = 1; i <= count; i++) {
+        name = names[i]
+        if ((name, "flop/s") in value) printf "%-12s %8.1f Tflop/s\n", name, value[name, "flop/s"] / 1e12
+        if ((name, "bytes/s") in value) printf "%-12s %8.0f GB/s, read and written\n", name, value[name, "bytes/s"] / 1e9
+        if (!((name, "compress of copy") in value)) continue
+        if (!headed++) printf "\n%-12s %8s %11s   (share of the copy bandwidth)\n", "", "compress", "decompress"
+        printf "%-12s %6.0f %% %9.0f %%\n", name, 100 * value[name, "compress of copy"], 100 * value[name, "decompress of copy"]
+      }
+    }' "$scratch/rates.json"
 }
 
 tests=("$programs"/contract_*_gpu)
-for test in "${tests[@]}"; do step "$(basename "$test")" 60 'PASSED|SKIPPED.*tests' "$test" --gtest_brief=1; done
+for test in "${tests[@]}"; do step "$(basename "$test")" 60 "$test" --gtest_brief=1; done
 
+dtypes='compressors: [none, fp16, bf16, topk, dgc]' # sums of each type, and gathered bytes of fixed and varying size
+verify dtypes "$count" "$dtypes"
+verify registered "$count" 'nccl: {register_buffers: true}'
+verify graphs "$count" 'graphs: true'
+nccl=$(grep -shoE 'NCCL [0-9]+\.[0-9]+\.[0-9]+' "$scratch"/nccl_*/result.json | head -n 1)
+registered=$(grep -shoE '[0-9]+ of [0-9]+ buffers registered' "$scratch/nccl_registered/result.json" | head -n 1)
+
+sizes=.
+if $pretended; then sizes='/(16|1000)/'; fi
 result=$scratch/rates.json
-step "rates" 60 '/s=' "$programs/micro_gpu" --benchmark_out="$result" --benchmark_out_format=json
+step rates 60 "$programs/micro_gpu" --benchmark_out="$result" --benchmark_out_format=json --benchmark_filter="$sizes"
 result=
 
 replay resnet50 resnet50 64 'wfbp, single, ddp, mg_wfbp, optimal'
@@ -123,29 +163,55 @@ if [ "$count" -gt 1 ]; then
   replay registered resnet50 64 optimal 'nccl: {register_buffers: true}'
   # What does not divide by the ranks, in both ways.
   for way in grouped padded; do replay "shards_$way" resnet50 64 dear "nccl: {uneven_shards: $way}"; done
+elif printf '%s\n' 'NCCL 2.30' "$nccl" | sort --version-sort --check=quiet; then
+  # NCCL hangs unless the GPU has room for the thread blocks of all ranks.
+  for ranks in 2 4; do
+    NCCL_MULTI_RANK_GPU_ENABLE=1 verify "$ranks ranks on one GPU" "$ranks" "$dtypes" 'nccl: {max_ctas: 2}'
+  done
+else
+  leave_out "nccl 2 and 4 ranks on one GPU" "needs NCCL 2.30 or later"
 fi
 
 sanitizer=$(command -v compute-sanitizer || echo /usr/local/cuda/bin/compute-sanitizer)
 for tool in memcheck racecheck; do
   for test in "${tests[@]}"; do
     name="$tool $(basename "$test")"
-    if [ -x "$sanitizer" ]; then
+    if $pretended; then
+      leave_out "$name" "a pretended GPU makes these checks itself"
+    elif [ -x "$sanitizer" ]; then
       # Some tests provoke errors of the API.
-      step "$name" 90 'SUMMARY' "$sanitizer" --tool "$tool" --report-api-errors no --error-exitcode 1 \
-        "$test" --gtest_brief=1
+      step "$name" 90 "$sanitizer" --tool "$tool" --report-api-errors no --error-exitcode 1 "$test" --gtest_brief=1
     else
-      : >"$scratch/log"
-      note "$name" "left out" 0 "there is no compute-sanitizer: it comes with the CUDA toolkit"
+      leave_out "$name" "needs compute-sanitizer of the CUDA toolkit"
     fi
   done
 done
 
 {
-  printf '{"schema": "mergewise/gpu_check/1", "gpus": %s, "seconds": %s, "steps": [\n' "$(quoted <<<"$gpus")" "$SECONDS"
+  driver=$(timeout 5 nvidia-smi --query-gpu=driver_version --format=csv,noheader 2>/dev/null | head -n 1)
+  echo "mergewise $("$mergewise" --version | head -n 1); driver ${driver:-unknown}; ${nccl:-NCCL unknown}${registered:+, $registered}"
+  grep -oE 'GPU [0-9]+: [^,]*, [^,]*' <<<"$gpus" | cut -d ' ' -f 3- | uniq -c | sed -E 's/^ *([0-9]+)/\1 x/'
+  printf '\npassed: %s\n' "${passed:-nothing}" | fold -s -w 100
+  cat "$problems"
+  echo
+  if $pretended; then
+    echo "The GPUs are pretended, so no speed is shown."
+  else
+    show_rates
+    if [ -s "$scratch/replays" ]; then
+      printf '\nmedian iterations in ms%s\n' "$([ "$count" -gt 1 ] || echo ', as one of 8 GPUs on an emulated link')"
+      cat "$scratch/replays"
+    fi
+  fi
+} >"$scratch/screen"
+{
+  printf '{"schema": "mergewise/gpu_check/1", "gpus": %s, "pretended": %s, "seconds": %s,\n' \
+    "$(quoted <<<"$gpus")" "$pretended" "$SECONDS"
+  printf '"screen": %s, "steps": [\n' "$(quoted <"$scratch/screen")"
   cat "$steps"
   printf '\n]}\n'
 } >"$out"
-printf '\n%s\n' "$gpus"
-cat "$table"
-echo "gpu_check: everything is in $out"
+echo
+cat "$scratch/screen"
+printf '\ngpu_check: everything is in %s\n' "$out"
 if [ "$failed" = yes ]; then exit 3; fi

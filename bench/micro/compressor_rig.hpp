@@ -49,6 +49,14 @@ class CompressorRig {
                        mean_);
   }
 
+  /// What one pass would read and write: gradient and message, and the memory both ways.
+  [[nodiscard]] std::size_t compress_bytes() const {
+    return decompress_bytes() + 2 * memory_.size_bytes();
+  }
+  [[nodiscard]] std::size_t decompress_bytes() const {
+    return message_.size() + mean_.size_bytes();
+  }
+
   [[nodiscard]] Device& device() { return *device_; }
   [[nodiscard]] Stream& stream() { return *stream_; }
 

@@ -41,16 +41,20 @@ void copy(benchmark::State& state) {
   state.counters["bytes/s"] = rate;
 }
 
-// Bytes are the gradient's, whatever is sent of them.
+// Bytes are the gradient's, whatever is sent of them. "Of copy" sets the bytes that one pass would
+// move against those that a copy of the gradient moves in the same time.
 void compressor(benchmark::State& state, const std::string& id) {
   CompressorRig rig(id, static_cast<std::size_t>(state.range()));
-  const auto rate = [&](const auto& work) {
-    return best_rate(rig.device(), rig.stream(), 4 * static_cast<double>(state.range()),
-                     kRepetitions, work);
+  const Bytes gradient = 4 * state.range();
+  const double ceiling = copy_ceiling(rig.device(), gradient, kRepetitions);
+  const auto measure = [&](const std::string& name, std::size_t moved, const auto& work) {
+    const double turns = best_rate(rig.device(), rig.stream(), 1, kRepetitions, work);
+    state.counters[name + " bytes/s"] = turns * static_cast<double>(gradient);
+    state.counters[name + " of copy"] = turns * static_cast<double>(moved) / ceiling;
   };
   for (auto _ : state) {
-    state.counters["compress bytes/s"] = rate([&] { rig.compress(); });
-    state.counters["decompress bytes/s"] = rate([&] { rig.decompress(); });
+    measure("compress", rig.compress_bytes(), [&] { rig.compress(); });
+    measure("decompress", rig.decompress_bytes(), [&] { rig.decompress(); });
   }
 }
 

@@ -13,16 +13,19 @@ from .conftest import SOURCE
 LISTS = """#!/usr/bin/env bash
 if [ "$1" = list ]; then
   echo '      "summary": "%s"'
-else
+elif [ "$1" = run ]; then
   while [ "$1" != --out ]; do shift; done
   mkdir -p "$2" && echo '{"cases": []}' >"$2/result.json"
-  echo 'strategy  iteration'
+  echo 'strategy  groups  iteration [95 %%]'
+  echo 'wfbp  161  41.5 [41.2, 41.9]  3.0'
 fi
 """
 PASSES = '#!/usr/bin/env bash\necho "[  PASSED  ] 3 tests."\n'
-RATES = """#!/usr/bin/env bash
-echo 'copy/1000  1 ms  bytes/s=3T'
-echo '{"benchmarks": []}' >"${1#--benchmark_out=}"
+BENCHMARKS = [{"name": "gemm_tf32/8192/iterations:1", "flop/s": 3.5e14},
+              {"name": "copy/1000/iterations:1", "bytes/s": 1e9}, {"name": "copy/100000/iterations:1", "bytes/s": 3e12},
+              {"name": "topk/100000/iterations:1", "compress of copy": 0.4, "decompress of copy": 8.5e-1}]
+RATES = f"""#!/usr/bin/env bash
+echo '{json.dumps({"benchmarks": BENCHMARKS}, indent=2)}' >"${{1#--benchmark_out=}}"
 """
 
 
@@ -30,6 +33,7 @@ echo '{"benchmarks": []}' >"${1#--benchmark_out=}"
 def bundle(tmp_path):
     """A folder that was taken to another machine."""
     shutil.copy(SOURCE / "ci/gpu_check.sh", tmp_path)
+    shutil.copytree(SOURCE / "configs/models", tmp_path / "share/mergewise/configs/models")
     write(tmp_path, "bin/mergewise", LISTS % "GPU 0: Fake, 1 GiB, GPU-1")
     write(tmp_path, "libexec/contract_device_gpu", PASSES)
     write(tmp_path, "libexec/micro_gpu", RATES)
@@ -52,14 +56,18 @@ def check(bundle, *arguments):
 def test_every_step_is_in_the_table_and_in_the_json(bundle):
     done = check(bundle, "--out", "all.json")
     assert done.returncode == 0, done.stderr
-    assert "bytes/s=3T" in done.stdout
+    screen = " ".join(done.stdout.split())
+    for figure in ("1 x Fake, 1 GiB", "gemm_tf32 350.0 Tflop/s", "copy 3000 GB/s", "topk 40 % 85 %", "resnet50 wfbp 41.5"):
+        assert figure in screen
     document = json.loads((bundle / "all.json").read_text())
     steps = {step["name"]: step for step in document["steps"]}
-    assert list(steps) == ["contract_device_gpu", "rates", "replay resnet50", "replay bert_base", "replay graphs",
+    assert steps.pop("nccl 2 and 4 ranks on one GPU")["verdict"] == "left out"
+    assert list(steps) == ["contract_device_gpu", "nccl dtypes", "nccl registered", "nccl graphs",
+                           "rates", "replay resnet50", "replay bert_base", "replay graphs",
                            "memcheck contract_device_gpu", "racecheck contract_device_gpu"]
     assert {step["verdict"] for step in steps.values()} == {"ok"}
     assert steps["replay resnet50"]["result"] == {"cases": []}
-    assert all(name in done.stdout for name in steps)
+    assert all(name in screen for name in steps)
 
 
 def test_a_step_that_fails_is_named_and_stops_no_other(bundle):
@@ -69,7 +77,7 @@ def test_a_step_that_fails_is_named_and_stops_no_other(bundle):
     row = next(line for line in done.stdout.splitlines() if line.startswith("contract_device_gpu"))
     assert "FAILED" in row and '"quoted" \\ reason' in row
     steps = json.loads((bundle / "gpu_check.json").read_text())["steps"]
-    assert [step["verdict"] for step in steps] == ["FAILED", "ok", "ok", "ok", "ok", "ok", "ok"]
+    assert [step["verdict"] for step in steps] == ["FAILED", *["ok"] * 7, "left out", "ok", "ok"]
     assert steps[0]["output"] == 'a "quoted" \\ reason'
 
 
