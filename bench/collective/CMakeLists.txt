@@ -6,7 +6,8 @@ mergewise_library(collective
 
 if(MERGEWISE_NCCL)
   mergewise_cuda_library(collective_nccl
-    SOURCES nccl/nccl_choices.cpp nccl/nccl_communicator.cpp nccl/uneven_shards.cpp nccl/watched_comm.cpp
+    SOURCES nccl/nccl_choices.cpp nccl/nccl_communicator.cpp nccl/registered_buffer.cpp nccl/uneven_shards.cpp
+            nccl/watched_comm.cpp
     DEPENDS mergewise::collective mergewise::device_cuda
     PRIVATE fmt::fmt Threads::Threads ${CMAKE_DL_LIBS}
     VENDOR ${MERGEWISE_NCCL})

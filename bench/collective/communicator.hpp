@@ -43,6 +43,8 @@ class Communicator {
   [[nodiscard]] virtual int shards() const { return size(); }
   /// Some ranks take turns on one GPU: sums are right, but times say nothing.
   [[nodiscard]] virtual bool shares_gpu() const { return false; }
+  /// What was asked for and has had no effect so far, as "KEY not used because ..."; else "".
+  [[nodiscard]] virtual std::string not_used() const { return ""; }
 
   /// In-place sum of `count` elements of this type over all ranks, the same bits on all of them.
   /// Halves are added as a ring does: each sum of two in fp32, rounded to nearest (ties to even).

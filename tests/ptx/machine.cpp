@@ -38,6 +38,7 @@ class Machine {
         {"wrong_sums", Trouble::Kind::kWrongSums},
         {"failing_launches", Trouble::Kind::kFailingLaunches},
         {"lost_peer", Trouble::Kind::kLostPeer},
+        {"refused_buffers", Trouble::Kind::kRefusedBuffers},
         {"no_registration", Trouble::Kind::kNoRegistration}};
     const std::size_t at = trouble.find('@');
     if (at == std::string::npos || trouble.substr(at + 1) == rank_)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/collective/nccl/nccl_communicator.hpp"
 
+#include "bench/collective/nccl/registered_buffer.hpp"
 #include "bench/collective/nccl/uneven_shards.hpp"
 #include "bench/collective/nccl/watched_comm.hpp"
 #include "bench/core/error.hpp"
@@ -82,51 +83,6 @@ ncclUniqueId share_id(ControlPlane& control, const std::string& scope) {
   return id;
 }
 
-/// Memory that the peers' NCCL reaches by itself. Outlived by the communicator.
-class RegisteredBuffer : public Buffer {
- public:
-  RegisteredBuffer(WatchedComm& watched, Bytes size, int flags) : comm_(watched), size_(size) {
-    const NcclTask task{"registration", static_cast<std::size_t>(size), "bytes"};
-    comm_.call(task, [this, flags](ncclComm_t comm) {
-      void* memory = nullptr;
-      const auto bytes = static_cast<std::size_t>(size_);
-      if (const ncclResult_t result = ncclMemAlloc(&memory, bytes); result != ncclSuccess) {
-        return result;
-      }
-      memory_.reset(static_cast<std::byte*>(memory));
-      const bool zeroed =
-          cudaMemset(memory, 0, bytes) == cudaSuccess && cudaDeviceSynchronize() == cudaSuccess;
-      if (!zeroed) return ncclUnhandledCudaError;
-      return ncclCommWindowRegister(comm, memory, bytes, &window_, flags);
-    });
-  }
-  ~RegisteredBuffer() override {
-    if (window_ == nullptr) return;
-    try {
-      comm_.call({"deregistration", static_cast<std::size_t>(size_), "bytes"},
-                 [this](ncclComm_t comm) { return ncclCommWindowDeregister(comm, window_); });
-    } catch (const BackendError&) {
-      // The streams tell; here there is only memory to be freed.
-    }
-  }
-  RegisteredBuffer(const RegisteredBuffer&) = delete;
-  RegisteredBuffer& operator=(const RegisteredBuffer&) = delete;
-
-  [[nodiscard]] std::byte* data() override { return memory_.get(); }
-  [[nodiscard]] Bytes size() const override { return size_; }
-  /// NCCL says nothing where it cannot use a registration.
-  [[nodiscard]] bool took_effect() const { return window_ != nullptr; }
-
- private:
-  struct Free {
-    void operator()(std::byte* memory) const { (void)ncclMemFree(memory); }
-  };
-  WatchedComm& comm_;
-  const Bytes size_;
-  std::unique_ptr<std::byte, Free> memory_;
-  ncclWindow_t window_ = nullptr;
-};
-
 class NcclCommunicator : public Communicator {
  public:
   NcclCommunicator(CudaDevice& device, int rank, int ranks, bool shares_gpu,
@@ -144,6 +100,7 @@ class NcclCommunicator : public Communicator {
   [[nodiscard]] int rank() const override { return rank_; }
   [[nodiscard]] int size() const override { return ranks_; }
   [[nodiscard]] bool shares_gpu() const override { return shares_gpu_; }
+  [[nodiscard]] std::string not_used() const override { return not_used_; }
 
   void all_reduce(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
     if (count == 0) return;
@@ -209,6 +166,7 @@ class NcclCommunicator : public Communicator {
   Stream* group_stream_ = nullptr;
   int allocated_ = 0;
   int registered_ = 0;
+  std::string not_used_;
 };
 
 std::string NcclCommunicator::description() const {
@@ -284,7 +242,11 @@ std::unique_ptr<Buffer> NcclCommunicator::allocate(Device& device, Bytes size) {
       options_.cta_policy == CtaPolicy::kEfficiency ? NCCL_WIN_DEFAULT : NCCL_WIN_COLL_SYMMETRIC;
   auto buffer = std::make_unique<RegisteredBuffer>(comm_, size, flags);
   ++allocated_;
-  if (buffer->took_effect()) ++registered_;
+  if (buffer->took_effect()) {
+    ++registered_;
+  } else {
+    not_used_ = "register_buffers not used because " + buffer->why_not();
+  }
   return buffer;
 }
 

@@ -236,6 +236,7 @@ ncclResult_t ncclCommWindowRegister(ncclComm_t comm, void* memory, std::size_t s
   if (result != ncclSuccess) return result;
   if (!meet(*comm->clique, comm->rank, {{Function::kRegister, size}})) return ncclRemoteError;
   const std::lock_guard lock(state().mutex);
+  if (has(Trouble::Kind::kRefusedBuffers)) return ncclInvalidArgument;
   if (!has(Trouble::Kind::kNoRegistration)) *window = static_cast<ncclWindow_t>(memory);
   return ncclSuccess;
 }

@@ -28,6 +28,7 @@ class Trouble {
     kFailingLaunches,  ///< collectives return an error
     kSlowClosing,      ///< ncclCommDestroy() does not return
     kHangingAborts,    ///< ncclCommAbort() does not return
+    kRefusedBuffers,   ///< ncclCommWindowRegister() calls its argument invalid
     kNoRegistration,   ///< ncclCommWindowRegister() has no effect, as without NVLink
   };
   explicit Trouble(Kind kind);
