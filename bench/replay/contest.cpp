@@ -28,6 +28,7 @@ class Contest {
   Contest(ControlPlane& control, Replayer* replayer, const std::vector<Contestant>& contestants,
           const ContestSettings& settings, const ContestObserver& observer)
       : ranks_(control, replayer, settings.pace, settings.stop_requested),
+        common_(replayer),
         contestants_(contestants),
         settings_(settings),
         observer_(observer),
@@ -45,6 +46,7 @@ class Contest {
     measure();
     for (std::size_t i = 0; i < contestants_.size() && !ranks_.interrupted(); ++i) {
       compare_launches(i);
+      repeat_compute_alone(i);
       record_spans(i);
     }
     // Behind all else: what records may go on slowing the device down.
@@ -70,7 +72,8 @@ class Contest {
 
   // Of everything that comes behind the measured blocks.
   [[nodiscard]] Nanoseconds closing_time(std::size_t i) const {
-    return span_time(i) * (settings_.watch_activity ? 2 : 1) +
+    return span_time(i) *
+               ((settings_.watch_activity ? 2 : 1) + (settings_.alone_in_turns ? 1 : 0)) +
            (settings_.graphs ? 2 * kLaunchRounds * estimates_[i] * half_block(i) : 0);
   }
 
@@ -97,7 +100,12 @@ class Contest {
     observer_({i, phase, std::min(time_left, std::max(ranks_.remaining(), 0.0))}, result_);
   }
 
-  void set_phase(std::size_t i, const char* phase) {
+  [[nodiscard]] Replayer* replayer_of(std::size_t i) const {
+    return contestants_[i].replayer != nullptr ? contestants_[i].replayer : common_;
+  }
+
+  void turn_to(std::size_t i, const char* phase) {
+    ranks_.use(replayer_of(i));
     ranks_.control().set_phase(fmt::format("{}, {}", contestants_[i].label, phase));
   }
 
@@ -116,7 +124,7 @@ class Contest {
     if (ranks_.replayer() == nullptr) return;
     alone_ = ranks_.replayer()->prepare_compute_alone();
     for (std::size_t i = 0; i < contestants_.size(); ++i) {
-      plans_[i] = ranks_.replayer()->prepare(contestants_[i].plan);
+      plans_[i] = replayer_of(i)->prepare(contestants_[i].plan);
     }
   }
 
@@ -128,7 +136,7 @@ class Contest {
   // One iteration with known gradients; its length is the first estimate. A wrong sum fails the
   // contestant on all ranks.
   void verify(std::size_t i) {
-    set_phase(i, "verifying");
+    turn_to(i, "verifying");
     const std::string& before = contestants_[i].failure;
     if (before.empty() && ranks_.remaining() <= 0) return end_for_budget(i);
     Lockstep::Verified verified =
@@ -148,15 +156,25 @@ class Contest {
 
   void measure_compute_alone() {
     ranks_.control().set_phase(fmt::format("{}, compute alone", settings_.title));
+    ranks_.use(common_);
     (void)ranks_.run_block(alone_, 1);
     if (settings_.graphs && ranks_.replayer() != nullptr) ranks_.replayer()->capture(alone_);
     result_.compute_alone_ns = ranks_.run_block(alone_, ranks_.block());
   }
 
+  void repeat_compute_alone(std::size_t i) {
+    if (!settings_.alone_in_turns || result_.contestants[i].samples_ns.empty() ||
+        ranks_.remaining() < 2 * span_time(i))
+      return;
+    ranks_.use(common_);
+    const auto block = ranks_.run_block(alone_, kSpanIterations);
+    result_.compute_alone_ns.insert(result_.compute_alone_ns.end(), block.begin() + 1, block.end());
+  }
+
   void warm_up(std::size_t i) {
     ContestantResult& result = result_.contestants[i];
     if (!result.verified) return;
-    set_phase(i, "warming up");
+    turn_to(i, "warming up");
     std::vector<double> medians;
     Warmup verdict = Warmup::kGoOn;
     while (verdict == Warmup::kGoOn && !ranks_.interrupted() &&
@@ -196,12 +214,12 @@ class Contest {
 
   void measure_block(std::size_t i) {
     ContestantResult& result = result_.contestants[i];
-    set_phase(i, "measuring");
-    const LinkCounts before = link_counts();
+    turn_to(i, "measuring");
+    const LinkCounts before = link_counts(i);
     const auto wanted =
         settings_.stopping.max_iterations - static_cast<int>(result.samples_ns.size());
     const auto block = ranks_.run_block(plans_[i], std::min(block_for(i), wanted));
-    const LinkCounts after = link_counts();
+    const LinkCounts after = link_counts(i);
     result.link.collectives += after.collectives - before.collectives;
     result.link.overran += after.overran - before.overran;
     result.samples_ns.insert(result.samples_ns.end(), block.begin(), block.end());
@@ -213,7 +231,8 @@ class Contest {
     report(i, "measuring", time_left());
   }
 
-  [[nodiscard]] LinkCounts link_counts() const {
+  [[nodiscard]] LinkCounts link_counts(std::size_t i) const {
+    if (contestants_[i].link != nullptr) return contestants_[i].link->counts();
     return settings_.link_counts ? settings_.link_counts() : LinkCounts{};
   }
 
@@ -233,7 +252,7 @@ class Contest {
     ContestantResult& result = result_.contestants[i];
     if (!settings_.graphs || result.samples_ns.empty()) return;
     if (ranks_.remaining() < closing_time(i)) return;
-    set_phase(i, "comparing launches");
+    turn_to(i, "comparing launches");
     std::vector<Nanoseconds> graphs;
     std::vector<Nanoseconds> pieces;
     for (int round = 0; round < kLaunchRounds; ++round) {
@@ -255,7 +274,7 @@ class Contest {
   void record_spans(std::size_t i) {
     ContestantResult& result = result_.contestants[i];
     if (result.samples_ns.empty() || ranks_.remaining() < span_time(i)) return;
-    set_phase(i, "recording spans");
+    turn_to(i, "recording spans");
     RankStamps mine{ranks_.control().rank(), ranks_.control().sample_clock(), {}, {}};
     ranks_.control().barrier();
     if (ranks_.replayer() != nullptr) {
@@ -279,7 +298,7 @@ class Contest {
     ContestantResult& result = result_.contestants[i];
     if (!settings_.watch_activity || !result.breakdown) return;
     if (ranks_.remaining() < span_time(i)) return;
-    set_phase(i, "recording activity");
+    turn_to(i, "recording activity");
     const auto observed = [this](PreparedPlan& plan) {
       return observe(ranks_, settings_.watch_activity, plan, kSpanIterations);
     };
@@ -309,6 +328,7 @@ class Contest {
   }
 
   Lockstep ranks_;
+  Replayer* const common_;
   const std::vector<Contestant>& contestants_;
   const ContestSettings& settings_;
   const ContestObserver& observer_;

@@ -26,6 +26,9 @@ struct Contestant {
   MergePlan plan;
   std::uint64_t hash = 0;  ///< of (plan, tensor sizes, compressor): compared across ranks
   std::string failure{};   ///< why it failed before, on all ranks; such a one is not run
+  /// Where it has a communicator of its own: what stands for the contest's replayer and link.
+  Replayer* replayer = nullptr;
+  const EmulatedLink* link = nullptr;
 };
 
 struct ContestSettings {
@@ -38,6 +41,8 @@ struct ContestSettings {
   std::function<LinkCounts()> link_counts;  ///< of this rank's emulated link; empty without one
   bool graphs = false;           ///< iterations are launched as graphs, where the device has them
   WatchActivity watch_activity;  ///< empty: the device is not asked what it did
+  /// Compute alone is measured again before each pass of spans, for those who compare the two.
+  bool alone_in_turns = false;
 };
 
 struct ContestantResult {

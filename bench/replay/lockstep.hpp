@@ -46,6 +46,8 @@ class Lockstep {
 
   [[nodiscard]] ControlPlane& control() { return control_; }
   [[nodiscard]] Replayer* replayer() const { return replayer_; }
+  /// What runs plans from now on.
+  void use(Replayer* replayer) { replayer_ = replayer; }
   /// Iterations in a block that is not cut.
   [[nodiscard]] int block() const { return pace_.block; }
   /// In one whose iterations take so long, cut to the limit and to `most`: two at least where
