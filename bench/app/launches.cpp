@@ -33,8 +33,10 @@ std::string spread_table(const nlohmann::json& comparison) {
       medians.push_back(median_ns.is_null() ? "-"
                                             : fmt::format("{:.1f}", median_ns.get<double>() / 1e6));
     }
+    std::string strategy = entry["strategy"];
+    if (entry.contains("sweep")) strategy += " " + entry["sweep"].get<std::string>();
     rows.push_back(
-        {entry["workload"].get<std::string>(), entry["strategy"].get<std::string>(),
+        {entry["workload"].get<std::string>(), strategy,
          fmt::format("{}", entry["ranks"].get<int>()), fmt::format("{}", fmt::join(medians, "  ")),
          entry["spread"].is_null() ? "-"
                                    : fmt::format("{:.2f} %", entry["spread"].get<double>() * 100)});
@@ -70,6 +72,7 @@ nlohmann::json compare_launches(const std::vector<nlohmann::json>& results) {
                      {"ranks", first["ranks"]},
                      {"medians_ns", medians},
                      {"spread", spread}});
+    if (first.contains("sweep")) cases.back()["sweep"] = first["sweep"];
   }
   return {{"schema", kLaunchesSchema}, {"launches", results.size()}, {"cases", cases}};
 }

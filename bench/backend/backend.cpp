@@ -2,10 +2,14 @@
 #include "bench/backend/backend.hpp"
 
 #include "bench/backend/gpu_module.hpp"
+#include "bench/core/error.hpp"
 #include "bench/prepare/device_rules.hpp"
 #include "bench/result/environment.hpp"
 
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
+
+#include <cstdlib>
 
 namespace mergewise {
 
@@ -29,8 +33,19 @@ void check_device(const std::string& device) {
   if (device == "cuda") (void)load_gpu_module().devices();
 }
 
+void check_sweep_variables(const RunConfig& config) {
+  if (config.nccl_sweep.empty() || config.link) return;
+  for (const char* name : {"NCCL_MIN_CTAS", "NCCL_MAX_CTAS", "NCCL_CTA_POLICY"}) {
+    if (std::getenv(name) == nullptr) continue;
+    throw InputError(fmt::format(
+        "{}: {} would override the settings of 'nccl_sweep': unset it, in nccl.conf too",
+        config.source.string(), name));
+  }
+}
+
 void check_back_end(const RunConfig& config) {
   check_device_rules(config);
+  check_sweep_variables(config);
   check_device(config.device);
   if (config.activity) (void)load_activity_module();
 }

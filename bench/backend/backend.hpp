@@ -53,6 +53,8 @@ class Backend {
                                            const NetworkOptions& network,
                                            const std::optional<LinkModel>& link,
                                            int link_ranks) = 0;
+  /// What NCCL is told for the connections that are made from now on; nothing where there is none.
+  virtual void tune(const RunConfig::Nccl& /*nccl*/) {}
   /// Marks on the communication stream which group is in flight, for verdicts.
   [[nodiscard]] virtual Replayer::GroupHook mark_groups(ControlPlane& control) = 0;
 
@@ -101,5 +103,7 @@ struct GpuOptions {
 void check_device(const std::string& device);
 /// The same for a config's, after an InputError for what does not go with it.
 void check_back_end(const RunConfig& config);
+/// Throws InputError where a variable of NCCL would make all settings of a sweep the same.
+void check_sweep_variables(const RunConfig& config);
 
 }  // namespace mergewise

@@ -119,6 +119,7 @@ class GpuBackend final : public Backend {
     }
     return connection;
   }
+  void tune(const RunConfig::Nccl& nccl) override { nccl_ = nccl_options(nccl); }
   // NCCL's failures name the collective instead: a mark on the stream would be measured with it.
   [[nodiscard]] Replayer::GroupHook mark_groups(ControlPlane& /*control*/) override { return {}; }
 
@@ -154,7 +155,7 @@ class GpuBackend final : public Backend {
  private:
   std::unique_ptr<CudaDevice> device_;
   const GemmPrecision precision_;
-  const NcclOptions nccl_;
+  NcclOptions nccl_;
   ActivityModuleFunction* const watch_;  // null where it is not wanted
   const bool learns_choices_;
 };

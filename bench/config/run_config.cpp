@@ -49,16 +49,16 @@ RunConfig::Link read_link(const Node& node) {
   return link;
 }
 
-RunConfig::Nccl read_nccl(const Node& node) {
+RunConfig::Nccl read_nccl(const Node& node, RunConfig::Nccl nccl = {}) {
   node.allow_keys(
       {"min_ctas", "max_ctas", "cta_policy", "register_buffers", "uneven_shards", "merge"});
-  RunConfig::Nccl nccl;
   const auto min = node.find("min_ctas");
   const auto max = node.find("max_ctas");
   if (min) nccl.min_ctas = small_integer(*min, 0, RunConfig::Nccl::kMostCtas);
   if (max) nccl.max_ctas = small_integer(*max, 0, RunConfig::Nccl::kMostCtas);
-  if (max && nccl.max_ctas > 0 && nccl.max_ctas < nccl.min_ctas) {
-    max->fail(fmt::format("max_ctas ({}) is smaller than min_ctas ({}), expected at least as many",
+  if (nccl.max_ctas > 0 && nccl.max_ctas < nccl.min_ctas) {
+    (max ? *max : *min)
+        .fail(fmt::format("max_ctas ({}) is smaller than min_ctas ({}), expected at least as many",
                           nccl.max_ctas, nccl.min_ctas));
   }
   if (auto policy = node.find("cta_policy")) {
@@ -72,6 +72,20 @@ RunConfig::Nccl read_nccl(const Node& node) {
     nccl.merge = one_of(*merge, "way to merge", {"buffer", "group_call"});
   }
   return nccl;
+}
+
+std::vector<RunConfig::Nccl> read_nccl_sweep(const Node& node, const RunConfig::Nccl& base) {
+  constexpr std::size_t kMost = 32;  // Each keeps a communicator and the gradients on the GPU.
+  if (node.as_list().size() > kMost) {
+    node.fail(fmt::format("{} settings are given, expected at most {}; split the config",
+                          node.as_list().size(), kMost));
+  }
+  return detail::read_distinct(node, "setting", [&](const Node& entry) {
+    RunConfig::Nccl setting = read_nccl(entry, base);
+    if (setting == base)
+      entry.fail("this setting is that of 'nccl', which is measured anyway; leave it out");
+    return setting;
+  });
 }
 
 RunConfig::Iterations read_iterations(const Node& node) {
@@ -105,6 +119,9 @@ void read_settings(const Node& root, const std::filesystem::path& folder,
   if (auto node = root.find("compute")) config.compute = read_compute(*node, folder, vocabulary);
   if (auto node = root.find("link")) config.link = read_link(*node);
   if (auto node = root.find("nccl")) config.nccl = read_nccl(*node);
+  if (auto node = root.find("nccl_sweep")) {
+    config.nccl_sweep = read_nccl_sweep(*node, config.nccl.value_or(RunConfig::Nccl{}));
+  }
   if (auto node = root.find("accumulation")) {
     config.accumulation = small_integer(*node, 1, kMaxIterations);
   }
@@ -136,12 +153,14 @@ void refuse_too_many_cases(const Node& root, const RunConfig& config) {
   // enough.
   const double cases =
       static_cast<double>(config.workloads.size()) * static_cast<double>(config.strategies.size()) *
-      static_cast<double>(config.compressors.size()) * static_cast<double>(config.ranks.size());
+      static_cast<double>(config.compressors.size()) * static_cast<double>(config.ranks.size()) *
+      static_cast<double>(1 + config.nccl_sweep.size());
   if (cases > kMaxCases) {
     root.at("workloads")
-        .fail(fmt::format("workloads x strategies x compressors x ranks make {} cases, expected at "
-                          "most {}; split the config",
-                          cases, kMaxCases));
+        .fail(
+            fmt::format("workloads x strategies x compressors x ranks{} make {} cases, expected at "
+                        "most {}; split the config",
+                        config.nccl_sweep.empty() ? "" : " x settings of NCCL", cases, kMaxCases));
   }
 }
 
@@ -156,7 +175,8 @@ RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
   root.allow_keys({"name",         "workloads",  "strategies", "compressors", "ranks",
                    "device",       "collective", "compute",    "link",        "nccl",
                    "accumulation", "grad_dtype", "buffers",    "iterations",  "budget",
-                   "seed",         "deadline",   "nvtx",       "graphs",      "activity"});
+                   "seed",         "deadline",   "nvtx",       "graphs",      "activity",
+                   "nccl_sweep"});
   const std::filesystem::path folder = std::filesystem::absolute(source).parent_path();
   RunConfig config;
   config.source = source;

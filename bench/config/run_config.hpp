@@ -89,6 +89,7 @@ struct RunConfig {
     friend bool operator==(const Nccl&, const Nccl&) = default;
   };
   std::optional<Nccl> nccl;
+  std::vector<Nccl> nccl_sweep;   ///< complete settings that are measured in turns with `nccl`
   int accumulation = 1;           ///< micro-batches an iteration; only the last one communicates
   std::string buffers = "slice";  ///< slice (merging copies nothing) | copy (measures packing)
   struct Iterations {
@@ -123,6 +124,9 @@ struct RunConfig {
 /// The config as it was understood, complete with defaults, in the config file's own form: read
 /// again it gives an equal one (but for `source`).
 [[nodiscard]] nlohmann::json to_json(const RunConfig& config);
+
+/// What a setting of a sweep changes: "max_ctas=4 register_buffers=true".
+[[nodiscard]] std::string changes_of(const RunConfig::Nccl& setting, const RunConfig::Nccl& base);
 
 /// "150s", "10m", "1.5h", "500ms" or a plain number of seconds; above 0, at most 10000h. Throws
 /// InputError.

@@ -48,6 +48,18 @@ json nccl_json(const RunConfig::Nccl& nccl) {
 
 }  // namespace
 
+std::string changes_of(const RunConfig::Nccl& setting, const RunConfig::Nccl& base) {
+  const json before = nccl_json(base);
+  const json after = nccl_json(setting);
+  std::string text;
+  for (const auto& [key, value] : after.items()) {
+    if (value == before.at(key)) continue;
+    text += fmt::format("{}{}={}", text.empty() ? "" : " ", key,
+                        value.is_string() ? value.get<std::string>() : value.dump());
+  }
+  return text;
+}
+
 json to_json(const RunConfig& config) {
   json object = {
       {"name", config.name},
@@ -77,6 +89,9 @@ json to_json(const RunConfig& config) {
   };
   if (config.link) object["link"] = link_json(*config.link);
   if (config.nccl) object["nccl"] = nccl_json(*config.nccl);
+  if (!config.nccl_sweep.empty()) {
+    object["nccl_sweep"] = detail::json_list(config.nccl_sweep, nccl_json);
+  }
   if (config.budget_ns > 0) object["budget"] = duration_text(config.budget_ns);
   return object;
 }

@@ -21,6 +21,8 @@ std::vector<Objection> host_objections(const RunConfig& config) {
       only("priority", config.compute.priority, "normal"),
       {config.nccl.has_value(),
        "'nccl' does not go with 'device: cpu', which has Gloo: leave it out"},
+      {!config.nccl_sweep.empty(),
+       "'nccl_sweep' does not go with 'device: cpu', which has Gloo: leave it out"},
       {config.graphs, "'graphs' does not go with 'device: cpu': leave it out"},
       {config.activity, "'activity' does not go with 'device: cpu': leave it out"},
       {config.link && config.link->ranks > 0,
@@ -29,12 +31,9 @@ std::vector<Objection> host_objections(const RunConfig& config) {
   };
 }
 
-std::vector<Objection> gpu_objections(const RunConfig& config) {
+std::vector<Objection> setting_objections(const RunConfig& config) {
   const RunConfig::Nccl nccl = config.nccl.value_or(RunConfig::Nccl{});
   const bool apart = nccl.merge == "group_call";
-  RunConfig::Nccl emulated;  // what an emulated link can take of it
-  emulated.max_ctas = nccl.max_ctas;
-  emulated.merge = nccl.merge;
   const std::size_t sets =
       config.workloads.size() * config.ranks.size() * config.compressors.size();
   return {
@@ -44,7 +43,7 @@ std::vector<Objection> gpu_objections(const RunConfig& config) {
       {config.link && (config.link->ranks == 0 || config.ranks != std::vector<int>{1}),
        "a 'link' is emulated on GPUs only where a single one stands for several, expected "
        "'ranks: [1]' and in 'link' how many, such as 'ranks: 8'"},
-      {config.link && nccl != emulated,
+      {config.link && !can_be_emulated(nccl),
        "over an emulated 'link' NCCL sends nothing: of 'nccl' only max_ctas and merge can be set"},
       {config.compute.mode == "timed" && config.compute.precision != "fp32",
        "'precision' is that of real work: add 'mode: gemm' to 'compute', or leave it out"},
@@ -68,7 +67,24 @@ std::vector<Objection> gpu_objections(const RunConfig& config) {
   };
 }
 
+std::vector<Objection> gpu_objections(const RunConfig& config) {
+  std::vector<Objection> all = setting_objections(config);
+  RunConfig swept = config;
+  swept.link.reset();  // What an emulated link cannot do of a sweep is skipped, not refused.
+  for (std::size_t i = 0; i < config.nccl_sweep.size(); ++i) {
+    swept.nccl = config.nccl_sweep[i];
+    for (const auto& [holds, text] : setting_objections(swept)) {
+      all.push_back({holds, fmt::format("in setting {} of 'nccl_sweep', {}", i + 1, text)});
+    }
+  }
+  return all;
+}
+
 }  // namespace
+
+bool can_be_emulated(const RunConfig::Nccl& nccl) {
+  return nccl == RunConfig::Nccl{.max_ctas = nccl.max_ctas, .merge = nccl.merge};
+}
 
 const std::vector<DeviceRules>& device_rules() {
   static const std::vector<DeviceRules> kRules{

@@ -28,4 +28,7 @@ struct DeviceRules {
 /// Throws InputError, naming the config's file, for the first key that does not go with its device.
 void check_device_rules(const RunConfig& config);
 
+/// Whether it sets only what a single GPU on an emulated link can show.
+[[nodiscard]] bool can_be_emulated(const RunConfig::Nccl& nccl);
+
 }  // namespace mergewise

@@ -26,6 +26,9 @@ namespace mergewise {
 
 inline constexpr const char* kResultSchema = "mergewise/result/1";
 
+/// The setting of a sweep that is the config's `nccl` itself.
+inline constexpr const char* kUnswept = "unchanged";
+
 enum class CaseStatus { kOk, kPartial, kFailed, kSkipped };
 [[nodiscard]] const char* name_of(CaseStatus status);  ///< "ok", "partial", "failed", "skipped"
 
@@ -117,6 +120,9 @@ struct CaseRecord {
   std::vector<MeasuredSpan> spans;  ///< of one iteration, rank 0 (all ranks in trace.json)
   Timeline predicted;
   std::vector<std::string> flags;  ///< see docs/result.md
+  std::string
+      sweep;  ///< in a sweep of NCCL's settings: kUnswept, or what this one changes; else ""
+  std::string not_used;  ///< a setting that had no effect, and why; else ""
 };
 
 struct Result {

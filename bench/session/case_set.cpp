@@ -146,8 +146,11 @@ std::vector<Contestant> contestants_of(const CaseSet& set) {
   std::vector<Contestant> contestants;
   for (const PlannedStrategy& strategy : set.strategies) {
     contestants.push_back(
-        {fmt::format("{} / {}, {}", title_of(set), strategy.strategy, counted(set.ranks, "rank")),
+        {fmt::format("{} / {}, {}", title_of(set), strategy.label(), counted(set.ranks, "rank")),
          strategy.planned.plan, strategy.hash, strategy.failure});
+    if (!strategy.swept) continue;
+    contestants.back().replayer = strategy.swept->replayer;
+    contestants.back().link = strategy.swept->link;
   }
   return contestants;
 }

@@ -21,6 +21,15 @@
 
 namespace mergewise {
 
+/// The setting of a sweep that a case runs with, where that is not the config's own.
+struct SweptCase {
+  std::string changes;
+  std::string communicator{};  ///< these two stand for those of the set
+  std::string not_used{};
+  Replayer* replayer = nullptr;  ///< these two as Contestant has them
+  const EmulatedLink* link = nullptr;
+};
+
 struct PlannedStrategy {
   std::string strategy;
   PlannedCase planned;
@@ -29,6 +38,12 @@ struct PlannedStrategy {
   bool cut_short = false;                   ///< the search, by the budget
   std::string failure{};                    ///< of a plan that the search tried: fails the case
   std::optional<CompressionError> error{};  ///< on rank 0, of a compressor
+  std::optional<SweptCase> swept{};
+
+  /// For people: the id, and what a sweep changes.
+  [[nodiscard]] std::string label() const {
+    return swept ? strategy + " " + swept->changes : strategy;
+  }
 };
 
 /// Planned, but not measured.
@@ -60,6 +75,8 @@ struct CaseSet {
   std::vector<PlannedStrategy> strategies;  ///< that are measured against each other
   std::vector<LeftOut> left_out;
   std::string communicator;  ///< its description; "" on ranks that take no part
+  std::string not_used;      ///< as Communicator::not_used()
+  bool sweeps = false;       ///< some of its cases have other settings of NCCL
   std::optional<LinkModel> link;
   bool timed = true;               ///< compute holds times instead of working: the tax cannot show
   bool graphs = false;             ///< of compute alone too, but not of spans: nor can it then

@@ -4,6 +4,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/untimed.hpp"
+#include "bench/session/sweep_table.hpp"
 
 #include <fmt/format.h>
 
@@ -28,6 +29,7 @@ std::string share(Nanoseconds part, Nanoseconds whole) {
 
 // What only GPUs tell.
 void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
+  if (!record.not_used.empty()) remarks.push_back(record.not_used);
   if (record.account && record.account->device.iteration_ns > 0) {
     const Overlap& device = record.account->device;
     remarks.push_back(share(device.hidden_ns(), device.busy_ns) + " hidden by the GPU's records");
@@ -86,6 +88,7 @@ double order_key(const CaseRecord& record) {
 }
 
 std::string time_table(std::vector<CaseRecord> set) {
+  std::erase_if(set, is_swept);
   std::stable_sort(set.begin(), set.end(), [](const CaseRecord& a, const CaseRecord& b) {
     return order_key(a) < order_key(b);
   });
@@ -103,6 +106,8 @@ std::string verdict_table(const std::vector<CaseRecord>& set) {
     rows.push_back(
         {record.strategy,
          ok ? "verified" : fmt::format("{}: {}", name_of(record.status), record.reason)});
+    if (is_swept(record)) rows.back()[0] += " " + record.sweep;
+    if (!record.not_used.empty()) rows.back()[1] += "; " + record.not_used;
   }
   return format_table({"strategy", "sums"}, rows, 2);
 }
@@ -121,7 +126,7 @@ std::string ranking(const std::vector<CaseRecord>& cases) {
     text += fmt::format("{}, batch {}, {}, compressor {} ({})\n{}\n", set[0].workload, set[0].batch,
                         counted(set[0].ranks, "rank"), set[0].compressor,
                         untimed.value_or("times in ms"),
-                        untimed ? verdict_table(set) : time_table(set));
+                        untimed ? verdict_table(set) : time_table(set) + sweep_tables(set));
     begin = end;
   }
   return text;

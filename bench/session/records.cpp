@@ -97,6 +97,17 @@ void count(CompressionRecord& record, const MessageTotals& totals) {
   record.message_bytes = static_cast<double>(totals.bytes) / static_cast<double>(totals.iterations);
 }
 
+// Costs were calibrated with the unchanged setting, and predict nothing about another.
+void set_swept(CaseRecord& record, const SweptCase& swept) {
+  record.sweep = swept.changes;
+  record.communicator = swept.communicator;
+  record.not_used = swept.not_used;
+  record.predicted = {};
+  record.predicted_ns.reset();
+  record.optimal_ns.reset();
+  record.probes.clear();
+}
+
 // What is known before anything is measured.
 CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   CaseRecord record;
@@ -118,6 +129,9 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   record.optimal_ns = strategy.planned.optimal_ns;
   record.within_optimal = make_strategy(strategy.strategy)->within_optimal();
   record.probes = strategy.probes;
+  record.not_used = set.not_used;
+  if (set.sweeps) record.sweep = kUnswept;
+  if (strategy.swept) set_swept(record, *strategy.swept);
   return record;
 }
 
@@ -180,7 +194,7 @@ std::vector<TraceCase> make_traces(const CaseSet& set, const ContestResult& cont
   const auto untimed = why_untimed(set.flags);
   for (std::size_t i = 0; i < set.strategies.size(); ++i) {
     if (contest.contestants[i].spans.empty()) continue;
-    traces.push_back({fmt::format("{} {}, {}{}", title_of(set), set.strategies[i].strategy,
+    traces.push_back({fmt::format("{} {}, {}{}", title_of(set), set.strategies[i].label(),
                                   counted(set.ranks, "rank"), untimed ? ": " + *untimed : ""),
                       contest.contestants[i].spans, set.strategies[i].planned.timeline});
   }
@@ -192,6 +206,8 @@ std::vector<std::string> order_of(const CaseSet& set, const ContestResult& conte
   for (const std::size_t i : contest.order) {
     order.push_back(fmt::format("{}/{}/{}/{}", set.workload, set.strategies[i].strategy,
                                 label_of(set.compressor), set.ranks));
+    const auto& swept = set.strategies[i].swept;
+    if (set.sweeps) order.back() += "/" + (swept ? swept->changes : kUnswept);
   }
   return order;
 }

@@ -35,9 +35,9 @@ std::string boot_id() {
   return id;
 }
 
-Buffers buffers_of(const RunConfig& config) {
+Buffers buffers_of(const RunConfig& config, const RunConfig::Nccl& nccl) {
   if (config.buffers == "copy") return Buffers::kCopy;
-  return config.nccl && config.nccl->merge == "group_call" ? Buffers::kApart : Buffers::kSlice;
+  return nccl.merge == "group_call" ? Buffers::kApart : Buffers::kSlice;
 }
 
 std::string running_medians(const CaseSet& set, const ContestResult& so_far) {
@@ -47,7 +47,7 @@ std::string running_medians(const CaseSet& set, const ContestResult& so_far) {
     const ContestantResult& measured = so_far.contestants[i];
     const auto& samples = measured.samples_ns.empty() ? measured.warmup_ns : measured.samples_ns;
     if (samples.empty()) continue;
-    text += fmt::format("{}{} {}", text.empty() ? "" : "  ", set.strategies[i].strategy,
+    text += fmt::format("{}{} {}", text.empty() ? "" : "  ", set.strategies[i].label(),
                         human_time(median(samples)));
   }
   return text;
@@ -133,7 +133,10 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   if (found != known.end()) cost = found->second;
   compress_set(set, compressor, cost, config_.seed);
   if (compressor.id != "none") set.profile_key += "/" + label_of(compressor);
-  if (group.communicator() != nullptr) set.communicator = group.communicator()->description();
+  if (group.communicator() != nullptr) {
+    set.communicator = group.communicator()->description();
+    set.not_used = group.communicator()->not_used();
+  }
   set.link = link_;
   set.timed = timed_;
   set.graphs = config_.graphs;
@@ -166,43 +169,51 @@ void Session::measure_errors(CaseSet& set) const {
   }
 }
 
+Replay Session::make_replay(const LoadedWorkload& loaded, const ChoiceConfig& compressor,
+                            Compute& compute, Communicator& communicator,
+                            const RunConfig::Nccl& nccl) {
+  Replay replay;
+  if (compressor.id != "none") {
+    replay.coder =
+        backend_.make_compressor(compressor_spec(compressor.id, compressor.options, config_.seed));
+  }
+  replay.replayer = std::make_unique<Replayer>(
+      backend_.device(), communicator, compute, loaded.tensor_bytes(), buffers_of(config_, nccl),
+      backend_.mark_groups(control_), make_iteration(loaded.workload, timed_, config_.accumulation),
+      Compression{replay.coder.get(), loaded.vectors()});
+  replay.replayer->set_ranges(Ranges(range_level(config_.nvtx), control_.rank()));
+  return replay;
+}
+
 bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfig& compressor,
                       std::size_t sets_left) {
   Workload workload = loaded.workload;
   const RankGroup& group = groups_.at(ranks);
   announce(fmt::format("{}, {}: preparing", workload.name, counted(ranks, "rank")));
-  std::unique_ptr<Compute> compute;
-  std::unique_ptr<StreamCompressor> coder;  // null: gradients are sent as they are
-  std::unique_ptr<Replayer> replayer;
-  if (takes_part(ranks)) {
-    compute = make_compute(backend_, workload, timed_);
-    if (compressor.id != "none") {
-      coder = backend_.make_compressor(
-          compressor_spec(compressor.id, compressor.options, config_.seed));
-    }
-    replayer = std::make_unique<Replayer>(backend_.device(), *group.communicator(), *compute,
-                                          loaded.tensor_bytes(), buffers_of(config_),
-                                          backend_.mark_groups(control_),
-                                          make_iteration(workload, timed_, config_.accumulation),
-                                          Compression{coder.get(), loaded.vectors()});
-    replayer->set_ranges(Ranges(range_level(config_.nvtx), control_.rank()));
-  }
+  const auto compute = takes_part(ranks) ? make_compute(backend_, workload, timed_) : nullptr;
+  const auto replay_over = [&](Communicator* communicator, const RunConfig::Nccl& nccl) {
+    return communicator == nullptr ? Replay{}
+                                   : make_replay(loaded, compressor, *compute, *communicator, nccl);
+  };
+  const Replay replay = replay_over(group.communicator(), gpu_options(config_).nccl);
+  Replayer* const replayer = replay.replayer.get();
   if (!timed_) {
-    use_measured_times(workload, measure_layers(control_, replayer.get(), kLayerIterations));
+    use_measured_times(workload, measure_layers(control_, replayer, kLayerIterations));
   }
   CaseSet set = describe_set(loaded, workload, ranks, compressor);
   if (!add_packing(set.profile, ranks, loaded.total_bytes())) return false;
   plan_strategies(set, config_.strategies,
-                  shortlist_ > 0 ? Searcher{} : searcher(set, replayer.get(), sets_left));
+                  shortlist_ > 0 ? Searcher{} : searcher(set, replayer, sets_left));
   if (stopped_searching_) return false;
   if (shortlist_ > 0) keep_best(set, shortlist_);
   measure_errors(set);
+  const std::vector<Replay> swept = add_swept_cases(set, sweep_, replay_over);
   add_to_book(set, loaded.costs.all_reduce ? std::vector<Calibration>{} : group.calibrations);
 
   ContestSettings settings = contest_settings(group, set.strategies.size(), sets_left);
   settings.title = fmt::format("{}, {}", title_of(set), counted(ranks, "rank"));
   const ContestResult contest =
-      run_contest(control_, replayer.get(), contestants_of(set), settings,
+      run_contest(control_, replayer, contestants_of(set), settings,
                   [&](const ContestProgress& progress, const ContestResult& so_far) {
                     observe(set, progress, so_far);
                   });
@@ -276,6 +287,7 @@ ContestSettings Session::contest_settings(const RankGroup& group, std::size_t co
   }
   settings.stop_requested = stop_requested;
   settings.graphs = config_.graphs;
+  settings.alone_in_turns = !sweep_.empty();
   if (config_.activity) {
     settings.watch_activity = [this](Stream& compute, Stream& communication) {
       return backend_.watch(compute, communication);
@@ -291,7 +303,7 @@ void Session::observe(const CaseSet& set, const ContestProgress& progress,
                       const ContestResult& so_far) {
   if (book_ == nullptr) return;
   book_->update_partial(make_records(set, so_far, block(), config_.seed));
-  const std::string& strategy = set.strategies[progress.contestant].strategy;
+  const std::string strategy = set.strategies[progress.contestant].label();
   // While measuring, the strategy changes with every block: on a terminal only the running medians
   // show that.
   const std::string where =

@@ -11,6 +11,7 @@
 #include "bench/session/progress.hpp"
 #include "bench/session/rank_group.hpp"
 #include "bench/session/result_book.hpp"
+#include "bench/session/sweep.hpp"
 
 #include <map>
 #include <memory>
@@ -46,6 +47,9 @@ class Session {
   [[nodiscard]] std::vector<Collective> wanted_collectives() const;
   [[nodiscard]] Bytes largest_gathered(int ranks, Bytes largest) const;
   [[noreturn]] void refuse_budget(const std::string& what, int ranks) const;
+  [[nodiscard]] Replay make_replay(const LoadedWorkload& loaded, const ChoiceConfig& compressor,
+                                   Compute& compute, Communicator& communicator,
+                                   const RunConfig::Nccl& nccl);
   [[nodiscard]] bool run_set(const LoadedWorkload& loaded, int ranks,
                              const ChoiceConfig& compressor, std::size_t sets_left);
   [[nodiscard]] CaseSet describe_set(const LoadedWorkload& loaded, const Workload& workload,
@@ -77,8 +81,9 @@ class Session {
   Stamp begin_;
   int local_ranks_ = 1;  // on this host
   std::optional<LinkModel> link_;
-  std::map<int, RankGroup> groups_;  // by number of ranks
-  bool stopped_searching_ = false;   // by a signal
+  std::map<int, RankGroup> groups_;     // by number of ranks
+  std::vector<SweptConnection> sweep_;  // of the number that is being measured
+  bool stopped_searching_ = false;      // by a signal
 };
 
 }  // namespace mergewise

@@ -17,7 +17,13 @@ bool Session::prepare_group(int ranks) {
   announce(fmt::format("connecting {}", counted(ranks, "rank")));
   RankGroup& group = groups_[ranks];
   group.ranks = config_.link && config_.link->ranks > 0 ? config_.link->ranks : ranks;
-  group.connection = backend_.connect(control_, ranks, network_, link_, group.ranks);
+  const auto connect = [&](const RunConfig::Nccl& nccl) {
+    backend_.tune(nccl);
+    return backend_.connect(control_, ranks, network_, link_, group.ranks);
+  };
+  sweep_.clear();
+  group.connection = connect(gpu_options(config_).nccl);
+  sweep_ = connect_sweep(config_, connect);
   Bytes largest = 0;
   for (const LoadedWorkload& workload : workloads_) {
     if (!workload.costs.all_reduce) largest = std::max(largest, workload.total_bytes());
