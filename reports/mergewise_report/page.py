@@ -4,13 +4,14 @@
 import json
 from dataclasses import dataclass, field
 
-from mergewise_report import compression, gpu, metrics, simulation, tables, units, untimed, words
+from mergewise_report import compression, gpu, metrics, overlap, simulation, tables, units, untimed, words
 from mergewise_report.figures import (
     bars,
     canvas,
     compressing,
     fit,
     labels,
+    overlap_tax,
     prediction,
     samples,
     timeline,
@@ -84,6 +85,7 @@ class RunView:
     compression: list = field(default_factory=list)
     simulation: object = None
     sections_left_out: int = 0
+    sweeps: list = field(default_factory=list)  # (id, overlap.Sweep, renditions)
     verdicts: list = field(default_factory=list)  # of the cases whose times are not shown
 
 
@@ -107,7 +109,8 @@ def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
 
 
 def _run(whole, ident, left, errors):
-    result = untimed.timed_part(whole)
+    timed = untimed.timed_part(whole)
+    result = overlap.unswept(timed)
     views = []
     found = metrics.settings(result)
     shown = found if not result.simulated or len(found) <= MOST_SIMULATED_SECTIONS else []
@@ -120,6 +123,7 @@ def _run(whole, ident, left, errors):
         result=whole,
         started=tables.moment(result.started),
         banners=words.banners(whole),
+        sweeps=list(_sweeps(timed, ident)),
         verdicts=untimed.verdicts(whole),
         sections=views,
         calibrations=_calibrations(result, ident),
@@ -133,6 +137,13 @@ def _run(whole, ident, left, errors):
         simulation=simulation.view(result, ident, errors) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
     )
+
+
+def _sweeps(result, ident):
+    for index, sweep in enumerate(overlap.sweeps(result)):
+        own = f"{ident}o{index + 1}"
+        drawn = overlap_tax.drawable(sweep) and index < MOST_SECTIONS_WITH_FIGURES
+        yield own, sweep, canvas.renditions(overlap_tax, sweep, f"{own}-bars", canvas.WIDE) if drawn else None
 
 
 def _compression(one, ident):

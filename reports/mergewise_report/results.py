@@ -120,6 +120,8 @@ class Case:
     account: gpu.Account | None = None
     launches: gpu.Launches | None = None
     within_optimal: bool = True  # else it may end in the next forward pass, and beat `optimal`
+    sweep: str = ""  # its setting in a sweep of NCCL's
+    not_used: str = ""
 
 
 @dataclass(frozen=True)
@@ -238,6 +240,8 @@ def _case(node):
         account=_optional(node.get("account"), gpu.account),
         launches=_optional(node.get("launches"), gpu.launches),
         within_optimal=_within_optimal(node),
+        sweep=node.get("sweep").text(),
+        not_used=node.get("not_used").text(),
     )
 
 

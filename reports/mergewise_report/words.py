@@ -54,6 +54,8 @@ def notes(row, simulated=False):
             found.append(f"only {plural(case.summary.count or 0, 'sample')}")
     if note := gpu.launch_note(case):
         found.append(note)
+    if case.not_used:
+        found.append(case.not_used)
     found += _about_plan(case)
     if row.same_plan_as:
         found.append(f"same plan as {row.same_plan_as}")

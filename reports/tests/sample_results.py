@@ -240,6 +240,19 @@ def compressed():
     return result
 
 
+def nccl_sweep(link=None):
+    """Made-up times of one plan: with more CTAs the transfer is shorter and the computation slower."""
+    document = make_result(link=None)
+    first, document["cases"] = document["cases"][2], []
+    for setting, transfer, tax, median in [("unchanged", 8, 9, 111), ("max_ctas=1", 60, 0.5, 130), ("max_ctas=4", 18, 2, 105),
+                                           ("max_ctas=8", 11, 4, 105.5), ("register_buffers=true", 8, 8, 110)]:
+        document["cases"].append(first | {
+            "sweep": setting, "compute_alone_ns": 100e6, "tax_ns": tax * 1e6, "link": link, "ranks": 1 if link else 4,
+            "breakdown": first["breakdown"] | {"busy_ns": transfer * 1e6},
+            "summary": first["summary"] | {"median_ns": median * 1e6, "low_ns": median * 0.99e6, "high_ns": median * 1.01e6}})
+    return document
+
+
 def troubled():
     """A run where everything that can be said of a case is said once."""
     result = make_result(noise=0.02)

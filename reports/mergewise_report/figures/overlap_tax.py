@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Bars for each setting of a sweep: its transfer beside its compute slowdown, and the iteration that both make."""
+
+from dataclasses import dataclass
+
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from mergewise_report.figures import canvas
+from mergewise_report.overlap import Setting, Sweep
+from mergewise_report.units import duration, percent, shorten
+
+_THICK, _HEAD, _VALUE = 12, 26, 92
+
+
+@dataclass(frozen=True)
+class _Panel:
+    title: str
+    colour: str
+    values: list[float | None]
+    texts: list[str]
+    is_total: bool = False
+
+
+def _measured(sweep: Sweep) -> list[Setting]:
+    return [one for one in sweep.settings if one.total_ns is not None]
+
+
+def _panels(sweep: Sweep) -> list[_Panel]:
+    rows = _measured(sweep)
+    slowdowns = [one.slowdown for one in rows]
+    panels = [_Panel("compute slowdown", "tax", slowdowns, [percent(value, signed=True) for value in slowdowns])]
+    if sweep.sends:
+        transfers, totals = [one.transfer_ns for one in rows], [one.total_ns for one in rows]
+        panels.insert(0, _Panel("transfer", "transfer", transfers, [duration(value) for value in transfers]))
+        panels.append(_Panel("iteration", "compute", totals, [duration(value, 4) for value in totals], is_total=True))
+    return [panel for panel in panels if any(value is not None for value in panel.values)]
+
+
+def drawable(sweep: Sweep) -> bool:
+    return bool(_panels(sweep))
+
+
+def draw(sweep: Sweep, size: canvas.Size) -> Figure:
+    """The panels stand side by side, or in a narrow figure below each other with the names above their bars."""
+    rows, panels = _measured(sweep), _panels(sweep)
+    best = [one in sweep.candidates[:1] for one in rows]
+    margin, names = canvas.gutter([one.case.sweep for one in rows], 44)
+    step = 34 if size.narrow else 24
+    middles = [_HEAD + step * (index + 1) - _THICK for index in range(len(rows))]
+    height = _HEAD + step * len(rows) + 8
+    width = size.width - 2 if size.narrow else (size.width - margin) / len(panels)
+    figure = Figure(figsize=(size.width / 72, height * (len(panels) if size.narrow else 1) / 72), dpi=72)
+    for index, panel in enumerate(panels):
+        left, top = (2, index * height) if size.narrow else (margin + index * width, 0)
+        ax = canvas.axes(figure, left, top, width - _VALUE, height)
+        ax.set(ylim=(height, 0), xticks=[], yticks=[])
+        canvas.within(ax, 0, 10, panel.title, weight="bold")
+        _bars(ax, panel, rows, middles)
+        for y, name, text, is_best in zip(middles, names, panel.texts, best, strict=True):
+            style = {"size": 11, "weight": "bold" if is_best else "normal"}
+            canvas.beside(ax, y, text, "right", **style)
+            if size.narrow:
+                canvas.within(ax, 0, y - 14, shorten(name, 44), **style)
+            elif index == 0:
+                canvas.beside(ax, y, name, **style)
+    return figure
+
+
+def _bars(ax: Axes, panel: _Panel, rows: list[Setting], middles: list[int]) -> None:
+    ends = [0.0]
+    for y, value, one in zip(middles, panel.values, rows, strict=True):
+        if value is None:
+            continue
+        canvas.boxes(ax, [(0, value, y - _THICK / 2, y + _THICK / 2)], panel.colour)
+        ends.append(value)
+        if panel.is_total and one.interval_ns:
+            canvas.whisker(ax, y, *one.interval_ns)
+            ends += one.interval_ns
+    ax.set_xlim(min(ends), max(ends) or 1e-9)
+    canvas.strokes(ax, [(0, y - _THICK / 2 - 2, 0, y + _THICK / 2 + 2) for y in middles], "muted")
+
+
+def describe(sweep: Sweep) -> str:
+    panels = _panels(sweep)
+    said = [f"{one.case.sweep}: " + ", ".join(f"{panel.title} {panel.texts[index]}" for panel in panels)
+            for index, one in enumerate(_measured(sweep))]
+    return "Bars of what overlap costs, by setting of NCCL: " + "; ".join(said) + "."

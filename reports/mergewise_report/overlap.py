@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What overlap costs: one plan under each setting of a sweep of NCCL's."""
+
+from dataclasses import dataclass, replace
+
+from mergewise_report import metrics
+from mergewise_report.results import Case, Result
+from mergewise_report.units import between, duration, join_words, percent, plural, ratio
+
+UNCHANGED = "unchanged"
+
+
+@dataclass(frozen=True)
+class Setting:
+    """Its numbers are None where they were not measured."""
+
+    case: Case
+    slowdown: float | None = None
+    transfer_ns: float | None = None
+    total_ns: float | None = None
+    interval_ns: tuple[float, float] | None = None
+
+    @property
+    def interval(self) -> str:
+        return str(between(*self.interval_ns, digits=4)) if self.interval_ns else ""
+
+    @property
+    def remark(self) -> str:
+        return self.case.not_used if self.case.status == "ok" else f"{self.case.status}: {self.case.reason}"
+
+
+@dataclass(frozen=True)
+class Sweep:
+    title: str
+    settings: list[Setting]  # the unchanged one first
+
+    @property
+    def sends(self) -> bool:
+        """A single GPU's transfers are emulated, and say nothing about a setting."""
+        return (self.settings[0].case.ranks or 1) > 1
+
+    @property
+    def candidates(self) -> list[Setting]:
+        """Those that were measured and took effect, the shortest first."""
+        found = [one for one in self.settings if self.sends and one.total_ns and not one.case.not_used]
+        return sorted(found, key=lambda one: one.total_ns or 0) if len(found) > 1 else []
+
+    @property
+    def lead(self) -> str:
+        if not self.sends:
+            return "One GPU shows only what each setting costs the computation, so none is named the best."
+        if not self.candidates:
+            return "Too few settings were measured to name a best one."
+        best, unchanged = self.candidates[0], self.settings[0]
+        text = f"Best total: {best.case.sweep}, {duration(best.total_ns)} an iteration"
+        if unchanged in self.candidates and metrics.compare(best.case, unchanged.case) == "different":
+            text += f", {percent(1 - ratio(best.total_ns, unchanged.total_ns))} shorter than unchanged"
+        return text + "."
+
+    @property
+    def ties(self) -> str:
+        cases = [one.case for one in self.candidates]
+        tied = [case.sweep for case in cases[1:] if metrics.compare(cases[0], case) != "different"]
+        return f"It cannot be told from {join_words(tied)}." if tied else ""
+
+
+def unswept(result: Result) -> Result:
+    """The result with the config's own setting alone, under which strategies are ranked."""
+    return replace(result, cases=tuple(case for case in result.cases if case.sweep in ("", UNCHANGED)))
+
+
+def sweeps(result: Result) -> list[Sweep]:
+    found = []
+    for cases in metrics.settings(result):
+        firsts = [case for case in cases if case.sweep == UNCHANGED]
+        for first, name in zip(firsts, metrics.display_names(firsts), strict=True):
+            others = [case for case in cases
+                      if case is not first and (case.strategy, case.options) == (first.strategy, first.options)]
+            compressor = "" if first.compressor == "none" else f", {first.compressor}"
+            title = f"{first.workload.name}, batch {first.workload.batch}, {plural(first.ranks or 1, 'rank')}, {name}"
+            if others:
+                found.append(Sweep(title + compressor, [_setting(case) for case in (first, *others)]))
+    return found
+
+
+def _setting(case: Case) -> Setting:
+    summary = case.summary
+    if summary is None or not metrics.is_timed(case):
+        return Setting(case)
+    return Setting(
+        case,
+        slowdown=ratio(case.tax_ns, case.compute_alone_ns),
+        transfer_ns=case.breakdown.busy_ns if case.breakdown else None,
+        total_ns=summary.median_ns,
+        interval_ns=(summary.low_ns or 0, summary.high_ns or 0) if metrics.has_interval(summary) else None,
+    )

@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+import pytest
+import sample_results
+from mergewise_report import overlap
+from mergewise_report.figures import overlap_tax
+
+
+def plain(text):
+    return " ".join(text.split())
+
+
+def test_the_best_total_is_named_with_its_ties(read):
+    result = read(sample_results.nccl_sweep())
+    (sweep,) = overlap.sweeps(result)
+    assert plain(sweep.lead) == "Best total: max_ctas=4, 105 ms an iteration, 5.4 % shorter than unchanged."
+    assert sweep.ties == "It cannot be told from max_ctas=8."
+    assert "max_ctas=4: transfer 18.0 ms, compute slowdown +2.0 %" in plain(overlap_tax.describe(sweep))
+    assert len(overlap.unswept(result).cases) == 1
+
+
+@pytest.mark.parametrize("change", [{"not_used": "<why>"}, {"status": "failed", "verified": False, "reason": "<why>"}])
+def test_a_setting_that_was_not_used_or_failed_is_not_the_best(page_of, change):
+    document = sample_results.nccl_sweep()
+    document["cases"][2] |= change
+    page = page_of(document)
+    assert "Best total: max_ctas=8" in page and "&lt;why&gt;" in page and "Bars of what overlap costs" in page
+
+
+def test_one_gpu_shows_the_slowdown_alone_and_names_no_best(page_of):
+    link = {"a_us": 20, "gbps": 400, "ranks": 8, "collectives": 1, "overran": 0}
+    section = page_of(sample_results.nccl_sweep(link)).partition('id="r1o1"')[2].partition("</section>")[0]
+    assert "none is named the best" in section and "<svg" in section and "+2.0 %" in plain(section)
+    assert "transfer" not in section and " ms" not in plain(section)
+
+
+def test_a_sweep_that_measured_nothing_has_no_picture(page_of):
+    document = sample_results.nccl_sweep()
+    for case in document["cases"]:
+        case |= {"status": "partial", "summary": None}
+    page = page_of(document)
+    assert "Too few settings" in page and "Bars of what overlap costs" not in page
