@@ -15,7 +15,7 @@ compute: {mode: gemm, precision: tf32}
 ranks: [2]
 # link: {a_us: 20, gbps: 400, ranks: 8}
 
-# Each is measured in turns with the others, and with NCCL's own choice.
+# Each is measured in turns with the others, and with NCCL's own choice (on an emulated link: 8).
 nccl_sweep:
   - {max_ctas: 1}
   - {max_ctas: 2}

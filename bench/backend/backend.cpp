@@ -35,7 +35,9 @@ void check_device(const std::string& device) {
 
 void check_sweep_variables(const RunConfig& config) {
   if (config.nccl_sweep.empty() || config.link) return;
-  for (const char* name : {"NCCL_MIN_CTAS", "NCCL_MAX_CTAS", "NCCL_CTA_POLICY"}) {
+  for (const char* name :
+       {"NCCL_MIN_CTAS", "NCCL_MAX_CTAS", "NCCL_CTA_POLICY", "NCCL_MIN_NCHANNELS",
+        "NCCL_MAX_NCHANNELS", "NCCL_MIN_NRINGS", "NCCL_MAX_NRINGS"}) {
     if (std::getenv(name) == nullptr) continue;
     throw InputError(fmt::format(
         "{}: {} would override the settings of 'nccl_sweep': unset it, in nccl.conf too",

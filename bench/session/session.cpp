@@ -135,7 +135,7 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   if (compressor.id != "none") set.profile_key += "/" + label_of(compressor);
   if (group.communicator() != nullptr) {
     set.communicator = group.communicator()->description();
-    set.not_used = group.communicator()->not_used();
+    set.not_used = not_used_in(set, gpu_options(config_).nccl, *group.communicator());
   }
   set.link = link_;
   set.timed = timed_;

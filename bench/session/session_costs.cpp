@@ -23,7 +23,7 @@ bool Session::prepare_group(int ranks) {
   };
   sweep_.clear();
   group.connection = connect(gpu_options(config_).nccl);
-  sweep_ = connect_sweep(config_, connect);
+  sweep_ = connect_sweep(config_, ranks, connect);
   Bytes largest = 0;
   for (const LoadedWorkload& workload : workloads_) {
     if (!workload.costs.all_reduce) largest = std::max(largest, workload.total_bytes());

@@ -8,14 +8,21 @@
 namespace mergewise {
 
 std::vector<SweptConnection> connect_sweep(
-    const RunConfig& config, const std::function<Connection(const RunConfig::Nccl&)>& connect) {
+    const RunConfig& config, int ranks,
+    const std::function<Connection(const RunConfig::Nccl&)>& connect) {
   check_sweep_variables(config);  // By now NCCL has set those of its files.
   std::vector<SweptConnection> sweep;
   for (const RunConfig::Nccl& nccl : config.nccl_sweep) {
     sweep.push_back({nccl, changes_of(nccl, gpu_options(config).nccl), std::nullopt});
-    if (!config.link || can_be_emulated(nccl)) sweep.back().connection = connect(nccl);
+    if (config.link ? can_be_emulated(nccl) : ranks > 1) sweep.back().connection = connect(nccl);
   }
   return sweep;
+}
+
+std::string not_used_in(const CaseSet& set, const RunConfig::Nccl& nccl,
+                        const Communicator& communicator) {
+  if (!nccl.register_buffers || set.compressor.id == "none") return communicator.not_used();
+  return "register_buffers not used because compressed messages lie in buffers of their own";
 }
 
 std::vector<Replay> add_swept_cases(
@@ -23,12 +30,14 @@ std::vector<Replay> add_swept_cases(
     const std::function<Replay(Communicator*, const RunConfig::Nccl&)>& replay_over) {
   set.sweeps = !sweep.empty();
   const std::size_t planned = set.strategies.size();
+  const char* const reason = set.link ? "not used because NCCL sends nothing over an emulated link"
+                                      : "not used because one rank sends nothing: add a 'link'";
   std::vector<Replay> replays;
   for (const auto& [nccl, changes, connection] : sweep) {
     SweptCase swept{changes};
     if (Communicator* const communicator = connection ? connection->communicator() : nullptr) {
       replays.push_back(replay_over(communicator, nccl));
-      swept = {changes, communicator->description(), communicator->not_used(),
+      swept = {changes, communicator->description(), not_used_in(set, nccl, *communicator),
                replays.back().replayer.get(), connection->link.get()};
     }
     for (std::size_t i = 0; i < planned; ++i) {
@@ -37,8 +46,7 @@ std::vector<Replay> add_swept_cases(
       if (connection) {
         set.strategies.push_back(std::move(strategy));
       } else {
-        set.left_out.push_back(
-            {std::move(strategy), "not used because NCCL sends nothing over an emulated link"});
+        set.left_out.push_back({std::move(strategy), reason});
       }
     }
   }

@@ -16,13 +16,18 @@ namespace mergewise {
 struct SweptConnection {
   RunConfig::Nccl nccl;
   std::string changes;
-  std::optional<Connection> connection;  ///< nothing where an emulated link cannot do the setting
+  std::optional<Connection> connection;  ///< nothing where the setting can have no effect
 };
 
 /// One for each setting, in their order. All ranks call it, once the unchanged one is connected.
 /// Throws InputError as check_sweep_variables().
 [[nodiscard]] std::vector<SweptConnection> connect_sweep(
-    const RunConfig& config, const std::function<Connection(const RunConfig::Nccl&)>& connect);
+    const RunConfig& config, int ranks,
+    const std::function<Connection(const RunConfig::Nccl&)>& connect);
+
+/// Communicator::not_used(), or what the set's compressor leaves without effect.
+[[nodiscard]] std::string not_used_in(const CaseSet& set, const RunConfig::Nccl& nccl,
+                                      const Communicator& communicator);
 
 /// A replayer and what it compresses with. Both are null on ranks that take no part.
 struct Replay {

@@ -62,6 +62,13 @@ std::string sweep_table(const SweptRecords& records) {
       remarks +=
           fmt::format("{}: {}: {}\n", record->sweep, name_of(record->status), record->reason);
     }
+    if (record->link && record->link->overran > 0) {
+      remarks += fmt::format("{}: {} of {} collectives were slower than the link\n", record->sweep,
+                             record->link->overran, record->link->collectives);
+    }
+    if (std::count(record->flags.begin(), record->flags.end(), "unstable") > 0) {
+      remarks += record->sweep + ": warm-up never settled\n";
+    }
     if (!record->not_used.empty()) remarks += record->sweep + ": " + record->not_used + "\n";
   }
   return fmt::format(

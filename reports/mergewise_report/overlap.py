@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from mergewise_report import metrics
 from mergewise_report.results import Case, Result
-from mergewise_report.units import between, duration, join_words, percent, plural, ratio
+from mergewise_report.units import NBSP, between, duration, join_words, percent, plural, ratio
 
 UNCHANGED = "unchanged"
 
@@ -22,11 +22,17 @@ class Setting:
 
     @property
     def interval(self) -> str:
-        return str(between(*self.interval_ns, digits=4)) if self.interval_ns else ""
+        return str(between(*self.interval_ns, digits=4)).replace(" ", NBSP) if self.interval_ns else ""
 
     @property
     def remark(self) -> str:
-        return self.case.not_used if self.case.status == "ok" else f"{self.case.status}: {self.case.reason}"
+        case, link = self.case, self.case.link
+        remarks = [case.not_used if case.status == "ok" else f"{case.status}: {case.reason}"]
+        if link and link.overran:
+            remarks.append(f"{link.overran} of {link.collectives} collectives were slower than the link")
+        if "unstable" in case.flags:
+            remarks.append("warm-up never settled")
+        return "; ".join(filter(None, remarks))
 
 
 @dataclass(frozen=True)

@@ -27,9 +27,10 @@ def test_a_setting_that_was_not_used_or_failed_is_not_the_best(page_of, change):
 
 
 def test_one_gpu_shows_the_slowdown_alone_and_names_no_best(page_of):
-    link = {"a_us": 20, "gbps": 400, "ranks": 8, "collectives": 1, "overran": 0}
+    link = {"a_us": 20, "gbps": 400, "ranks": 8, "collectives": 1, "overran": 1}
     section = page_of(sample_results.nccl_sweep(link)).partition('id="r1o1"')[2].partition("</section>")[0]
     assert "none is named the best" in section and "<svg" in section and "+2.0 %" in plain(section)
+    assert "1 of 1 collectives were slower" in section
     assert "transfer" not in section and " ms" not in plain(section)
 
 

@@ -42,6 +42,7 @@ def test_a_sweep_goes_with_several_numbers_of_ranks(machine, keys):
     cases = machine.result()["cases"]
     assert [case["sweep"] for case in cases] == ["unchanged", "register_buffers=true"] * 2
     assert all(case["verified"] and "at most 4 CTAs" in case["communicator"] for case in cases)
+    assert ("compressed messages" in cases[1].get("not_used", "")) == ("compressors" in keys)
 
 
 @pytest.mark.parametrize(("variables", "reason"), [
@@ -50,15 +51,21 @@ def test_a_sweep_goes_with_several_numbers_of_ranks(machine, keys):
     ({"PTX_TROUBLE": "refused_buffers"}, "NCCL refused the buffer: the fake's last error")])
 def test_a_registration_without_effect_says_why(machine, variables, reason):
     for keys in ({"nccl": {"register_buffers": True}}, {"nccl_sweep": [{"register_buffers": True}]}):
-        assert machine.run(**keys, **variables).count(f"register_buffers not used because {reason}") == 1
+        output = machine.run(ranks=[2], **keys, **variables)
+        assert output.count(f"register_buffers not used because {reason}") == 1
 
 
 @pytest.mark.parametrize(("keywords", "message"), [
     ({"nccl_sweep": [{"max_ctas": 2}], "NCCL_MAX_CTAS": "8"}, "NCCL_MAX_CTAS would override"),
     ({"nccl_sweep": [{"max_ctas": 2}, {"cta_policy": "zero"}]}, "in setting 2 of 'nccl_sweep'"),
+    ({"nccl_sweep": [{"max_ctas": 2}], "NCCL_MIN_NCHANNELS": "8"}, "NCCL_MIN_NCHANNELS would override"),
     ({"nccl_sweep": [{"max_ctas": 2}] * 2}, "already given"),
     ({"nccl_sweep": [{"min_ctas": 4}], "nccl": {"max_ctas": 2}}, "smaller than min_ctas"),
     ({"nccl_sweep": [{}]}, "measured anyway"),
     ({"nccl_sweep": [{"max_ctas": ctas} for ctas in range(1, 34)]}, "at most 32")])
 def test_a_sweep_that_would_mislead_is_refused(machine, keywords, message):
     assert message in machine.run(status=2, **keywords)
+
+
+def test_one_rank_without_a_link_has_nothing_to_sweep(machine):
+    assert "skipped: not used because one rank sends nothing" in machine.run(nccl_sweep=[{"max_ctas": 2}])
