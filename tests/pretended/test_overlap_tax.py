@@ -46,7 +46,8 @@ def test_a_sweep_goes_with_several_numbers_of_ranks(machine, keys):
 
 
 @pytest.mark.parametrize(("variables", "reason"), [
-    ({"PTX_TROUBLE": "no_registration"}, "NCCL gave no window"),
+    ({"PTX_TROUBLE": "no_registration", "PTX_NCCL_VERSION": "22809"}, "NCCL gave no window"),
+    ({"PTX_TROUBLE": "no_registration", "PTX_NCCL_VERSION": "23007"}, "NCCL gave no window"),
     ({"PTX_TROUBLE": "no_registration", "NCCL_WIN_ENABLE": "0"}, "NCCL_WIN_ENABLE is 0"),
     ({"PTX_TROUBLE": "refused_buffers"}, "NCCL refused the buffer: the fake's last error")])
 def test_a_registration_without_effect_says_why(machine, variables, reason):

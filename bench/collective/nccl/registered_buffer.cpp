@@ -42,6 +42,16 @@ RegisteredBuffer::~RegisteredBuffer() {
   }
 }
 
+// A window lies on the GPU. Where there can be none, NCCL 2.28 returns a handle in the host's heap
+// instead, and later versions null.
+bool RegisteredBuffer::took_effect() const {
+  if (window_ == nullptr) return false;
+  cudaPointerAttributes place{};
+  check_call(cudaPointerGetAttributes(&place, window_), "cudaPointerGetAttributes",
+             comm_.gpu_rank());
+  return place.type != cudaMemoryTypeUnregistered;
+}
+
 std::string RegisteredBuffer::why_not() const {
   if (!refusal_.empty()) return refusal_;
   for (const char* variable : {"NCCL_WIN_ENABLE", "NCCL_CUMEM_ENABLE"}) {

@@ -21,7 +21,7 @@ class RegisteredBuffer : public Buffer {
   [[nodiscard]] std::byte* data() override { return memory_.get(); }
   [[nodiscard]] Bytes size() const override { return size_; }
   /// NCCL says nothing where it cannot use a registration.
-  [[nodiscard]] bool took_effect() const { return window_ != nullptr; }
+  [[nodiscard]] bool took_effect() const;
   [[nodiscard]] std::string why_not() const;  ///< a clause, where it took none
 
  private:

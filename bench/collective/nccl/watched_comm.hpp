@@ -50,6 +50,8 @@ class WatchedComm {
   /// What goes into a graph is not bounded.
   void enqueue(const NcclTask& task, Stream& stream, const Call& call);
 
+  [[nodiscard]] GpuRank gpu_rank() const { return device_.gpu_rank(); }
+
  private:
   /// What has been called and has not been seen to end, in that order.
   struct Pending {

@@ -130,6 +130,14 @@ cudaError_t cudaMallocHost(void** pointer, std::size_t bytes) {
 }
 cudaError_t cudaFreeHost(void* pointer) { return release("cudaFreeHost", pointer); }
 
+// It knows only the beginnings of what was allocated.
+cudaError_t cudaPointerGetAttributes(cudaPointerAttributes* attributes, const void* pointer) {
+  const std::lock_guard lock(state().mutex);
+  const bool known = state().memory.contains(const_cast<void*>(pointer));
+  attributes->type = known ? cudaMemoryTypeDevice : cudaMemoryTypeUnregistered;
+  return note({.name = "cudaPointerGetAttributes"});
+}
+
 cudaError_t cudaMemGetInfo(std::size_t* free, std::size_t* total) {
   const std::lock_guard lock(state().mutex);
   const cudaError_t error = note({.name = "cudaMemGetInfo"});

@@ -237,7 +237,8 @@ ncclResult_t ncclCommWindowRegister(ncclComm_t comm, void* memory, std::size_t s
   if (!meet(*comm->clique, comm->rank, {{Function::kRegister, size}})) return ncclRemoteError;
   const std::lock_guard lock(state().mutex);
   if (has(Trouble::Kind::kRefusedBuffers)) return ncclInvalidArgument;
-  if (!has(Trouble::Kind::kNoRegistration)) *window = static_cast<ncclWindow_t>(memory);
+  void* const none = state().version < 22900 ? comm : nullptr;  // 2.28 gives a handle on the host.
+  *window = static_cast<ncclWindow_t>(has(Trouble::Kind::kNoRegistration) ? none : memory);
   return ncclSuccess;
 }
 ncclResult_t ncclCommWindowDeregister(ncclComm_t /*comm*/, ncclWindow_t /*window*/) {
