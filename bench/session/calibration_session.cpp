@@ -274,9 +274,8 @@ bool CalibrationSession::stopped() {
 void CalibrationSession::write(bool complete) {
   record_.complete = complete;
   if (control_.rank() != 0) return;
-  if (workload_ && calibrated(request_, record_)) {
+  if (workload_ && !record_.untimed && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
-    if (record_.untimed) profile.name += fmt::format(" ({})", *record_.untimed);
     if (request_.copies_in_profile) profile.pack = profile.unpack = copies_;
     for (const ChoiceConfig& choice : request_.compressors) {
       const auto found = group_.compressors.find(label_of(choice));
@@ -297,6 +296,8 @@ void print(const CalibrationRequest& request, const CalibrationRecord& record) {
   fmt::print("{}\n", calibration_text(record));
   if (!record.profile.empty()) {
     fmt::print("Profile: {} (mergewise plan --profile reads it)\n", record.profile);
+  } else if (record.untimed) {
+    fmt::print("Profile: none, since plans would be made of these times\n");
   } else {
     fmt::print("Profile: none, it needs a network: --model ID --batch N, or --file MODEL\n");
   }

@@ -4,6 +4,7 @@
 import json
 
 import pytest
+from processes import ROOT
 
 # These open no context on the calling thread's GPU.
 WITHOUT_CONTEXT = {"cudaGetDeviceCount", "cudaGetDeviceProperties", "cudaSetDevice", "ncclGetVersion"}
@@ -12,10 +13,11 @@ WITHOUT_CONTEXT = {"cudaGetDeviceCount", "cudaGetDeviceProperties", "cudaSetDevi
 def test_no_thread_of_a_rank_touches_another_gpu_while_it_calibrates_or_closes(machine):
     output = machine.call(machine.program, "calibrate", "--device", "cuda", "--ranks", 2, "--largest", 4,
                           "--collectives", "all_reduce", "--variants", "beside_compute", "--out", "profile.json",
-                          PTX_CALLS=".", PTX_RACES="0")
+                          "--file", ROOT / "configs/models/tiny.yaml", PTX_CALLS=".", PTX_RACES="0")
     assert {name for gpu, name in machine.calls(1) if gpu != 1} - WITHOUT_CONTEXT == set()
     assert {(1, "cudaEventSynchronize"), (1, "cublasGemmEx"), (1, "ncclCommDestroy")} <= machine.calls(1)
     assert "pretended GPUs" in output and "Gbit/s" not in output
+    assert not (machine.folder / "profile.json").exists()
 
 
 @pytest.mark.parametrize(("ranks", "variables", "expected"), [
