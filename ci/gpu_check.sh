@@ -31,6 +31,10 @@ count=$(grep -o 'GPU [0-9]*: ' <<<"$gpus" | wc -l)
 [ "$count" -gt 0 ] || die "${gpus:-the program cannot list GPUs: $mergewise list devices says why}"
 touch "$out" || die "cannot write $out"
 
+# The program also finds cuBLAS among Python's packages. micro_gpu must be told that place, where CUPTI lies too.
+cublas=$(LD_DEBUG=libs "$mergewise" list devices 2>&1 | sed -n 's|.*calling init: \(.*\)/libcublas\.so.*|\1|p')
+if [[ "$cublas" == */nvidia/*/lib ]]; then export LD_LIBRARY_PATH=${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}$cublas; fi
+
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 steps=$scratch/steps.json problems=$scratch/problems

@@ -93,3 +93,12 @@ def test_bad_usage_says_so(bundle):
     done = check(bundle, "--fast")
     assert done.returncode == 2
     assert "usage" in done.stderr
+
+
+def test_the_cublas_that_the_program_found_beside_pytorch_serves_the_rates(bundle):
+    library = bundle / "nvidia/cu13/lib/libcublas.so.13"
+    library.parent.mkdir(parents=True)
+    subprocess.run(["cc", "-shared", "-xc", "/dev/null", "-o", library], check=True)
+    write(bundle, "bin/mergewise", LISTS % "GPU 0: Fake, 1 GiB, GPU-1" + f"LD_PRELOAD={library} /bin/true\n")
+    write(bundle, "libexec/micro_gpu", RATES + f'[[ "$LD_LIBRARY_PATH" == *{library.parent} ]]\n')
+    assert check(bundle).returncode == 0
