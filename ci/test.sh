@@ -39,12 +39,14 @@ report() {
 }
 
 # run PART PATTERN COMMAND...: runs it, shows its output but for ctest's lines about tests that start and pass, reports
-# its last line that matches PATTERN.
+# its last line that matches PATTERN. In the scheduler's batch class a thread that wakes does not displace the one that
+# woke it. Gloo's would, and then spin on that one's lock, which doubles the time of tests with more ranks than processors.
 run() {
   local part=$1 pattern=$2 log line status
   shift 2
   log=$(mktemp)
-  "$@" 2>&1 | tee "$log" | grep --line-buffered -vE '^ +Start +[0-9]+: |^ *[0-9]+/[0-9]+ Test .* Passed +[0-9.]+ sec$'
+  chrt --batch 0 "$@" 2>&1 | tee "$log" |
+    grep --line-buffered -vE '^ +Start +[0-9]+: |^ *[0-9]+/[0-9]+ Test .* Passed +[0-9.]+ sec$'
   status=${PIPESTATUS[0]}
   line=$(grep -E "$pattern" "$log" | tail -n 1)
   rm -f "$log"
