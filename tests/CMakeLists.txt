@@ -40,4 +40,8 @@ if(MERGEWISE_SANITIZE MATCHES address)
       set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
     endif()
   endforeach()
+  # Of an inline function the linker keeps the first copy, which for these long searches must be an optimized one.
+  foreach(library strategies plan cost)
+    target_sources(unit_papers PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
+  endforeach()
 endif()
