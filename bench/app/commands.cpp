@@ -55,6 +55,10 @@ void add_format_option(CLI::App& command, std::string& format) {
       ->capture_default_str();
 }
 
+void print_notes(const std::vector<std::string>& notes) {
+  for (const std::string& note : notes) std::fprintf(stderr, "mergewise: note: %s\n", note.c_str());
+}
+
 int run_program(int argc, const char* const* argv) {
   CLI::App app{kDescription, "mergewise"};
   app.footer(kFooter);

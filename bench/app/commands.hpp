@@ -34,4 +34,7 @@ void add_format_option(CLI::App& command, std::string& format);
 /// Parses, runs, and turns whatever is thrown into one message on stderr and an exit code.
 [[nodiscard]] int run_program(int argc, const char* const* argv);
 
+/// A line of standard error for each.
+void print_notes(const std::vector<std::string>& notes);
+
 }  // namespace mergewise

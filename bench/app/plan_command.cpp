@@ -10,6 +10,7 @@
 #include "bench/cost/profile.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/planning.hpp"
+#include "bench/prepare/profile_cases.hpp"
 #include "bench/result/output.hpp"
 #include "bench/result/result.hpp"
 #include "bench/strategies/registry.hpp"
@@ -46,12 +47,7 @@ std::vector<Nanoseconds> transfers(const PlannedCase& planned) {
 /// " with topk density=0.01"; nothing for gradients that are sent as they are.
 std::string compressor_text(const Profile& profile) {
   if (profile.compressor == "none") return "";
-  ChoiceConfig compressor{profile.compressor, profile.compressor_options};
-  for (const OptionSpec& option : compressor_options(compressor.id)) {
-    // A key of its own in profiles.
-    if (option.name == "density") compressor.options.set(option.name, profile.density);
-  }
-  return " with " + label_of(compressor);
+  return " with " + label_of(cases_of(profile, {}, {}).compressors.front());
 }
 
 void print_table(const PlannedCase& planned, const TimeModel& model, const Profile& profile) {
@@ -97,33 +93,31 @@ void print(const PlanArguments& arguments, const PlannedCase& planned, const Tim
   }
 }
 
-/// The command line's beats the profile's; the density stays where it gives none.
-void use_compressor(const std::vector<std::string>& given, Profile& profile) {
-  if (given.empty()) return;
+std::vector<ChoiceConfig> named_compressor(const std::vector<std::string>& given) {
+  if (given.empty()) return {};
   if (given.size() > 1 || given.front() == "all") {
     throw InputError(
         "--compressor: a plan is made for one compressor, expected one ID[,OPTION=VALUE...]");
   }
-  const ChoiceConfig compressor = parse_compressor(given.front());
-  const double density = profile.density;
-  set_compressor(profile, compressor.id, compressor.options);
-  if (!compressor.options.contains("density")) profile.density = density;
+  return {parse_compressor(given.front())};
 }
 
 ExitCode plan(const PlanArguments& arguments) {
   check_output_file(arguments.output, "--output");
   Profile profile = load_profile(arguments.profile);
-  use_compressor(arguments.compressor, profile);
-  std::vector<std::string> notes = profile.notes;
-  Options options = known_options(arguments.strategy, profile.options, notes);
+  Options options;
   for (const std::string& assignment : arguments.options) {
     const auto [name, value] = parse_assignment(assignment);
     options.set(name, value);
   }
+  const ProfileCases cases =
+      cases_of(profile, {{arguments.strategy, options}}, named_compressor(arguments.compressor));
+  set_compressor(profile, cases.compressors[0].id, cases.compressors[0].options);
   const TimeModel model(profile);
   Optima optima(model);
-  const PlannedCase planned = plan_case(arguments.strategy, options, model, optima);
-  for (const std::string& note : notes) fmt::print(stderr, "mergewise: note: {}\n", note);
+  const PlannedCase planned =
+      plan_case(arguments.strategy, cases.strategies[0].options, model, optima);
+  print_notes(cases.notes);
   print(arguments, planned, model, profile);
   return ExitCode::kOk;
 }

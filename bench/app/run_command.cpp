@@ -8,6 +8,7 @@
 #include "bench/backend/backend.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
+#include "bench/prepare/device_rules.hpp"
 #include "bench/prepare/vocabulary.hpp"
 #include "bench/ranges/ranges.hpp"
 #include "bench/result/output.hpp"
@@ -38,7 +39,8 @@ int most_ranks(const RunConfig& config) {
 }
 
 ExitCode run(const RunArguments& arguments) {
-  RunConfig config = load_run_config(arguments.config, vocabulary());
+  const Node root = parse_file(arguments.config, kConfigLimits);
+  RunConfig config = run_config_from(root, arguments.config, vocabulary());
   const NetworkOptions network = network_of(arguments.rank, config.deadline_ns);
   config.deadline_ns = network.deadline_ns;
   if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
@@ -59,8 +61,13 @@ ExitCode run(const RunArguments& arguments) {
   // Before anything starts, so that a missing device or a wrong model or profile is one message and
   // no rank waits for another.
   check_back_end(config);
-  const auto workloads = load_workloads(config);
+  const auto workloads =
+      load_workloads(config, !arguments.compressors.empty() || root.find("compressors"));
+  check_device_rules(config);  // Profiles may have brought compressors.
   const auto local = local_launch();
+  for (const LoadedWorkload& workload : workloads) {
+    if (identity.rank == 0 && !local) print_notes(notes_on(config, workload));
+  }
   if (arguments.launches > 1 && !alone && !local) {
     throw InputError("--launches starts the ranks anew each time: leave it out under a launcher");
   }

@@ -34,6 +34,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     config.own_compressors = false;
   }
   const Simulation simulation = load_simulation(config);
+  print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   prepare_output_folder(out);
   const Result result = simulate(simulation, allowed_processors());

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(prepare
-  SOURCES compressor_choice.cpp data_folder.cpp device_rules.cpp load_workloads.cpp planning.cpp vocabulary.cpp
+  SOURCES compressor_choice.cpp data_folder.cpp device_rules.cpp load_workloads.cpp planning.cpp profile_cases.cpp vocabulary.cpp
           workload_profile.cpp
   DEPENDS mergewise::strategies mergewise::workloads
   PRIVATE fmt::fmt)

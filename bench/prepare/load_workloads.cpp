@@ -3,12 +3,14 @@
 
 #include "bench/core/error.hpp"
 #include "bench/plan/time_model.hpp"
+#include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/data_folder.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
 
 #include <numeric>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -21,6 +23,8 @@ LoadedWorkload from_profile(const std::filesystem::path& file) {
   loaded.compressors = profile.compressors;
   loaded.accumulation = profile.accumulation;
   loaded.grad_dtype = profile.grad_dtype;
+  loaded.profile = profile;
+  loaded.profile.tensors = std::vector<ProfileTensor>();
   Workload& workload = loaded.workload;
   workload.name = profile.name;
   workload.times_from = "profile " + file.filename().string();
@@ -152,7 +156,7 @@ Bytes LoadedWorkload::total_bytes() const {
   return std::accumulate(bytes.begin(), bytes.end(), Bytes{0});
 }
 
-std::vector<LoadedWorkload> load_workloads(const RunConfig& config) {
+std::vector<LoadedWorkload> load_workloads(RunConfig& config, bool compressors_named) {
   check_replayable(config);
   std::vector<LoadedWorkload> workloads;
   for (const WorkloadConfig& workload : config.workloads) {
@@ -160,7 +164,34 @@ std::vector<LoadedWorkload> load_workloads(const RunConfig& config) {
     check_workload(config, workloads.back());
   }
   check_distinct(config, workloads);
+  const auto named = compressors_named ? config.compressors : std::vector<ChoiceConfig>{};
+  config.compressors.clear();
+  std::set<std::string> labels;
+  for (LoadedWorkload& loaded : workloads) {
+    loaded.cases = cases_of(loaded.profile, config.strategies, named);
+    for (const ChoiceConfig& strategy : loaded.cases->strategies) {
+      (void)resolve(make_strategy(strategy.id)->options(), strategy.options);  // throws early
+    }
+    for (const ChoiceConfig& compressor : loaded.cases->compressors) {
+      if (labels.insert(label_of(compressor)).second) config.compressors.push_back(compressor);
+    }
+  }
   return workloads;
+}
+
+std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload& loaded) {
+  std::vector<std::string> notes = loaded.cases.value_or(ProfileCases{}).notes;
+  if (loaded.profile.update != CostModel()) {
+    notes.emplace_back("`update` counts in plans and predictions, but no update is replayed");
+  }
+  if (loaded.has_copy_costs() && config.buffers != "copy") {
+    notes.emplace_back(
+        "`pack` and `unpack` count in plans and predictions, but are replayed only with `buffers: "
+        "copy`");
+  }
+  for (std::string& note : notes)
+    note = fmt::format("workload '{}': {}", loaded.workload.name, note);
+  return notes;
 }
 
 void check_workload(const RunConfig& config, const LoadedWorkload& workload) {

@@ -4,6 +4,7 @@
 
 #include "bench/config/run_config.hpp"
 #include "bench/cost/cluster.hpp"
+#include "bench/prepare/profile_cases.hpp"
 #include "workloads/workload.hpp"
 
 #include <map>
@@ -20,8 +21,14 @@ struct LoadedWorkload {
   std::map<std::string, CompressorCost> compressors{};  ///< the same
   std::optional<int> accumulation{};                    ///< of a profile
   DType grad_dtype = DType::kFloat32;
+  /// Without its tensors: options, compressor, and the costs of pack, unpack and update.
+  Profile profile{};
+  std::optional<ProfileCases> cases{};  ///< nothing: the config's as they are
 
   [[nodiscard]] std::vector<Bytes> tensor_bytes() const;
+  [[nodiscard]] bool has_copy_costs() const {
+    return profile.pack != CostModel() || profile.unpack != CostModel();
+  }
   [[nodiscard]] Bytes total_bytes() const;
   [[nodiscard]] std::vector<bool> vectors() const;  ///< by tensor: it has one dimension
 };
@@ -35,7 +42,13 @@ struct LoadedWorkload {
 /// costs a profile lacks, for
 /// everything that is wrong with a model, profile or accelerator, for two workloads of the same
 /// name and batch, and for `compute: gemm` with a workload that has times but no shapes.
-[[nodiscard]] std::vector<LoadedWorkload> load_workloads(const RunConfig& config);
+/// Without `compressors_named` each profile runs with its own compressor. The config's
+/// `compressors` become those of all workloads together.
+[[nodiscard]] std::vector<LoadedWorkload> load_workloads(RunConfig& config, bool compressors_named);
+
+/// What of its profile a run ignores, or predicts without replaying it.
+[[nodiscard]] std::vector<std::string> notes_on(const RunConfig& config,
+                                                const LoadedWorkload& loaded);
 
 /// What load_workloads() refuses of one workload by itself.
 void check_workload(const RunConfig& config, const LoadedWorkload& workload);

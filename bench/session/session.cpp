@@ -76,11 +76,17 @@ Session::Session(const RunConfig& config, const std::vector<LoadedWorkload>& wor
 
 bool Session::run() {
   check_memory();
-  std::size_t sets_left = workloads_.size() * config_.ranks.size() * config_.compressors.size();
+  const auto compressors_of = [&](const LoadedWorkload& loaded) {
+    return loaded.cases ? loaded.cases->compressors : config_.compressors;
+  };
+  std::size_t sets_left = 0;
+  for (const LoadedWorkload& workload : workloads_) {
+    sets_left += config_.ranks.size() * compressors_of(workload).size();
+  }
   for (const int ranks : config_.ranks) {
     if (!prepare_group(ranks)) return false;
     for (const LoadedWorkload& workload : workloads_) {
-      for (const ChoiceConfig& compressor : config_.compressors) {
+      for (const ChoiceConfig& compressor : compressors_of(workload)) {
         if (!run_set(workload, ranks, compressor, sets_left)) return false;
         --sets_left;
       }
@@ -127,6 +133,9 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   set.profile_key = fmt::format("{}/batch {}/{} ranks", workload.name, workload.batch, group.ranks);
   set.profile = make_profile(workload, group.ranks, own ? loaded.costs : group.costs);
   set.profile.accumulation = config_.accumulation;
+  set.profile.pack = loaded.profile.pack;
+  set.profile.unpack = loaded.profile.unpack;
+  set.profile.update = loaded.profile.update;
   CompressorCost cost;  // nothing to compress costs nothing
   const auto& known = own ? loaded.compressors : group.compressors;
   const auto found = known.find(own ? compressor.id : label_of(compressor));
@@ -201,8 +210,9 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
     use_measured_times(workload, measure_layers(control_, replayer, kLayerIterations));
   }
   CaseSet set = describe_set(loaded, workload, ranks, compressor);
-  if (!add_packing(set.profile, ranks, loaded.total_bytes())) return false;
-  plan_strategies(set, config_.strategies,
+  if (!loaded.has_copy_costs() && !add_packing(set.profile, ranks, loaded.total_bytes()))
+    return false;
+  plan_strategies(set, loaded.cases ? loaded.cases->strategies : config_.strategies,
                   shortlist_ > 0 ? Searcher{} : searcher(set, replayer, sets_left));
   if (stopped_searching_) return false;
   if (shortlist_ > 0) keep_best(set, shortlist_);

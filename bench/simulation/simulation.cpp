@@ -4,6 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/planning.hpp"
+#include "bench/prepare/profile_cases.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/strategies/registry.hpp"
 
@@ -23,18 +24,22 @@ struct Set {
   const ChoiceConfig* compressor;
   const SimulatedNetwork* network;  // null: the workload's own costs
   int ranks;
+  const std::vector<ChoiceConfig>* strategies;
 };
 
-std::vector<Set> sets_of(const Simulation& simulation) {
+// `cases`: of each workload.
+std::vector<Set> sets_of(const Simulation& simulation, const std::vector<ProfileCases>& cases) {
   std::vector<Set> sets;
-  for (const SimulatedWorkload& workload : simulation.workloads) {
-    for (const ChoiceConfig& compressor : simulation.compressors) {
+  for (std::size_t i = 0; i < cases.size(); ++i) {
+    const SimulatedWorkload& workload = simulation.workloads[i];
+    for (const ChoiceConfig& compressor : cases[i].compressors) {
       if (simulation.networks.empty()) {
-        sets.push_back({&workload, &compressor, nullptr, workload.profile.ranks.value_or(1)});
+        sets.push_back({&workload, &compressor, nullptr, workload.profile.ranks.value_or(1),
+                        &cases[i].strategies});
       }
       for (const SimulatedNetwork& network : simulation.networks) {
         for (const int ranks : simulation.ranks) {
-          sets.push_back({&workload, &compressor, &network, ranks});
+          sets.push_back({&workload, &compressor, &network, ranks, &cases[i].strategies});
         }
       }
     }
@@ -212,11 +217,15 @@ void in_parallel(std::size_t count, int threads, const Work& work) {
 }  // namespace
 
 Result simulate(const Simulation& simulation, int threads) {
-  const std::vector<Set> sets = sets_of(simulation);
+  std::vector<ProfileCases> cases;
+  for (const SimulatedWorkload& workload : simulation.workloads) {
+    cases.push_back(cases_of(workload.profile, simulation.strategies, simulation.compressors));
+  }
+  const std::vector<Set> sets = sets_of(simulation, cases);
   const bool compact = !keeps_all(sets, simulation.strategies.size());
   std::vector<SimulatedSet> simulated(sets.size());
   in_parallel(sets.size(), threads, [&](std::size_t i) {
-    simulated[i] = simulate_set(sets[i], simulation.strategies, compact);
+    simulated[i] = simulate_set(sets[i], *sets[i].strategies, compact);
   });
   Result result;
   result.name = simulation.name;

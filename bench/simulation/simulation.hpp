@@ -41,8 +41,9 @@ struct Simulation {
   std::vector<SimulatedWorkload> workloads;
   std::vector<SimulatedNetwork> networks;
   std::vector<int> ranks;
-  std::vector<ChoiceConfig> compressors{{"none", {}}};
+  std::vector<ChoiceConfig> compressors{{"none", {}}};  ///< empty: each profile's own
   std::vector<ChoiceConfig> strategies;
+  std::vector<std::string> notes{};  ///< what of its profiles is ignored
 };
 
 /// Loads everything that the config names. Throws InputError for what is wrong with it, for two

@@ -4,6 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/prepare/data_folder.hpp"
 #include "bench/prepare/load_workloads.hpp"
+#include "bench/prepare/profile_cases.hpp"
 #include "bench/prepare/workload_profile.hpp"
 #include "bench/simulation/simulation.hpp"
 
@@ -218,6 +219,16 @@ Simulation load_simulation(const SimulateConfig& config) {
   simulation.ranks = config.ranks;
   simulation.compressors = config.compressors;
   simulation.strategies = config.strategies;
+  const bool named = !config.own_compressors || config.root->find("compressors");
+  for (const SimulatedWorkload& workload : simulation.workloads) {
+    if (!named && workload.profile.compressor != "none") {
+      simulation.compressors.clear();
+      simulation.config.erase("compressors");
+    }
+    for (const std::string& note : cases_of(workload.profile, config.strategies, {}).notes) {
+      simulation.notes.push_back(fmt::format("workload '{}': {}", workload.profile.name, note));
+    }
+  }
   return simulation;
 }
 

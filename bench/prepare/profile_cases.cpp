@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/prepare/profile_cases.hpp"
+
+#include "bench/prepare/compressor_choice.hpp"
+#include "bench/prepare/planning.hpp"
+
+#include <set>
+
+namespace mergewise {
+namespace {
+
+ChoiceConfig with_density(ChoiceConfig compressor, const Profile& profile) {
+  for (const OptionSpec& option : compressor_options(compressor.id)) {
+    if (option.name != "density" || compressor.options.contains(option.name)) continue;
+    if (option.default_value != OptionValue(profile.density))
+      compressor.options.set(option.name, profile.density);
+  }
+  return compressor;
+}
+
+}  // namespace
+
+ProfileCases cases_of(const Profile& profile, const std::vector<ChoiceConfig>& strategies,
+                      const std::vector<ChoiceConfig>& compressors) {
+  ProfileCases cases{{}, {}, profile.notes};
+  std::set<std::string> used;
+  for (const ChoiceConfig& strategy : strategies) {
+    std::vector<std::string> meant_for_others;
+    Options options = known_options(strategy.id, profile.options, meant_for_others);
+    for (const auto& [name, value] : options.values()) used.insert(name);
+    for (const auto& [name, value] : strategy.options.values()) options.set(name, value);
+    cases.strategies.push_back({strategy.id, options});
+  }
+  for (const auto& [name, value] : profile.options.values()) {
+    if (used.contains(name)) continue;
+    cases.notes.push_back("the profile's option '" + name + "' is not one of " +
+                          (strategies.size() == 1 ? strategies[0].id : "any strategy here") +
+                          ": ignored");
+  }
+  const std::vector<ChoiceConfig> own{{profile.compressor, profile.compressor_options}};
+  std::set<std::string> labels;
+  for (const ChoiceConfig& given : compressors.empty() ? own : compressors) {
+    const ChoiceConfig compressor = with_density(given, profile);
+    if (labels.insert(label_of(compressor)).second) cases.compressors.push_back(compressor);
+  }
+  return cases;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a profile adds to the choices of a command line or config: one rule for plan, run and
+// simulate.
+#pragma once
+
+#include "bench/config/run_config.hpp"
+#include "bench/cost/profile.hpp"
+
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// Every strategy goes with every compressor.
+struct ProfileCases {
+  std::vector<ChoiceConfig> strategies;   ///< as many as were given, in their order
+  std::vector<ChoiceConfig> compressors;  ///< at least one, each once
+  std::vector<std::string> notes;         ///< what of the profile is ignored
+};
+
+/// What is given beats the profile. Strategies get those of its options that they know, compressors
+/// its density; where no compressor is given, the profile's is taken.
+[[nodiscard]] ProfileCases cases_of(const Profile& profile,
+                                    const std::vector<ChoiceConfig>& strategies,
+                                    const std::vector<ChoiceConfig>& compressors);
+
+}  // namespace mergewise
