@@ -47,6 +47,21 @@ ExitCode run_action(const Action& action) {
   }
 }
 
+// CLI11 reads integers as C does, where a padded 032 is octal.
+void read_integers_as_decimal(CLI::App& command) {
+  for (CLI::Option* option : command.get_options()) {
+    const std::string type = option->get_type_name();
+    if (!type.starts_with("INT") && !type.starts_with("UINT")) continue;
+    option->transform([](std::string text) {
+      const std::size_t first = std::min(text.find_first_not_of(" \t+-"), text.size());
+      while (text[first] == '0' && text[first + 1] >= '0' && text[first + 1] <= '9')
+        text.erase(first, 1);
+      return text;
+    });
+  }
+  for (CLI::App* below : command.get_subcommands({})) read_integers_as_decimal(*below);
+}
+
 }  // namespace
 
 void add_format_option(CLI::App& command, std::string& format) {
@@ -74,6 +89,7 @@ int run_program(int argc, const char* const* argv) {
   add_recommend_command(app, action);
   add_reproduce_command(app, action);
   add_simulate_command(app, action);
+  read_integers_as_decimal(app);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

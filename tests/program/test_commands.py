@@ -265,3 +265,10 @@ def test_an_output_file_that_cannot_be_written_is_refused_before_any_work(progra
 
 def test_a_device_may_be_an_output_file(program):
     assert program.run("reproduce", "omgs", "--out", "/dev/null").returncode == 0
+
+
+def test_padded_numbers_are_decimal(program):
+    plain = program.run("describe", "resnet18", "--batch", "8", "--image-size", "64")
+    padded = program.run("describe", "resnet18", "--batch", "008", "--image-size=064")
+    assert (padded.returncode, padded.stdout) == (0, plain.stdout)
+    assert "rank 10 of 12" in program.run("recommend", "--rank", "010", "--world-size", "012", "--ranks", "09").stderr
