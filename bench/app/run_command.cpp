@@ -52,6 +52,13 @@ ExitCode run(const RunArguments& arguments) {
   const RankIdentity identity = identity_of(arguments.rank);
   const bool alone = is_alone(identity);
   const int ranks = alone ? arguments.rank.ranks.value_or(most_ranks(config)) : identity.size;
+  if (arguments.rank.ranks && config.ranks.size() == 1 && config.ranks[0] != ranks) {
+    if (alone) {
+      print_notes({fmt::format("--ranks beats the config: {} instead of {}", counted(ranks, "rank"),
+                               config.ranks[0])});
+    }
+    config.ranks = {ranks};
+  }
   if (most_ranks(config) > ranks) {
     throw InputError(
         fmt::format("{} asks for a case with {} ranks, but there are {}: start more "
@@ -107,8 +114,8 @@ void add_run_command(CLI::App& app, Action& action) {
       ->capture_default_str();
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,
-                   "Start this many local ranks; the config's 'ranks' says how many of them are "
-                   "measured together (default: its largest)");
+                   "Start and measure this many local ranks; a config that lists several numbers "
+                   "is measured with those (default: its largest)");
   command->callback([&action, arguments] { action = [arguments] { return run(*arguments); }; });
 }
 

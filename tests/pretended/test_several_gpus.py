@@ -26,9 +26,9 @@ def test_four_ranks_replay_every_strategy(machine, keys):
         assert {span["lane"] for span in case["spans"]} == {"compute", "communication"}
 
 
-def test_three_ranks_of_four_exchange_every_compressors_messages(machine):
+def test_three_ranks_exchange_every_compressors_messages(machine):
     compressors = machine.compressors()
-    machine.run("--ranks", 4, ranks=[3], strategies=["wfbp", "single"], compressors=compressors)
+    machine.run(ranks=[3], strategies=["wfbp", "single"], compressors=compressors)
     assert machine.verified() == set(product(["wfbp", "single"], compressors))
 
 

@@ -296,7 +296,7 @@ def test_a_full_disk_is_named(program, make_config, small_disk):
 
 
 def test_more_ranks_than_there_are_is_refused(program, make_config, tmp_path):
-    done = program.run("run", make_config(ranks=[4]), "--ranks", 2, "--out", tmp_path / "out")
+    done = program.run("run", make_config(ranks=[2, 4]), "--ranks", 2, "--out", tmp_path / "out")
     assert done.returncode == 2
     assert "4 ranks" in done.stderr
 
@@ -306,3 +306,11 @@ def test_ranks_under_a_launcher_is_refused(program, make_config, tmp_path):
                        RANK="0", WORLD_SIZE="2", LOCAL_RANK="0")
     assert done.returncode == 2
     assert "--ranks" in done.stderr
+
+
+@pytest.mark.parametrize(("named", "given", "measured"), [([4], 2, [2]), ([1], 2, [2]), ([2], 1, [1]), ([1, 2], 3, [1, 2])])
+def test_ranks_on_the_command_line_beat_a_single_number(program, make_config, tmp_path, named, given, measured):
+    done = program.run("run", make_config(ranks=named, strategies=["single"]), "--ranks", given, "--out", tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert [case["ranks"] for case in result_of(tmp_path)["cases"]] == measured
+    assert done.stderr.count("--ranks beats the config") == (named != measured)
