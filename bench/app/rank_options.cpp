@@ -3,6 +3,7 @@
 
 #include "bench/app/launcher.hpp"
 #include "bench/config/run_config.hpp"
+#include "bench/control/socket.hpp"
 #include "bench/core/error.hpp"
 #include "bench/session/stop_signals.hpp"
 
@@ -86,6 +87,8 @@ Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& ide
 
 NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns) {
   if (!arguments.deadline.empty()) deadline_ns = parse_duration(arguments.deadline);
+  // Local ranks and a single one bind nothing to it, and would never notice a wrong name.
+  if (!arguments.interface.empty()) (void)detail::interface_endpoint(arguments.interface, 0);
   if (local_launch()) return {"", "127.0.0.1", deadline_ns, arguments.interface};
   return {arguments.interface, arguments.address, deadline_ns, arguments.interface};
 }

@@ -314,3 +314,10 @@ def test_ranks_on_the_command_line_beat_a_single_number(program, make_config, tm
     assert done.returncode == 0, done.stderr
     assert [case["ranks"] for case in result_of(tmp_path)["cases"]] == measured
     assert done.stderr.count("--ranks beats the config") == (named != measured)
+
+
+@pytest.mark.parametrize("ranks", [1, 2])
+def test_an_interface_that_is_not_there_is_refused_once(program, make_config, tmp_path, ranks):
+    done = program.run("run", make_config(), "--ranks", ranks, "--interface", "nosuch0", "--out", tmp_path)
+    assert done.returncode == 2
+    assert done.stderr.count("no network interface 'nosuch0'") == 1
