@@ -7,6 +7,7 @@ from contextlib import contextmanager
 import torch
 import torch.distributed as dist
 
+from mergewise_torch.advice import about_prefix, listed, why_missing
 from mergewise_torch.hooks import after_gradient
 from mergewise_torch.plan import Plan, PlanError
 
@@ -58,6 +59,10 @@ class MergedAllReduce:
         self._ranks = dist.get_world_size(process_group)
         self._sends = True
         self._next = 0
+        self._out_of_step = False
+        self._model = model
+        self._frozen = [(name, p) for name, p in model.named_parameters() if not p.requires_grad]
+        self._ever_used = set()
         self._groups = [_Group(names, found) for names, found in zip(plan.groups, match(model, plan))]
         self._check_ranks_agree(plan)
         self._copy_first_rank(model)
@@ -68,13 +73,14 @@ class MergedAllReduce:
         ]
 
     def __enter__(self):
+        self._check_in_step()
         return self
 
     def __exit__(self, kind, *_):
         if kind is None:
             self.finish()
         else:
-            self._reset()
+            self._abandon()
 
     @contextmanager
     def no_sync(self):
@@ -89,24 +95,21 @@ class MergedAllReduce:
         """Waits for all groups and writes the means to the gradients; to be called before the optimizer's step.
 
         Throws UnusedParameterError, with the gradients as they were, where one did not come.
+        Once a pass has failed after sending something, this and every later pass throw RuntimeError.
         """
-        for group in self._groups:
-            if group.work is not None:
-                group.work.wait()
-        missing = [name for group in self._groups for name in group.missing()]
-        count = sum(len(group.names) for group in self._groups)
-        if not missing:
+        self._check_in_step()
+        try:
             for group in self._groups:
-                for parameter, mean in zip(group.parameters, group.slices):
-                    parameter.grad.copy_(mean.view_as(parameter.grad))
+                if group.work is not None:
+                    group.work.wait()
+            self._check_complete()
+        except BaseException:
+            self._abandon()
+            raise
+        for group in self._groups:
+            for parameter, mean in zip(group.parameters, group.slices):
+                parameter.grad.copy_(mean.view_as(parameter.grad))
         self._reset()
-        if len(missing) == count:
-            raise UnusedParameterError("there is nothing to finish: no backward pass outside no_sync() came before")
-        if missing:
-            raise UnusedParameterError(
-                f"{len(missing)} of {count} parameters got no gradient in this backward pass: {_listed(missing)}; "
-                "the plan waits for each of them: freeze them (requires_grad_(False)) and plan without them"
-            )
 
     def remove(self):
         """Takes the hooks off the model; gradients are local from then on."""
@@ -118,13 +121,15 @@ class MergedAllReduce:
         return lambda: self._on_gradient(group, index)
 
     def _on_gradient(self, group, index):
+        self._ever_used.add(group.names[index])
         if not self._sends:
             return
+        self._check_in_step()
         parameter = group.parameters[index]
         if group.seen[index]:
             raise RuntimeError(
                 f"'{group.names[index]}' got a second gradient before finish(): "
-                "run all but the last backward pass inside no_sync()"
+                "run all but the last backward pass inside no_sync(); if the pass before failed, start all ranks again"
             )
         if parameter.grad.is_sparse:
             raise RuntimeError(f"'{group.names[index]}' has a sparse gradient, which a flat buffer cannot hold")
@@ -139,6 +144,27 @@ class MergedAllReduce:
             group.buffer.div_(self._ranks)  # before the sum: no overflow of half precision
             group.work = dist.all_reduce(group.buffer, group=self._process_group, async_op=True)
             self._next += 1
+
+    def _check_complete(self):
+        planned = {name: p for group in self._groups for name, p in zip(group.names, group.parameters)}
+        missing = [name for group in self._groups for name in group.missing()]
+        if missing:
+            raise UnusedParameterError(why_missing(missing, planned, dict(self._model.named_parameters()), self._ever_used))
+        thawed = [name for name, p in self._frozen if p.requires_grad and p.grad is not None]
+        if thawed:
+            raise PlanError(f"{listed(thawed)} are no longer frozen, but not in the plan, so nothing averages them: plan again")
+
+    def _check_in_step(self):
+        if self._out_of_step:
+            raise RuntimeError(
+                "an earlier backward pass failed after this rank had sent some of its gradients, so the ranks may no "
+                "longer sum the same layers: start all ranks again, from a checkpoint"
+            )
+
+    def _abandon(self):
+        """Collectives pair up by their order alone, and the other ranks may have sent more than this one."""
+        self._out_of_step = self._out_of_step or self._next > 0
+        self._reset()
 
     def _reset(self):
         self._next = 0
@@ -170,15 +196,18 @@ def match(model, plan):
     parameters = dict(model.named_parameters())
     planned = [name for group in plan.groups for name in group]
 
-    def refuse(names, what):
+    def refuse(names, what, advice=""):
         if names:
-            raise PlanError(f"{plan.source}: {what}: {_listed(names)}")
+            raise PlanError(f"{plan.source}: {what}: {listed(names)}{advice}")
 
     refuse([n for n in dict.fromkeys(planned) if planned.count(n) > 1], "tensors are in it twice")
-    refuse([n for n in planned if n not in parameters], "the model has no parameters of these names")
-    refuse([n for n in planned if not parameters[n].requires_grad], "parameters of the plan are frozen")
+    unknown = [n for n in planned if n not in parameters]
+    refuse(unknown, "the model has no parameters of these names", about_prefix(unknown, parameters))
+    refuse([n for n in planned if not parameters[n].requires_grad], "parameters of the plan are frozen",
+           "; export and plan the model as it is trained")
     trained = [name for name, parameter in parameters.items() if parameter.requires_grad]
-    refuse([n for n in trained if n not in set(planned)], "trained parameters of the model are not in it")
+    refuse([n for n in trained if n not in set(planned)], "trained parameters of the model are not in it",
+           "; if they are never used, freeze them (requires_grad_(False)), else export and plan this model again")
     if not planned:
         raise PlanError(f"{plan.source}: has no tensors")
     found = [[parameters[name] for name in group] for group in plan.groups]
@@ -186,10 +215,5 @@ def match(model, plan):
         kinds = {(p.dtype, p.device) for p in group}
         if len(kinds) > 1:
             text = " and ".join(sorted(f"{dtype} on {device}" for dtype, device in kinds))
-            raise PlanError(f"{plan.source}: group {index} ({_listed(names)}) mixes {text}")
+            raise PlanError(f"{plan.source}: group {index} ({listed(names)}) mixes {text}")
     return found
-
-
-def _listed(names, most=5):
-    text = ", ".join(f"'{name}'" for name in names[:most])
-    return text + (f" and {len(names) - most} more" if len(names) > most else "")

@@ -102,6 +102,19 @@ def test_unused_parameters_are_an_error_that_names_them(ranks):
         assert found["differ"] == [], "the next pass is not disturbed"
 
 
+def test_the_advice_follows_the_cause(ranks):
+    for found in of(ranks, "causes"):
+        assert len(found) == 6
+        for cause, told in found.items():
+            assert cause in told and "freeze" not in told
+
+
+def test_after_a_pass_that_failed_half_sent_every_later_one_is_refused(ranks):
+    for found in of(ranks, "after_a_failed_pass"):
+        assert found["first"].startswith("ZeroDivisionError")
+        assert all("an earlier backward pass failed" in told for told in found["later"])
+
+
 def test_all_ranks_begin_with_the_parameters_of_rank_0(ranks):
     assert all(found["differ"] == [] for found in of(ranks, "other_parameters_are_those_of_rank_0"))
 

@@ -155,6 +155,38 @@ def unused_parameters_are_named():
     return {"told": told, "differ": same(gradients(net), of_ddp(1))}
 
 
+def causes():
+    """What is said of a model that changed after a pass that went well."""
+    changes = {
+        "frozen since": lambda net: net.head.requires_grad_(False),
+        "replaced since": lambda net: setattr(net, "head", torch.nn.Linear(8, 5)),
+        "now and then": lambda net: setattr(net, "unused", True),
+        "no longer frozen": lambda net: net.frozen.requires_grad_(True),
+    }
+    told = {}
+    for cause, change in changes.items():
+        net = model()
+        merged = MergedAllReduce(net, PLANS["three"])
+        finish(merged, net)
+        change(net)
+        told[cause] = refusal(lambda: finish(merged, net))
+    wrapper, prefixed = torch.nn.ModuleDict({"inner": model()}), Plan((tuple(f"module.{n}" for n in names()),))
+    told["pass model.inner"] = refusal(lambda: MergedAllReduce(wrapper, PLANS["three"]))
+    told["begin with 'module.'"] = refusal(lambda: MergedAllReduce(model(), prefixed))
+    return told
+
+
+def after_a_failed_pass():
+    """It fails on both ranks, behind two groups, so that neither waits for a time-out."""
+    net = model()
+    merged = MergedAllReduce(net, PLANS["three"])
+    hook = net.conv.bias.register_hook(lambda _: 1 / 0)
+    first = refusal(lambda: finish(merged, net))
+    hook.remove()
+    later = (lambda: finish(merged, net), lambda: net(batch(0)).backward(), merged.finish)
+    return {"first": first, "later": [refusal(action) for action in later]}
+
+
 def finish(merged, net):
     with merged:
         net(batch(0)).backward()
@@ -218,7 +250,7 @@ def main():
     scenarios = {f"{n} {passes}": (same_as_ddp, p, passes) for n, p in PLANS.items() for passes in (1, 3)}
     alone = (
         training_is_ddps, sends_beside_the_backward_pass, groups_keep_the_plans_order, unused_parameters_are_named,
-        other_parameters_are_those_of_rank_0, after_remove_gradients_are_local, refusals,
+        other_parameters_are_those_of_rank_0, after_remove_gradients_are_local, refusals, causes, after_a_failed_pass,
     )  # fmt: skip
     scenarios.update({action.__name__: (action,) for action in alone})
     scenarios["file"] = (lambda: same_as_ddp(load_plan(file), 1),)

@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Why a model and its plan do not fit, and what to do about it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+
+def listed(names: Sequence[str], most: int = 5) -> str:
+    text = ", ".join(f"'{name}'" for name in names[:most])
+    return text + (f" and {len(names) - most} more" if len(names) > most else "")
+
+
+def about_prefix(unknown: Sequence[str], names: Collection[str]) -> str:
+    """A clause to append where a wrapper's prefix is all that keeps a plan's names from the model's; else nothing."""
+    for name in names if unknown else ():
+        if name.endswith("." + unknown[0]):
+            prefix = name[: -len(unknown[0])]
+            if all(prefix + other in names for other in unknown):
+                return f"; the model's names begin with '{prefix}': pass model.{prefix[:-1]} instead of its wrapper"
+        elif unknown[0].endswith("." + name):
+            prefix = unknown[0][: -len(name)]
+            if all(other.startswith(prefix) and other[len(prefix) :] in names for other in unknown):
+                return f"; the plan's names begin with '{prefix}': export and plan the model without its wrapper"
+    return ""
+
+
+def why_missing(missing: Sequence[str], planned: Mapping[str, Any], present: Mapping[str, Any],
+                ever_used: Collection[str]) -> str:
+    """`planned` are the parameters that have hooks, `present` those that the model has now; both by name."""
+    by_advice: dict[str, list[str]] = {}
+    for name in missing:
+        if present.get(name) is not planned[name]:
+            advice = "they were replaced since MergedAllReduce was made: remove() it, and make it again"
+        elif not planned[name].requires_grad:
+            advice = "they were frozen since MergedAllReduce was made: remove() it, and plan without them"
+        elif len(missing) == len(planned):
+            return "there is nothing to finish: no backward pass outside no_sync() came before"
+        elif name in ever_used:
+            advice = "they are used now and then, but the plan waits for them always: add 0 * p.sum() to the loss"
+        else:
+            advice = ("if they are never used, freeze them (requires_grad_(False)) and plan without them, "
+                      "else add 0 * p.sum() to the loss")
+        by_advice.setdefault(advice, []).append(name)
+    causes = "; ".join(f"{listed(names)}; {advice}" for advice, names in by_advice.items())
+    return f"{len(missing)} of {len(planned)} parameters got no gradient in this backward pass: {causes}"
