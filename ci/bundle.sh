@@ -42,7 +42,10 @@ for component in Unspecified gpu_checks bundle; do
   cmake --install build/release --prefix "$bundle" --strip --component "$component" >/dev/null
 done
 shopt -s nullglob # no libexec/ without CUDA
-ldd "$bundle"/{bin,lib,libexec}/* | awk '$2 == "=>" && $3 ~ "^/" {print $1, $3}' | sort -u >"$scratch/libraries"
+# The program loads OpenBLAS only when it multiplies, so ldd does not list it.
+blas=$(sed -n 's/^BLAS_openblas_LIBRARY:FILEPATH=//p' build/release/CMakeCache.txt)
+ldd "$bundle"/{bin,lib,libexec}/* "$blas" | awk '$2 == "=>" && $3 ~ "^/" {print $1, $3}' | sort -u >"$scratch/libraries"
+if [ -n "$blas" ]; then copy_library libopenblas.so.0 "$blas"; fi
 while read -r name file; do copy_library "$name" "$file"; done <"$scratch/libraries"
 
 # From a copy: setuptools leaves its build folder beside the sources.

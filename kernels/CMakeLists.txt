@@ -3,12 +3,13 @@ mergewise_library(kernels
   SOURCES
     compute/ceilings.cpp compute/gemm_buffers.cpp compute/gemm_compute.cpp compute/gemm_pass.cpp
     compute/gemm_plan.cpp compute/layer_timing.cpp compute/load_work.cpp compute/planned_compute.cpp
-    compute/timed_compute.cpp
+    compute/openblas.cpp compute/timed_compute.cpp
     compress/compressor.cpp compress/host_compressor.cpp compress/host_stream_compressor.cpp
     primitives/group_layout.cpp
     primitives/host/host_tools.cpp primitives/host/isa.cpp primitives/host/team.cpp primitives/host/top_k.cpp
   DEPENDS mergewise::device mergewise::workloads
-  PRIVATE BLAS::BLAS fmt::fmt)
+  PRIVATE fmt::fmt ${CMAKE_DL_LIBS})
+target_compile_definitions(mergewise_kernels PRIVATE MERGEWISE_OPENBLAS="${BLAS_openblas_LIBRARY}")
 # In an included source, g++ objects to a class with a member of an unnamed namespace.
 set_source_files_properties(primitives/host/top_k.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

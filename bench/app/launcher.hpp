@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Starts local ranks by executing this program anew (a process linked to OpenBLAS has threads
-// before main, so a bare fork would not do), and waits for them.
+// Starts local ranks by executing this program anew, and waits for them.
 #pragma once
 
 #include "bench/core/error.hpp"

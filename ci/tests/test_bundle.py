@@ -64,6 +64,12 @@ def test_libraries_lie_in_the_bundle_or_belong_to_the_system(bundle):
             assert name.startswith(system) or str(bundle) in line, f"{program.name}: {line}"
 
 
+def test_real_work_loads_the_bundles_openblas(bundle):
+    done = run_alone(bundle, "describe", "share/mergewise/configs/models/tiny.yaml", "--measure", LD_DEBUG="libs")
+    assert done.returncode == 0, done.stderr
+    assert re.search(rf"calling init: {bundle}/\S*libopenblas", done.stderr)
+
+
 def test_it_holds_what_its_page_promises(bundle):
     for name in ("README.md", "LICENSE", "gpu_check.sh", "share/mergewise/configs/quickstart.yaml", "share/licenses"):
         assert (bundle / name).exists(), name
@@ -124,7 +130,7 @@ def test_one_that_is_too_large_is_refused(repository, tmp_path, mib, words):
     for name, body in {"ci/build.sh": "", ".venv/bin/python": "", "bin/patchelf": "", "bin/ldd": "",
                        "bin/cmake": f'mkdir -p "$4/bin"; truncate -s {mib}M "$4/bin/mergewise"'}.items():
         repository.write(name, f"#!/usr/bin/env bash\n{body}\n").chmod(0o755)
-    for name in ("reports/a.py", "LICENSE", "docs/bundle.md"):
+    for name in ("reports/a.py", "LICENSE", "docs/bundle.md", "build/release/CMakeCache.txt"):
         repository.write(name, "")
     repository.write("large", "x" * (5 << 20))
     subprocess.run("git add large && git -c user.name=test -c user.email= commit -qm large", shell=True,

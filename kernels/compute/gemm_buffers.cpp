@@ -4,8 +4,8 @@
 #include "bench/core/error.hpp"
 #include "bench/device/host/host_memory.hpp"
 #include "kernels/compute/gemm_elements.hpp"
+#include "kernels/compute/openblas.hpp"
 
-#include <cblas.h>
 #include <fmt/format.h>
 
 #include <cstdlib>
@@ -48,10 +48,11 @@ void check_gemm_memory(const GemmPlan& plan, Bytes gradients, int ranks, Bytes a
 }
 
 void default_to_one_blas_thread() {
+  const OpenBlas& blas = openblas();  // Loading it must not be timed with the first product.
   for (const char* variable : {"OPENBLAS_NUM_THREADS", "GOTO_NUM_THREADS", "OMP_NUM_THREADS"}) {
     if (std::getenv(variable) != nullptr) return;
   }
-  openblas_set_num_threads(1);
+  blas.set_num_threads(1);
 }
 
 }  // namespace mergewise

@@ -4,9 +4,8 @@
 #include "bench/device/host/host_device.hpp"
 #include "kernels/compute/gemm_buffers.hpp"
 #include "kernels/compute/gemm_pass.hpp"
+#include "kernels/compute/openblas.hpp"
 #include "kernels/compute/planned_compute.hpp"
-
-#include <cblas.h>
 
 #include <utility>
 
@@ -44,7 +43,7 @@ void check_gemm_memory(const std::vector<LayerWork>& layers, Bytes gradients, in
 
 int gemm_threads() {
   default_to_one_blas_thread();
-  return openblas_get_num_threads();
+  return openblas().get_num_threads();
 }
 
 }  // namespace mergewise

@@ -2,8 +2,7 @@
 #include "kernels/compute/gemm_pass.hpp"
 
 #include "kernels/compute/gemm_elements.hpp"
-
-#include <cblas.h>
+#include "kernels/compute/openblas.hpp"
 
 #include <algorithm>
 
@@ -17,11 +16,11 @@ void run_product(const ProductCall& product, const float* inputs, float* outputs
   for (std::int64_t i = 0; i < product.count; ++i) {
     for (std::int64_t row = 0; row < product.m; row += product.block_rows) {
       const BlasCall call = product.block(row);
-      cblas_sgemm(CblasRowMajor, order(call.a), order(call.b), call.rows, call.columns, call.inner,
-                  1.0F, inputs + call.a.begin + i * call.a.step, call.a.row_floats,
-                  inputs + call.b.begin + i * call.b.step, call.b.row_floats,
-                  call.accumulate ? 1.0F : 0.0F, outputs + call.c.begin + i * call.c.step,
-                  call.c.row_floats);
+      openblas().sgemm(CblasRowMajor, order(call.a), order(call.b), call.rows, call.columns,
+                       call.inner, 1.0F, inputs + call.a.begin + i * call.a.step, call.a.row_floats,
+                       inputs + call.b.begin + i * call.b.step, call.b.row_floats,
+                       call.accumulate ? 1.0F : 0.0F, outputs + call.c.begin + i * call.c.step,
+                       call.c.row_floats);
     }
   }
 }

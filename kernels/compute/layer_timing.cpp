@@ -6,8 +6,8 @@
 #include "kernels/compute/ceilings.hpp"
 #include "kernels/compute/gemm_buffers.hpp"
 #include "kernels/compute/gemm_pass.hpp"
+#include "kernels/compute/openblas.hpp"
 
-#include <cblas.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -108,9 +108,9 @@ class Network {
 
 std::string blas_description() {
   const std::string config =
-      openblas_get_config();  // "OpenBLAS 0.3.21 NO_LAPACKE DYNAMIC_ARCH ..."
+      openblas().get_config();  // "OpenBLAS 0.3.21 NO_LAPACKE DYNAMIC_ARCH ..."
   const std::size_t version = config.find(' ', config.find(' ') + 1);
-  return fmt::format("{}, {} kernels", config.substr(0, version), openblas_get_corename());
+  return fmt::format("{}, {} kernels", config.substr(0, version), openblas().get_corename());
 }
 
 }  // namespace
@@ -127,7 +127,7 @@ LayerMeasurement measure_layer_times(const std::vector<LayerWork>& layers,
   Network network(std::move(network_plan));
 
   LayerMeasurement result;
-  result.threads = openblas_get_num_threads();
+  result.threads = openblas().get_num_threads();
   result.blas = blas_description();
   static_cast<void>(network.run());  // BLAS allocates its work space, the processor wakes up
   network.forget();

@@ -272,3 +272,8 @@ def test_padded_numbers_are_decimal(program):
     padded = program.run("describe", "resnet18", "--batch", "008", "--image-size=064")
     assert (padded.returncode, padded.stdout) == (0, plain.stdout)
     assert "rank 10 of 12" in program.run("recommend", "--rank", "010", "--world-size", "012", "--ranks", "09").stderr
+
+
+def test_a_command_that_multiplies_nothing_loads_no_openblas(program):
+    loaded = program.run("list", "models", LD_DEBUG="libs").stderr
+    assert "libyaml" in loaded and "openblas" not in loaded
