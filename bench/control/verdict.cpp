@@ -23,7 +23,7 @@ std::string waiting_text(CallKind kind, const std::vector<int>& waiting) {
 Patience::Patience(Nanoseconds deadline_ns)
     : deadline(static_cast<Stamp>(deadline_ns)),
       heartbeat(std::clamp(deadline / 20, 50 * kMillisecond, kSecondNs)),
-      stall(std::min(deadline / 2, 15 * kSecondNs)),
+      stall(deadline - std::min(deadline / 2, kSecondNs)),
       window(std::min(deadline / 20, 200 * kMillisecond)),
       grace(std::min(deadline / 10, kSecondNs)),
       telling(std::min(deadline / 10, 500 * kMillisecond)) {}

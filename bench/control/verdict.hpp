@@ -17,7 +17,7 @@ struct Patience {
   explicit Patience(Nanoseconds deadline_ns);
   Stamp deadline;
   Stamp heartbeat;  ///< between two of them: deadline / 20, from 50 ms to 1 s
-  Stamp stall;      ///< silence of this length is a stall: deadline / 2, at most 15 s
+  Stamp stall;      ///< silence of this length is a stall: the deadline, less up to 1 s to end in
   Stamp window;     ///< from noticing a loss to the verdict: others may be lost too, and say where
                     ///< they are
   Stamp grace;      ///< from a report to the verdict: a death would explain it better
