@@ -134,6 +134,9 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
   if (identity.rank == 0) {
     prepare_output_folder(folder.empty() ? "." : folder);
     check_output_file(request.out, "--out");
+    for (const auto& file : {request.out, record_file(request.out)}) {
+      check_not_input(file, "--out", {arguments.network.file, arguments.network.accelerator});
+    }
   }
   const int ranks = arguments.rank.ranks.value_or(kDefaultRanks);
   if (is_alone(identity) && ranks > 1) return launch_local_ranks(ranks);

@@ -2,6 +2,7 @@
 #include "bench/app/commands.hpp"
 
 #include "bench/core/version.hpp"
+#include "bench/result/output.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -68,6 +69,17 @@ void add_format_option(CLI::App& command, std::string& format) {
   command.add_option("--format", format, "How to print: table or json")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
+}
+
+void check_folder_spares_inputs(const std::filesystem::path& folder,
+                                const std::vector<std::string>& names,
+                                const std::filesystem::path& config,
+                                const std::vector<WorkloadConfig>& workloads) {
+  for (const std::string& name : names) {
+    for (const WorkloadConfig& workload : workloads) {
+      check_not_input(folder / name, "--out:", {config, workload.file, workload.profile});
+    }
+  }
 }
 
 void print_notes(const std::vector<std::string>& notes) {

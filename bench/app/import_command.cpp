@@ -57,11 +57,7 @@ void print_summary(const ImportedModel& imported) {
 
 // Before minutes of reading, not after.
 void check_output(const ImportArguments& arguments) {
-  std::error_code ignored;
-  if (std::filesystem::equivalent(arguments.file, arguments.out, ignored)) {
-    throw InputError(
-        fmt::format("--output {} is the file to read, expected another", arguments.out));
-  }
+  check_not_input(arguments.out, "--output", {arguments.file});
   if (arguments.out != "-") check_output_file(arguments.out, "--output");
 }
 

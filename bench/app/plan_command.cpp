@@ -103,6 +103,7 @@ std::vector<ChoiceConfig> named_compressor(const std::vector<std::string>& given
 }
 
 ExitCode plan(const PlanArguments& arguments) {
+  check_not_input(arguments.output, "--output", {arguments.profile});
   check_output_file(arguments.output, "--output");
   Profile profile = load_profile(arguments.profile);
   Options options;

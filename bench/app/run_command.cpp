@@ -48,6 +48,7 @@ ExitCode run(const RunArguments& arguments) {
   if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
   (void)range_level(config.nvtx);  // throws here, before any rank is started
   const std::string out = arguments.out.empty() ? "out/" + config.name : arguments.out;
+  check_folder_spares_inputs(out, {"result.json", "trace.json"}, config.source, config.workloads);
 
   const RankIdentity identity = identity_of(arguments.rank);
   const bool alone = is_alone(identity);

@@ -36,6 +36,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   const Simulation simulation = load_simulation(config);
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
+  check_folder_spares_inputs(out, {"result.json"}, config.source, config.workloads);
   prepare_output_folder(out);
   const Result result = simulate(simulation, allowed_processors());
   const std::filesystem::path file = out / "result.json";

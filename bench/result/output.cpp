@@ -46,6 +46,16 @@ void prepare_output_folder(const fs::path& folder) {
                   folder.string(), reason));
 }
 
+void check_not_input(const fs::path& file, const std::string& option,
+                     const std::vector<fs::path>& inputs) {
+  for (const fs::path& input : inputs) {
+    std::error_code ignored;
+    if (!fs::equivalent(file, input, ignored)) continue;
+    throw InputError(
+        fmt::format("{} {} is the file to read, expected another", option, file.string()));
+  }
+}
+
 void check_output_file(const fs::path& file, const std::string& option) {
   if (file.empty()) return;
   std::error_code ignored;

@@ -5,6 +5,7 @@
 
 #include <filesystem>
 #include <string>
+#include <vector>
 
 namespace mergewise {
 
@@ -13,5 +14,9 @@ void prepare_output_folder(const std::filesystem::path& folder);
 
 /// Tries to write where the file is to be; `option` names it. Nothing for "".
 void check_output_file(const std::filesystem::path& file, const std::string& option);
+
+/// Refuses an output that is one of the inputs, under whatever name. Empty paths are none.
+void check_not_input(const std::filesystem::path& file, const std::string& option,
+                     const std::vector<std::filesystem::path>& inputs);
 
 }  // namespace mergewise

@@ -8,7 +8,6 @@ import tempfile
 from pathlib import Path
 
 from mergewise_report.document import ResultError
-from mergewise_report.prediction_error import errors_of
 from mergewise_report.results import load
 
 
@@ -38,11 +37,16 @@ def main(arguments=None):
     except ResultError as error:
         print(f"mergewise-report: {error}", file=sys.stderr)
         return 2
+    except KeyboardInterrupt:
+        return 130
 
 
 def _html(options):
     results = [load(path) for path in options.results]
     errors = _errors(results, options.measured)
+    for path in [*options.results, *options.measured]:
+        if os.path.exists(options.output) and os.path.samefile(path, options.output):
+            raise ResultError(f"--output {options.output} is the file to read, expected another")
     from mergewise_report.page import build  # matplotlib takes a second; errors should not wait
 
     write_atomically(Path(options.output), build(results, errors=errors))
@@ -55,6 +59,8 @@ def _errors(results, paths):
         return None
     if not any(result.simulated for result in results):
         raise ResultError("--measured is for simulated results, but none of these is simulated")
+    from mergewise_report.prediction_error import errors_of  # late, like page: numpy takes a while
+
     return errors_of([load(path) for path in paths])
 
 
