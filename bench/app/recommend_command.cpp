@@ -77,13 +77,8 @@ LoadedWorkload load_network(RunConfig& config, const RecommendArguments& argumen
   return loaded;
 }
 
-ExitCode conclude(const ResultBook& book, const RunConfig& config, const SessionOptions& options) {
-  const Result result = book.snapshot();
-  const RecommendationFiles files{options.out / "plan.json", options.out / "profile.json",
-                                  book.result_file()};
-  const Recommendation found =
-      recommend(result.cases, static_cast<std::size_t>(config.iterations.block), config.seed,
-                options.local_launch);
+void write_advice(const Result& result, const Recommendation& found,
+                  const RecommendationFiles& files) {
   for (const auto& [key, profile] : result.profiles) {
     write_file(files.profile, to_json(profile).dump(2) + "\n");
   }
@@ -93,11 +88,28 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config, const Session
     const nlohmann::json document = plan_document(planned, result.profiles.at(best.profile));
     write_file(files.plan, document.dump(2) + "\n");
   }
+}
+
+ExitCode conclude(const ResultBook& book, const RunConfig& config, const SessionOptions& options) {
+  const Result result = book.snapshot();
+  const RecommendationFiles files{book.file("plan"), book.file("profile"), book.file("result")};
+  const Recommendation found =
+      recommend(result.cases, static_cast<std::size_t>(config.iterations.block), config.seed,
+                options.local_launch);
+  try {
+    book.check_saved();
+    if (holds_findings(result.cases) || !std::filesystem::exists(files.profile)) {
+      write_advice(result, found, files);
+    }
+  } catch (const BackendError&) {
+    fmt::print(options.format == "json" ? stderr : stdout, "\n{}", ranking(result.cases));
+    throw;
+  }
   if (options.format == "json") {
     fmt::print("{}\n", recommendation_json(found, files).dump(2));
   } else {
-    fmt::print("\n{}\n{}Result: {}\n", recommendation_text(found, files), ranking(result.cases),
-               files.result.string());
+    fmt::print("\n{}\n{}{}", recommendation_text(found, files), ranking(result.cases),
+               book.files_text());
   }
   return exit_code_of(result.cases);
 }

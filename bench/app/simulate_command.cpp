@@ -5,7 +5,7 @@
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/vocabulary.hpp"
 #include "bench/result/environment.hpp"
-#include "bench/result/output.hpp"
+#include "bench/result/result_folder.hpp"
 #include "bench/simulation/simulation.hpp"
 #include "bench/simulation/simulation_tables.hpp"
 
@@ -37,18 +37,23 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_folder_spares_inputs(out, {"result.json"}, config.source, config.workloads);
-  prepare_output_folder(out);
+  ResultFolder folder(out);
   const Result result = simulate(simulation, allowed_processors());
-  const std::filesystem::path file = out / "result.json";
-  write_result(file, result);
+  std::string failure;  // The ranking is printed even if the disk is full.
+  try {
+    folder.save(result);
+  } catch (const BackendError& error) {
+    failure = error.what();
+  }
   if (arguments.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
     const bool few = result.cases.size() <= kMostListedCases;
-    fmt::print("{}Result: {} (simulated)\n",
-               few ? simulated_ranking(result.cases) : simulated_summary(result.cases),
-               file.string());
+    fmt::print("{}", few ? simulated_ranking(result.cases) : simulated_summary(result.cases));
+    if (!folder.older().empty()) fmt::print("Older:  {}\n", folder.older().string());
+    if (folder.saved()) fmt::print("Result: {} (simulated)\n", folder.file("result").string());
   }
+  if (!failure.empty()) throw BackendError(failure);
   const bool any =
       std::any_of(result.cases.begin(), result.cases.end(),
                   [](const CaseRecord& record) { return record.status == CaseStatus::kOk; });

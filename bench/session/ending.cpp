@@ -15,19 +15,23 @@ bool Ending::speaks_about(const std::string& verdict) const {
   return rank_ == 1 && about_rank_0 && verdict.rfind("rank 0 reports", 0) != 0;
 }
 
+void Ending::stop() {
+  if (rank_ != 0) end_process(ExitCode::kRunFailed);
+  fail("stopped by a signal");
+}
+
 void Ending::fail(const std::string& verdict) {
   if (ended_.exchange(true)) {
     for (;;) pause();
   }
   ResultBook* book = book_;
-  const bool saved = book == nullptr || book->abandon(verdict);
-  if (speaks_about(verdict)) std::fprintf(stderr, "\nmergewise: %s\n", verdict.c_str());
-  if (!saved) {
-    std::fprintf(stderr,
-                 "mergewise: the unfinished cases could not be saved; what was finished before is "
-                 "in %s\n",
-                 book->result_file().c_str());
+  std::string kept = book != nullptr ? "; " + book->abandon(verdict) : "";
+  std::error_code ignored;
+  if (book == nullptr && std::filesystem::last_write_time(result_, ignored) > started_) {
+    kept = "; what was measured is in " + result_.string();
   }
+  if (speaks_about(verdict))
+    std::fprintf(stderr, "\nmergewise: %s%s\n", verdict.c_str(), kept.c_str());
   end_process(ExitCode::kRunFailed);
 }
 

@@ -14,8 +14,9 @@ namespace mergewise {
 class Ending {
  public:
   /// `local_launch`: the ranks share one stderr, where one message is enough; elsewhere every
-  /// host's log gets it.
-  Ending(int rank, bool local_launch) : rank_(rank), local_launch_(local_launch) {}
+  /// host's log gets it. `result`: what rank 0 writes, for others to name if it dies.
+  Ending(int rank, bool local_launch, std::filesystem::path result = {})
+      : rank_(rank), local_launch_(local_launch), result_(std::move(result)) {}
 
   void use_book(ResultBook* book) { book_ = book; }
 
@@ -23,12 +24,17 @@ class Ending {
   /// second caller waits for the first one's exit.
   [[noreturn]] void fail(const std::string& verdict);
 
+  /// The same for a signal, of which only rank 0 speaks.
+  [[noreturn]] void stop();
+
   /// True when this rank is the one to print: rank 0, or rank 1 when rank 0 died or stalled.
   [[nodiscard]] bool speaks_about(const std::string& verdict) const;
 
  private:
   int rank_;
   bool local_launch_;
+  std::filesystem::path result_;
+  std::filesystem::file_time_type started_ = std::filesystem::file_time_type::clock::now();
   std::atomic<ResultBook*> book_{nullptr};
   std::atomic<bool> ended_{false};
 };

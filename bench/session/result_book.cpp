@@ -1,20 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/result_book.hpp"
 
-#include "bench/result/output.hpp"
+#include "bench/core/error.hpp"
 
 #include <chrono>
 
 namespace mergewise {
 
 ResultBook::ResultBook(std::filesystem::path folder, Result base)
-    : folder_(std::move(folder)), result_(std::move(base)) {
-  prepare_output_folder(folder_);
+    : folder_(std::move(folder)), result_(std::move(base)) {}
+
+void ResultBook::write() {
+  if (abandoned_) return;  // The replay may go on for a moment, and would add its set twice.
+  const std::size_t finished = result_.cases.size();
+  result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
+  failure_.clear();
+  current_ = false;
+  try {
+    folder_.save(result_);
+    current_ = folder_.saved();
+    if (current_ && trace_ != file("trace")) {
+      write_file(file("trace"), to_chrome_trace(traces_).dump());
+      trace_ = file("trace");
+    }
+  } catch (const std::exception& error) {
+    failure_ = error.what();
+  }
+  result_.cases.resize(finished);
 }
 
-void ResultBook::write(const Result& result) const {
-  write_result(result_file(), result);
-  write_file(trace_file(), to_chrome_trace(traces_).dump());
+std::string ResultBook::whereabouts() const {
+  if (current_ && holds_findings(result_.cases))
+    return "what was measured is in " + file("result").string();
+  if (failure_.empty()) return "nothing was measured";
+  return folder_.saved() ? "only an earlier state is in " + file("result").string()
+                         : "no result was saved";
+}
+
+void ResultBook::check_saved() const {
+  const std::scoped_lock lock(mutex_);
+  if (!failure_.empty()) throw BackendError(failure_ + "; " + whereabouts());
+}
+
+std::string ResultBook::files_text() const {
+  const std::scoped_lock lock(mutex_);
+  std::string text;
+  if (!folder_.older().empty()) text += "Older:  " + folder_.older().string() + "\n";
+  if (current_) text += "Result: " + file("result").string() + "\n";
+  if (!trace_.empty())
+    text += "Trace:  " + trace_.string() + " (open it in https://ui.perfetto.dev)\n";
+  return text;
 }
 
 void ResultBook::add_profile(const std::string& key, const Profile& profile) {
@@ -30,6 +65,10 @@ void ResultBook::add_calibration(const Calibration& calibration) {
 void ResultBook::update_partial(std::vector<CaseRecord> cases) {
   const std::scoped_lock lock(mutex_);
   partial_ = std::move(cases);
+  const Stamp begin = now();
+  if (begin < next_write_ || !holds_findings(partial_)) return;
+  write();
+  next_write_ = begin + 20 * (now() - begin);
 }
 
 void ResultBook::set_environment(nlohmann::json environment) {
@@ -46,33 +85,31 @@ void ResultBook::finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase
                  std::make_move_iterator(traces.end()));
   result_.order.insert(result_.order.end(), order.begin(), order.end());
   partial_.clear();
-  write(result_);
+  trace_.clear();
+  next_write_ = 0;
+  write();
 }
 
 void ResultBook::complete() {
   const std::scoped_lock lock(mutex_);
   result_.complete = true;
-  write(result_);
+  write();
 }
 
-bool ResultBook::abandon(const std::string& reason) noexcept {
-  try {
-    const std::unique_lock lock(mutex_, std::chrono::seconds(2));
-    if (!lock.owns_lock()) return false;
-    for (CaseRecord& record : partial_) {
-      const bool settled =
-          record.status == CaseStatus::kFailed || record.status == CaseStatus::kSkipped;
-      if (settled) continue;
-      record.status = CaseStatus::kPartial;
-      record.reason = reason;
-    }
-    result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
-    partial_.clear();
-    write(result_);
-    return true;
-  } catch (const std::exception&) {
-    return false;  // the caller is about to end the process and says so
+std::string ResultBook::abandon(const std::string& reason) {
+  std::unique_lock lock(mutex_, std::chrono::seconds(5));
+  if (!lock.owns_lock())
+    return "the latest samples could not be saved, since the disk does not answer";
+  for (CaseRecord& record : partial_) {
+    if (record.status == CaseStatus::kFailed || record.status == CaseStatus::kSkipped) continue;
+    record.status = CaseStatus::kPartial;
+    record.reason = reason;
   }
+  result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
+  partial_.clear();
+  write();
+  abandoned_ = true;
+  return (failure_.empty() ? "" : failure_ + "; ") + whereabouts();
 }
 
 Result ResultBook::snapshot() const {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/result/result.hpp"
+#include "bench/result/result_folder.hpp"
 #include "bench/result/trace.hpp"
 
 #include <filesystem>
@@ -14,7 +15,7 @@
 namespace mergewise {
 
 /// Thread-safe: the replay's thread adds, the control plane's thread may abandon. Only rank 0 has
-/// one.
+/// one. A write that fails does not end the run: see check_saved().
 class ResultBook {
  public:
   /// Prepares the folder, see prepare_output_folder().
@@ -24,26 +25,38 @@ class ResultBook {
   void set_environment(nlohmann::json environment);
   void add_profile(const std::string& key, const Profile& profile);
   void add_calibration(const Calibration& calibration);
-  /// The state of a set under way: replaced by the next call, dropped by finish_set.
+  /// The state of a set under way: replaced by the next call, dropped by finish_set. It is written
+  /// as often as that takes a twentieth of the time, in case this process is killed.
   void update_partial(std::vector<CaseRecord> cases);
   /// A set is finished: kept for good and written.
   void finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase> traces,
                   const std::vector<std::string>& order);
   /// Everything that was asked for is done.
   void complete();
-  /// The run ends early: the partial cases are kept, with the reason. Returns false when it could
-  /// not be written (another thread is stuck in here, or the disk is full), after at most two
-  /// seconds.
-  bool abandon(const std::string& reason) noexcept;
+  /// The run ends early: the partial cases are kept, with the reason. Returns a clause that says
+  /// what is where, after at most five seconds' wait for another thread.
+  [[nodiscard]] std::string abandon(const std::string& reason);
+  /// Throws BackendError if the latest write failed.
+  void check_saved() const;
 
   [[nodiscard]] Result snapshot() const;
-  [[nodiscard]] std::filesystem::path result_file() const { return folder_ / "result.json"; }
-  [[nodiscard]] std::filesystem::path trace_file() const { return folder_ / "trace.json"; }
+  /// A line for each file that is there: "Result: FILE".
+  [[nodiscard]] std::string files_text() const;
+  /// As ResultFolder::file().
+  [[nodiscard]] std::filesystem::path file(const std::string& stem) const {
+    return folder_.file(stem);
+  }
 
  private:
-  void write(const Result& result) const;
+  void write();
+  [[nodiscard]] std::string whereabouts() const;
 
-  std::filesystem::path folder_;
+  ResultFolder folder_;
+  std::string failure_;          // of the latest write
+  bool current_ = false;         // the result's file has all that was known then
+  std::filesystem::path trace_;  // that has all of traces_; else empty
+  bool abandoned_ = false;
+  Stamp next_write_ = 0;  // of a set under way
   mutable std::timed_mutex mutex_;
   Result result_;
   std::vector<CaseRecord> partial_;

@@ -2,7 +2,6 @@
 #include "bench/session/run_session.hpp"
 
 #include "bench/backend/backend.hpp"
-#include "bench/backend/end_process.hpp"
 #include "bench/control/control_plane.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/session/ending.hpp"
@@ -34,9 +33,9 @@ ExitCode conclude(const ResultBook& book, const std::string& format) {
   if (format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
-    fmt::print("\n{}Result: {}\nTrace:  {} (open it in https://ui.perfetto.dev)\n",
-               ranking(result.cases), book.result_file().string(), book.trace_file().string());
+    fmt::print("\n{}{}", ranking(result.cases), book.files_text());
   }
+  book.check_saved();
   const bool skipped =
       std::all_of(result.cases.begin(), result.cases.end(),
                   [](const CaseRecord& record) { return record.status == CaseStatus::kSkipped; });
@@ -45,16 +44,6 @@ ExitCode conclude(const ResultBook& book, const std::string& format) {
         fmt::format("{}: no case could be measured: {}", result.name, result.cases.front().reason));
   }
   return exit_code_of(result.cases);
-}
-
-[[noreturn]] void end_interrupted(ResultBook* book) {
-  if (book != nullptr) {
-    const bool saved = book->abandon("stopped by a signal");
-    std::fprintf(stderr, "\nmergewise: stopped by a signal; what %s is in %s\n",
-                 saved ? "was measured" : "was finished (the rest could not be written)",
-                 book->result_file().c_str());
-  }
-  end_process(ExitCode::kRunFailed);
 }
 
 }  // namespace
@@ -70,8 +59,8 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
                      const RankIdentity& identity, const Rendezvous& rendezvous,
                      const NetworkOptions& network, const SessionOptions& options) {
   const auto backend = make_backend(config.device, identity, gpu_options(config));
-  Ending ending(identity.rank, options.local_launch);
   std::unique_ptr<ResultBook> book;
+  Ending ending(identity.rank, options.local_launch, options.out / "result.json");
   if (identity.rank == 0) {
     book = std::make_unique<ResultBook>(options.out, base_result(config, *backend));
     ending.use_book(book.get());
@@ -87,7 +76,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   } catch (const std::exception& error) {
     ending.fail(control->report_failure(error.what()));
   }
-  if (!finished) end_interrupted(book.get());
+  if (!finished) ending.stop();
   if (!book) return ExitCode::kOk;
   book->set_environment(environment_of(*backend));
   book->complete();

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is on the disk already is not lost to a command's output."""
 
+import json
 import shutil
+import signal
 import subprocess
 import sys
 
 import pytest
-from processes import ROOT
+from processes import ROOT, end, lines_until, result_of
 
 
 @pytest.mark.parametrize(("source", "command"), [
@@ -25,3 +27,55 @@ def test_an_output_never_replaces_its_input(program, tmp_path, monkeypatch, sour
                           check=False)
     assert done.returncode == 2 and "is the file to read" in done.stderr, done.stderr
     assert (tmp_path / "result.json").read_bytes() == (ROOT / source).read_bytes()
+
+
+def names_in(folder):
+    return sorted(json.loads(file.read_text())["name"] for file in folder.glob("result*.json"))
+
+
+def test_an_older_result_is_kept_unless_it_has_the_same_config(program, make_config, tmp_path):
+    for name, expected in [("a", ["a"]), ("a", ["a"]), ("b", ["a", "b"]), ("c", ["a", "b", "c"])]:
+        done = program.run("run", make_config(name, ranks=[1], strategies=["single"]), "--out", tmp_path)
+        assert names_in(tmp_path) == expected and result_of(tmp_path)["name"] == name
+        assert len(list(tmp_path.glob("trace*.json"))) == len(expected)
+        assert ("Older: " in done.stdout) == (name != "a")
+    (tmp_path / "d.yaml").write_text(
+        "{name: d, workloads: [{file: a.model.yaml}], strategies: [single], clusters: [ethernet_10g], ranks: [2]}")
+    program.run("simulate", tmp_path / "d.yaml", "--out", tmp_path)
+    assert names_in(tmp_path) == ["a", "b", "c", "d"]
+
+
+def test_a_run_that_measured_nothing_replaces_nothing(program, make_config, tmp_path):
+    (tmp_path / "result.json").write_text("older")
+    process = program.start("run", make_config(tensors=[(4, 20000.0)], ranks=[1]), "--out", tmp_path)
+    lines_until(process, "preparing")
+    process.terminate()
+    process.send_signal(signal.SIGINT)
+    code, errors = end(process, 60)
+    assert code == 3 and "nothing was measured" in errors and "result.json" not in errors
+    assert [file.read_text() for file in tmp_path.glob("result*")] == ["older"]
+
+
+def test_an_unfinished_run_keeps_the_older_result_of_its_own_config(program, long_config, tmp_path):
+    for _ in range(2):
+        process = program.start("run", long_config, "--out", tmp_path)
+        lines_until(process, "measuring")
+        process.terminate()
+        end(process, 60)
+    assert names_in(tmp_path) == ["long", "long"]
+
+
+@pytest.mark.parametrize("on_this_host", [True, False])
+def test_two_runs_into_one_folder_both_keep_theirs(program, make_config, long_config, tmp_path, on_this_host):
+    process = program.start("run", long_config, "--ranks", 1, "--out", tmp_path)
+    if on_this_host:
+        lines_until(process, "measuring")
+        done = program.run("run", make_config(ranks=[1]), "--out", tmp_path)
+    else:  # It knows nothing of the lock. This comes before the first run's first sample.
+        lines_until(process, "connecting")
+        (tmp_path / "result.json").write_text('{"name": "small"}')
+        lines_until(process, "measuring")
+    process.terminate()
+    _, errors = end(process, 60)
+    assert names_in(tmp_path) == ["long", "small"]
+    assert f"{tmp_path}/result-" in (done.stdout if on_this_host else errors)

@@ -293,6 +293,7 @@ def test_a_full_disk_is_named(program, make_config, small_disk):
     assert done.returncode in (2, 3)
     assert str(small_disk) in done.stderr
     assert "space" in done.stderr
+    assert "wfbp" in done.stdout and "Result:" not in done.stdout and "no result was saved" in done.stderr
 
 
 def test_more_ranks_than_there_are_is_refused(program, make_config, tmp_path):

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/result_folder.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/result/output.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <ctime>
+#include <fstream>
+
+namespace mergewise {
+namespace {
+
+namespace fs = std::filesystem;
+
+// The least time there is, where the file is missing.
+fs::file_time_type written_at(const fs::path& file) {
+  std::error_code ignored;
+  return fs::last_write_time(file, ignored);
+}
+
+// "-20261225T061500Z": without colons, which some file systems and CI's artifacts refuse.
+std::string time_suffix(fs::file_time_type time) {
+  const std::time_t seconds =
+      std::chrono::system_clock::to_time_t(std::chrono::file_clock::to_sys(time));
+  std::tm parts{};
+  char text[32];
+  return {text, std::strftime(text, sizeof text, "-%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &parts))};
+}
+
+nlohmann::json config_in(const fs::path& file) {
+  const auto only_config = [](int depth, nlohmann::json::parse_event_t event, nlohmann::json& key) {
+    return depth != 1 || event != nlohmann::json::parse_event_t::key || key == "config";
+  };
+  const auto document = nlohmann::json::parse(std::ifstream(file), only_config, false);
+  return document.contains("config") ? document["config"] : nlohmann::json();
+}
+
+}  // namespace
+
+bool holds_findings(const std::vector<CaseRecord>& cases) {
+  return std::any_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
+    return !record.samples_ns.empty() || record.status == CaseStatus::kOk ||
+           record.status == CaseStatus::kFailed;
+  });
+}
+
+ResultFolder::ResultFolder(fs::path folder) : folder_(std::move(folder)) {
+  prepare_output_folder(folder_);
+  lock_ = ::open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (::flock(lock_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) step_aside();
+  known_ = written_at(file("result"));
+}
+
+ResultFolder::~ResultFolder() {
+  if (lock_ >= 0) ::close(lock_);
+}
+
+fs::path ResultFolder::file(const std::string& stem) const {
+  return folder_ / (stem + suffix_ + ".json");
+}
+
+void ResultFolder::step_aside() {
+  suffix_ = fmt::format("{}-{}", time_suffix(fs::file_time_type::clock::now()), ::getpid());
+  saved_ = false;
+}
+
+void ResultFolder::keep_older(const Result& result) {
+  same_config_ = config_in(file("result")) == result.config;
+  std::string suffix = time_suffix(known_);
+  for (int number = 2; fs::exists(file("result" + suffix)); ++number) {
+    suffix = fmt::format("{}-{}", time_suffix(known_), number);
+  }
+  for (const std::string stem : {"result", "trace"}) {
+    if (!fs::is_regular_file(file(stem)) || (stem == "trace" && result.simulated)) continue;
+    // A second name needs no space, and leaves the first in place until the new file is whole.
+    std::error_code error;
+    fs::create_hard_link(fs::canonical(file(stem)), file(stem + suffix), error);
+    if (error) fs::copy_file(file(stem), file(stem + suffix), error);
+    if (error) {
+      throw BackendError(fmt::format("cannot keep the older '{}': {}; choose another folder",
+                                     file(stem).string(), error.message()));
+    }
+    kept_.push_back(file(stem + suffix));
+  }
+}
+
+void ResultFolder::drop_older() {
+  std::error_code ignored;
+  for (const fs::path& kept : kept_) fs::remove(kept, ignored);
+  kept_.clear();
+}
+
+void ResultFolder::save(const Result& result) {
+  std::error_code ignored;
+  const auto taken = [&] { return fs::is_regular_file(file("result"), ignored); };
+  // A run on another host does not see the lock, but what it writes shows.
+  if (suffix_.empty() && taken() && written_at(file("result")) != known_) step_aside();
+  const bool replaces = !saved_ && taken();
+  if (replaces && !holds_findings(result.cases)) return;
+  try {
+    if (replaces) keep_older(result);
+    write_result(file("result"), result);
+  } catch (const BackendError&) {
+    if (replaces) drop_older();
+    throw;
+  }
+  saved_ = true;
+  known_ = written_at(file("result"));
+  const auto fine = [](const CaseRecord& record) {
+    return record.status == CaseStatus::kOk || record.status == CaseStatus::kSkipped;
+  };
+  if (same_config_ && result.complete &&
+      std::all_of(result.cases.begin(), result.cases.end(), fine)) {
+    drop_older();
+  }
+}
+
+}  // namespace mergewise
