@@ -28,7 +28,14 @@ constexpr const char* kOutVariable = "MERGEWISE_LOCAL_OUT";
 class TemporaryFolder {
  public:
   TemporaryFolder() {
-    std::string pattern = (std::filesystem::temp_directory_path() / "mergewise-XXXXXX").string();
+    std::error_code error;
+    std::string pattern =
+        (std::filesystem::temp_directory_path(error) / "mergewise-XXXXXX").string();
+    if (error) {
+      throw BackendError(fmt::format(
+          "there is no temporary directory for the rendezvous ({}): set TMPDIR to a writable one",
+          error.message()));
+    }
     if (mkdtemp(pattern.data()) == nullptr) {
       throw BackendError(fmt::format(
           "cannot make a temporary directory {} for the rendezvous ({}): set TMPDIR to a writable "

@@ -318,6 +318,7 @@ ExitCode run_calibration(const CalibrationRequest& request, const RankIdentity& 
   Ending ending(identity.rank, local_launch);
   const auto control = ControlPlane::connect(
       identity, rendezvous, network, [&](const std::string& verdict) { ending.fail(verdict); });
+  ending.clear_away(rendezvous);
   CalibrationRecord record;
   bool finished = false;
   try {

@@ -15,6 +15,11 @@ bool Ending::speaks_about(const std::string& verdict) const {
   return rank_ == 1 && about_rank_0 && verdict.rfind("rank 0 reports", 0) != 0;
 }
 
+void Ending::clear_away(const Rendezvous& rendezvous) const {
+  std::error_code ignored;
+  if (local_launch_ && rank_ == 0) std::filesystem::remove_all(rendezvous.directory, ignored);
+}
+
 void Ending::stop() {
   if (rank_ != 0) end_process(ExitCode::kRunFailed);
   fail("stopped by a signal");

@@ -2,8 +2,10 @@
 // How a failure ends this process: one thread saves, prints one message and exits.
 #pragma once
 
+#include "bench/control/rank.hpp"
 #include "bench/core/error.hpp"
 #include "bench/session/result_book.hpp"
+#include "bench/session/stop_signals.hpp"
 
 #include <atomic>
 #include <string>
@@ -19,6 +21,9 @@ class Ending {
       : rank_(rank), local_launch_(local_launch), result_(std::move(result)) {}
 
   void use_book(ResultBook* book) { book_ = book; }
+
+  /// Once local ranks have met, removes their folder, which a killed launcher would leave behind.
+  void clear_away(const Rendezvous& rendezvous) const;
 
   /// Saves the unfinished cases with the verdict as their reason, prints it, exits with code 3. A
   /// second caller waits for the first one's exit.
@@ -37,6 +42,7 @@ class Ending {
   std::filesystem::file_time_type started_ = std::filesystem::file_time_type::clock::now();
   std::atomic<ResultBook*> book_{nullptr};
   std::atomic<bool> ended_{false};
+  SecondSignal second_signal_{[this] { stop(); }};
 };
 
 }  // namespace mergewise

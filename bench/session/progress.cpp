@@ -16,6 +16,9 @@ std::size_t terminal_width() {
   return known ? size.ws_col : 80;
 }
 
+// Unlike fmt::print() it does not throw when nobody reads any more.
+void say(const std::string& text) { std::fputs(text.c_str(), stderr); }
+
 }  // namespace
 
 Progress::Progress(bool enabled) : enabled_(enabled), terminal_(isatty(STDERR_FILENO) != 0) {}
@@ -27,17 +30,17 @@ void Progress::show(const std::string& where, const std::string& detail, Nanosec
   if (terminal_) {
     std::string line = fmt::format("{}{}{}{}", where, left, detail.empty() ? "" : "  ", detail);
     line = line.substr(0, terminal_width() - 1);
-    fmt::print(stderr, "\r\x1b[K{}", line);
+    say(fmt::format("\r\x1b[K{}", line));
     open_line_ = true;
   } else if (where != last_where_) {
-    fmt::print(stderr, "{}{}{}{}\n", where, left, detail.empty() ? "" : "  ", detail);
+    say(fmt::format("{}{}{}{}\n", where, left, detail.empty() ? "" : "  ", detail));
   }
   std::fflush(stderr);
   last_where_ = where;
 }
 
 void Progress::end_line() {
-  if (open_line_) fmt::print(stderr, "\n");
+  if (open_line_) say("\n");
   open_line_ = false;
 }
 

@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <memory>
+#include <system_error>
 
 namespace mergewise {
 namespace {
@@ -67,6 +68,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   }
   const auto control = ControlPlane::connect(
       identity, rendezvous, network, [&](const std::string& verdict) { ending.fail(verdict); });
+  ending.clear_away(rendezvous);
   bool finished = false;
   try {
     // The session ends before the control plane says goodbye.
@@ -80,7 +82,14 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   if (!book) return ExitCode::kOk;
   book->set_environment(environment_of(*backend));
   book->complete();
-  return options.conclude ? options.conclude(*book) : conclude(*book, options.format);
+  try {
+    const ExitCode code =
+        options.conclude ? options.conclude(*book) : conclude(*book, options.format);
+    if (std::fflush(stdout) == 0) return code;
+  } catch (const std::system_error&) {
+    if (std::ferror(stdout) == 0) throw;
+  }
+  ending.fail("cannot write to standard output");
 }
 
 }  // namespace mergewise

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// SIGINT, SIGTERM and SIGUSR1 (Slurm's warning) ask for a stop; a second one ends the process at
-// once.
+// SIGINT, SIGTERM, SIGUSR1 (Slurm's warning) and SIGHUP, unless it is ignored, ask for a stop. A
+// closed pipe is an error of the write, not the end of the process.
 #pragma once
+
+#include <atomic>
+#include <functional>
+#include <thread>
 
 namespace mergewise {
 
@@ -10,5 +14,19 @@ namespace mergewise {
 void install_stop_signals();
 /// A stop was asked for. Async-signal-safe, thread-safe.
 [[nodiscard]] bool stop_requested();
+
+/// While it lives, a second signal has `end` called from another thread, after a second in which
+/// the stop may still come in order: `timeout` and impatient people send two. One at a time.
+class SecondSignal {
+ public:
+  explicit SecondSignal(std::function<void()> end);
+  ~SecondSignal();
+  SecondSignal(const SecondSignal&) = delete;
+  SecondSignal& operator=(const SecondSignal&) = delete;
+
+ private:
+  std::atomic<bool> closing_{false};
+  std::thread watcher_;
+};
 
 }  // namespace mergewise

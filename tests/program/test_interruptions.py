@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""However a run ends, what it measured is kept."""
+
+import os
+import subprocess
+import sys
+
+from processes import ROOT, result_of
+
+
+def test_each_kind_of_interruption_keeps_what_was_measured(program):
+    command = [sys.executable, ROOT / "tests/faults/interrupt.py", "9", "--program", program.path]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
+    assert done.returncode == 0 and done.stdout.count("0 of 1 failed") == 9, done.stderr
+
+
+def test_a_ranking_that_nobody_reads_still_names_its_result(program, make_config, tmp_path):
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open(writer, "w") as closed:
+        done = subprocess.run([program.path, "run", make_config(ranks=[1]), "--out", tmp_path], stdout=closed,
+                              stderr=subprocess.PIPE, text=True, timeout=120, check=False)
+    assert done.returncode == 3 and f"is in {tmp_path}/result.json" in done.stderr
+    assert result_of(tmp_path)["complete"]
+
+
+def test_a_temporary_folder_that_is_not_there_is_named(program, make_config, tmp_path):
+    assert "set TMPDIR" in program.run("run", make_config(), "--out", tmp_path, TMPDIR=str(tmp_path / "no")).stderr
