@@ -16,6 +16,7 @@ namespace {
 /// is VALUE. `#` stands for the instruction; global and shared memory hold 12 at the addresses a
 /// and b.
 const std::vector<std::string> kExamples{
+    // NOLINTNEXTLINE(bugprone-suspicious-missing-comma): long examples go on in the next line.
     "add: #.s32 d, 0x7FFFFFFF, 1 => b32 0x80000000 | #.u16 d, 65535, 3 => b16 2 |"
     "#.s64 d, 0xFFFFFFFF, 1 => b64 0x100000000 | #.f32 d, 0f3F800000, 0f40000000 => b32 0f40400000",
     "add.rn: #.f32 d, 0f4B800000, 0f3F800000 => b32 0f4B800000 |"
