@@ -67,6 +67,8 @@ def test_an_unfinished_run_keeps_the_older_result_of_its_own_config(program, lon
 
 @pytest.mark.parametrize("on_this_host", [True, False])
 def test_two_runs_into_one_folder_both_keep_theirs(program, make_config, long_config, tmp_path, on_this_host):
+    model = tmp_path / "long.model.yaml"
+    model.write_text(json.dumps(json.loads(model.read_text()) | {"forward_ms": 100}))
     process = program.start("run", long_config, "--ranks", 1, "--out", tmp_path)
     if on_this_host:
         lines_until(process, "measuring")
