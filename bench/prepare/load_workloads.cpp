@@ -11,20 +11,17 @@
 
 #include <numeric>
 #include <set>
+#include <utility>
 
 namespace mergewise {
 namespace {
 
 LoadedWorkload from_profile(const std::filesystem::path& file) {
-  const Profile profile = load_profile(file);
+  Profile profile = load_profile(file);
   const TimeModel times(profile);
   LoadedWorkload loaded;
   loaded.costs = {profile.all_reduce, profile.all_gather, profile.reduce_scatter};
-  loaded.compressors = profile.compressors;
   loaded.accumulation = profile.accumulation;
-  loaded.grad_dtype = profile.grad_dtype;
-  loaded.profile = profile;
-  loaded.profile.tensors = std::vector<ProfileTensor>();
   Workload& workload = loaded.workload;
   workload.name = profile.name;
   workload.times_from = "profile " + file.filename().string();
@@ -40,6 +37,8 @@ LoadedWorkload from_profile(const std::filesystem::path& file) {
     workload.tensors.push_back({tensor.name, tensor.layer, tensor.shape, tensor.bytes,
                                 times.forward(i), tensor.backward_ns});
   }
+  loaded.profile = std::move(profile);
+  loaded.profile.tensors = std::vector<ProfileTensor>();
   return loaded;
 }
 
@@ -58,7 +57,7 @@ void check_replayable(const RunConfig& config) {
 void check_compressors(const RunConfig& config, const LoadedWorkload& loaded) {
   if (!loaded.costs.all_reduce) return;
   for (const ChoiceConfig& choice : config.compressors) {
-    if (choice.id == "none" || loaded.compressors.contains(choice.id)) continue;
+    if (choice.id == "none" || loaded.profile.compressors.contains(choice.id)) continue;
     throw InputError(fmt::format(
         "{}: the profile of workload '{}' has no costs of compressor '{}': measure them with "
         "`mergewise calibrate --compressor {}`, or leave the compressor out",
@@ -68,11 +67,11 @@ void check_compressors(const RunConfig& config, const LoadedWorkload& loaded) {
 
 // A profile says what its iterations are; a run replays what the config says.
 void check_iteration(const RunConfig& config, const LoadedWorkload& loaded) {
-  if (loaded.grad_dtype != DType::kFloat32) {
+  if (loaded.profile.grad_dtype != DType::kFloat32) {
     throw InputError(fmt::format(
         "{}: the gradients of workload '{}' are {}, but only fp32 can be replayed yet: see it in "
         "the model with `mergewise simulate`",
-        config.source.string(), loaded.workload.name, name_of(loaded.grad_dtype)));
+        config.source.string(), loaded.workload.name, name_of(loaded.profile.grad_dtype)));
   }
   if (loaded.accumulation.value_or(config.accumulation) != config.accumulation) {
     throw InputError(fmt::format(

@@ -7,7 +7,6 @@
 #include "bench/prepare/profile_cases.hpp"
 #include "workloads/workload.hpp"
 
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,10 +17,8 @@ struct LoadedWorkload {
   Workload workload;
   /// Of a workload that came as a profile: the costs it has, used instead of a calibration.
   CollectiveCosts costs;
-  std::map<std::string, CompressorCost> compressors{};  ///< the same
-  std::optional<int> accumulation{};                    ///< of a profile
-  DType grad_dtype = DType::kFloat32;
-  /// Without its tensors: options, compressor, and the costs of pack, unpack and update.
+  std::optional<int> accumulation{};  ///< of a profile
+  /// Without its tensors: options, dtype, and the costs of compressors, pack, unpack and update.
   Profile profile{};
   std::optional<ProfileCases> cases{};  ///< nothing: the config's as they are
 

@@ -137,7 +137,7 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   set.profile.unpack = loaded.profile.unpack;
   set.profile.update = loaded.profile.update;
   CompressorCost cost;  // nothing to compress costs nothing
-  const auto& known = own ? loaded.compressors : group.compressors;
+  const auto& known = own ? loaded.profile.compressors : group.compressors;
   const auto found = known.find(own ? compressor.id : label_of(compressor));
   if (found != known.end()) cost = found->second;
   compress_set(set, compressor, cost, config_.seed);
