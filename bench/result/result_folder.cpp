@@ -52,6 +52,12 @@ bool holds_findings(const std::vector<CaseRecord>& cases) {
   });
 }
 
+bool all_fine(const std::vector<CaseRecord>& cases) {
+  return std::all_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
+    return record.status == CaseStatus::kOk || record.status == CaseStatus::kSkipped;
+  });
+}
+
 ResultFolder::ResultFolder(fs::path folder) : folder_(std::move(folder)) {
   prepare_output_folder(folder_);
   lock_ = ::open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -114,13 +120,7 @@ void ResultFolder::save(const Result& result) {
   }
   saved_ = true;
   known_ = written_at(file("result"));
-  const auto fine = [](const CaseRecord& record) {
-    return record.status == CaseStatus::kOk || record.status == CaseStatus::kSkipped;
-  };
-  if (same_config_ && result.complete &&
-      std::all_of(result.cases.begin(), result.cases.end(), fine)) {
-    drop_older();
-  }
+  if (same_config_ && result.complete && all_fine(result.cases)) drop_older();
 }
 
 }  // namespace mergewise

@@ -49,4 +49,7 @@ class ResultFolder {
 /// Whether a case has samples, a verdict or a simulated time.
 [[nodiscard]] bool holds_findings(const std::vector<CaseRecord>& cases);
 
+/// Whether every case is ok or skipped.
+[[nodiscard]] bool all_fine(const std::vector<CaseRecord>& cases);
+
 }  // namespace mergewise

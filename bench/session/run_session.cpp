@@ -3,6 +3,7 @@
 
 #include "bench/backend/backend.hpp"
 #include "bench/control/control_plane.hpp"
+#include "bench/result/result_folder.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/session/ending.hpp"
 #include "bench/session/ranking.hpp"
@@ -50,10 +51,7 @@ ExitCode conclude(const ResultBook& book, const std::string& format) {
 }  // namespace
 
 ExitCode exit_code_of(const std::vector<CaseRecord>& cases) {
-  const bool fine = std::all_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
-    return record.status == CaseStatus::kOk || record.status == CaseStatus::kSkipped;
-  });
-  return fine ? ExitCode::kOk : ExitCode::kRunFailed;
+  return all_fine(cases) ? ExitCode::kOk : ExitCode::kRunFailed;
 }
 
 ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>& workloads,
