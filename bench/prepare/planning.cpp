@@ -4,10 +4,6 @@
 #include "bench/core/error.hpp"
 #include "bench/strategies/registry.hpp"
 
-#include <fmt/format.h>
-
-#include <algorithm>
-
 namespace mergewise {
 
 constexpr std::size_t kMostTensorsQuadratic = 5000;
@@ -49,25 +45,6 @@ PlannedCase plan_case(const std::string& strategy, const Options& options, const
                       Optima& optima) {
   const auto planner = make_strategy(strategy);
   return judge(planner->plan(model, options), resolve(planner->options(), options), model, optima);
-}
-
-Options known_options(const std::string& strategy, const Options& options,
-                      std::vector<std::string>& notes) {
-  const auto specs = make_strategy(strategy)->options();
-  Options known;
-  for (const auto& [name, value] : options.values()) {
-    // A plain reference: clang 14 cannot capture a structured binding.
-    const std::string& wanted = name;
-    const bool knows = std::any_of(specs.begin(), specs.end(),
-                                   [&](const OptionSpec& spec) { return spec.name == wanted; });
-    if (knows) {
-      known.set(name, value);
-    } else {
-      notes.push_back(
-          fmt::format("the profile's option '{}' is not one of {}: ignored", name, strategy));
-    }
-  }
-  return known;
 }
 
 }  // namespace mergewise

@@ -11,7 +11,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 namespace mergewise {
 
@@ -57,10 +56,5 @@ class Optima {
 /// Plans with options as given for the strategy (refused when it does not know one).
 [[nodiscard]] PlannedCase plan_case(const std::string& strategy, const Options& options,
                                     const TimeModel& model, Optima& optima);
-
-/// Those of a profile's options that the strategy knows; the names of the others are added to
-/// `notes`.
-[[nodiscard]] Options known_options(const std::string& strategy, const Options& options,
-                                    std::vector<std::string>& notes);
 
 }  // namespace mergewise

@@ -2,7 +2,7 @@
 #include "bench/prepare/profile_cases.hpp"
 
 #include "bench/prepare/compressor_choice.hpp"
-#include "bench/prepare/planning.hpp"
+#include "bench/strategies/registry.hpp"
 
 #include <set>
 
@@ -25,9 +25,13 @@ ProfileCases cases_of(const Profile& profile, const std::vector<ChoiceConfig>& s
   ProfileCases cases{{}, {}, profile.notes};
   std::set<std::string> used;
   for (const ChoiceConfig& strategy : strategies) {
-    std::vector<std::string> meant_for_others;
-    Options options = known_options(strategy.id, profile.options, meant_for_others);
-    for (const auto& [name, value] : options.values()) used.insert(name);
+    Options options;
+    const auto planner = make_strategy(strategy.id);
+    for (const OptionSpec& spec : planner->options()) {
+      if (!profile.options.contains(spec.name)) continue;
+      options.set(spec.name, profile.options.values().at(spec.name));
+      used.insert(spec.name);
+    }
     for (const auto& [name, value] : strategy.options.values()) options.set(name, value);
     cases.strategies.push_back({strategy.id, options});
   }

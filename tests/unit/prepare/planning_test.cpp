@@ -2,6 +2,7 @@
 #include "bench/prepare/planning.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/prepare/profile_cases.hpp"
 
 #include <gtest/gtest.h>
 
@@ -85,9 +86,11 @@ TEST(Planning, WhatIsNoPlanOfTheOptimumMayBeatIt) {
 }
 
 TEST(Planning, OptionsOfAProfileThatAStrategyDoesNotKnowAreNoted) {
-  const Options given({{"cap_bytes", std::int64_t{1000}}, {"density", 0.5}});
-  std::vector<std::string> notes;
-  const Options known = known_options("ddp", given, notes);
+  Profile profile = profile_of(2, LinearCost{1, 1});
+  profile.options = Options({{"cap_bytes", std::int64_t{1000}}, {"density", 0.5}});
+  const ProfileCases cases = cases_of(profile, {{"ddp", {}}}, {});
+  const Options& known = cases.strategies.at(0).options;
+  const std::vector<std::string>& notes = cases.notes;
   EXPECT_TRUE(known.contains("cap_bytes"));
   EXPECT_FALSE(known.contains("density"));
   ASSERT_EQ(notes.size(), 1U);
