@@ -58,7 +58,7 @@ void name_interface(const NetworkOptions& network) {
 
 // NCCL cannot be stopped, so neither can anything that waits for it.
 [[noreturn]] void leave(ControlPlane& control, const std::string& failure) {
-  fmt::print(stderr, "\nmergewise: {}\n", control.report_failure(failure));
+  std::fprintf(stderr, "\nmergewise: %s\n", control.report_failure(failure).c_str());
   end_process(ExitCode::kRunFailed);
 }
 
@@ -111,7 +111,8 @@ class GpuBackend final : public Backend {
     options.deadline_ns = network.deadline_ns;
     options.on_stuck = [&control](const std::string& failure) { leave(control, failure); };
     options.on_slow_close = [](const std::string& warning) {
-      fmt::print(stderr, "Warning: {}; what was measured is not affected\n", warning);
+      // This runs in a destructor, and fmt::print would throw at a closed pipe.
+      std::fprintf(stderr, "Warning: %s; what was measured is not affected\n", warning.c_str());
     };
     connection.network = make_nccl_communicator(control, ranks, *device_, options);
     if (connection.network != nullptr && connection.network->shares_gpu()) {
