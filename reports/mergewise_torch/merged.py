@@ -146,9 +146,9 @@ class MergedAllReduce:
             self._next += 1
 
     def _check_complete(self):
-        planned = {name: p for group in self._groups for name, p in zip(group.names, group.parameters)}
         missing = [name for group in self._groups for name in group.missing()]
         if missing:
+            planned = {name: p for group in self._groups for name, p in zip(group.names, group.parameters)}
             raise UnusedParameterError(why_missing(missing, planned, dict(self._model.named_parameters()), self._ever_used))
         thawed = [name for name, p in self._frozen if p.requires_grad and p.grad is not None]
         if thawed:
