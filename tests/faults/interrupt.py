@@ -13,7 +13,7 @@ import time
 from collections import Counter
 from contextlib import suppress
 from pathlib import Path
-from signal import SIGHUP, SIGINT, SIGKILL, SIGTERM
+from signal import SIG_DFL, SIGHUP, SIGINT, SIGKILL, SIGTERM, signal
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "program"))
 
@@ -60,9 +60,9 @@ def interrupt(program: Path, kind: str, folder: Path, draws: random.Random) -> N
         process.stderr = None
     if kind.startswith("rank"):
         os.kill(ranks_of(process.pid)[int(kind.split()[1])], SIGKILL)
-    for signal in signals:
+    for number in signals:
         with suppress(ProcessLookupError):
-            process.send_signal(signal)
+            process.send_signal(number)
         time.sleep(draws.uniform(0, 0.02))
     code, errors = end(process, 60)
     first, second = result_of(folder)["cases"]
@@ -78,6 +78,8 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--program", type=Path, default=ROOT / "build/release/bin/mergewise")
     options = parser.parse_args()
+    # Under nohup the program would inherit that hangups are ignored, and rightly run on.
+    signal(SIGHUP, SIG_DFL)
     draws = random.Random(options.seed)
     tried, failed = Counter(), Counter()
     for run in range(options.runs):
