@@ -12,6 +12,9 @@ import pytest
 
 from .conftest import SOURCE
 
+sys.path.insert(0, str(SOURCE / "tests/support"))
+from needs import need_gpu_module
+
 CONFIG = """
 name: small
 workloads: [{model: resnet18, batch: 1}]
@@ -82,8 +85,7 @@ def test_it_holds_what_its_page_promises(bundle):
 def nccl(bundle):
     """The one that this machine has."""
     module = bundle / "lib/mergewise_gpu.so"
-    if not module.exists():
-        pytest.skip("the program was built without nvcc or NCCL")
+    need_gpu_module(module)
     return Path(re.search(r"libnccl.so.2 => (\S+)", subprocess.check_output(["ldd", module], text=True))[1]).resolve()
 
 

@@ -11,9 +11,12 @@ from typing import Any
 import jsonschema
 import pytest
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "program"))
+from needs import need_gpu_module
+
 ROOT = Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "build/release/pretended"
-sys.path[:0] = [str(ROOT / "tests/program"), str(ROOT / "tests/support")]
 
 
 class Machine:
@@ -79,7 +82,6 @@ class Machine:
 
 @pytest.fixture
 def machine(tmp_path: Path) -> Machine:
-    if not (FOLDER.parent / "lib/mergewise_gpu.so").exists():
-        pytest.skip("the program was built without nvcc or NCCL")
+    need_gpu_module(FOLDER.parent / "lib/mergewise_gpu.so")
     assert Machine.program.exists(), "run ci/setup.sh --tests and ci/build.sh release pretended"
     return Machine(tmp_path)

@@ -2,6 +2,7 @@
 """What tests do where the machine lacks what they need."""
 
 import os
+import re
 from pathlib import Path
 from typing import NoReturn
 
@@ -16,6 +17,16 @@ def skip_or_fail(reason: str) -> NoReturn:
     if os.environ.get("CI"):
         pytest.fail(reason)
     pytest.skip(reason)
+
+
+def need_gpu_module(module: Path) -> None:
+    """Skips where the release build has no nvcc or NCCL. With both, a missing module is a loss, not a choice."""
+    if module.exists():
+        return
+    cache = (Path(__file__).resolve().parents[2] / "build/release/CMakeCache.txt").read_text()
+    if all(re.search(rf"^MERGEWISE_{name}:\w+=/", cache, re.MULTILINE) for name in ("NVCC", "NCCL")):
+        skip_or_fail(f"nvcc and NCCL were found, but there is no {module}: see what ci/build.sh release says")
+    pytest.skip("the program was built without nvcc or NCCL")
 
 
 def reference_or_skip(*files: str) -> Path:
