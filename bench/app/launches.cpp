@@ -5,6 +5,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/units.hpp"
 #include "bench/result/result.hpp"
+#include "bench/result/result_folder.hpp"
 #include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
@@ -78,16 +79,17 @@ nlohmann::json compare_launches(const std::vector<nlohmann::json>& results) {
 }
 
 ExitCode run_launches(int launches, const std::filesystem::path& out, const Launch& launch) {
+  const ResultFolder claimed(out);
   std::vector<nlohmann::json> results;
   for (int i = 1; i <= launches; ++i) {
     fmt::print(stderr, "launch {} of {}\n", i, launches);
-    const auto folder = out / fmt::format("launch-{}", i);
+    const auto folder = claimed.file(fmt::format("launch-{}", i)).replace_extension();
     const ExitCode code = launch(folder);
     if (code != ExitCode::kOk) return code;
     results.push_back(read_json(folder / "result.json"));
   }
   const nlohmann::json comparison = compare_launches(results);
-  const auto file = out / "launches.json";
+  const auto file = claimed.file("launches");
   write_file(file, comparison.dump(2));
   fmt::print("\n{}\nLaunches: {}\n", spread_table(comparison), file.string());
   return ExitCode::kOk;

@@ -34,10 +34,21 @@ std::vector<std::string> chosen_papers(const std::string& paper) {
   throw InputError(unknown_name("paper", paper, choices));
 }
 
+void check_spares_reference(const std::filesystem::path& out,
+                            const std::filesystem::path& reference) {
+  for (const char* folder : {"published", "traces"}) {
+    std::error_code missing;
+    check_not_input(out, "--out",
+                    {std::filesystem::directory_iterator(reference / folder, missing),
+                     std::filesystem::directory_iterator()});
+  }
+}
+
 ExitCode reproduce_papers(const ReproduceArguments& arguments) {
   check_output_file(arguments.out, "--out");
   PaperInputs inputs{configs_folder() / "papers", clusters_folder(), accelerators_folder(), {}};
   if (!arguments.reference.empty()) inputs.reference = arguments.reference;
+  if (!arguments.reference.empty()) check_spares_reference(arguments.out, arguments.reference);
   std::vector<Reproduction> papers;
   for (const std::string& id : chosen_papers(arguments.paper)) {
     papers.push_back(reproduce(id, inputs));

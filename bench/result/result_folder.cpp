@@ -58,6 +58,39 @@ bool all_fine(const std::vector<CaseRecord>& cases) {
   });
 }
 
+std::vector<fs::path> keep_under_their_time(std::vector<fs::path> files) {
+  std::erase_if(files, [](const fs::path& file) { return !fs::is_regular_file(file); });
+  if (files.empty()) return {};
+  const std::string time = time_suffix(written_at(files[0]));
+  std::string suffix = time;
+  const auto second_name = [&](const fs::path& file) {
+    return file.parent_path() / (file.stem().string() + suffix + file.extension().string());
+  };
+  const auto taken = [&](const fs::path& file) { return fs::exists(second_name(file)); };
+  for (int number = 2; std::any_of(files.begin(), files.end(), taken); ++number) {
+    suffix = fmt::format("{}-{}", time, number);
+  }
+  std::vector<fs::path> kept;
+  for (const fs::path& file : files) {
+    kept.push_back(second_name(file));
+    // A second name needs no space, and leaves the first in place until the new file is whole.
+    std::error_code error;
+    fs::create_hard_link(fs::canonical(file), kept.back(), error);
+    if (error) fs::copy_file(file, kept.back(), error);
+    if (!error) continue;
+    drop(kept);
+    throw BackendError(fmt::format("cannot keep the older '{}': {}; choose another folder",
+                                   file.string(), error.message()));
+  }
+  return kept;
+}
+
+void drop(std::vector<fs::path>& kept) {
+  std::error_code ignored;
+  for (const fs::path& file : kept) fs::remove(file, ignored);
+  kept.clear();
+}
+
 ResultFolder::ResultFolder(fs::path folder) : folder_(std::move(folder)) {
   prepare_output_folder(folder_);
   lock_ = ::open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -80,28 +113,9 @@ void ResultFolder::step_aside() {
 
 void ResultFolder::keep_older(const Result& result) {
   same_config_ = config_in(file("result")) == result.config;
-  std::string suffix = time_suffix(known_);
-  for (int number = 2; fs::exists(file("result" + suffix)); ++number) {
-    suffix = fmt::format("{}-{}", time_suffix(known_), number);
-  }
-  for (const std::string stem : {"result", "trace"}) {
-    if (!fs::is_regular_file(file(stem)) || (stem == "trace" && result.simulated)) continue;
-    // A second name needs no space, and leaves the first in place until the new file is whole.
-    std::error_code error;
-    fs::create_hard_link(fs::canonical(file(stem)), file(stem + suffix), error);
-    if (error) fs::copy_file(file(stem), file(stem + suffix), error);
-    if (error) {
-      throw BackendError(fmt::format("cannot keep the older '{}': {}; choose another folder",
-                                     file(stem).string(), error.message()));
-    }
-    kept_.push_back(file(stem + suffix));
-  }
-}
-
-void ResultFolder::drop_older() {
-  std::error_code ignored;
-  for (const fs::path& kept : kept_) fs::remove(kept, ignored);
-  kept_.clear();
+  std::vector<fs::path> files{file("result")};
+  if (!result.simulated) files.push_back(file("trace"));
+  kept_ = keep_under_their_time(files);
 }
 
 void ResultFolder::save(const Result& result) {
@@ -115,12 +129,12 @@ void ResultFolder::save(const Result& result) {
     if (replaces) keep_older(result);
     write_result(file("result"), result);
   } catch (const BackendError&) {
-    if (replaces) drop_older();
+    if (replaces) drop(kept_);
     throw;
   }
   saved_ = true;
   known_ = written_at(file("result"));
-  if (same_config_ && result.complete && all_fine(result.cases)) drop_older();
+  if (same_config_ && result.complete && all_fine(result.cases)) drop(kept_);
 }
 
 }  // namespace mergewise

@@ -35,7 +35,6 @@ class ResultFolder {
  private:
   void step_aside();
   void keep_older(const Result& result);
-  void drop_older();
 
   std::filesystem::path folder_;
   int lock_ = -1;
@@ -45,6 +44,12 @@ class ResultFolder {
   std::vector<std::filesystem::path> kept_;  // the older result, then its trace
   bool same_config_ = false;
 };
+
+/// Gives those files that exist a second name, STEM-TIME.EXTENSION, by when the first of them was
+/// written, and returns these names. Throws BackendError.
+std::vector<std::filesystem::path> keep_under_their_time(std::vector<std::filesystem::path> files);
+/// Removes the files that were kept so, and empties the list.
+void drop(std::vector<std::filesystem::path>& kept);
 
 /// Whether a case has samples, a verdict or a simulated time.
 [[nodiscard]] bool holds_findings(const std::vector<CaseRecord>& cases);

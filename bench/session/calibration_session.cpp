@@ -5,6 +5,7 @@
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/workload_profile.hpp"
 #include "bench/replay/exchange.hpp"
+#include "bench/result/result_folder.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/session/calibration_facts.hpp"
@@ -78,6 +79,7 @@ class CalibrationSession {
   std::optional<Workload> workload_;  // once its times are known
   CostModel copies_;
   CalibrationRecord record_;
+  std::optional<std::vector<std::filesystem::path>> older_;  // kept from the first write on
 };
 
 CalibrationSession::CalibrationSession(const CalibrationRequest& request, ControlPlane& control,
@@ -274,6 +276,7 @@ bool CalibrationSession::stopped() {
 void CalibrationSession::write(bool complete) {
   record_.complete = complete;
   if (control_.rank() != 0) return;
+  if (!older_) older_ = keep_under_their_time({request_.out, record_file(request_.out)});
   if (workload_ && !record_.untimed && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
     if (request_.copies_in_profile) profile.pack = profile.unpack = copies_;
@@ -285,6 +288,7 @@ void CalibrationSession::write(bool complete) {
     record_.profile = request_.out.string();
   }
   write_file(record_file(request_.out), to_json(record_).dump(2) + "\n");
+  if (complete && calibrated(request_, record_)) drop(*older_);
   progress_.end_line();
 }
 

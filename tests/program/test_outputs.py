@@ -81,3 +81,32 @@ def test_two_runs_into_one_folder_both_keep_theirs(program, make_config, long_co
     _, errors = end(process, 60)
     assert names_in(tmp_path) == ["long", "small"]
     assert f"{tmp_path}/result-" in (done.stdout if on_this_host else errors)
+
+
+def test_an_older_profile_is_kept_until_a_calibration_is_whole(program, tmp_path):
+    (tmp_path / "p.json").write_text("older")
+    command = ["calibrate", "--file", ROOT / "configs/models/tiny.yaml", "--out", tmp_path / "p.json"]
+    process = program.start(*command, "--ranks", 2, "--budget", "10m", "--largest", "16MiB")
+    lines_until(process, "measuring all_reduce, round 1 of")
+    process.terminate()
+    end(process, 60)
+    assert program.run(*command, "--ranks", 1, "--largest", "1KiB").returncode == 0
+    assert [file.read_text() for file in tmp_path.glob("p-*.json")] == ["older"]
+
+
+def test_launches_keep_clear_of_another_run(program, make_config, long_config, tmp_path):
+    process = program.start("run", long_config, "--ranks", 1, "--launches", 2, "--out", tmp_path)
+    lines_until(process, "measuring")
+    done = program.run("run", make_config(ranks=[1]), "--launches", 2, "--out", tmp_path)
+    process.terminate()
+    end(process, 60)
+    assert done.returncode == 0, done.stderr
+    (launches,) = tmp_path.glob("launches*.json")
+    assert {case["workload"] for case in json.loads(launches.read_text())["cases"]} == {"small"}
+
+
+def test_a_reproduction_spares_the_published_files(program, tmp_path):
+    (tmp_path / "traces").mkdir()
+    (tmp_path / "traces/times.json").write_text("{}")
+    done = program.run("reproduce", "omgs", "--reference", tmp_path, "--out", tmp_path / "traces/times.json")
+    assert done.returncode == 2 and "is the file to read" in done.stderr
