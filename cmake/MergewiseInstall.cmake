@@ -3,7 +3,7 @@
 # it, and `gpu_checks` (mergewise_gpu_check()) and `bundle`, which ci/bundle.sh asks for.
 include(CMakePackageConfigHelpers)
 
-install(TARGETS mergewise)
+install(TARGETS mergewise_installed)
 install(DIRECTORY configs DESTINATION share/mergewise)
 
 install(PROGRAMS ci/gpu_check.sh DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL)

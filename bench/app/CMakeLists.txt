@@ -29,17 +29,26 @@ mergewise_library(app
   PRIVATE fmt::fmt CLI11::CLI11)
 mergewise_untimed(mergewise_app)
 
+# The program is linked twice, since the one that is installed must not know the checkout.
 add_executable(mergewise main.cpp)
-target_link_libraries(mergewise PRIVATE mergewise::app)
-# Of a template that several libraries use, the linker keeps the first copy: that must be an optimized one.
-foreach(library kernels strategies plan cost stats collective replay device control result workloads config simulation)
-  target_sources(mergewise PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
-endforeach()
+add_executable(mergewise_installed main.cpp ../prepare/source_folder.cpp)
+target_compile_definitions(mergewise_installed PRIVATE MERGEWISE_SOURCE_FOLDER="")
+set_target_properties(mergewise_installed PROPERTIES
+  OUTPUT_NAME mergewise RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+add_dependencies(mergewise mergewise_installed)
 
-# The modules of bench/backend take all that is not CUDA from the program.
-foreach(module mergewise_gpu mergewise_cupti)
-  if(TARGET ${module})
-    set_target_properties(mergewise PROPERTIES ENABLE_EXPORTS ON)
-    add_dependencies(mergewise ${module})
-  endif()
+foreach(program mergewise mergewise_installed)
+  target_link_libraries(${program} PRIVATE mergewise::app)
+  # Of a template that several libraries use, the linker keeps the first copy: that must be an optimized one.
+  foreach(library kernels strategies plan cost stats collective replay device control result workloads config simulation)
+    target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
+  endforeach()
+
+  # The modules of bench/backend take all that is not CUDA from the program.
+  foreach(module mergewise_gpu mergewise_cupti)
+    if(TARGET ${module})
+      set_target_properties(${program} PROPERTIES ENABLE_EXPORTS ON)
+      add_dependencies(${program} ${module})
+    endif()
+  endforeach()
 endforeach()

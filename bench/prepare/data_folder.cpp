@@ -20,13 +20,12 @@ std::filesystem::path configs_folder() {
   std::error_code ignored;
   const auto installed = program_folder() / "share/mergewise/configs";
   if (std::filesystem::is_directory(installed, ignored)) return installed;
-  const std::filesystem::path source = MERGEWISE_SOURCE_CONFIGS;
-  if (std::filesystem::is_directory(source, ignored)) return source;
+  const auto source = source_folder() / "configs";
+  if (source.is_absolute() && std::filesystem::is_directory(source, ignored)) return source;
   throw InputError(
-      fmt::format("the folder with the descriptions of accelerators and clusters is neither at {} "
-                  "nor at {}: keep "
-                  "share/mergewise beside bin/ when you move the program",
-                  installed.string(), source.string()));
+      fmt::format("the folder with the descriptions of accelerators and clusters is not at {}: "
+                  "keep share/mergewise beside bin/ when you move the program",
+                  installed.string()));
 }
 
 std::filesystem::path accelerators_folder() { return configs_folder() / "accelerators"; }

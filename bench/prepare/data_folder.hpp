@@ -6,9 +6,12 @@
 
 namespace mergewise {
 
+/// The checkout that the program was built from; empty in an installed program.
+[[nodiscard]] std::filesystem::path source_folder();
+
 /// The folder that holds accelerators/ and clusters/: beside an installed program
 /// (../share/mergewise/configs), else the source tree it was built from. Throws InputError naming
-/// both when neither is there.
+/// the first when neither is there.
 [[nodiscard]] std::filesystem::path configs_folder();
 [[nodiscard]] std::filesystem::path accelerators_folder();
 [[nodiscard]] std::filesystem::path clusters_folder();

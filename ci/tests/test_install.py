@@ -59,3 +59,9 @@ def test_public_headers_include_only_public_headers(prefix: Path) -> None:
     included = {name for file in root.rglob("*.hpp") for name in re.findall(r'#include "(.+)"', file.read_text())}
     assert included
     assert [name for name in included if not (root / name).is_file()] == []
+
+
+def test_the_program_knows_no_source_folder(prefix: Path) -> None:
+    files = [prefix / "bin/mergewise", *prefix.glob("lib/*.so")]
+    assert [file.name for file in files if bytes(SOURCE) + b"\0" in file.read_bytes()
+            or bytes(SOURCE / "configs") in file.read_bytes()] == []
