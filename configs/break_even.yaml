@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Which strategy wins where: bandwidth x ranks, for six networks, in virtual time. 14,400 cases.
-#   build/release/bin/mergewise simulate configs/break_even.yaml --out out/break_even
+#   mergewise simulate break_even
 # The result is compact: times only, no plans. docs/simulation.md explains the keys.
 name: break_even
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Every compressor, layer by layer and merged, over an emulated network that is slow enough for compressing to matter:
-#   build/release/bin/mergewise run configs/compressors.yaml --out out/compressors
+#   mergewise run compressors
 # docs/compressors.md explains what each sends, its options, and the report's columns.
 name: compressors
 workloads:

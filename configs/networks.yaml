@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Three kinds of network over the same emulated link as quickstart.yaml, which explains the keys: many small tensors
 # (resnet50), few huge ones (vgg16), and large equal blocks under an embedding (bert_base).
-#   build/release/bin/mergewise run configs/networks.yaml --out out/networks
+#   mergewise run networks
 name: networks
 
 # Batch sizes per rank that a V100 with 16 GB trains in fp32.

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# The networks that the MG-WFBP, OMGS-SGD and MergeComp papers and their published codes train on ImageNet-size inputs,
+# The papers' networks: those that MG-WFBP, OMGS-SGD, MergeComp and their published codes train on ImageNet-size inputs,
 # and BERT: 4 ranks over an emulated 10 Gbit/s Ethernet. quickstart.yaml explains the keys. On two cores about 40 minutes;
 # results are written network by network.
-#   build/release/bin/mergewise run configs/papers_networks.yaml --out out/papers_networks
+#   mergewise run papers_networks
 name: papers_networks
 
 # Batch sizes per rank that a V100 with 16 GB trains in fp32.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A first run on any machine, in under three minutes on two cores:
-#   build/release/bin/mergewise run configs/quickstart.yaml --out out/quickstart
+#   mergewise run quickstart
 # Four local processes train a pretended ResNet-50: the layer times are those of a V100, the network is slower than
 # what joins the processes, and the gradients are really sent.
 name: quickstart

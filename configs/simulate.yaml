@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Two networks on growing clusters, in virtual time: nothing is run, it takes well under a second.
-#   build/release/bin/mergewise simulate configs/simulate.yaml --out out/simulate
+#   mergewise simulate simulate
 # docs/simulation.md explains what is computed, and every key.
 name: simulate
 

@@ -21,7 +21,7 @@ constexpr const char* kDescription =
 constexpr const char* kFooter =
     "Exit codes: 0 fine, 1 regression found, 2 bad input or usage, 3 a run or a verification "
     "failed.\n"
-    "Start with: mergewise run configs/quickstart.yaml";
+    "Start with: mergewise run quickstart";
 
 ExitCode report_error(const char* message, ExitCode code) {
   std::fprintf(stderr, "mergewise: %s\n", message);

@@ -9,6 +9,7 @@
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/data_folder.hpp"
 #include "bench/prepare/device_rules.hpp"
+#include "bench/prepare/shipped_configs.hpp"
 #include "bench/prepare/vocabulary.hpp"
 #include "bench/strategies/registry.hpp"
 #include "workloads/model.hpp"
@@ -76,6 +77,9 @@ std::vector<Entry> entries(const std::string& kind) {
     const std::string summary = fmt::format("{}, for {}", device.collective_summary, device.id);
     all.push_back({"collectives", device.collective, summary, {}});
   }
+  for (const ShippedConfig& config : shipped_configs()) {
+    all.push_back({"configs", config.id, config.command + ": " + config.summary, {}});
+  }
   if (kind != "all") std::erase_if(all, [&](const Entry& entry) { return entry.kind != kind; });
   return all;
 }
@@ -116,6 +120,8 @@ ExitCode list(const std::string& kind, const std::string& format) {
   }
   fmt::print("{}",
              format_table({"kind", "id", "what it is", "options: defaults|other words"}, rows, 4));
+  if (kind == "configs")
+    fmt::print("\nTo change one, copy {}/ID.yaml\n", configs_folder().string());
   return ExitCode::kOk;
 }
 
@@ -123,12 +129,13 @@ ExitCode list(const std::string& kind, const std::string& format) {
 
 void add_list_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
-      "list", "Show the strategies, models, accelerators, clusters, compressors and back ends");
+      "list",
+      "Show the strategies, models, accelerators, clusters, compressors, back ends and configs");
   const auto kind = std::make_shared<std::string>("all");
   const auto format = std::make_shared<std::string>("table");
   command->add_option("KIND", *kind, "Only this kind")
       ->check(CLI::IsMember({"all", "strategies", "models", "accelerators", "clusters",
-                             "compressors", "devices", "collectives"}))
+                             "compressors", "devices", "collectives", "configs"}))
       ->capture_default_str();
   add_format_option(*command, *format);
   command->callback(

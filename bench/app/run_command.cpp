@@ -9,6 +9,7 @@
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/device_rules.hpp"
+#include "bench/prepare/shipped_configs.hpp"
 #include "bench/prepare/vocabulary.hpp"
 #include "bench/ranges/ranges.hpp"
 #include "bench/result/output.hpp"
@@ -38,19 +39,30 @@ int most_ranks(const RunConfig& config) {
   return *std::max_element(config.ranks.begin(), config.ranks.end());
 }
 
-ExitCode run(const RunArguments& arguments) {
-  const Node root = parse_file(arguments.config, kConfigLimits);
-  RunConfig config = run_config_from(root, arguments.config, vocabulary());
-  const NetworkOptions network = network_of(arguments.rank, config.deadline_ns);
-  config.deadline_ns = network.deadline_ns;
+// The file's config, with what the command line beats of it.
+RunConfig config_with(const RunArguments& arguments, const Node& root,
+                      const std::filesystem::path& file) {
+  RunConfig config = run_config_from(root, file, vocabulary());
   if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
   if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
   if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
   (void)range_level(config.nvtx);  // throws here, before any rank is started
+  return config;
+}
+
+ExitCode run(const RunArguments& arguments) {
+  const RankIdentity identity = identity_of(arguments.rank);
+  const auto local = local_launch();
+  const bool speaks = identity.rank == 0 && !local;
+  const FoundConfig found = find_config(arguments.config);
+  if (speaks) print_notes(found.notes);
+  const Node root = parse_file(found.file, kConfigLimits);
+  RunConfig config = config_with(arguments, root, found.file);
+  const NetworkOptions network = network_of(arguments.rank, config.deadline_ns);
+  config.deadline_ns = network.deadline_ns;
   const std::string out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_folder_spares_inputs(out, {"result.json", "trace.json"}, config.source, config.workloads);
 
-  const RankIdentity identity = identity_of(arguments.rank);
   const bool alone = is_alone(identity);
   const int ranks = alone ? arguments.rank.ranks.value_or(most_ranks(config)) : identity.size;
   if (arguments.rank.ranks && config.ranks.size() == 1 && config.ranks[0] != ranks) {
@@ -72,9 +84,8 @@ ExitCode run(const RunArguments& arguments) {
   const auto workloads =
       load_workloads(config, !arguments.compressors.empty() || root.find("compressors"));
   check_device_rules(config);  // Profiles may have brought compressors.
-  const auto local = local_launch();
   for (const LoadedWorkload& workload : workloads) {
-    if (identity.rank == 0 && !local) print_notes(notes_on(config, workload));
+    if (speaks) print_notes(notes_on(config, workload));
   }
   if (arguments.launches > 1 && !alone && !local) {
     throw InputError("--launches starts the ranks anew each time: leave it out under a launcher");
@@ -98,7 +109,10 @@ void add_run_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
       "run", "Replay the cases of a config over real ranks, measure them and write the result");
   const auto arguments = std::make_shared<RunArguments>();
-  command->add_option("CONFIG", arguments->config, "Run config (YAML)")->required();
+  command
+      ->add_option("CONFIG", arguments->config,
+                   "Run config (YAML), or one of `mergewise list configs`")
+      ->required();
   command->add_option("--out", arguments->out,
                       "Folder for result.json and trace.json (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,

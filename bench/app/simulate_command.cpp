@@ -3,6 +3,7 @@
 #include "bench/app/commands.hpp"
 #include "bench/app/compressor_option.hpp"
 #include "bench/prepare/compressor_choice.hpp"
+#include "bench/prepare/shipped_configs.hpp"
 #include "bench/prepare/vocabulary.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/result_folder.hpp"
@@ -28,7 +29,9 @@ struct SimulateArguments {
 };
 
 ExitCode run_simulation(const SimulateArguments& arguments) {
-  SimulateConfig config = load_simulate_config(arguments.config, simulation_vocabulary());
+  const FoundConfig found = find_config(arguments.config);
+  print_notes(found.notes);
+  SimulateConfig config = load_simulate_config(found.file, simulation_vocabulary());
   if (!arguments.compressors.empty()) {
     config.compressors = parse_compressors(arguments.compressors);
     config.own_compressors = false;
@@ -71,7 +74,10 @@ void add_simulate_command(CLI::App& app, Action& action) {
                                      "Predict the cases of a config in virtual time, on clusters "
                                      "of any size, and write the result");
   const auto arguments = std::make_shared<SimulateArguments>();
-  command->add_option("CONFIG", arguments->config, "Simulation config (YAML)")->required();
+  command
+      ->add_option("CONFIG", arguments->config,
+                   "Simulation config (YAML), or one of `mergewise list configs`")
+      ->required();
   command->add_option("--out", arguments->out,
                       "Folder for result.json (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
