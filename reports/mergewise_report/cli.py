@@ -2,13 +2,12 @@
 """The command `mergewise-report`. Exit codes: 0 fine, 2 bad input, bad usage or no place to write."""
 
 import argparse
-import os
 import sys
-import tempfile
 from pathlib import Path
 
-from mergewise_report.document import ResultError
-from mergewise_report.results import load
+from mergewise_report.document import Node, ResultError, read
+from mergewise_report.outputs import refuse_input, write_atomically
+from mergewise_report.results import load, result_from
 
 
 def main(arguments=None):
@@ -22,7 +21,12 @@ def main(arguments=None):
         description="Writes one HTML page that needs "
         "nothing else: no network, no scripts. Several results become sections of one report.",
     )
-    html.add_argument("results", nargs="+", metavar="RESULT", help="result.json of `mergewise run`")
+    html.add_argument(
+        "results",
+        nargs="+",
+        metavar="RESULT",
+        help="result.json of `mergewise run`, `simulate` or `recommend`, or the file of `reproduce --out`",
+    )
     html.add_argument(
         "--measured",
         nargs="+",
@@ -42,15 +46,31 @@ def main(arguments=None):
 
 
 def _html(options):
-    results = [load(path) for path in options.results]
-    errors = _errors(results, options.measured)
-    for path in [*options.results, *options.measured]:
-        if os.path.exists(options.output) and os.path.samefile(path, options.output):
-            raise ResultError(f"--output {options.output} is the file to read, expected another")
+    documents = [read(path) for path in options.results]
+    page = _reproduction_page(documents, options.measured) or _result_page(documents, options.measured)
+    refuse_input(options.output, [*options.results, *options.measured])
+    write_atomically(Path(options.output), page)
+    return 0
+
+
+def _reproduction_page(documents: list[Node], measured: list[str]) -> str | None:
+    """The page of the papers, or None where no document is a reproduction."""
+    from mergewise_report import reproduction  # Jinja2 takes a while, in which Ctrl-C must be caught.
+
+    found = [root for root in documents if root["schema"].value == reproduction.SCHEMA]
+    if not found:
+        return None
+    if len(documents) > 1 or measured:
+        raise ResultError(f"{found[0].file}: is a reproduction, which has a page of its own; give it alone")
+    return reproduction.build(reproduction.papers_from(found[0]))
+
+
+def _result_page(documents: list[Node], measured: list[str]) -> str:
+    results = [result_from(root) for root in documents]
+    errors = _errors(results, measured)
     from mergewise_report.page import build  # matplotlib takes a second; errors should not wait
 
-    write_atomically(Path(options.output), build(results, errors=errors))
-    return 0
+    return build(results, errors=errors)
 
 
 def _errors(results, paths):
@@ -62,28 +82,3 @@ def _errors(results, paths):
     from mergewise_report.prediction_error import errors_of  # late, like page: numpy takes a while
 
     return errors_of([load(path) for path in paths])
-
-
-def write_atomically(path, text):
-    """All of the file or nothing of it: a temporary neighbour, then a rename."""
-    name = None
-    try:
-        with tempfile.NamedTemporaryFile(
-            "w", encoding="utf-8", dir=path.parent, prefix=f".{path.name}.", delete=False
-        ) as file:
-            name = file.name
-            file.write(text)
-            file.flush()
-            os.fsync(file.fileno())
-        os.chmod(name, 0o666 & ~_umask())
-        os.replace(name, path)
-    except OSError as error:
-        if name is not None:
-            Path(name).unlink(missing_ok=True)
-        raise ResultError(f"{path}: cannot be written: {error.strerror or error}") from None
-
-
-def _umask():
-    mask = os.umask(0)
-    os.umask(mask)
-    return mask

@@ -4,6 +4,7 @@
 import json
 import math
 import re
+from pathlib import Path
 
 # What neither XML nor a page can show: control characters and lone surrogates.
 _UNPRINTABLE = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
@@ -25,6 +26,17 @@ def _clean(value):
 
 def _refuse_constant(name):
     raise ValueError(f"it contains {name}, which JSON does not have; use null")
+
+
+def read(path: str | Path) -> "Node":
+    """The document in a file. Throws ResultError when it is unreadable or not JSON."""
+    try:
+        text = Path(path).read_text(encoding="utf-8")
+    except OSError as error:
+        raise ResultError(f"{path}: cannot be read: {error.strerror or error}") from None
+    except UnicodeDecodeError:
+        raise ResultError(f"{path}: is not valid JSON: it is not UTF-8 text") from None
+    return parse(text, str(path))
 
 
 def parse(text, file):

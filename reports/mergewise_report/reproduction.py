@@ -9,8 +9,8 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from mergewise_report.cli import write_atomically
-from mergewise_report.document import Node, ResultError, parse
+from mergewise_report.document import Node, ResultError, read
+from mergewise_report.outputs import refuse_input, write_atomically
 from mergewise_report.rendering import render
 from mergewise_report.units import DASH, MINUS
 
@@ -64,20 +64,23 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("-o", "--output", required=True, metavar="FILE", help="the page to write")
     options = parser.parse_args(arguments)
     try:
-        write_atomically(Path(options.output), build(load(options.results)))
+        papers = load(options.results)
+        refuse_input(options.output, [options.results])
+        write_atomically(Path(options.output), build(papers))
     except ResultError as error:
         print(f"mergewise-report: {error}", file=sys.stderr)
         return 2
+    except KeyboardInterrupt:
+        return 130
     return 0
 
 
 def load(path: str | Path) -> list[Paper]:
     """The papers of a file; ResultError names the place of what is wrong with it."""
-    try:
-        text = Path(path).read_text("utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        raise ResultError(f"{path}: cannot be read: {error}") from None
-    root = parse(text, str(path))
+    return papers_from(read(path))
+
+
+def papers_from(root: Node) -> list[Paper]:
     schema = root["schema"]
     if schema.required_text() != SCHEMA:
         schema.fail(f"is {schema.value!r}, but this page is made from {SCHEMA}")

@@ -2,10 +2,9 @@
 """Result files (schema mergewise/result/1, docs/result.md) as checked, immutable values."""
 
 from dataclasses import dataclass
-from pathlib import Path
 
-from mergewise_report import gpu, wire
-from mergewise_report.document import Node, ResultError, parse
+from mergewise_report import document, gpu, wire
+from mergewise_report.document import Node
 
 SCHEMA = "mergewise/result/1"
 STATUSES = ("ok", "partial", "failed", "skipped")
@@ -172,13 +171,7 @@ class Result:
 
 def load(path):
     """Reads and checks a result file. Throws ResultError: unreadable, not JSON, not this schema."""
-    try:
-        text = Path(path).read_text(encoding="utf-8")
-    except OSError as error:
-        raise ResultError(f"{path}: cannot be read: {error.strerror or error}") from None
-    except UnicodeDecodeError:
-        raise ResultError(f"{path}: is not valid JSON: it is not UTF-8 text") from None
-    return result_from(parse(text, str(path)))
+    return result_from(document.read(path))
 
 
 def result_from(root: Node):

@@ -66,6 +66,16 @@ def test_a_write_that_fails_midway_leaves_nothing(tmp_path, monkeypatch):
     assert out.read_text() == "old" and list(tmp_path.iterdir()) == [out]
 
 
+def test_ctrl_c_while_writing_leaves_nothing(tmp_path, monkeypatch):
+    def interrupted(_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(os, "fsync", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        cli.write_atomically(tmp_path / "report.html", "new")
+    assert list(tmp_path.iterdir()) == []
+
+
 @pytest.mark.parametrize("arguments", [[], ["html"], ["html", "a.json"], ["pdf", "a.json"]])
 def test_bad_usage_is_exit_code_2(arguments, capsys):
     with pytest.raises(SystemExit) as caught:

@@ -5,7 +5,7 @@ from html.parser import HTMLParser
 
 import pytest
 
-from mergewise_report import reproduction
+from mergewise_report import cli, reproduction
 from mergewise_report.document import ResultError
 
 SAMPLE = {
@@ -111,3 +111,26 @@ def test_command_writes_the_page_or_says_what_is_wrong(tmp_path, capsys):
     assert page.read_text("utf-8").startswith("<!DOCTYPE html>")
     assert reproduction.main([str(tmp_path / "missing.json"), "-o", str(page)]) == 2
     assert "missing.json: cannot be read" in capsys.readouterr().err
+
+
+def test_html_knows_a_reproduction_by_its_content(tmp_path):
+    file, page = tmp_path / "result.json", tmp_path / "report.html"
+    file.write_text(json.dumps(SAMPLE))
+    assert cli.main(["html", str(file), "-o", str(page)]) == 0
+    assert page.read_text("utf-8") == page_of(tmp_path, SAMPLE)
+
+
+def test_a_reproduction_shares_its_page_with_no_other_file(tmp_path, document, capsys):
+    papers, run = tmp_path / "papers.json", tmp_path / "run.json"
+    papers.write_text(json.dumps(SAMPLE))
+    run.write_text(json.dumps(document))
+    for files in ([run, papers], [papers, "--measured", run]):
+        assert cli.main(["html", *map(str, files), "-o", str(tmp_path / "report.html")]) == 2
+        assert "papers.json: is a reproduction" in capsys.readouterr().err
+
+
+def test_the_page_never_replaces_the_reproduction(tmp_path):
+    file = tmp_path / "reproduce.json"
+    file.write_text(json.dumps(SAMPLE))
+    assert reproduction.main([str(file), "-o", str(file)]) == 2
+    assert json.loads(file.read_text()) == SAMPLE

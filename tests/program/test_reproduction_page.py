@@ -41,7 +41,7 @@ class Page(HTMLParser):
 
 def make_page(reproduction: Path, page: Path) -> subprocess.CompletedProcess:
     return subprocess.run(
-        [sys.executable, "-m", "mergewise_report.reproduction", reproduction, "-o", page],
+        [sys.executable, "-m", "mergewise_report", "html", reproduction, "-o", page],
         env={**os.environ, "PYTHONPATH": str(ROOT / "reports")}, capture_output=True, text=True, check=False)
 
 

@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Files that are written whole or not at all, and never over what was read."""
+
+import os
+import tempfile
+from collections.abc import Iterable
+from pathlib import Path
+
+from mergewise_report.document import ResultError
+
+
+def refuse_input(output: str | Path, inputs: Iterable[str]) -> None:
+    """Throws ResultError where the output is one of the inputs, under whatever name."""
+    if os.path.exists(output) and any(os.path.samefile(path, output) for path in inputs):
+        raise ResultError(f"--output {output} is the file to read, expected another")
+
+
+def write_atomically(path: Path, text: str | bytes) -> None:
+    """All of the file or nothing of it: a temporary neighbour, then a rename."""
+    # A page names its result's file, and the name of a file need not be UTF-8.
+    content = text.encode("utf-8", "replace") if isinstance(text, str) else text
+    name = None
+    try:
+        with tempfile.NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.", delete=False) as file:
+            name = file.name
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+        os.chmod(name, 0o666 & ~_umask())
+        os.replace(name, path)
+    except OSError as error:
+        raise ResultError(f"{path}: cannot be written: {error.strerror or error}") from None
+    finally:
+        if name is not None:
+            Path(name).unlink(missing_ok=True)
+
+
+def _umask() -> int:
+    mask = os.umask(0)
+    os.umask(mask)
+    return mask
