@@ -4,7 +4,6 @@ import os
 import re
 import subprocess
 import sys
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -95,4 +94,4 @@ def test_the_version_is_that_of_the_whole_project():
     if not root.exists():
         pytest.skip("not in a checkout of the whole project")
     project = re.search(r"project\(mergewise VERSION ([\d.]+)", root.read_text())[1]
-    assert tomllib.loads((REPORTS / "pyproject.toml").read_text())["project"]["version"] == project
+    assert re.search(r'^version = "(.*?)"', (REPORTS / "pyproject.toml").read_text(), re.M)[1] == project
