@@ -5,12 +5,15 @@ import argparse
 import sys
 from pathlib import Path
 
+from mergewise_report import installation
 from mergewise_report.document import Node, ResultError, read
 from mergewise_report.outputs import refuse_input, write_atomically
 from mergewise_report.results import load, result_from
 
 
 def main(arguments=None):
+    if conflict := installation.conflict():
+        print(f"mergewise-report: {conflict}", file=sys.stderr)
     parser = argparse.ArgumentParser(
         prog="mergewise-report", description="Reports from Mergewise result files."
     )
