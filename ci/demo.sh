@@ -8,7 +8,6 @@ cd "$(dirname "$0")/.."
 out=out/quickstart
 ci/setup.sh
 MERGEWISE_ONE_GPU_TARGET=ON ci/build.sh release mergewise
-build/release/bin/mergewise run configs/quickstart.yaml --ranks 4 --out "$out"
-.venv/bin/mergewise-report html "$out/result.json" -o "$out/report.html"
-echo
-echo "Report: $PWD/$out/report.html"
+MERGEWISE_REPORT=on build/release/bin/mergewise run configs/quickstart.yaml --ranks 4 --out "$PWD/$out"
+# The program does not fail for its report, but the demo is there for it.
+test -s "$out/report.html"

@@ -105,7 +105,7 @@ run_config() {
   local id=${1// /_}
   local result=$scratch/$id/result.json
   printf '%s\n' "name: $id" 'device: cuda' 'collective: nccl' "${@:3}" >"$scratch/$id.yaml"
-  step "$1" "$2" "$mergewise" run "$scratch/$id.yaml" --out "$scratch/$id"
+  step "$1" "$2" "$mergewise" run "$scratch/$id.yaml" --out "$scratch/$id" --no-report
 }
 
 # verify NAME RANKS [KEY...]: a tiny network through NCCL itself, right or wrong.

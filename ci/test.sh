@@ -19,6 +19,7 @@ declare -A sanitized_folders=(
 )
 
 export MERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-ON}
+export MERGEWISE_REPORT=off
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1:strict_string_checks=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-suppressions=$PWD/ci/tsan.supp:second_deadlock_stack=1}

@@ -22,6 +22,7 @@ mergewise_library(app
     recommend_command.cpp
     recommendation.cpp
     recommendation_text.cpp
+    report_option.cpp
     reproduce_command.cpp
     run_command.cpp
     simulate_command.cpp

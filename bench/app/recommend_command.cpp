@@ -8,6 +8,7 @@
 #include "bench/app/plan_document.hpp"
 #include "bench/app/rank_options.hpp"
 #include "bench/app/recommendation.hpp"
+#include "bench/app/report_option.hpp"
 #include "bench/result/output.hpp"
 #include "bench/session/ranking.hpp"
 #include "bench/session/run_session.hpp"
@@ -33,6 +34,7 @@ struct RecommendArguments {
   std::string out = "out/recommend";
   std::uint64_t seed = 1;
   std::string format = "table";
+  bool report = true;
 };
 
 WorkloadConfig required_network(const ModelOptions& arguments) {
@@ -137,6 +139,7 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   options.local_launch = become_rank();
   options.shortlist = kShortlist;
   options.conclude = [&](const ResultBook& book) { return conclude(book, config, options); };
+  if (arguments.report) options.afterwards = leave_report;
   return run_session(config, workloads, identity, rendezvous_of(arguments.rank, identity), network,
                      options);
 }
@@ -158,10 +161,11 @@ void add_recommend_command(CLI::App& app, Action& action) {
       ->capture_default_str();
   command
       ->add_option("--out", arguments->out,
-                   "Folder for plan.json, profile.json, result.json and trace.json")
+                   "Folder for plan.json, profile.json, result.json, trace.json and report.html")
       ->capture_default_str();
   command->add_option("--seed", arguments->seed, "Of the order of blocks, and of intervals")
       ->capture_default_str();
+  add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,
                    fmt::format("Start this many local ranks (default: {})", kDefaultRanks));

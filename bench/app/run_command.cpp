@@ -5,6 +5,7 @@
 #include "bench/app/launcher.hpp"
 #include "bench/app/launches.hpp"
 #include "bench/app/rank_options.hpp"
+#include "bench/app/report_option.hpp"
 #include "bench/backend/backend.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
@@ -33,6 +34,7 @@ struct RunArguments {
   std::string budget;
   std::string nvtx;
   std::string format = "table";
+  bool report = true;
 };
 
 int most_ranks(const RunConfig& config) {
@@ -98,7 +100,8 @@ ExitCode run(const RunArguments& arguments) {
     return arguments.launches > 1 ? run_launches(arguments.launches, out, launch) : launch(out);
   }
 
-  const SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
+  SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
+  if (arguments.report) options.afterwards = leave_report;
   return run_session(config, workloads, identity, rendezvous_of(arguments.rank, identity), network,
                      options);
 }
@@ -113,8 +116,9 @@ void add_run_command(CLI::App& app, Action& action) {
       ->add_option("CONFIG", arguments->config,
                    "Run config (YAML), or one of `mergewise list configs`")
       ->required();
-  command->add_option("--out", arguments->out,
-                      "Folder for result.json and trace.json (default: out/<name of the config>)");
+  command->add_option(
+      "--out", arguments->out,
+      "Folder for result.json, trace.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
                         "Compressor instead of the config's; may be repeated");
   command->add_option("--budget", arguments->budget,
@@ -127,6 +131,7 @@ void add_run_command(CLI::App& app, Action& action) {
                    "Repeat the whole run in this many launches and show the spread between them")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
+  add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,
                    "Start and measure this many local ranks; a config that lists several numbers "

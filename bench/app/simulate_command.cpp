@@ -2,6 +2,7 @@
 // `mergewise simulate CONFIG`: the cases of a config in virtual time.
 #include "bench/app/commands.hpp"
 #include "bench/app/compressor_option.hpp"
+#include "bench/app/report_option.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/shipped_configs.hpp"
 #include "bench/prepare/vocabulary.hpp"
@@ -26,6 +27,7 @@ struct SimulateArguments {
   std::vector<std::string> compressors;
   std::string out;
   std::string format = "table";
+  bool report = true;
 };
 
 ExitCode run_simulation(const SimulateArguments& arguments) {
@@ -64,6 +66,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     throw UnsupportedError(fmt::format("{}: no case could be simulated: {}", arguments.config,
                                        result.cases.front().reason));
   }
+  if (arguments.report) leave_report(folder.file("result"), arguments.format);
   return ExitCode::kOk;
 }
 
@@ -79,9 +82,10 @@ void add_simulate_command(CLI::App& app, Action& action) {
                    "Simulation config (YAML), or one of `mergewise list configs`")
       ->required();
   command->add_option("--out", arguments->out,
-                      "Folder for result.json (default: out/<name of the config>)");
+                      "Folder for result.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
                         "Compressor instead of the config's; may be repeated");
+  add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   command->callback(
       [&action, arguments] { action = [arguments] { return run_simulation(*arguments); }; });

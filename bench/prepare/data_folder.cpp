@@ -9,12 +9,14 @@ namespace mergewise {
 namespace {
 
 // That has bin/ and what is installed beside it.
-std::filesystem::path program_folder() {
-  std::error_code ignored;
-  return std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path().parent_path();
-}
+std::filesystem::path program_folder() { return program_file().parent_path().parent_path(); }
 
 }  // namespace
+
+std::filesystem::path program_file() {
+  std::error_code ignored;
+  return std::filesystem::read_symlink("/proc/self/exe", ignored);
+}
 
 std::filesystem::path configs_folder() {
   std::error_code ignored;

@@ -6,6 +6,8 @@
 
 namespace mergewise {
 
+/// The running program, with links followed; empty without /proc.
+[[nodiscard]] std::filesystem::path program_file();
 /// The checkout that the program was built from; empty in an installed program.
 [[nodiscard]] std::filesystem::path source_folder();
 

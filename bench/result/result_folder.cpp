@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/result/output.hpp"
+#include "bench/result/report_page.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -113,7 +114,7 @@ void ResultFolder::step_aside() {
 
 void ResultFolder::keep_older(const Result& result) {
   same_config_ = config_in(file("result")) == result.config;
-  std::vector<fs::path> files{file("result")};
+  std::vector<fs::path> files{file("result"), report_file(file("result"))};
   if (!result.simulated) files.push_back(file("trace"));
   kept_ = keep_under_their_time(files);
 }
@@ -132,6 +133,7 @@ void ResultFolder::save(const Result& result) {
     if (replaces) drop(kept_);
     throw;
   }
+  if (replaces) fs::remove(report_file(file("result")), ignored);  // It shows the older result.
   saved_ = true;
   known_ = written_at(file("result"));
   if (same_config_ && result.complete && all_fine(result.cases)) drop(kept_);

@@ -41,7 +41,7 @@ class ResultFolder {
   std::string suffix_;
   std::filesystem::file_time_type known_;  // of result.json, when we last looked or wrote
   bool saved_ = false;
-  std::vector<std::filesystem::path> kept_;  // the older result, then its trace
+  std::vector<std::filesystem::path> kept_;  // the older result, then its report and trace
   bool same_config_ = false;
 };
 

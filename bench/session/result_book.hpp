@@ -42,6 +42,8 @@ class ResultBook {
   [[nodiscard]] Result snapshot() const;
   /// A line for each file that is there: "Result: FILE".
   [[nodiscard]] std::string files_text() const;
+  /// As ResultFolder::saved().
+  [[nodiscard]] bool saved() const { return folder_.saved(); }
   /// As ResultFolder::file().
   [[nodiscard]] std::filesystem::path file(const std::string& stem) const {
     return folder_.file(stem);

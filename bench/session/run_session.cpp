@@ -64,8 +64,8 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
     book = std::make_unique<ResultBook>(options.out, base_result(config, *backend));
     ending.use_book(book.get());
   }
-  const auto control = ControlPlane::connect(
-      identity, rendezvous, network, [&](const std::string& verdict) { ending.fail(verdict); });
+  auto control = ControlPlane::connect(identity, rendezvous, network,
+                                       [&](const std::string& verdict) { ending.fail(verdict); });
   ending.clear_away(rendezvous);
   bool finished = false;
   try {
@@ -83,7 +83,12 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   try {
     const ExitCode code =
         options.conclude ? options.conclude(*book) : conclude(*book, options.format);
-    if (std::fflush(stdout) == 0) return code;
+    if (std::fflush(stdout) == 0) {
+      control.reset();
+      if (options.afterwards && book->saved())
+        options.afterwards(book->file("result"), options.format);
+      return code;
+    }
   } catch (const std::system_error&) {
     if (std::ferror(stdout) == 0) throw;
   }

@@ -25,6 +25,9 @@ struct SessionOptions {
   bool local_launch = false;     ///< started by our own launcher: only one rank prints a failure
   std::size_t shortlist = 0;     ///< see Session
   Conclusion conclude{};         ///< instead of printing ranking or result
+  /// Rank 0 calls it last, with the complete result's file and `format`, when no rank waits any
+  /// more.
+  std::function<void(const std::filesystem::path&, const std::string&)> afterwards{};
 };
 
 /// Fine when every case that was to be measured was.

@@ -52,7 +52,7 @@ def interrupt(program: Path, kind: str, folder: Path, draws: random.Random) -> N
     starter, signals = KINDS[kind]
     process = subprocess.Popen([*starter, program, "run", write_config(folder), "--out", folder], text=True,
                                stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
-                               env=os.environ | {"TMPDIR": str(folder)})
+                               env=os.environ | {"TMPDIR": str(folder), "MERGEWISE_REPORT": "off"})
     lines_until(process, "second, 2 ranks: measuring")
     time.sleep(draws.uniform(0, 0.3))
     if kind in UNREAD:

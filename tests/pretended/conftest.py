@@ -29,6 +29,7 @@ class Machine:
 
     def start(self, *command: object, **variables: str) -> subprocess.Popen[str]:
         kept = {name: value for name, value in os.environ.items() if name.startswith(("PATH", "PTX_", "OPENBLAS_"))}
+        kept["MERGEWISE_REPORT"] = "off"
         return subprocess.Popen(list(map(str, command)), cwd=self.folder, env=kept | variables, text=True,
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 

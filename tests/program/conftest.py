@@ -16,6 +16,9 @@ sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[1] / "sup
 
 from processes import ROOT  # noqa: E402
 
+# A report takes longer than most tests.
+os.environ["MERGEWISE_REPORT"] = "off"
+
 PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise"))
 
 # Whatever started pytest must not look like a launcher to the program.
