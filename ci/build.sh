@@ -8,19 +8,8 @@ cd "$(dirname "$0")/.."
 
 preset=${1:-release}
 if [ $# -gt 0 ]; then shift; fi
-options=("-DMERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-OFF}")
-# Warnings are errors with the compilers we build with every day; a newer one may well warn of more.
-case "$("${CXX:-c++}" -dumpversion 2>/dev/null)" in
-  12 | 14.0.*) ;; # g++ 12, clang 14
-  *) [ "$preset" = clang ] || options+=(-DMERGEWISE_WERROR=OFF) ;;
-esac
-# What was compiled before, in whatever folder, need not be compiled again.
-if command -v ccache >/dev/null; then
-  export CMAKE_CXX_COMPILER_LAUNCHER=ccache CMAKE_CUDA_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
-  export CCACHE_SLOPPINESS=pch_defines,time_macros # or it keeps nothing that uses a precompiled header
-fi
-# Compilers are a tenth faster with their heap in huge pages.
-export GLIBC_TUNABLES=${GLIBC_TUNABLES:-glibc.malloc.hugetlb=1}
+source ci/compiler.sh
+if [ "$preset" = clang ]; then options+=(-DMERGEWISE_WERROR=ON); fi
 targets=()
 if [ $# -gt 0 ]; then targets=(--target "$@"); fi
 

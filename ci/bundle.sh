@@ -21,32 +21,11 @@ scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 bundle=$scratch/mergewise
 
-# The loader's name for a library, and the file that it takes here. What is not named here belongs to the target.
-# libibverbs, which NCCL uses too, and libudev must fit the target's drivers: ours are for where there are none.
-copy_library() {
-  local name=$1 file=$2 place=lib package
-  case $name in
-    libc.so.* | libm.so.* | libdl.so.* | librt.so.* | libutil.so.* | libpthread.so.* | libresolv.so.* | ld-linux*) return ;;
-    libstdc++.so.* | libgcc_s.so.*) return ;; # Debian's needs a newer libc than all the rest
-    libcuda* | libcublas* | libcupti* | libnccl*) return ;;
-    libibverbs.so.* | libnl-* | libudev.so.*) place=lib/fallback ;;
-  esac
-  install -D -m 755 "$file" "$bundle/$place/$name"
-  patchelf --set-rpath "\$ORIGIN:/usr/lib/$(uname -m)-linux-gnu:/usr/lib64:\$ORIGIN/fallback" "$bundle/$place/$name"
-  package=$(dpkg-query --search "*/$(basename "$(readlink -f "$file")")" | sed -n '1s/:.*//p')
-  install -D -m 644 "/usr/share/doc/$package/copyright" "$bundle/share/licenses/$package"
-}
-
 ci/build.sh release mergewise gpu_checks
 for component in Unspecified gpu_checks bundle; do
   cmake --install build/release --prefix "$bundle" --strip --component "$component" >/dev/null
 done
-shopt -s nullglob # no libexec/ without CUDA
-# The program loads OpenBLAS only when it multiplies, so ldd does not list it.
-blas=$(sed -n 's/^BLAS_openblas_LIBRARY:FILEPATH=//p' build/release/CMakeCache.txt)
-ldd "$bundle"/{bin,lib,libexec}/* "$blas" | awk '$2 == "=>" && $3 ~ "^/" {print $1, $3}' | sort -u >"$scratch/libraries"
-if [ -n "$blas" ]; then copy_library libopenblas.so.0 "$blas"; fi
-while read -r name file; do copy_library "$name" "$file"; done <"$scratch/libraries"
+ci/copy_libraries.sh "$bundle" "$(sed -n 's/^BLAS_openblas_LIBRARY:FILEPATH=//p' build/release/CMakeCache.txt)"
 
 # From a copy: setuptools leaves its build folder beside the sources.
 cp -r reports "$scratch"

@@ -19,7 +19,7 @@ esac
 packages=(
   build-essential ca-certificates ccache cmake git ninja-build pkg-config python3-venv
   libgloo-dev? libyaml-cpp-dev nlohmann-json3-dev libcli11-dev libfmt-dev libopenblas-dev
-  libhwloc-dev libgtest-dev libgmock-dev libbenchmark-dev patchelf
+  libhwloc-dev libgtest-dev libgmock-dev libbenchmark-dev patchelf zlib1g-dev
 )
 if [ "$tests" = yes ]; then
   packages+=(clang 'clang-format-14|clang-format' 'clang-tidy-14|clang-tidy' clang-tidy-22? libclang-rt-dev lld llvm

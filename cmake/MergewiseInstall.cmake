@@ -10,6 +10,13 @@ install(PROGRAMS ci/gpu_check.sh DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL
 install(FILES LICENSE DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL)
 install(FILES docs/bundle.md DESTINATION . RENAME README.md COMPONENT bundle EXCLUDE_FROM_ALL)
 
+# A wheel (pyproject.toml) takes the libraries along, after all else is installed.
+if(SKBUILD)
+  find_program(MERGEWISE_PATCHELF patchelf REQUIRED)
+  install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND bash [[${PROJECT_SOURCE_DIR}/ci/copy_libraries.sh]]
+                                \"\${CMAKE_INSTALL_PREFIX}\" [[${BLAS_openblas_LIBRARY}]])" COMPONENT wheel)
+endif()
+
 # Instrumented libraries link only with the sanitizer's runtime, which must not be forced on their users.
 if(MERGEWISE_SANITIZE)
   install(CODE [[message(STATUS "Left out: the libraries, which are sanitized; install a release build for them")]]
