@@ -35,6 +35,16 @@ std::string spread_table(const nlohmann::json& comparison) {
                                             : fmt::format("{:.1f}", median_ns.get<double>() / 1e6));
     }
     std::string strategy = entry["strategy"];
+    for (const auto& option : entry["options"].items()) {
+      const auto differs = [&](const nlohmann::json& other) {
+        return other["strategy"] == entry["strategy"] &&
+               other["options"][option.key()] != option.value();
+      };
+      if (std::none_of(comparison["cases"].begin(), comparison["cases"].end(), differs)) continue;
+      strategy += " " + option.key() + "=" + option.value().dump();
+    }
+    if (entry["compressor"] != "none")
+      strategy += " with " + entry["compressor"].get<std::string>();
     if (entry.contains("sweep")) strategy += " " + entry["sweep"].get<std::string>();
     rows.push_back(
         {entry["workload"].get<std::string>(), strategy,

@@ -3,6 +3,7 @@
 
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/session/sweep_table.hpp"
 
@@ -27,6 +28,13 @@ std::string share(Nanoseconds part, Nanoseconds whole) {
   return whole > 0 ? fmt::format("{:.0f} %", part / whole * 100) : std::string("-");
 }
 
+// The bytes that a rank passes on, as a multiple of those without compression; 0 where it sends
+// nothing.
+double sent_against_dense(const CompressionRecord& record) {
+  const double dense = record.dense_copies * static_cast<double>(record.dense_bytes);
+  return dense > 0 ? record.copies * static_cast<double>(record.planned_bytes) / dense : 0;
+}
+
 // What only GPUs tell.
 void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
   if (!record.not_used.empty()) remarks.push_back(record.not_used);
@@ -47,16 +55,14 @@ std::vector<std::string> row_of(const CaseRecord& record) {
   const auto hidden = [](const Breakdown& breakdown) {
     return share(breakdown.hidden_ns, breakdown.busy_ns);
   };
-  std::vector<std::string> row{record.strategy, fmt::format("{}", record.plan.groups.size())};
+  std::vector<std::string> row{record.strategy, fmt::format("{}", record.plan.ends().size())};
   if (!record.summary) {
     row.insert(row.end(), {"-", "-", "-", "-", "-", "-",
                            fmt::format("{}: {}", name_of(record.status), record.reason)});
     return row;
   }
   const Summary& summary = *record.summary;
-  row.push_back(fmt::format("{} [{}, {}]", milliseconds(summary.median),
-                            milliseconds(summary.interval.low),
-                            milliseconds(summary.interval.high)));
+  row.push_back(median_text(summary));
   row.push_back(or_dash(record.compute_alone_ns,
                         [&](Nanoseconds alone) { return milliseconds(summary.median - alone); }));
   row.push_back(or_dash(record.breakdown, hidden));
@@ -71,6 +77,10 @@ std::vector<std::string> row_of(const CaseRecord& record) {
   row.push_back(or_dash(record.optimal_ns, gap));
   std::vector<std::string> remarks = record.flags;
   add_remarks(remarks, record);
+  if (const double sent = record.compression ? sent_against_dense(*record.compression) : 0;
+      sent > 1) {
+    remarks.push_back(fmt::format("sends more than none: {:.2f} times the bytes", sent));
+  }
   if (record.status != CaseStatus::kOk) {
     remarks.push_back(fmt::format("{}: {}", name_of(record.status), record.reason));
   }
@@ -122,6 +132,8 @@ std::string ranking(const std::vector<CaseRecord>& cases) {
     while (end < cases.size() && same_set(cases[begin], cases[end])) ++end;
     std::vector<CaseRecord> set(cases.begin() + static_cast<std::ptrdiff_t>(begin),
                                 cases.begin() + static_cast<std::ptrdiff_t>(end));
+    const std::vector<std::string> labels = labels_of(set);
+    for (std::size_t i = 0; i < set.size(); ++i) set[i].strategy = labels[i];
     const auto untimed = why_untimed(set[0].flags);
     text += fmt::format("{}, batch {}, {}, compressor {} ({})\n{}\n", set[0].workload, set[0].batch,
                         counted(set[0].ranks, "rank"), set[0].compressor,

@@ -3,6 +3,7 @@
 
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
+#include "bench/result/case_labels.hpp"
 
 #include <fmt/format.h>
 
@@ -21,15 +22,12 @@ std::vector<std::string> setting_row(const CaseRecord& record, bool sends) {
   if (sends) {
     const auto& summary = record.summary;
     row.push_back(record.breakdown ? fmt::format("{:.2f}", record.breakdown->busy_ns / 1e6) : "-");
-    row.push_back(summary ? fmt::format("{:.2f} [{:.2f}, {:.2f}]", summary->median / 1e6,
-                                        summary->interval.low / 1e6, summary->interval.high / 1e6)
-                          : "-");
+    row.push_back(summary ? median_text(*summary, 2) : "-");
   }
   return row;
 }
 
 std::string best_total(SweptRecords records) {
-  constexpr std::size_t kFewestForAnInterval = 5;  // as in the report
   std::erase_if(records, [](const CaseRecord* record) {
     return !record->summary || !record->not_used.empty();
   });
@@ -41,7 +39,7 @@ std::string best_total(SweptRecords records) {
   std::vector<std::string> tied;
   for (const CaseRecord* other : records) {
     const bool slower =
-        std::min(other->summary->count, best->summary->count) >= kFewestForAnInterval &&
+        std::min(other->summary->count, best->summary->count) >= kLeastForInterval &&
         other->summary->interval.low > best->summary->interval.high;
     if (other != best && !slower) tied.push_back(other->sweep);
   }
@@ -73,7 +71,7 @@ std::string sweep_table(const SweptRecords& records) {
   }
   return fmt::format(
       "\nWhat overlap costs with {}, {}\n{}{}{}\n", first.strategy,
-      counted(first.plan.groups.size(), "group"), format_table(head, rows), remarks,
+      counted(first.plan.ends().size(), "group"), format_table(head, rows), remarks,
       sends ? best_total(records) : "One GPU sends nothing, so no setting is named the best.");
 }
 

@@ -4,6 +4,7 @@
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
+#include "bench/result/case_labels.hpp"
 
 #include <fmt/format.h>
 
@@ -70,22 +71,6 @@ std::string title_of(const CaseRecord& record) {
   return "Simulated: " + text + fmt::format(", compressor {} (times in ms)", record.compressor);
 }
 
-// The strategies of a set; with their options where one comes more than once.
-std::vector<std::string> labels_of(Cases set) {
-  std::vector<std::string> labels;
-  for (const CaseRecord& record : set) {
-    labels.push_back(record.strategy);
-    const auto times = std::count_if(set.begin(), set.end(), [&](const CaseRecord& other) {
-      return other.strategy == record.strategy;
-    });
-    if (times == 1) continue;
-    for (const auto& [name, value] : record.options.values()) {
-      labels.back() += fmt::format(" {}={}", name, to_string(value));
-    }
-  }
-  return labels;
-}
-
 std::vector<std::string> row_of(const CaseRecord& record, const std::string& label,
                                 Nanoseconds least) {
   if (!record.predicted_ns) {
@@ -97,7 +82,7 @@ std::vector<std::string> row_of(const CaseRecord& record, const std::string& lab
   const bool sends = timeline.comm_busy_ns > 0;
   return {
       label,
-      record.plan.groups.empty() ? "-" : fmt::format("{}", record.plan.groups.size()),
+      record.plan.groups.empty() ? "-" : fmt::format("{}", record.plan.ends().size()),
       milliseconds(time),
       milliseconds(time - record.compute_alone_ns.value_or(0)),
       sends ? fmt::format("{:.0f} %",

@@ -14,6 +14,9 @@ namespace mergewise {
 [[nodiscard]] double quantile(std::span<const double> samples, double q);
 [[nodiscard]] double mean(std::span<const double> samples);
 
+/// With fewer samples an interval is only their range: it is not shown, and decides nothing.
+inline constexpr std::size_t kLeastForInterval = 5;
+
 struct Interval {
   double low = 0;
   double high = 0;

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/case_labels.hpp"
+
+#include "bench/core/text.hpp"
+
+#include <map>
+#include <set>
+#include <utility>
+
+namespace mergewise {
+
+std::vector<std::string> labels_of(std::span<const CaseRecord> set) {
+  std::map<std::pair<std::string, std::string>, std::set<OptionValue>>
+      values;  // by strategy and option
+  for (const CaseRecord& record : set) {
+    for (const auto& [name, value] : record.options.values())
+      values[{record.strategy, name}].insert(value);
+  }
+  std::vector<std::string> labels;
+  for (const CaseRecord& record : set) {
+    labels.push_back(record.strategy);
+    for (const auto& [name, value] : record.options.values()) {
+      if (values[{record.strategy, name}].size() > 1)
+        labels.back() += " " + name + "=" + to_string(value);
+    }
+  }
+  return labels;
+}
+
+std::string median_text(const Summary& summary, int digits) {
+  const auto shown = [&](Nanoseconds time) { return fixed(time / 1e6, digits); };
+  if (summary.count < kLeastForInterval) {
+    return shown(summary.median) + " (" +
+           counted(static_cast<std::int64_t>(summary.count), "sample") + ")";
+  }
+  return shown(summary.median) + " [" + shown(summary.interval.low) + ", " +
+         shown(summary.interval.high) + "]";
+}
+
+}  // namespace mergewise

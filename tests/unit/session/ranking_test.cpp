@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/session/ranking.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace mergewise {
+namespace {
+
+using ::testing::ContainsRegex;
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+CaseRecord ranked_case(std::size_t samples, std::int64_t cap = 1) {
+  CaseRecord record;
+  record.strategy = "ddp";
+  record.options = Options({{"cap_bytes", cap}, {"unit", "tensor"}});
+  record.status = CaseStatus::kOk;
+  record.plan = plan_from_ends("ddp", {3});
+  record.samples_ns.assign(samples, 7e6);
+  record.summary = summarize(record.samples_ns, 1, 1);
+  return record;
+}
+
+TEST(Ranking, TellsRowsApartByTheOptionsThatDiffer) {
+  EXPECT_THAT(ranking({ranked_case(5, 1), ranked_case(5, 2)}),
+              ContainsRegex("ddp cap_bytes=1  .*ddp cap_bytes=2  "));
+  EXPECT_THAT(ranking({ranked_case(5)}), Not(HasSubstr("cap_bytes")));
+}
+
+TEST(Ranking, ShowsAnIntervalFromFiveSamplesOn) {
+  EXPECT_THAT(ranking({ranked_case(4)}), HasSubstr("7.0 (4 samples)"));
+  EXPECT_THAT(ranking({ranked_case(5)}), HasSubstr("7.0 [7.0, 7.0]"));
+}
+
+TEST(Ranking, CountsAGroupOfTwoPhasesOnce) {
+  CaseRecord record = ranked_case(5);
+  record.plan.groups = {{0, 3, Collective::kReduceScatter, {}},
+                        {0, 3, Collective::kAllGather, BeforeForward{}}};
+  EXPECT_THAT(ranking({record}), ContainsRegex("ddp +1 "));
+}
+
+TEST(Ranking, SaysWhenCompressingSendsMore) {
+  CaseRecord record = ranked_case(5);
+  CompressionRecord& sent = record.compression.emplace();
+  sent.dense_bytes = 100;
+  sent.planned_bytes = 60;
+  sent.copies = sent.dense_copies = 1.5;
+  EXPECT_THAT(ranking({record}), Not(HasSubstr("more than")));
+  sent.copies = 3;
+  EXPECT_THAT(ranking({record}), HasSubstr("sends more than none: 1.20 times the bytes"));
+}
+
+}  // namespace
+
+}  // namespace mergewise
