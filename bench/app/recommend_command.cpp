@@ -84,8 +84,8 @@ void write_advice(const Result& result, const Recommendation& found,
   for (const auto& [key, profile] : result.profiles) {
     write_file(files.profile, to_json(profile).dump(2) + "\n");
   }
-  if (!found.measured.empty()) {
-    const CaseRecord& best = found.measured.front();
+  if (found.advised) {
+    const CaseRecord& best = *found.advised;
     const PlannedCase planned{best.plan, best.options, best.predicted, best.optimal_ns};
     const nlohmann::json document = plan_document(planned, result.profiles.at(best.profile));
     write_file(files.plan, document.dump(2) + "\n");
@@ -150,7 +150,8 @@ void add_recommend_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
       "recommend",
       "Say whether and how to merge a network's gradients on these ranks: calibrate, try every "
-      "strategy in the model, replay the best three against sending every tensor alone");
+      "strategy in the model, replay the best three against PyTorch DDP's defaults and sending "
+      "every tensor alone");
   const auto arguments = std::make_shared<RecommendArguments>();
   add_model_options(*command, arguments->network,
                     "The network to train, see `mergewise list models`",
@@ -170,7 +171,8 @@ void add_recommend_command(CLI::App& app, Action& action) {
   add_rank_options(*command, arguments->rank,
                    fmt::format("Start this many local ranks (default: {})", kDefaultRanks));
   command->footer(
-      "Prints \"merge as X\", \"do not merge\" or \"it makes no difference\", with the margin and "
+      "Prints what its plan saves against DDP, then \"merge as X\", \"do not merge\" or \"it makes "
+      "no difference\", with the margin and "
       "its 95 % interval; exit code 0 for each of them.\n"
       "Try it here: mergewise recommend --model resnet50 --batch 64 --accelerator v100 --ranks 4 "
       "--link 50,10\n"

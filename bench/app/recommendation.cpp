@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 
 namespace mergewise {
 namespace {
@@ -15,12 +16,44 @@ constexpr double kLeastGain = 0.01;  // below it nobody would notice
 constexpr const char* kDistrusted[] = {"oversubscribed", "link_emulated", "few_samples", "unstable",
                                        "machine_bound"};
 
-// By what part `slow` takes longer than `fast`.
-Difference slower_by(const CaseRecord& slow, const CaseRecord& fast, std::size_t block,
-                     std::uint64_t seed) {
+// By what part `slow` takes longer than `fast`; nothing with too few samples of either.
+std::optional<Difference> slower_by(const CaseRecord& slow, const CaseRecord& fast,
+                                    std::size_t block, std::uint64_t seed) {
+  if (std::min(slow.samples_ns.size(), fast.samples_ns.size()) < kLeastForInterval)
+    return std::nullopt;
   const Interval ratio = bootstrap_median_ratio(slow.samples_ns, fast.samples_ns, block, seed);
-  return {slow.summary->median / fast.summary->median - 1,
-          {ratio.low - 1, ratio.high - 1, ratio.confidence}};
+  return Difference{slow.summary->median / fast.summary->median - 1,
+                    {ratio.low - 1, ratio.high - 1, ratio.confidence}};
+}
+
+void choose_plan(Recommendation& found) {
+  Nanoseconds to_beat = std::numeric_limits<double>::infinity();
+  for (const CaseRecord& record : found.measured) {
+    if (!is_plain(record.plan)) continue;
+    if (!found.advised) found.advised = record;
+    to_beat = std::min(to_beat, record.predicted_ns.value_or(to_beat) * (1 - kLeastGain));
+  }
+  for (const CaseRecord& record : found.failed) {
+    const Nanoseconds predicted = record.predicted_ns.value_or(to_beat);
+    if (record.status != CaseStatus::kPartial || !is_plain(record.plan) || predicted >= to_beat)
+      continue;
+    to_beat = predicted;
+    found.missed = record;
+  }
+  if (found.missed && !found.measured.empty()) found.advised = found.missed;
+}
+
+void compare_with_today(Recommendation& found, const MergePlan& today, std::size_t block,
+                        std::uint64_t seed) {
+  for (const CaseRecord& record : found.measured) {
+    if (!found.today && record.plan.groups == today.groups) found.today = record;
+  }
+  if (!found.today || !found.advised || found.missed) return;
+  const auto slower = slower_by(*found.advised, *found.today, block, seed);
+  if (!slower) return;
+  const bool same = found.advised->plan.groups == today.groups;
+  found.saved_against_today =
+      same ? Difference{0, {0, 0, slower->interval.confidence}} : slower->negated();
 }
 
 void compare(Recommendation& found, std::size_t block, std::uint64_t seed) {
@@ -38,7 +71,9 @@ void compare(Recommendation& found, std::size_t block, std::uint64_t seed) {
     return;
   }
   const bool alone_is_best = alone == measured.begin();
-  found.saved = slower_by(measured[alone_is_best ? 1 : 0], *alone, block, seed).negated();
+  const auto slower = slower_by(measured[alone_is_best ? 1 : 0], *alone, block, seed);
+  if (!slower) return;
+  found.saved = slower->negated();
   if (!found.saved->matters()) {
     found.verdict = Verdict::kNoDifference;
   } else {
@@ -94,6 +129,12 @@ Recommendation recommend(const std::vector<CaseRecord>& cases, std::size_t block
                      return a.summary->median < b.summary->median;
                    });
   compare(found, block, seed);
+  choose_plan(found);
+  // Nothing can be said against merging while its best plan is untried.
+  if (found.missed && found.verdict != Verdict::kMerge) found.verdict = Verdict::kUnknown;
+  for (const CaseRecord& record : cases) {
+    if (record.strategy == kToday) compare_with_today(found, record.plan, block, seed);
+  }
   found.flags = distrusted_flags(found.measured, one_host);
   return found;
 }

@@ -43,6 +43,12 @@ struct Recommendation {
   std::optional<Difference> saved;
   /// By what part measured[1] is slower than measured[0].
   std::optional<Difference> runner_up_slower;
+  /// The plan to train with: the fastest measured one that frameworks take, or `missed`.
+  std::optional<CaseRecord> advised;
+  /// One that they take and that is predicted to beat all measured ones, but the budget ended.
+  std::optional<CaseRecord> missed;
+  std::optional<CaseRecord> today;  ///< measured, with the plan of ddp, under whichever strategy
+  std::optional<Difference> saved_against_today;  ///< by `advised`
   std::vector<std::string> flags;  ///< that forbid to trust the numbers for a cluster
 };
 

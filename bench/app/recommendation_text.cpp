@@ -75,6 +75,30 @@ std::string verdict_text(const Recommendation& found) {
   return "no verdict: too little was measured to compare merging with sending every tensor alone";
 }
 
+std::string today_text(const Recommendation& found) {
+  const std::string against = "Against ddp with PyTorch's defaults: ";
+  if (found.missed) {
+    return against + fmt::format(
+                         "not known, since the budget ended before {} was measured, which is "
+                         "predicted to be better ({}).\n",
+                         found.missed->strategy, human_time(*found.missed->predicted_ns));
+  }
+  if (!found.saved_against_today) return against + "too little was measured to compare.\n";
+  const CaseRecord& advised = *found.advised;
+  if (advised.plan.groups == found.today->plan.groups) {
+    return against +
+           fmt::format(
+               "nothing to save, its plan ({}) is the fastest measured that a training can use.\n",
+               groups_of(advised));
+  }
+  const Difference& saved = *found.saved_against_today;
+  return against +
+         fmt::format(
+             "{} ({}) saves {} {} of the iteration ({}){}.\n", advised.strategy, groups_of(advised),
+             percent(saved.part), interval_text(saved), times_text(advised, *found.today),
+             saved.matters() ? "" : ", which is too little or too unsure to change anything");
+}
+
 std::string runner_up_text(const Recommendation& found) {
   if (!found.runner_up_slower) return "";
   const Difference& slower = *found.runner_up_slower;
@@ -130,53 +154,37 @@ std::string distrust_text(const Recommendation& found) {
   return text;
 }
 
-std::string use_text(const CaseRecord& record, const RecommendationFiles& files) {
-  std::string text;
-  if (is_plain(record.plan)) {
-    text += fmt::format(
-        "- PyTorch: give {} to load_plan() of mergewise_torch (docs/torch.md)\n"
-        "- Horovod: mergewise plan --profile {} --strategy {} --export horovod\n",
-        files.plan.string(), files.profile.string(), record.strategy);
-  } else {
-    text += fmt::format(
-        "- {} has the plan, but mergewise_torch and Horovod take only groups that are all-reduced "
-        "when they are ready, and {} does more\n",
-        files.plan.string(), record.strategy);
+std::string use_text(const Recommendation& found, const RecommendationFiles& files) {
+  const CaseRecord& advised = *found.advised;
+  std::string text =
+      fmt::format("- {} is the fastest plan measured that a training can use, that of {} ({})",
+                  files.plan.string(), advised.strategy, human_time(advised.summary->median));
+  if (!is_plain(found.measured[0].plan)) {
+    text += fmt::format(": {} does more than all-reduce groups when they are ready",
+                        found.measured[0].strategy);
   }
-  return text;
-}
-
-// The fastest one that frameworks can be told, where the verdict's plan is none.
-std::string instead_text(const Recommendation& found, const RecommendationFiles& files) {
-  if (found.verdict != Verdict::kMerge || is_plain(found.measured[0].plan)) return "";
-  const auto plain = std::find_if(found.measured.begin(), found.measured.end(),
-                                  [](const CaseRecord& record) { return is_plain(record.plan); });
-  if (plain == found.measured.end()) return "";
-  return fmt::format(
-      "- the fastest plan measured that they take is that of {} ({}): mergewise plan --profile {} "
-      "--strategy {} --output FILE\n",
-      plain->strategy, human_time(plain->summary->median), files.profile.string(), plain->strategy);
+  return text + fmt::format(
+                    "\n- PyTorch: give it to load_plan() of mergewise_torch (docs/torch.md)\n"
+                    "- Horovod: mergewise plan --profile {} --strategy {} --export horovod\n",
+                    shell_word(files.profile), advised.strategy);
 }
 
 std::string next_text(const Recommendation& found, const RecommendationFiles& files) {
   std::string text = "\nNext:\n";
-  switch (found.verdict) {
-    case Verdict::kMerge:
-      text += use_text(found.measured[0], files) + instead_text(found, files);
-      break;
-    case Verdict::kDoNotMerge:
-      text +=
-          "- switch merging off, or make its buffers small\n" + use_text(found.measured[0], files);
-      break;
-    case Verdict::kNoDifference:
-      text += fmt::format("- keep what you have; {} has the fastest plan that was measured\n",
-                          files.plan.string());
-      break;
-    case Verdict::kUnknown:
-      text += "- see below why plans were not measured, and try again with a larger --budget\n";
-      break;
+  if (found.missed || found.verdict == Verdict::kUnknown) {
+    text += "- see below what was not measured, and try again with more time: a larger --budget\n";
+    if (!found.advised) return text;
+    return text +
+           fmt::format("- until then {} has the plan of {}, which is not proven to be the best\n",
+                       files.plan.string(), found.advised->strategy);
   }
-  return text;
+  if (found.saved_against_today ? !found.saved_against_today->matters()
+                                : found.verdict == Verdict::kNoDifference) {
+    text += "- keep what you have, if that is DDP with its defaults\n";
+  } else if (found.advised->strategy == kAlone) {
+    text += "- switch merging off, or make its buffers small\n";
+  }
+  return text + use_text(found, files);
 }
 
 nlohmann::json difference_json(const std::optional<Difference>& difference) {
@@ -211,8 +219,8 @@ nlohmann::json plan_json(const CaseRecord& record) {
 
 std::string recommendation_text(const Recommendation& recommendation,
                                 const RecommendationFiles& files) {
-  std::string text = verdict_text(recommendation) + ".\n" + runner_up_text(recommendation) +
-                     predictions_text(recommendation);
+  std::string text = today_text(recommendation) + "Against wfbp: " + verdict_text(recommendation) +
+                     ".\n" + runner_up_text(recommendation) + predictions_text(recommendation);
   for (const CaseRecord& record : recommendation.failed) {
     text += fmt::format("Not measured: {}: {}: {}\n", record.strategy, name_of(record.status),
                         record.reason);
@@ -228,6 +236,9 @@ nlohmann::json recommendation_json(const Recommendation& recommendation,
                       {"text", verdict_text(recommendation)},
                       {"against", kAlone},
                       {"saved", difference_json(recommendation.saved)},
+                      {"saved_against_ddp", difference_json(recommendation.saved_against_today)},
+                      {"advised", nullptr},
+                      {"needs_more_time", recommendation.missed.has_value()},
                       {"runner_up_slower", difference_json(recommendation.runner_up_slower)},
                       {"fastest", nullptr},
                       {"runner_up", nullptr},
@@ -241,6 +252,9 @@ nlohmann::json recommendation_json(const Recommendation& recommendation,
   if (!measured.empty()) {
     json["fastest"] = measured[0].strategy;
     json["largest_prediction_error"] = largest_error(recommendation);
+  }
+  if (recommendation.advised) {
+    json["advised"] = recommendation.advised->strategy;
     json["plan"] = files.plan.string();
   }
   if (measured.size() > 1) json["runner_up"] = measured[1].strategy;

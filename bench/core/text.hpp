@@ -28,6 +28,9 @@ namespace mergewise {
 /// UTF-8 escaped (\n, \x1b).
 [[nodiscard]] std::string excerpt(std::string_view text, std::size_t most = 60);
 
+/// Someone's text as one word of a command that is printed to be pasted into a shell.
+[[nodiscard]] std::string shell_word(const std::string& text);
+
 /// The choice nearest to `word` by edit distance, or "" when none is near enough to be a likely
 /// typing slip.
 [[nodiscard]] std::string nearest(std::string_view word, std::span<const std::string> choices);

@@ -17,6 +17,9 @@ namespace mergewise {
 /// The strategy that sends every tensor on its own: not merging, against which the others are held.
 inline constexpr const char* kAlone = "wfbp";
 
+/// With its defaults it is what people have today.
+inline constexpr const char* kToday = "ddp";
+
 struct PlannedCase {
   MergePlan plan;
   Options options;  ///< complete

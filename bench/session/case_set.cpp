@@ -105,6 +105,12 @@ void keep_best(CaseSet& set, std::size_t most) {
   for (std::size_t place = 0; place < ranked.size(); ++place) {
     kept[ranked[place]] = place < most || all[ranked[place]].strategy == kAlone;
   }
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (all[i].strategy == kToday) kept[same_as[i]] = true;
+  }
+  const auto usable = std::find_if(ranked.begin(), ranked.end(),
+                                   [&](std::size_t i) { return is_plain(all[i].planned.plan); });
+  if (usable != ranked.end()) kept[*usable] = true;
   std::vector<PlannedStrategy> best;
   for (std::size_t i = 0; i < all.size(); ++i) {
     if (kept[i]) {

@@ -99,8 +99,9 @@ void plan_strategies(CaseSet& set, const std::vector<ChoiceConfig>& strategies,
                      const Searcher& search = {});
 
 /// Leaves in the set the `most` strategies with the least predicted iterations among those with
-/// distinct plans, and wfbp, which stands for not merging. Of strategies with one plan (or that
-/// predict the same) the first counts. The others are left out, with the reason.
+/// distinct plans, the best that a training can use, and the plans of kAlone and kToday. Of
+/// strategies with one plan (or that predict the same) the first counts. The others are left out,
+/// with the reason.
 void keep_best(CaseSet& set, std::size_t most);
 
 /// Every collective that one of these strategies sends this workload with, or one of these

@@ -49,7 +49,7 @@ def expect_merging_to_win(verdict):
     assert "link_emulated" in verdict["flags"]
     assert verdict["trust_for_a_cluster"] is False
     measured = [plan for plan in verdict["plans"] if plan["status"] == "ok"]
-    assert 2 <= len(measured) <= 4
+    assert 2 <= len(measured) <= 5  # the best three, wfbp and ddp
     assert "wfbp" in [plan["strategy"] for plan in measured]
     assert measured == sorted(measured, key=lambda plan: plan["median_ns"])
 
@@ -68,7 +68,7 @@ def test_what_is_not_measured_is_skipped_with_its_prediction(slow_link):
     assert result["name"] == "recommend"
     assert sorted(case["strategy"] for case in result["cases"]) == sorted(REPLAYABLE)
     skipped = [case for case in result["cases"] if case["status"] == "skipped"]
-    assert len(skipped) >= 6
+    assert len(skipped) >= len(REPLAYABLE) - 5
     for case in skipped:
         assert "predicted" in case["reason"]
         assert "the same plan as" in case["reason"] or "not among the best 3 in the model" in case["reason"]
@@ -84,10 +84,11 @@ def test_the_files_are_what_plan_writes_and_reads(program, slow_link):
     plan = json.loads((folder / "plan.json").read_text())
     assert verdict["plan"] == str(folder / "plan.json")
     assert plan["schema"] == "mergewise/plan/1"
-    assert plan["strategy"] == verdict["fastest"]
+    assert plan["strategy"] == verdict["advised"] and plan["collective"] == "all_reduce"
+    assert verdict["saved_against_ddp"]["part"] >= 0
     assert plan["tensors"] == [f"t{i}" for i in range(8)]
     assert plan["groups"][-1] == 8
-    again = program.json("plan", "--profile", folder / "profile.json", "--strategy", verdict["fastest"],
+    again = program.json("plan", "--profile", folder / "profile.json", "--strategy", verdict["advised"],
                          "--format", "json")
     assert again["groups"] == plan["groups"]
     assert program.json("plan", "--profile", folder / "profile.json", "--strategy", "single", "--export",
@@ -137,7 +138,10 @@ def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     for words in ("Predictions: ", "off by at most", "Not to be trusted for a cluster", "(one_host)", "Next:",
                   str(tmp_path / "plan.json"), str(tmp_path / "result.json"), "iteration [95 %]"):
         assert words in done.stdout
-    assert any(begin in done.stdout for begin in ("merge as ", "do not merge: ", "it makes no difference: "))
+    verdicts = ["merge as ", "do not merge: ", "it makes no difference: "]
+    if any(0 < len(case["samples_ns"]) < 5 for case in cases):  # too few for an interval
+        verdicts.append("no verdict: ")
+    assert any(begin in done.stdout for begin in verdicts)
 
 
 def test_an_accelerators_times_are_held(program, tmp_path):

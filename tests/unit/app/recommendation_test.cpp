@@ -169,7 +169,47 @@ TEST(Recommendation, NamesThePlanToApplyWhereTheFastestIsTooMuchForFrameworks) {
   const auto found = of({measured("wfbp", 100e6), both, measured("optimal", 85e6)});
   EXPECT_THAT(recommendation_text(found, kFiles),
               AllOf(HasSubstr("merge as dear: one group"), HasSubstr("dear does more"),
-                    HasSubstr("that of optimal (85.0 ms)"), Not(HasSubstr("--export horovod"))));
+                    HasSubstr("that of optimal (85.0 ms)"),
+                    HasSubstr("--strategy optimal --export horovod")));
+  EXPECT_EQ(found.advised->strategy, "optimal");
+}
+
+TEST(Recommendation, BeginsWithWhatItSavesAgainstDdp) {
+  CaseRecord same_as_single = failed("ddp");
+  same_as_single.status = CaseStatus::kSkipped;
+  std::vector cases{measured("wfbp", 200e6), measured("single", 100e6, 0.002, {3}), same_as_single};
+  EXPECT_THAT(recommendation_text(of(cases), kFiles),
+              AllOf(HasSubstr("nothing to save"), HasSubstr("keep what you have")));
+  cases.push_back(measured("optimal", 90e6, 0.002, {1, 3}));
+  EXPECT_THAT(recommendation_text(of(cases), kFiles),
+              ::testing::StartsWith(
+                  "Against ddp with PyTorch's defaults: optimal (2 groups) saves 10.0 %"));
+  const auto json = recommendation_json(of(cases), kFiles);
+  EXPECT_NEAR(json["saved_against_ddp"]["part"].get<double>(), 0.1, 0.001);
+  EXPECT_NEAR(json["saved"]["part"].get<double>(), 0.55, 0.001);
+}
+
+TEST(Recommendation, AdvisesMoreTimeWhereABetterPlanWasNotReached) {
+  CaseRecord unreached = failed("optimal");
+  unreached.status = CaseStatus::kPartial;
+  unreached.predicted_ns = 50e6;
+  const auto found =
+      of({measured("wfbp", 100e6), measured("ddp", 120e6, 0.002, {1, 3}), unreached});
+  EXPECT_EQ(found.verdict, Verdict::kUnknown);
+  EXPECT_EQ(found.advised->strategy, "optimal");
+  EXPECT_THAT(recommendation_text(found, kFiles),
+              AllOf(HasSubstr("budget ended before optimal"), HasSubstr("more time"),
+                    Not(HasSubstr("merging off"))));
+  unreached.predicted_ns = 150e6;
+  EXPECT_FALSE(of({measured("wfbp", 100e6), unreached}).missed);
+}
+
+TEST(Recommendation, NeedsFiveSamplesOfBothSides) {
+  CaseRecord merged = measured("single", 50e6, 0.002, {3});
+  merged.samples_ns.resize(5);
+  EXPECT_EQ(of({measured("wfbp", 100e6), merged}).verdict, Verdict::kMerge);
+  merged.samples_ns.resize(4);
+  EXPECT_EQ(of({measured("wfbp", 100e6), merged}).verdict, Verdict::kUnknown);
 }
 
 TEST(Recommendation, IsTheSameAsJson) {
@@ -216,9 +256,14 @@ TEST(KeepBest, KeepsTheBestDistinctPlansAndSendingAlone) {
   // single, ddp and mg_wfbp make one group; wfbp is the worst and stays.
   CaseSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"ddp", {}}, {"optimal", {}}});
   keep_best(set, 1);
-  ASSERT_EQ(set.strategies.size(), 2U);
-  EXPECT_EQ(set.strategies[0].strategy, "wfbp");
+  EXPECT_THAT(names_of(set.strategies), ElementsAre("wfbp", "single"));
   EXPECT_EQ(set.strategies.size() + set.left_out.size(), 4U);
+}
+
+TEST(KeepBest, KeepsDdpHoweverSlow) {
+  CaseSet set = planned(3e6, {{"single", {}}, {"ddp", Options({{"cap_bytes", std::int64_t{1}}})}});
+  keep_best(set, 1);
+  EXPECT_THAT(names_of(set.strategies), ElementsAre("single", "ddp"));
 }
 
 TEST(KeepBest, OfOnePlanTheSimplerStrategyCounts) {
