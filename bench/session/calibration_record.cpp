@@ -37,15 +37,62 @@ std::string rate(const std::optional<double>& gbps) {
 }
 
 // Half the width of the interval against the point: of the typical point.
-std::string typical_interval(const Calibration& calibration) {
+std::optional<double> typical_width(const Calibration& calibration) {
   std::vector<double> widths;
   for (const CalibrationPoint& point : calibration.points) {
     const double half = (point.high_ns - point.low_ns) / 2 / point.ns;
     if (std::isfinite(half)) widths.push_back(half);
   }
-  if (widths.empty()) return "-";
+  if (widths.empty()) return std::nullopt;
   std::sort(widths.begin(), widths.end());
-  return percent(widths[widths.size() / 2]);
+  return widths[widths.size() / 2];
+}
+
+std::string typical_interval(const Calibration& calibration) {
+  const auto width = typical_width(calibration);
+  return width ? percent(*width) : "-";
+}
+
+// Of the all-reduce, by whose cost most plans are made; else of whatever was measured first.
+const Calibration* decisive(const CalibrationRecord& record) {
+  const Calibration* found = nullptr;
+  for (const Calibration& calibration : record.calibrations) {
+    if (calibration.used == "nothing" || calibration.points.empty()) continue;
+    if (found == nullptr || calibration.collective == "all_reduce") found = &calibration;
+  }
+  return found;
+}
+
+std::vector<std::string> caveats_of(const Calibration& calibration,
+                                    const CalibrationRecord& record) {
+  constexpr Bytes kTrustedBeyond = 4;  // times the largest size, where costs have long been linear
+  constexpr double kNoisy = 0.2;
+  std::vector<std::string> caveats;
+  const Bytes parts = calibration.collective == "all_gather" ? record.ranks : 1;
+  const Bytes reached = calibration.points.back().bytes * parts;
+  const Bytes needed = record.gradients > 0 ? record.gradients : record.largest;
+  if (reached * kTrustedBeyond < needed) {
+    caveats.push_back(fmt::format("{} was measured only up to {} of {}: raise {}",
+                                  calibration.collective, human_bytes(reached), human_bytes(needed),
+                                  2 * reached > record.largest ? "--largest" : "--budget"));
+  }
+  if (typical_width(calibration).value_or(0) > kNoisy) {
+    caveats.push_back(fmt::format(
+        "its times vary by {}: repeat it on quiet hosts, with a processor for each rank",
+        typical_interval(calibration)));
+  }
+  const auto too_fast = [](const std::string& warning) {
+    return warning.starts_with("faster than the link");
+  };
+  if (std::any_of(calibration.warnings.begin(), calibration.warnings.end(), too_fast)) {
+    caveats.emplace_back(
+        "it is faster than the link can be: check --interface, or measure larger sizes");
+  }
+  if (record.layers && record.layers->passes == 1) {
+    caveats.emplace_back(
+        "the layer times are those of a single pass: raise --budget or lower --batch");
+  }
+  return caveats;
 }
 
 std::vector<std::string> fit_row(const Calibration& calibration) {
@@ -124,7 +171,8 @@ json to_json(const CalibrationRecord& record) {
           {"calibrations", std::move(calibrations)},
           {"copies", record.copies ? to_json(*record.copies) : json(nullptr)},
           {"profile", text_or_null(record.profile)},
-          {"notes", record.notes}};
+          {"notes", record.notes},
+          {"verdict", calibration_verdict(record)}};
 }
 
 std::string calibration_text(const CalibrationRecord& record) {
@@ -155,8 +203,23 @@ std::string calibration_text(const CalibrationRecord& record) {
       text += fmt::format("Warning: {}: {}\n", name_of(calibration), warning);
     }
   }
-  for (const std::string& note : record.notes) text += fmt::format("Note: {}\n", note);
   return text;
+}
+
+std::string calibration_verdict(const CalibrationRecord& record) {
+  if (record.untimed)
+    return "not usable for plans: these times mean nothing; calibrate on real GPUs, one for each "
+           "rank";
+  if (record.ranks == 1)
+    return "not usable for merging: a single rank communicates nothing; start more with --ranks";
+  const Calibration* calibration = decisive(record);
+  if (calibration == nullptr) return "not usable: no collective was measured; raise --budget";
+  std::vector<std::string> caveats = caveats_of(*calibration, record);
+  if (calibration->collective != "all_reduce")
+    caveats.emplace_back(
+        "most strategies need all_reduce: add it to --collectives, or raise --budget");
+  if (!record.complete) caveats.emplace_back("it did not end: calibrate again");
+  return caveats.empty() ? "usable" : "usable, but " + join(caveats, "; and ");
 }
 
 }  // namespace mergewise

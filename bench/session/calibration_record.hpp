@@ -45,6 +45,7 @@ struct CalibrationRecord {
   std::string profile;                   ///< the file; "" where none was written
   std::vector<std::string> notes;        ///< sentences: what was left out, and why
   std::optional<std::string> untimed{};  ///< why its times are not shown: why_untimed()
+  Bytes gradients = 0;                   ///< of the network; 0 without one
 };
 
 [[nodiscard]] nlohmann::json to_json(const CalibrationRecord& record);
@@ -52,5 +53,8 @@ struct CalibrationRecord {
 /// For people: both fits of every collective and variant, what went into the profile and why, and
 /// what to beware of.
 [[nodiscard]] std::string calibration_text(const CalibrationRecord& record);
+
+/// One line: "usable", "usable, but ..." or "not usable: ...", with what to do.
+[[nodiscard]] std::string calibration_verdict(const CalibrationRecord& record);
 
 }  // namespace mergewise

@@ -158,6 +158,7 @@ bool CalibrationSession::find_layer_times() {
   }
   record_.layers = LayerRecord{name_of(workload.times), workload.times_from, workload.forward_ns,
                                workload.backward_ns(), passes};
+  for (const WorkloadTensor& tensor : workload.tensors) record_.gradients += tensor.bytes;
   workload_ = std::move(workload);
   return true;
 }
@@ -305,7 +306,9 @@ void print(const CalibrationRequest& request, const CalibrationRecord& record) {
   } else {
     fmt::print("Profile: none, it needs a network: --model ID --batch N, or --file MODEL\n");
   }
-  fmt::print("Record:  {}\n", record_file(request.out).string());
+  fmt::print("Record:  {}{}\n", record_file(request.out).string(),
+             record.notes.empty() ? "" : " (its `notes` say what was left out)");
+  fmt::print("Verdict: {}.\n", calibration_verdict(record));
 }
 
 }  // namespace

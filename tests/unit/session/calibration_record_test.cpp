@@ -63,8 +63,7 @@ TEST(CalibrationRecord, TextShowsBothFitsTheChoiceAndItsReason) {
   for (const char* words :
        {"small, 4 ranks; link: states 5 Gbit/s", "all_reduce  back_to_back", "largest error",
         "Segments", "8.0 KiB", "all_reduce back_to_back: segments (the line is off by up to",
-        "Warning: all_reduce back_to_back: faster than the link", "Note: all_reduce: a note",
-        "copy"}) {
+        "Warning: all_reduce back_to_back: faster than the link", "copy"}) {
     EXPECT_THAT(text, HasSubstr(words));
   }
   EXPECT_THAT(text, HasSubstr("2.0 %")) << "the typical interval";
@@ -75,6 +74,24 @@ TEST(CalibrationRecord, TextWithoutMeasurementsIsStillOne) {
   record.name = "nothing";
   EXPECT_THAT(calibration_text(record), HasSubstr("speed unknown"));
   EXPECT_THAT(calibration_text(record), Not(HasSubstr("Segments")));
+}
+
+TEST(CalibrationRecord, TheVerdictSaysUsableOrWhatToDo) {
+  CalibrationRecord record = sample();
+  record.complete = true;
+  EXPECT_THAT(calibration_text(record), Not(HasSubstr("a note")));
+  EXPECT_THAT(calibration_verdict(record), HasSubstr("check --interface"));
+  record.calibrations[0].warnings.clear();
+  record.gradients = record.largest = 1 << 20;
+  EXPECT_EQ(calibration_verdict(record), "usable");
+  record.gradients = 1 << 30;
+  EXPECT_THAT(calibration_verdict(record), HasSubstr("up to 1.0 MiB of 1.0 GiB: raise --largest"));
+  record.largest = 1 << 30;
+  EXPECT_THAT(calibration_verdict(record), HasSubstr("raise --budget"));
+  for (CalibrationPoint& point : record.calibrations[0].points) point.high_ns *= 2;
+  EXPECT_THAT(calibration_verdict(record), HasSubstr("quiet hosts"));
+  record.calibrations.clear();
+  EXPECT_THAT(calibration_verdict(record), HasSubstr("not usable"));
 }
 
 TEST(CalibrationRecord, LiesBesideTheProfile) {
