@@ -5,6 +5,7 @@
 #include "bench/control/control_plane.hpp"
 #include "bench/result/result_folder.hpp"
 #include "bench/result/utc_now.hpp"
+#include "bench/session/costs_text.hpp"
 #include "bench/session/ending.hpp"
 #include "bench/session/ranking.hpp"
 #include "bench/session/result_book.hpp"
@@ -30,12 +31,14 @@ Result base_result(const RunConfig& config, const Backend& backend) {
   return result;
 }
 
-ExitCode conclude(const ResultBook& book, const std::string& format) {
+ExitCode conclude(const ResultBook& book, const RunConfig& config,
+                  const std::vector<LoadedWorkload>& workloads, const SessionOptions& options) {
   const Result result = book.snapshot();
-  if (format == "json") {
+  if (options.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
-    fmt::print("\n{}{}", ranking(result.cases), book.files_text());
+    fmt::print("\n{}{}{}", ranking(result.cases),
+               costs_text(config, workloads, result, options.local_launch), book.files_text());
   }
   book.check_saved();
   const bool skipped =
@@ -82,7 +85,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   book->complete();
   try {
     const ExitCode code =
-        options.conclude ? options.conclude(*book) : conclude(*book, options.format);
+        options.conclude ? options.conclude(*book) : conclude(*book, config, workloads, options);
     if (std::fflush(stdout) == 0) {
       control.reset();
       if (options.afterwards && book->saved())
