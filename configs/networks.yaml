@@ -16,7 +16,7 @@ ranks: [4]
 device: cpu
 collective: gloo
 compute: {mode: timed, accelerator: v100}
-link: {a_us: 8000, gbps: 2.5}
+link: {a_us: 3000, gbps: 2.5}
 iterations: {block: 5, max: 50, target: 0.02}
 budget: 15m
 seed: 1

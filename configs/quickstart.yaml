@@ -28,7 +28,7 @@ compute: {mode: timed, accelerator: v100}
 
 # An emulated network: each all-reduce lasts at least a_us microseconds plus its bytes at gbps (1e9 bit/s). Slow enough
 # that it, not this machine, is the bottleneck. Leave it out on a real cluster.
-link: {a_us: 8000, gbps: 2.5}
+link: {a_us: 3000, gbps: 2.5}
 
 # Iterations are measured in blocks of 5, at most 50 a strategy, fewer once the median is known to within 2 %.
 iterations: {block: 5, max: 50, target: 0.02}
