@@ -39,16 +39,16 @@ class Field:
     def strategies(self):
         """Those that were timed with more than dense gradients, layer-wise first."""
         names = dict.fromkeys(
-            c.strategy for own in self.cases.values() for c in own if c.compression and metrics.is_timed(c)
+            c.name for own in self.cases.values() for c in own if c.compression and metrics.is_timed(c)
         )
-        return sorted(names, key=lambda name: name != ALONE)
+        return sorted(names, key=lambda name: name.partition(" ")[0] != ALONE)
 
     @property
     def clusters(self):
         shown = self.strategies
         found = []
         for compressor, cases in self.cases.items():
-            timed = {c.strategy: c for c in cases if metrics.is_timed(c)}
+            timed = {c.name: c for c in cases if metrics.is_timed(c)}
             bars = tuple(Bar(name, timed[name]) for name in shown if name in timed)
             if bars:
                 found.append(Cluster(compressor, bars))
@@ -121,7 +121,7 @@ def lead(field):
     if not timed:
         return "No case was measured.", ""
     best, name, case = min(timed, key=lambda entry: entry[0])
-    text = f"Fastest: {_worded(name)}, {case.strategy}, {duration(best)}"
+    text = f"Fastest: {_worded(name)}, {case.name}, {duration(best)}"
     dense = min((t for t, n, _ in timed if n == DENSE), default=None)
     if dense is not None and dense > best:
         text += f"; the best with dense gradients takes {percent(dense / best - 1)} longer"
@@ -189,7 +189,7 @@ def cost_rows(field):
         rows.append(
             CostRow(
                 compressor=name,
-                strategy=case.strategy,
+                strategy=case.name,
                 spent=duration(spent_ns(found)),
                 saved=_saved(found),
                 even=_even(found),
@@ -242,7 +242,7 @@ def wire_rows(field):
         rows.append(
             WireRow(
                 compressor=name,
-                strategy=case.strategy,
+                strategy=case.name,
                 groups=DASH if case.plan is None else f"{len(case.plan.groups):,}",
                 planned=size(found.planned_bytes),
                 real=size(found.message_bytes),

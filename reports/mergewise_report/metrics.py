@@ -7,8 +7,9 @@ Medians and intervals come from the result file; they are recomputed only to che
 from dataclasses import dataclass, field
 from statistics import median
 
+from mergewise_report.options import options_text as options_text
 from mergewise_report.results import Case
-from mergewise_report.units import binary_size, duration, plural, ratio, size
+from mergewise_report.units import duration, plural, ratio, size
 from mergewise_report.untimed import is_untimed
 
 # With fewer samples even [min, max] is no 90 % interval of the median (1 - 2 * 0.5^4 = 87.5 %).
@@ -199,25 +200,11 @@ def _verdict(a, b, simulated):
 
 def display_names(cases):
     """The strategies' ids, with options (and at last a number) where ids alone are ambiguous."""
-    names = []
-    for case in cases:
-        name = case.strategy
-        if sum(other.strategy == case.strategy for other in cases) > 1 and case.options:
-            name += f" ({options_text(case.options)})"
-        names.append(name)
+    names = [case.name for case in cases]
     return [
         f"{name} #{names[: i + 1].count(name)}" if names.count(name) > 1 else name
         for i, name in enumerate(names)
     ]
-
-
-def options_text(options):
-    def value(key, given):
-        if key.endswith("_bytes") and isinstance(given, (int, float)):
-            return binary_size(given).replace("\u00a0", " ")
-        return str(given).lower() if isinstance(given, bool) else str(given)
-
-    return ", ".join(f"{key} {value(key, given)}" for key, given in options.items())
 
 
 def facts(case):

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Result files (schema mergewise/result/1, docs/result.md) as checked, immutable values."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mergewise_report import document, gpu, wire
 from mergewise_report.document import Node
+from mergewise_report.options import differences
 
 SCHEMA = "mergewise/result/1"
 STATUSES = ("ok", "partial", "failed", "skipped")
@@ -121,6 +122,11 @@ class Case:
     within_optimal: bool = True  # else it may end in the next forward pass, and beat `optimal`
     sweep: str = ""  # its setting in a sweep of NCCL's
     not_used: str = ""
+    variant: str = ""  # the options that tell it from the result's other cases of its strategy
+
+    @property
+    def name(self) -> str:
+        return f"{self.strategy} ({self.variant})" if self.variant else self.strategy
 
 
 @dataclass(frozen=True)
@@ -190,8 +196,16 @@ def result_from(root: Node):
         profiles={k: v.value for k, v in root["profiles"].members()},
         calibrations=tuple(_calibration(n) for n in root["calibrations"].items()),
         order=tuple(n.text() for n in root["order"].items()),
-        cases=tuple(_case(n) for n in root["cases"].items()),
+        cases=_told_apart([_case(n) for n in root["cases"].items()]),
     )
+
+
+def _told_apart(cases: list[Case]) -> tuple[Case, ...]:
+    variants: dict[str, list[dict]] = {}
+    for case in cases:
+        if case.options not in variants.setdefault(case.strategy, []):
+            variants[case.strategy].append(case.options)
+    return tuple(replace(c, variant=differences(c.options, variants[c.strategy])) for c in cases)
 
 
 def _case(node):

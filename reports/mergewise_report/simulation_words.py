@@ -226,7 +226,7 @@ def skipped(result, most=12):
     found = {}
     for case in result.cases:
         if case.status not in ("ok", "partial"):
-            found.setdefault(case.reason or "no reason given", []).append(case.strategy)
+            found.setdefault(case.reason or "no reason given", []).append(case.name)
     ranked = sorted(found.items(), key=lambda item: -len(item[1]))
     rows = [
         (plural(len(whose), "case"), join_words(dict.fromkeys(whose)), why)

@@ -65,11 +65,12 @@ def _ranking_row(row, unit, common, simulated):
     summary = case.summary if metrics.is_timed(case) else None
     known = metrics.has_interval(summary)
     error = case.prediction_error if summary else None
+    options = metrics.options_text(case.options)
     shared = "=" if row.shared else ""
     return RankingRow(
         place=DASH if row.place is None else f"{shared}{row.place}",
         name=row.name,
-        options=metrics.options_text(case.options) if "(" not in row.name else "",
+        options=options if options != case.variant else "",
         notes=[n for n in words.notes(row, simulated) if n not in common],
         standing=row.standing,
         groups=DASH if case.plan is None or not case.plan.groups else f"{len(case.plan.groups):,}",

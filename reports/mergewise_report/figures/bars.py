@@ -2,7 +2,7 @@
 """Bars of an iteration's median: compute alone, tax, what communication still costs."""
 
 from mergewise_report import metrics
-from mergewise_report.figures import canvas
+from mergewise_report.figures import canvas, footer
 from mergewise_report.units import duration, in_unit, percent, time_unit
 
 _LEGEND = (
@@ -57,6 +57,7 @@ def draw(rows, size):
             canvas.beside(ax, middle, value, "right", offset=10)
             canvas.beside(ax, middle, behind, "right", "muted", offset=92)
     _floor(ax, rows, unit, top, step, size.narrow)
+    footer.explain(figure, [r.name for r in rows], names)
     return figure
 
 

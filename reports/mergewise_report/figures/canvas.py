@@ -19,7 +19,7 @@ from matplotlib.patches import PathPatch
 from matplotlib.path import Path
 from matplotlib.ticker import MaxNLocator
 
-from mergewise_report.units import shorten
+from mergewise_report.figures.names import fitted
 
 # Every colour is drawn as a placeholder that becomes var(--NAME) of report.css.
 INKS = (
@@ -58,7 +58,7 @@ _LETTER = 7.6  # a bold character at 12 px, on the wide side
 
 def gutter(names, longest):
     """The margin that names of at most `longest` characters need, and the names cut to that."""
-    cut = [shorten(name, longest) for name in names]
+    cut = fitted(names, longest)
     return int(_LETTER * max(map(len, cut), default=0)) + 14, cut
 
 

@@ -2,7 +2,7 @@
 """Bars of the median iteration, grouped by compressor: layer-wise beside each merging."""
 
 from mergewise_report import compression, metrics
-from mergewise_report.figures import canvas
+from mergewise_report.figures import canvas, footer
 from mergewise_report.units import duration, in_unit, percent, time_unit
 
 _THICK, _STEP, _GAP = 10, 12, 14
@@ -65,6 +65,7 @@ def draw(field, size):
                 behind = percent(_time(bar) / fastest - 1, signed=True)
                 canvas.beside(ax, at, behind, "right", "muted", offset=88, size=10)
         y += height
+    footer.explain(figure, [c.compressor for c in clusters], names)
     return figure
 
 

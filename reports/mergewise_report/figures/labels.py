@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Where the time of an iteration went: one stacked bar a strategy, the labels of design and docs."""
 
-from mergewise_report.figures import canvas
+from mergewise_report.figures import canvas, footer
 from mergewise_report.units import duration, in_unit, time_unit
 from mergewise_report.words import ACTIVITIES
 
@@ -65,6 +65,7 @@ def draw(rows, size):
             canvas.cut_mark(ax, y, _THICK)
         canvas.beside(ax, y, names[index], weight="bold")
         canvas.beside(ax, y, in_unit(begin, unit, 3) + "\u00a0" + unit[0], "right")
+    footer.explain(figure, [r.name for r in rows], names)
     return figure
 
 

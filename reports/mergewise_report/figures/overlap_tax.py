@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from mergewise_report.figures import canvas
+from mergewise_report.figures import canvas, footer
 from mergewise_report.overlap import Setting, Sweep
 from mergewise_report.units import duration, percent, shorten
 
@@ -64,6 +64,7 @@ def draw(sweep: Sweep, size: canvas.Size) -> Figure:
                 canvas.within(ax, 0, y - 14, shorten(name, 44), **style)
             elif index == 0:
                 canvas.beside(ax, y, name, **style)
+    footer.explain(figure, [one.case.sweep for one in rows], names)
     return figure
 
 

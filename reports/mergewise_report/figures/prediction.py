@@ -4,7 +4,7 @@
 from matplotlib.figure import Figure
 
 from mergewise_report import metrics
-from mergewise_report.figures import canvas
+from mergewise_report.figures import canvas, footer
 from mergewise_report.units import axis_percent, percent
 
 _STEP = 30
@@ -56,6 +56,7 @@ def draw(rows, size):
         canvas.within(ax, fraction, -12, text, align, "muted", size=11)
     for index, row in enumerate(rows):
         _dot(ax, row, names[index], _STEP * (index + 0.5), limit)
+    footer.explain(figure, [r.name for r in rows], names)
     return figure
 
 

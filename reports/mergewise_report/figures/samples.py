@@ -7,8 +7,9 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from mergewise_report import metrics
-from mergewise_report.figures import canvas
-from mergewise_report.units import axis_percent, duration, percent, plural, shorten
+from mergewise_report.figures import canvas, footer
+from mergewise_report.figures.names import fitted
+from mergewise_report.units import axis_percent, duration, percent, plural
 
 # Above this many samples a panel shows the least and the largest of each bin.
 MOST_DOTS = 600
@@ -30,11 +31,13 @@ def draw(rows, size):
     height = lines * (title + plot + below)
     figure = Figure(figsize=(size.width / 72, height / 72), dpi=72)
     limit = limit_of(rows)
+    names = fitted([r.name for r in rows], 24)
     for index, row in enumerate(rows):
         line, column = divmod(index, columns)
         x, y = left + column * (width + gap), line * (title + plot + below) + title
         ax = canvas.axes(figure, x, y, width, plot)
-        _panel(ax, row, limit, column == 0, width)
+        _panel(ax, row, names[index], limit, column == 0, width)
+    footer.explain(figure, [r.name for r in rows], names)
     return figure
 
 
@@ -55,7 +58,7 @@ def limit_of(rows):
     return next((s for s in steps if s >= wanted), steps[-1])
 
 
-def _panel(ax, row, limit, labelled, width):
+def _panel(ax, row, name, limit, labelled, width):
     case = row.case
     warm, measured = deviations(case)
     count = len(warm) + len(measured)
@@ -75,7 +78,7 @@ def _panel(ax, row, limit, labelled, width):
         x = len(warm) - 0.5
         canvas.strokes(ax, [(x, -limit, x, limit)], "muted", 1)
     top = {"xycoords": "axes fraction", "va": "center", "annotation_clip": False}
-    ax.annotate(shorten(row.name, 24), (0, 1.13), color=canvas.ink("ink"), weight="bold", **top)
+    ax.annotate(name, (0, 1.13), color=canvas.ink("ink"), weight="bold", **top)
     ax.annotate(
         duration(case.summary.median_ns), (1, 1.13), ha="right", color=canvas.ink("muted"), **top
     )

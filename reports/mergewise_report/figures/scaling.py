@@ -8,8 +8,9 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Polygon
 from matplotlib.ticker import NullLocator
 
-from mergewise_report.figures import canvas
-from mergewise_report.units import duration, percent, shorten, time_unit
+from mergewise_report.figures import canvas, footer
+from mergewise_report.figures.names import fitted
+from mergewise_report.units import duration, percent, time_unit
 
 HEIGHT = 330
 _TOP, _BOTTOM = 14, 42
@@ -69,7 +70,9 @@ def draw(chart, size):
         _line(ax, points(chart, curve.points), canvas.series(curve.colour), _dash(curve.colour))
     bound = points(chart, chart.bound)
     _line(ax, bound, canvas.ink("ink"), (1.2, 2.2), 1.5, "")
-    _names(ax, chart, bound, plot, 8 if size.narrow else 14)
+    names = fitted([c.name for c in chart.curves], 8 if size.narrow else 14)
+    _names(ax, chart, bound, plot, names)
+    footer.explain(figure, [c.name for c in chart.curves], names)
     return figure
 
 
@@ -170,13 +173,13 @@ def linear_ticks(low, high):
     return [i * step for i in range(first, last + 1)]
 
 
-def _names(ax, chart, bound, plot, longest):
+def _names(ax, chart, bound, plot, names):
     """Each line's name at its end, moved apart where lines end together."""
     ends = []
-    for curve in chart.curves:
+    for curve, name in zip(chart.curves, names):
         found = points(chart, curve.points)
         if found:
-            text = f"{curve.letter}  {shorten(curve.name, longest)}" if curve.letter else curve.name
+            text = f"{curve.letter}  {name}" if curve.letter else name
             ends.append((found[-1][1], text, canvas.series(curve.colour)))
     if bound:
         ends.append((bound[-1][1], "optimal", canvas.ink("ink")))

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """One iteration of every strategy on a common time axis: measured lanes, predicted ones below."""
 
-from mergewise_report.figures import canvas
+from mergewise_report.figures import canvas, footer
+from mergewise_report.figures.names import fitted
 from mergewise_report.metrics import is_timed
-from mergewise_report.units import duration, shorten, time_unit
+from mergewise_report.units import duration, time_unit
 
 _LEGEND = (
     ("forward", "forward"),
@@ -27,11 +28,13 @@ def draw(rows, size):
     height = step * len(rows) + 26
     figure, ax = canvas.row_axes(size, height, left, right, 0, 26, largest, unit)
     pixel = largest / (size.width - left - right)
+    names = fitted([r.name for r in rows], 16 if size.narrow else 60)
     for index, row in enumerate(rows):
-        canvas.within(ax, 0, step * index + 13, _title(row, size), weight="bold")
+        canvas.within(ax, 0, step * index + 13, names[index], weight="bold")
         ends = _ends(row.case, size.narrow)
         canvas.within(ax, 1, step * index + 13, ends, "right", "muted", size=11)
         _strategy(ax, row.case, step * index + _LINE, bands, unit, pixel)
+    footer.explain(figure, [r.name for r in rows], names)
     return figure
 
 
@@ -41,10 +44,6 @@ def _bands(rows, size):
     if not any(spans_of(r.case) for r in rows):
         return [(predicted_of, _MEASURED, lanes)]
     return [(spans_of, _MEASURED, lanes), (predicted_of, _PREDICTED, ("predicted", ""))]
-
-
-def _title(row, size):
-    return shorten(row.name, 20 if size.narrow else 60)
 
 
 def drawable(rows):

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What stands below a finished figure, which grows to make room for it."""
+
+import textwrap
+from collections.abc import Sequence
+
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from mergewise_report.figures import canvas
+from mergewise_report.figures.names import footnotes
+
+_LINE = 16
+_LETTER = 6.8  # This is the width of a character at 11 px, on the wide side.
+
+
+def explain(figure: Figure, names: Sequence[str], shown: Sequence[str]) -> None:
+    """Spells out the names that the figure shows as numbers."""
+    notes(figure, footnotes(names, shown))
+
+
+def notes(figure: Figure, texts: Sequence[str]) -> None:
+    lines = [line for text in texts for line in textwrap.wrap(text, int(figure.bbox.width / _LETTER))]
+    if not lines:
+        return
+    ax = _strip(figure, len(lines))
+    for index, line in enumerate(lines):
+        ax.text(2, index, line, size=11, va="center", color=canvas.ink("muted"))
+
+
+def _strip(figure: Figure, lines: int) -> Axes:
+    """New axes below all others, whose x counts pixels and whose y counts lines."""
+    width, old = figure.bbox.size
+    added = _LINE * (lines + 0.5)
+    kept = old / (old + added)
+    figure.set_size_inches(width / 72, (old + added) / 72)
+    for other in figure.axes:
+        box = other.get_position()
+        other.set_position((box.x0, 1 - kept * (1 - box.y0), box.width, kept * box.height))
+    ax: Axes = canvas.axes(figure, 0, old, width, added)
+    ax.set(xlim=(0, width), ylim=(lines - 0.5, -1), xticks=[], yticks=[])
+    return ax

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A strategy's options in words, and those of them that tell its cases apart."""
+
+from collections.abc import Mapping, Sequence
+
+from mergewise_report.units import NBSP, binary_size
+
+Options = Mapping[str, object]
+
+
+def options_text(options: Options) -> str:
+    return ", ".join(f"{key} {_value_text(key, given)}" for key, given in options.items())
+
+
+def differences(options: Options, variants: Sequence[Options]) -> str:
+    """The options on which the variants of a strategy disagree; sizes are exact where rounding would hide that."""
+    said = []
+    for key, given in options.items():
+        others = [_value_text(key, other.get(key)) for other in variants if other.get(key) != given]
+        text = _value_text(key, given)
+        if others:
+            said.append(f"{key} {given if text in others else text}")
+    return ", ".join(said)
+
+
+def _value_text(key: str, given: object) -> str:
+    if key.endswith("_bytes") and isinstance(given, int | float):
+        return str(binary_size(given)).replace(NBSP, " ")
+    return str(given).lower() if isinstance(given, bool) else str(given)

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cases of one strategy with different options are told apart wherever they stand."""
+
+import pytest
+import sample_results
+import sample_simulation
+from matplotlib.text import Text
+from mergewise_report import compression, fields, metrics, simulation_words
+from mergewise_report.figures import bars, canvas, labels, prediction, samples, timeline
+
+
+def vary(document, strategy, options):
+    document["cases"] = [{**document["cases"][1], "strategy": strategy, "options": own} for own in options]
+    return document
+
+
+@pytest.mark.parametrize(("caps", "texts"), [
+    ((2**20, 2**21), ("1 MiB", "2 MiB")), ((1000000, 1000001), ("1000000", "1000001"))])
+def test_a_name_has_the_options_that_differ_as_exactly_as_it_takes(read, document, caps, texts):
+    cases = read(vary(document, "ddp", [{"cap_bytes": cap, "unit": "tensor"} for cap in caps])).cases
+    assert metrics.display_names(cases) == [f"ddp (cap_bytes {text})" for text in texts]
+
+
+@pytest.mark.parametrize("module", [bars, labels, prediction, samples, timeline])
+def test_a_figure_spells_out_the_names_that_it_has_no_room_for(read, document, module):
+    files = [f"experiments/of/december/{which}/recommend/plan.json" for which in "ab"]
+    (section,) = metrics.sections(read(vary(document, "plan", [{"file": file} for file in files])))
+    texts = [text.get_text() for text in module.draw(section.timed, canvas.NARROW).findobj(Text)]
+    for number, file in enumerate(files, 1):
+        assert f"plan [{number}]" in texts
+        assert f"plan[{number}]:plan(file{file})" in "".join(texts).replace(" ", "")
+
+
+def test_values_alone_name_a_row_where_they_fit():
+    names = ["ddp (cap_bytes 25 MiB)", "ddp (cap_bytes 1 MiB)", "wfbp"]
+    assert canvas.gutter(names, 13)[1] == ["ddp (25 MiB)", "ddp (1 MiB)", "wfbp"]
+
+
+def test_every_variant_has_its_bar_and_name_among_compressors(read):
+    document = sample_results.compressed()
+    for case in document["cases"]:
+        case.update(options={"file": case["strategy"]}, strategy="plan")
+    (field,) = compression.fields(read(document))
+    assert len(field.clusters[1].bars) == len(field.cases["fp16"]) > 1
+    assert "plan (file " in compression.lead(field)[0]
+    assert all("(file " in row.strategy for row in compression.cost_rows(field) + compression.wire_rows(field))
+
+
+def test_a_variant_keeps_its_name_where_the_other_was_skipped(read):
+    document = sample_simulation.make_simulation(ranks=(2, 4), strategies=("wfbp", "single"))
+    for case in document["cases"]:
+        case.update(options={"file": case["strategy"]}, strategy="plan")
+    document["cases"][0]["status"] = "skipped"
+    result = read(document)
+    assert set(fields.fields(result)[0].strategies) == {"plan (file wfbp)", "plan (file single)"}
+    assert simulation_words.skipped(result)[0][1] == "plan (file wfbp)"
