@@ -4,6 +4,7 @@
 from dataclasses import dataclass
 
 from mergewise_report import metrics
+from mergewise_report.results import Case
 from mergewise_report.units import DASH, duration, join_words, number, percent, plural, size
 
 DENSE = "none"
@@ -117,15 +118,28 @@ def alone(cases):
 
 def lead(field):
     """What won, and what merging is worth to compressors."""
-    timed = [(c.summary.median_ns, name, c) for name, own in field.cases.items() for c in own if metrics.is_timed(c)]
+    timed = [c for own in field.cases.values() for c in own if metrics.is_timed(c)]
     if not timed:
-        return "No case was measured.", ""
-    best, name, case = min(timed, key=lambda entry: entry[0])
-    text = f"Fastest: {_worded(name)}, {case.name}, {duration(best)}"
-    dense = min((t for t, n, _ in timed if n == DENSE), default=None)
-    if dense is not None and dense > best:
-        text += f"; the best with dense gradients takes {percent(dense / best - 1)} longer"
+        return "No case has a timing here.", ""
+    best, *others = sorted(timed, key=lambda c: c.summary.median_ns)
+    time, doubt = best.summary.median_ns, _doubt(best, others)
+    text = f"{_worded(best.compressor)}, {best.name}, {duration(time)}"
+    text = f"Least median: {text}, {doubt}" if doubt else f"Fastest: {text}"
+    dense = [c for c in others if c.compressor == DENSE]
+    if best.compressor != DENSE and not _doubt(best, dense):
+        longer = metrics.ratio(dense[0].summary.median_ns - time, time)
+        text += f"; the best with dense gradients takes {percent(longer)} longer"
     return text + ".", _merging(field)
+
+
+def _doubt(best: Case, others: list[Case]) -> str:
+    """Why the case may not be called faster than the others; "" where it may."""
+    verdicts = [metrics.compare(best, other) for other in others]
+    if "unclear" in verdicts:
+        return "from too few samples to call it fastest"
+    if "same" in verdicts:
+        return f"no difference that can be told from {plural(verdicts.count('same'), 'other')}"
+    return "" if others else "with nothing to compare it with"
 
 
 def _merging(field):
@@ -134,13 +148,14 @@ def _merging(field):
         (gain, name)
         for name, cases in field.cases.items()
         if name != DENSE and (gain := merging_gain(cases)) is not None
+        and metrics.compare(alone(cases), merged_best(cases)) == "different"
     ]
     if not gains:
         return ""
     (most, first), (least, last) = max(gains), min(gains)
     text = f"Layer by layer, {first} takes {_longer(most)} its best merging"
     if len(gains) > 1:
-        text += f", the most of all compressors; {last} {_longer(least)} its own, the least"
+        text += f", the most where a difference can be told; {last} {_longer(least)} its own, the least"
     return text + "."
 
 

@@ -43,6 +43,11 @@ class Section:
     timed: tuple[Row, ...] = field(default=())  # those with a place, fastest first
     simulated: bool = False
 
+    @property
+    def has_fastest(self) -> bool:
+        """Whether the first may be called fastest: there are others, and each is known to be slower."""
+        return {row.standing for row in self.timed[1:]} == {"slower"}
+
 
 def is_timed(case):
     """Only verified cases with a median have a timing; a failed one never does."""

@@ -58,6 +58,8 @@ class Sweep:
         if not self.candidates:
             return "Too few settings were measured to name a best one."
         best, unchanged = self.candidates[0], self.settings[0]
+        if best.interval_ns is None:
+            return f"Too few samples to name a best setting; {best.case.sweep} has the least median."
         text = f"Best total: {best.case.sweep}, {duration(best.total_ns)} an iteration"
         if unchanged in self.candidates and metrics.compare(best.case, unchanged.case) == "different":
             text += f", {percent(1 - ratio(best.total_ns, unchanged.total_ns))} shorter than unchanged"

@@ -51,7 +51,7 @@ def unit_of(section):
 
 def ranking(section, unit):
     common = _common_flags(section)
-    return [_ranking_row(row, unit, common, section.simulated) for row in section.rows]
+    return [_ranking_row(row, unit, common, section) for row in section.rows]
 
 
 def _common_flags(section):
@@ -60,8 +60,8 @@ def _common_flags(section):
     return {words.flag_words("link_emulated")} if every else set()
 
 
-def _ranking_row(row, unit, common, simulated):
-    case = row.case
+def _ranking_row(row, unit, common, section):
+    case, simulated = row.case, section.simulated
     summary = case.summary if metrics.is_timed(case) else None
     known = metrics.has_interval(summary)
     error = case.prediction_error if summary else None
@@ -76,7 +76,7 @@ def _ranking_row(row, unit, common, simulated):
         groups=DASH if case.plan is None or not case.plan.groups else f"{len(case.plan.groups):,}",
         median=in_unit(summary.median_ns if summary else None, unit),
         interval=_interval(summary, unit) if known else DASH,
-        longer=_longer(row),
+        longer=_longer(row, section),
         verdict={"tied": "no difference", "unclear": "cannot be told"}.get(row.standing, ""),
         cost=in_unit(_cost(case, summary, simulated), unit),
         hidden=percent(metrics.hidden_share(case) if summary else None),
@@ -101,9 +101,9 @@ def _interval(summary, unit):
     return f"{low} to {high}"
 
 
-def _longer(row):
+def _longer(row, section):
     if row.standing == "fastest":
-        return "fastest"
+        return "fastest" if section.has_fastest else DASH
     if row.standing == "bound":
         return "bound"
     return percent(row.longer, signed=True)
@@ -146,7 +146,8 @@ def tiles(section):
     if len(section.timed) > 1:
         remark = {"tied": "no difference that can be told", "unclear": "too few samples to tell"}
         time = duration(last.case.summary.median_ns)
-        found.append((_longer(last), f"slowest, {last.name}", remark.get(last.standing, time)))
+        what = "slowest" if last.standing == "slower" else "longest median"
+        found.append((_longer(last, section), f"{what}, {last.name}", remark.get(last.standing, time)))
     return found
 
 

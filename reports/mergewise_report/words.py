@@ -105,7 +105,7 @@ def _measured_lead(section, best, tied):
         if everything and len(names) > 2:
             return f"No difference that can be told: all strategies take {span}."
         return f"{join_words(names)} lead: {span}, no difference that can be told."
-    if len(section.timed) > 1 and section.timed[1].standing == "unclear":
+    if not section.has_fastest:
         return (
             f"{best.name} has the least median, {duration(middle)}, "
             "from too few samples to call it fastest."
@@ -116,7 +116,9 @@ def _measured_lead(section, best, tied):
 def _simulated_lead(section, best, tied):
     time = duration(metrics.time_of(best.case, True))
     names = [best.name] + [r.name for r in tied]
-    if not tied:
+    if len(section.timed) == 1:
+        return f"{best.name} takes {time} in the model."
+    if section.has_fastest:
         return f"{names[0]} is fastest in the model: {time}."
     last = duration(max(metrics.time_of(r.case, True) for r in tied))
     span = time if last == time else between(

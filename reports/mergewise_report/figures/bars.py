@@ -70,7 +70,7 @@ def is_cut(rows):
 
 
 def _end(case):
-    ends = (case.summary.median_ns, case.summary.high_ns)
+    ends = (case.summary.median_ns, case.summary.high_ns if metrics.has_interval(case.summary) else None)
     return max(v for v in ends if v is not None) * 1.005
 
 

@@ -7,6 +7,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from mergewise_report.figures import canvas
+from mergewise_report.metrics import FEWEST_FOR_AN_INTERVAL
 from mergewise_report.units import axis_percent, duration
 from mergewise_report.units import size as size_text
 
@@ -93,7 +94,8 @@ def _cost(ax, calibration, points):
         used = rising([p.ns for p in points])
         ax.plot([p.bytes for p in points], used, color=canvas.ink("mark"), linewidth=1.6)
     for point in points:
-        if point.low_ns and point.high_ns and point.low_ns > 0:
+        enough = (point.repetitions or 0) >= FEWEST_FOR_AN_INTERVAL
+        if enough and point.low_ns and point.high_ns and point.low_ns > 0:
             canvas.strokes(
                 ax, [(point.bytes, point.low_ns, point.bytes, point.high_ns)], "mark", 1.4
             )

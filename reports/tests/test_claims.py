@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The page claims what the samples show: no more, and no less."""
+
+import pytest
+import sample_results
+from mergewise_report import compression, metrics, overlap, tables, words
+from mergewise_report.figures import canvas, fit
+
+
+@pytest.mark.parametrize(("medians", "counts", "is_clear"), [
+    ((100, 200), (5, 5), True), ((100, 101), (5, 5), False), ((100, 200), (4, 5), False),
+    ((100, 200, 300), (5, 5, 4), False), ((100,), (5,), False)])
+def test_table_and_headline_agree_on_fastest(read, document, medians, counts, is_clear):
+    del document["cases"][len(medians):]
+    for case, median, count in zip(document["cases"], medians, counts, strict=True):
+        case["summary"].update(median_ns=median, low_ns=median - 2, high_ns=median + 2, count=count)
+    (section,) = metrics.sections(read(document))
+    assert ("is fastest" in words.headline(section)[0]) == is_clear
+    assert (tables.ranking(section, tables.unit_of(section))[0].longer == "fastest") == is_clear
+    assert ("slowest" in str(tables.tiles(section))) == is_clear
+
+
+@pytest.mark.parametrize(("change", "why"), [({"count": 4}, "too few samples"), ({"low_ns": 1}, "no difference")])
+def test_compressors_differ_only_by_their_intervals(read, change, why):
+    document = sample_results.compressed()
+    for case in document["cases"]:
+        case["summary"].update(change)
+    said = " ".join(compression.lead(compression.fields(read(document))[0]))
+    assert why in said and "Fastest" not in said and "longer" not in said
+
+
+def test_four_samples_name_no_best_setting(read):
+    document = sample_results.nccl_sweep()
+    for case in document["cases"]:
+        if case["summary"]:
+            case["summary"]["count"] = 4
+    assert "Too few samples" in overlap.sweeps(read(document))[0].lead
+
+
+def test_a_point_of_four_repetitions_has_no_interval(read, document):
+    def marks(repetitions):
+        document["calibrations"][0]["points"][0]["repetitions"] = repetitions
+        return len(fit.draw(read(document).calibrations[0], canvas.HALF).axes[0].patches)
+
+    assert marks(4) == marks(5) - 1
