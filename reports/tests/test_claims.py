@@ -43,3 +43,12 @@ def test_a_point_of_four_repetitions_has_no_interval(read, document):
         return len(fit.draw(read(document).calibrations[0], canvas.HALF).axes[0].patches)
 
     assert marks(4) == marks(5) - 1
+
+
+@pytest.mark.parametrize("has_samples", [True, False])
+def test_nothing_was_measured_is_said_only_without_samples(page_of, document, has_samples):
+    case = {**document["cases"][1], "status": "partial", "spans": [], "breakdown": None}
+    if not has_samples:
+        case.update(samples_ns=[], summary=None)
+    page = page_of({**document, "cases": [case], "calibrations": []})
+    assert ("Nothing was measured" in page) == ("not measured, predicted" in page) == (not has_samples)

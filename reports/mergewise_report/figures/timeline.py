@@ -103,12 +103,13 @@ def _strategy(ax, case, y, bands, unit, pixel):
 def _ends(case, narrow):
     measured = max((s.end_ns for s in spans_of(case)), default=None)
     predicted = max((s.end_ns for s in case.predicted_spans), default=None)
+    missing = "no spans recorded" if case.samples_ns else "not measured"
     if narrow:
         return f"{duration(measured)}, pred. {duration(predicted)}"
     return (
         f"this iteration {duration(measured)}, predicted {duration(predicted)}"
         if measured is not None
-        else f"not measured, predicted {duration(predicted)}"
+        else f"{missing}, predicted {duration(predicted)}"
     )
 
 
