@@ -93,6 +93,13 @@ def saved_bytes(compression):
     return compression.dense_sent_bytes - compression.planned_sent_bytes
 
 
+def excess(case: Case) -> float | None:
+    """Bytes passed on / those of dense gradients - 1, where compressing makes them more; else None."""
+    found = case.compression
+    share = found and metrics.ratio(found.sent_bytes or found.planned_sent_bytes, found.dense_sent_bytes)
+    return share - 1 if share and share > 1 else None
+
+
 def spent_ns(compression):
     """Compressing and decompressing all groups of the plan, by the calibrated costs."""
     parts = (compression.planned_compress_ns, compression.planned_decompress_ns)
@@ -224,6 +231,8 @@ def _saved(found):
     saved = saved_bytes(found)
     if saved is None:
         return DASH
+    if saved < 0:
+        return f"none, {size(-saved)} more"
     return size(saved) if saved > 0 else "none"
 
 

@@ -3,7 +3,8 @@
 
 from dataclasses import dataclass
 
-from mergewise_report import gpu, metrics, untimed
+from mergewise_report import compression, gpu, metrics, untimed
+from mergewise_report.results import Result
 from mergewise_report.units import between, duration, join_words, number, percent, plural
 
 FLAGS = {
@@ -56,6 +57,8 @@ def notes(row, simulated=False):
         found.append(note)
     if case.not_used:
         found.append(case.not_used)
+    if more := compression.excess(case):
+        found.append(f"sends {percent(more)} more than no compression")
     found += _about_plan(case)
     if row.same_plan_as:
         found.append(f"same plan as {row.same_plan_as}")
@@ -244,7 +247,23 @@ def banners(result):
     timed = untimed.timed_part(result)
     found += _link_banner(timed)
     found += _flag_banners(timed)
+    found += _excess_banners(result)
     return found
+
+
+def _excess_banners(result: Result) -> list[Banner]:
+    found: dict[str, list[tuple[float, int]]] = {}
+    for case in result.cases:
+        if more := compression.excess(case):
+            found.setdefault(case.compressor, []).append((more, case.ranks or 1))
+    return [
+        Banner(
+            "caution",
+            f"{compressor} sends more than no compression.",
+            f"With {plural(ranks, 'rank')}, each passes on up to {percent(more)} more bytes than with dense gradients.",
+        )
+        for compressor, (more, ranks) in zip(found, map(max, found.values()))
+    ]
 
 
 def _link_banner(result):

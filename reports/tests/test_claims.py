@@ -52,3 +52,16 @@ def test_nothing_was_measured_is_said_only_without_samples(page_of, document, ha
         case.update(samples_ns=[], summary=None)
     page = page_of({**document, "cases": [case], "calibrations": []})
     assert ("Nothing was measured" in page) == ("not measured, predicted" in page) == (not has_samples)
+
+
+@pytest.mark.parametrize(("planned", "real", "is_more"), [(120, 120, True), (120, None, True), (100, 100, False)])
+def test_compression_that_sends_more_than_none_says_so(read, planned, real, is_more):
+    document = sample_results.compressed()
+    for case in document["cases"]:
+        if case["compressor"] == "fp16":
+            case["compression"].update(dense_sent_bytes=100, planned_sent_bytes=planned, sent_bytes=real)
+    result = read(document)
+    row = next(row for one in metrics.sections(result) for row in one.rows if row.case.compressor == "fp16")
+    assert ("sends 20\u00a0% more than no compression" in words.notes(row)) == is_more
+    assert ("fp16 sends more than no compression." in [one.title for one in words.banners(result)]) == is_more
+    assert ("more" in compression.cost_rows(compression.fields(result)[0])[0].saved) == is_more
