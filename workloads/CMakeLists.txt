@@ -18,6 +18,7 @@ mergewise_library(workloads
     roofline.cpp
     timings.cpp
     torch_trace.cpp
+    torch_trace_collector.cpp
     torch_trace_events.cpp
     torch_trace_names.cpp
     torch_trace_passes.cpp

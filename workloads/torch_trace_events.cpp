@@ -4,6 +4,7 @@
 #include "workloads/torch_trace_events.hpp"
 
 #include "bench/core/error.hpp"
+#include "workloads/torch_trace_collector.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -18,10 +19,6 @@
 
 namespace mergewise::detail {
 namespace {
-
-constexpr std::string_view kGradient = "torch::autograd::AccumulateGrad";
-constexpr std::string_view kEvaluate = "autograd::engine::evaluate_function";
-constexpr std::string_view kModule = "nn.Module: ";
 
 /// The parts of an event that are kept.
 enum class Field {
@@ -61,132 +58,6 @@ Field argument_field(std::string_view key) {
   if (key == "stream") return Field::kStream;
   return key == "device" ? Field::kDevice : Field::kNone;
 }
-
-struct Event {
-  std::string phase;
-  std::string category;
-  std::string name;
-  std::string type;
-  std::int64_t thread = 0;
-  double start_us = 0;
-  double duration_us = 0;
-  std::int64_t sequence = -1;
-  std::int64_t forward_thread = 0;
-  std::int64_t correlation = -1;
-  std::int64_t stream = 0;
-  std::int64_t device = 0;
-  std::vector<std::int64_t> shapes;  // rank and sizes of each
-  std::int64_t shape_count = 0;
-
-  void clear() {
-    phase.clear();
-    category.clear();
-    name.clear();
-    type.clear();
-    shapes.clear();
-    thread = forward_thread = stream = device = shape_count = 0;
-    start_us = duration_us = 0;
-    sequence = correlation = -1;
-  }
-};
-
-bool contains(std::string_view text, std::string_view part) {
-  return text.find(part) != std::string_view::npos;
-}
-
-/// NCCL's, Gloo's and torch.distributed's operations, annotations and kernels.
-bool is_collective(std::string_view name) {
-  return contains(name, "nccl") || contains(name, "rccl") || contains(name, "gloo:") ||
-         contains(name, "c10d::");
-}
-
-/// Sorts finished events into the lists.
-class Collector {
- public:
-  Collector() { static_cast<void>(index_of("")); }
-
-  void add(const Event& event) {
-    if (event.phase != "X") return;
-    ++events_.complete_events;
-    const std::string& category = event.category;
-    const bool collective = is_collective(event.name);
-    events_.collectives = events_.collectives || collective;
-    if (category.empty() || category == "cpu_op" || category == "Operator") {
-      add_operation(event);
-    } else if (category == "python_function") {
-      if (event.name.starts_with(kModule)) {
-        events_.modules.push_back(
-            op_of(event, std::string_view(event.name).substr(kModule.size())));
-      }
-    } else if (category == "Runtime" || category.ends_with("_runtime") ||
-               category.ends_with("_driver")) {
-      events_.launches.push_back({event.correlation, nanoseconds(event.start_us)});
-    } else {
-      const bool kernel = category == "kernel" || category == "Kernel";
-      if (kernel || category == "gpu_memcpy" || category == "gpu_memset" || category == "Memcpy" ||
-          category == "Memset") {
-        const Nanoseconds start = nanoseconds(event.start_us);
-        events_.work.push_back({start, start + 1e3 * event.duration_us, event.correlation,
-                                event.device, event.stream, kernel, collective});
-      }
-    }
-  }
-
-  TraceEvents finish() {
-    const auto earlier = [](const auto& a, const auto& b) { return a.start < b.start; };
-    for (auto* list : {&events_.forward, &events_.nodes, &events_.gradients, &events_.modules}) {
-      std::stable_sort(list->begin(), list->end(), earlier);
-    }
-    std::stable_sort(events_.work.begin(), events_.work.end(), earlier);
-    std::stable_sort(events_.launches.begin(), events_.launches.end(),
-                     [](const auto& a, const auto& b) { return a.correlation < b.correlation; });
-    return std::move(events_);
-  }
-
- private:
-  void add_operation(const Event& event) {
-    if (event.name == kGradient) {
-      events_.gradients.push_back(op_of(event, event.name));
-    } else if (event.name.starts_with(kEvaluate) || event.sequence < 0) {
-      return;
-    } else if (event.forward_thread > 0) {
-      events_.nodes.push_back(op_of(event, event.name));
-    } else {
-      events_.forward.push_back(op_of(event, event.name));
-    }
-  }
-
-  TraceOp op_of(const Event& event, std::string_view name) {
-    const Nanoseconds start = nanoseconds(event.start_us);
-    TraceOp op{start,
-               start + 1e3 * event.duration_us,
-               event.thread,
-               event.sequence,
-               index_of(name),
-               index_of(event.type),
-               events_.shapes.size()};
-    events_.shapes.push_back(event.shape_count);
-    events_.shapes.insert(events_.shapes.end(), event.shapes.begin(), event.shapes.end());
-    return op;
-  }
-
-  // Microseconds since 1970 are too large for a double of nanoseconds.
-  Nanoseconds nanoseconds(double start_us) {
-    if (!origin_us_) origin_us_ = start_us;
-    return 1e3 * (start_us - *origin_us_);
-  }
-
-  std::uint32_t index_of(std::string_view name) {
-    const auto [entry, is_new] =
-        indices_.try_emplace(std::string(name), static_cast<std::uint32_t>(indices_.size()));
-    if (is_new) events_.names.emplace_back(name);
-    return entry->second;
-  }
-
-  TraceEvents events_;
-  std::unordered_map<std::string, std::uint32_t> indices_;
-  std::optional<double> origin_us_;
-};
 
 /// nlohmann's SAX interface: the events are the objects in the list "traceEvents", or in the list
 /// that is the whole file.
@@ -252,8 +123,8 @@ class TraceReader {
 
   bool number(double value, std::int64_t integer);
 
-  Collector collector_;
-  Event event_;
+  TraceCollector collector_;
+  TraceEvent event_;
   std::size_t depth_ = 0;         // open lists and objects
   std::size_t events_depth_ = 0;  // what depth_ is between two events; 0 outside of their list
   bool at_events_ = false;
