@@ -20,6 +20,8 @@ mergewise_library(workloads
     torch_trace.cpp
     torch_trace_collector.cpp
     torch_trace_events.cpp
+    torch_trace_file.cpp
+    torch_trace_mending.cpp
     torch_trace_names.cpp
     torch_trace_passes.cpp
     user_model.cpp
@@ -28,4 +30,4 @@ mergewise_library(workloads
     vgg.cpp
     workload.cpp
   DEPENDS mergewise::config
-  PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE fmt::fmt nlohmann_json::nlohmann_json ZLIB::ZLIB)

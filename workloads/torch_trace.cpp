@@ -124,6 +124,11 @@ std::int64_t batch_of(const TraceEvents& events, const TracePass& pass, const st
 }
 
 void add_notes(const TraceEvents& events, const TracePass& pass, std::vector<std::string>& notes) {
+  if (events.first_mended_line > 0) {
+    notes.push_back(fmt::format(
+        "quotes, bytes or values that PyTorch wrote wrongly were passed over, first in line {}",
+        events.first_mended_line));
+  }
   if (events.collectives) {
     notes.emplace_back(
         "ranks communicated while it was recorded (NCCL, Gloo or torch.distributed): left out, but "

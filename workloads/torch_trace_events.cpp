@@ -5,6 +5,8 @@
 
 #include "bench/core/error.hpp"
 #include "workloads/torch_trace_collector.hpp"
+#include "workloads/torch_trace_file.hpp"
+#include "workloads/torch_trace_mending.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -12,9 +14,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <cstdio>
-#include <memory>
-#include <optional>
+#include <iterator>
 #include <utility>
 
 namespace mergewise::detail {
@@ -79,16 +79,12 @@ class TraceReader {
   bool end_object();
   bool start_array(std::size_t /*size*/) { return open(true); }
   bool end_array();
-  bool parse_error(std::size_t position, const std::string& /*token*/,
-                   const nlohmann::json::exception& error) {
-    error_position_ = position;
-    error_ = error.what();
+  static bool parse_error(std::size_t /*position*/, const std::string& /*token*/,
+                          const nlohmann::json::exception& /*error*/) {
     return false;
   }
 
   [[nodiscard]] bool found_events() const { return found_events_; }
-  [[nodiscard]] std::size_t error_position() const { return error_position_; }
-  [[nodiscard]] const std::string& error() const { return error_; }
   TraceEvents finish() { return collector_.finish(); }
 
  private:
@@ -132,8 +128,6 @@ class TraceReader {
   Field event_key_ = Field::kNone;
   Field argument_key_ = Field::kNone;
   std::size_t rank_at_ = 0;
-  std::size_t error_position_ = 0;
-  std::string error_;
 };
 
 bool TraceReader::key(std::string& text) {
@@ -201,9 +195,59 @@ bool TraceReader::string(std::string& text) {
   return true;
 }
 
-struct CloseFile {
-  void operator()(std::FILE* file) const { std::fclose(file); }
+/// A TraceFile or a MendedTrace as the parser's input, which only ever compares with the end.
+template <typename Source>
+struct ByteIterator : std::iterator_traits<std::istreambuf_iterator<char>> {
+  Source* source = nullptr;
+
+  char operator*() const { return static_cast<char>(source->peek()); }
+  ByteIterator& operator++() {
+    source->advance();
+    return *this;
+  }
+  bool operator==(const ByteIterator& /*end*/) const { return source->peek() == TraceFile::kEnd; }
 };
+
+struct ParsedTrace {
+  bool valid = false;
+  bool found_events = false;
+  TraceEvents events;
+};
+
+template <typename Source>
+ParsedTrace parse_trace(Source& source) {
+  TraceReader reader;
+  const ByteIterator<Source> bytes{{}, &source};
+  const bool valid = nlohmann::json::sax_parse(bytes, bytes, &reader);
+  return {valid, reader.found_events(), reader.finish()};
+}
+
+void require_trace_text(TraceFile& file, const std::string& where) {
+  if (file.peek() == TraceFile::kEnd) throw InputError(where + ": is empty, expected a trace");
+  if ((file.peek() == 0xff && file.peek(1) == 0xfe) ||
+      (file.peek() == 0xfe && file.peek(1) == 0xff)) {
+    throw InputError(where + ": is UTF-16, expected UTF-8: take the file as PyTorch wrote it");
+  }
+}
+
+TraceEvents whole_trace(ParsedTrace parsed, TraceFile& file, const std::string& where) {
+  constexpr const char* kExpected =
+      "expected a Chrome trace written by torch.profiler's export_chrome_trace()";
+  if (!parsed.valid && file.peek() == TraceFile::kEnd) {
+    throw InputError(
+        fmt::format("{}: ends in the middle, at byte {}: the recording or its copy was cut off",
+                    where, file.position()));
+  }
+  if (!parsed.valid) {
+    throw InputError(fmt::format(
+        "{}: is no valid JSON (line {}, byte {}), {}", where, file.line(), file.position(),
+        parsed.found_events ? "expected whole events: mend that line, or record it again without "
+                              "with_stack, since PyTorch is known to write some names wrongly"
+                            : kExpected));
+  }
+  if (!parsed.found_events) throw InputError(where + ": has no list \"traceEvents\", " + kExpected);
+  return std::move(parsed.events);
+}
 
 }  // namespace
 
@@ -217,37 +261,18 @@ std::vector<std::vector<std::int64_t>> TraceEvents::inputs_of(const TraceOp& op)
 }
 
 TraceEvents read_trace_events(const std::filesystem::path& path) {
-  const std::string file = path.string();
-  std::error_code failed;
-  const std::uintmax_t size = std::filesystem::file_size(path, failed);
-  const std::unique_ptr<std::FILE, CloseFile> stream(std::fopen(file.c_str(), "rb"));
-  if (failed || !stream) {
-    throw InputError(file + ": cannot be read, expected a trace file (is the path right?)");
+  const std::string where = path.string();
+  TraceFile file(path);
+  require_trace_text(file, where);
+  // Mending has to guess, so that valid files never go through it.
+  if (ParsedTrace parsed = parse_trace(file); parsed.valid || file.peek() == TraceFile::kEnd) {
+    return whole_trace(std::move(parsed), file, where);
   }
-  if (size == 0) throw InputError(file + ": is empty, expected a trace");
-  const int first = std::fgetc(stream.get());
-  const int second = std::fgetc(stream.get());
-  if (first == 0x1f && second == 0x8b) {
-    throw InputError(file + ": is compressed, decompress it first: gunzip -k " + file);
-  }
-  std::rewind(stream.get());
-  TraceReader reader;
-  if (!nlohmann::json::sax_parse(stream.get(), &reader)) {
-    if (reader.error_position() >= size) {
-      throw InputError(fmt::format(
-          "{}: ends in the middle, at byte {}: the recording or its copy was cut off", file, size));
-    }
-    throw InputError(fmt::format(
-        "{}: is no valid JSON (byte {}), expected a Chrome trace written by torch.profiler's "
-        "export_chrome_trace()",
-        file, reader.error_position()));
-  }
-  if (!reader.found_events()) {
-    throw InputError(file +
-                     ": has no list \"traceEvents\", expected a Chrome trace written by "
-                     "torch.profiler's export_chrome_trace()");
-  }
-  return reader.finish();
+  TraceFile again(path);
+  MendedTrace mended(again);
+  TraceEvents events = whole_trace(parse_trace(mended), again, where);
+  events.first_mended_line = file.line();
+  return events;
 }
 
 }  // namespace mergewise::detail

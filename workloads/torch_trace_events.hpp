@@ -53,16 +53,17 @@ struct TraceEvents {
   std::vector<TraceOp> modules;    ///< calls of torch modules (with_stack)
   std::vector<TraceLaunch> launches;
   std::vector<TraceWork> work;
-  std::vector<std::int64_t> shapes;  ///< of all operations: how many, then rank and sizes of each
-  std::size_t complete_events = 0;   ///< all that have a duration
-  bool collectives = false;          ///< ranks communicated meanwhile
+  std::vector<std::int64_t> shapes;   ///< of all operations: how many, then rank and sizes of each
+  std::size_t complete_events = 0;    ///< all that have a duration
+  bool collectives = false;           ///< ranks communicated meanwhile
+  std::size_t first_mended_line = 0;  ///< 0: the file is valid JSON
 
   [[nodiscard]] const std::string& name_of(const TraceOp& op) const { return names[op.name]; }
   [[nodiscard]] std::vector<std::vector<std::int64_t>> inputs_of(const TraceOp& op) const;
 };
 
 /// Reads the file as a stream; each list is sorted by start (launches by number). Throws
-/// InputError: unreadable, compressed, cut off, not JSON, not a trace.
+/// InputError: unreadable, damaged, cut off, not JSON, not a trace.
 [[nodiscard]] TraceEvents read_trace_events(const std::filesystem::path& path);
 
 }  // namespace mergewise::detail

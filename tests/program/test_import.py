@@ -96,10 +96,10 @@ def test_timings_of_a_built_in_network_use_its_tensors(program, tmp_path):
 
 def test_what_cannot_be_imported_is_one_line_and_no_file(program, trace, tmp_path):
     compressed = tmp_path / "trace.json.gz"
-    compressed.write_bytes(gzip.compress(trace.read_bytes()))
+    compressed.write_bytes(gzip.compress(trace.read_bytes())[:-4])
     cut = tmp_path / "cut.json"
     cut.write_bytes(trace.read_bytes()[:5000])
-    for file, word in [(compressed, "gunzip"), (cut, "cut off"), (tmp_path / "none.json", "cannot be read")]:
+    for file, word in [(compressed, "whole gzip file"), (cut, "cut off"), (tmp_path / "none.json", "cannot be read")]:
         done = program.run("import", "torch-trace", file, "-o", tmp_path / "model.yaml")
         assert done.returncode == 2
         assert word in done.stderr
@@ -133,3 +133,11 @@ def test_a_dash_is_standard_output(program):
     to_stdout = program.run("import", "torch-trace", RECORDED / "torch_2_4_cpu.json")
     assert program.run("import", "torch-trace", RECORDED / "torch_2_4_cpu.json", "-o", "-").stdout == to_stdout.stdout
     assert not Path("-").exists()
+
+
+def test_a_compressed_trace_gives_the_same_model(program, trace, tmp_path):
+    compressed = tmp_path / f"{trace.name}.gz"
+    compressed.write_bytes(gzip.compress(trace.read_bytes(), 1))
+    done = program.run("import", "torch-trace", compressed)
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.replace(".json.gz", ".json") == program.run("import", "torch-trace", trace).stdout

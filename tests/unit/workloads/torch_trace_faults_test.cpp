@@ -38,8 +38,8 @@ TEST_F(TorchTraceFaults, AMissingFile) {
   EXPECT_THROW(static_cast<void>(import_torch_trace(folder_.path(), {})), InputError);
 }
 
-TEST_F(TorchTraceFaults, ACompressedFile) {
-  EXPECT_THAT(refusal("\x1f\x8b\x08 and so on"), HasSubstr("gunzip -k"));
+TEST_F(TorchTraceFaults, ADamagedCompressedFile) {
+  EXPECT_THAT(refusal("\x1f\x8b\x08 and so on"), HasSubstr("expected a whole gzip file"));
 }
 
 TEST_F(TorchTraceFaults, AFileThatIsNoTrace) {
@@ -181,6 +181,16 @@ TEST_F(TorchTraceFaults, AnImpossibleShape) {
   trace_.iteration(0, 5);
   trace_.gradient(90, 1, "[1048576, 1048577]");
   EXPECT_THAT(refusal(), HasSubstr("2^40"));
+}
+
+TEST_F(TorchTraceFaults, DamageThatMendingWouldHide) {
+  for (const char* event : {R"({"ph": "X", "name": "no end, "pid": 9})",
+                            R"({"ph": "X", "ts": , "pid": 9})", R"({"ph": "X", "ts": 1 2})"}) {
+    TraceWriter trace;
+    trace.raw(event);
+    trace.iteration(0, 5);
+    EXPECT_THAT(refusal(trace.text()), HasSubstr("line 2,")) << event;
+  }
 }
 
 }  // namespace

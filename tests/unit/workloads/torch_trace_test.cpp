@@ -273,5 +273,18 @@ TEST_F(TorchTrace, ReadsARecordedTrace) {
   EXPECT_THAT(recorded.tensors.back().shape, ElementsAre(10, 4));
 }
 
+TEST_F(TorchTrace, ReadsOnAfterWhatPyTorchWritesWrongly) {
+  for (const char* name : {R"({"a": "b", "c": ["d", ""]}(1): run)", R"(5" disk)", R"("quoted")",
+                           R"(C:\Users\utils\)", "\xff\xc3 \xed\xa0\x80", "two\nlines\x01"}) {
+    TraceWriter trace;
+    trace.event("python_function", name, 0, 1, 1, "");
+    trace.event("cpu_op", "record_param_comms", 0, 1, 1, R"("a": , "b": inf, "c": [""d""])");
+    trace.iteration(0, 5);
+    const ImportedModel made = import(trace.text());
+    EXPECT_THAT(ready(made.user_model.workload), are_near({10, 20, 32, 34})) << name;
+    EXPECT_THAT(made.notes, Contains(HasSubstr("wrote wrongly")));
+  }
+}
+
 }  // namespace
 }  // namespace mergewise

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// Private to workloads: the bytes of a trace file, compressed by gzip or not.
+#pragma once
+
+#include <cstddef>
+#include <filesystem>
+#include <memory>
+#include <string>
+
+struct gzFile_s;  // NOLINT(readability-identifier-naming): the name is zlib's.
+
+namespace mergewise::detail {
+
+/// Holds only a window of the file. Throws InputError where it is unreadable or damaged.
+class TraceFile {
+ public:
+  static constexpr int kEnd = -1;
+
+  explicit TraceFile(const std::filesystem::path& path);
+
+  /// The byte that many after the next one, or kEnd.
+  [[nodiscard]] int peek(std::size_t ahead = 0) {
+    if (at_ + ahead >= window_.size() && !fill(ahead)) return kEnd;
+    return static_cast<unsigned char>(window_[at_ + ahead]);
+  }
+  /// Passes over a byte that peek() has shown.
+  void advance() {
+    if (window_[at_++] == '\n') ++line_;
+  }
+  [[nodiscard]] std::size_t line() const { return line_; }
+  /// Counts bytes after decompression.
+  [[nodiscard]] std::size_t position() const { return before_ + at_; }
+
+ private:
+  bool fill(std::size_t ahead);
+
+  std::string name_;
+  std::unique_ptr<gzFile_s, int (*)(gzFile_s*)> stream_;
+  std::string window_;
+  std::size_t before_ = 0;
+  std::size_t at_ = 0;
+  std::size_t line_ = 1;
+};
+
+}  // namespace mergewise::detail
