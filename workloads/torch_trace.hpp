@@ -16,7 +16,7 @@ struct TorchTraceOptions {
   std::int64_t batch = 0;  ///< 0 = found in the trace: the first dimension of what goes in first
 };
 
-/// Reads a Chrome trace written by torch.profiler (Kineto; PyTorch 1.8 to 2.x), plain or gzip, with
+/// Reads a Chrome trace written by torch.profiler (Kineto; PyTorch 1.9 to 2.x), plain or gzip, with
 /// shapes. Needs memory for what is kept of it (about a tenth of the file), not for the file.
 ///
 /// Each backward pass that completes gradients is an iteration; a new one begins where autograd's

@@ -233,6 +233,10 @@ void require_trace_text(TraceFile& file, const std::string& where) {
 TraceEvents whole_trace(ParsedTrace parsed, TraceFile& file, const std::string& where) {
   constexpr const char* kExpected =
       "expected a Chrome trace written by torch.profiler's export_chrome_trace()";
+  // Horovod never closes its list, which must not be taken for a file that was cut off.
+  if (parsed.events.horovod && parsed.events.gradients.empty()) {
+    throw InputError(where + ": Horovod's timeline has no layer times, " + kExpected);
+  }
   if (!parsed.valid && file.peek() == TraceFile::kEnd) {
     throw InputError(
         fmt::format("{}: ends in the middle, at byte {}: the recording or its copy was cut off",

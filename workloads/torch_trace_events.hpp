@@ -56,6 +56,8 @@ struct TraceEvents {
   std::vector<std::int64_t> shapes;   ///< of all operations: how many, then rank and sizes of each
   std::size_t complete_events = 0;    ///< all that have a duration
   bool collectives = false;           ///< ranks communicated meanwhile
+  bool horovod = false;               ///< has events of Horovod's timeline
+  bool operators = false;             ///< has the category "Operator" of PyTorch 1.8 and 1.9
   std::size_t first_mended_line = 0;  ///< 0: the file is valid JSON
 
   [[nodiscard]] const std::string& name_of(const TraceOp& op) const { return names[op.name]; }

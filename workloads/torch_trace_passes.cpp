@@ -21,6 +21,12 @@ void require_gradients(const TraceEvents& events, const std::string& where) {
   if (events.complete_events == 0) {
     throw InputError(where + ": holds no events with a duration" + kRecipe);
   }
+  if (events.operators && events.forward.empty() && events.nodes.empty() &&
+      !events.gradients.empty()) {
+    throw InputError(where +
+                     ": has no sequence numbers, as if written by PyTorch 1.8; 1.9 or later is "
+                     "needed: record it again with a newer one");
+  }
   if (events.gradients.empty()) {
     throw InputError(where +
                      (events.nodes.empty()

@@ -193,5 +193,17 @@ TEST_F(TorchTraceFaults, DamageThatMendingWouldHide) {
   }
 }
 
+TEST_F(TorchTraceFaults, HorovodsTimeline) {
+  const std::string begun = R"([{"ph": "B", "name": "NEGOTIATE_ALLREDUCE", "ts": 0, "pid": 1})";
+  for (const char* end : {",\n", "]"}) {
+    EXPECT_THAT(refusal(begun + end), HasSubstr("Horovod's timeline has no layer times"));
+  }
+}
+
+TEST_F(TorchTraceFaults, APyTorchThatIsTooOld) {
+  trace_.event("Operator", "torch::autograd::AccumulateGrad", 16, 1, 1, R"("Input dims": [[4]])");
+  EXPECT_THAT(refusal(), HasSubstr("written by PyTorch 1.8; 1.9 or later is needed"));
+}
+
 }  // namespace
 }  // namespace mergewise
