@@ -23,6 +23,7 @@ mergewise_library(workloads
     torch_trace_file.cpp
     torch_trace_mending.cpp
     torch_trace_names.cpp
+    torch_trace_origins.cpp
     torch_trace_passes.cpp
     user_model.cpp
     user_model_layers.cpp

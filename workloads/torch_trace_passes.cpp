@@ -166,14 +166,6 @@ std::vector<TracePass> find_passes(const TraceEvents& events, const std::string&
   return passes;
 }
 
-const TraceOp* maker_of(const TracePass& pass, std::int64_t sequence) {
-  const TraceOp* maker = nullptr;
-  for (const TraceOp* op : pass.forward) {
-    if (op->sequence == sequence) maker = op;
-  }
-  return maker;
-}
-
 namespace {
 
 constexpr double kMostLost = 0.05;

@@ -26,9 +26,6 @@ struct TracePass {
 [[nodiscard]] std::vector<TracePass> find_passes(const TraceEvents& events,
                                                  const std::string& where);
 
-/// The forward operation that made an autograd function, the innermost one that ran in it.
-[[nodiscard]] const TraceOp* maker_of(const TracePass& pass, std::int64_t sequence);
-
 struct PassTimes {
   Nanoseconds forward = 0;
   std::vector<Nanoseconds> ready;  ///< of pass.gradients, from the start of the backward pass
