@@ -25,6 +25,7 @@ mergewise_library(workloads
     torch_trace_names.cpp
     torch_trace_origins.cpp
     torch_trace_passes.cpp
+    torch_trace_processes.cpp
     user_model.cpp
     user_model_layers.cpp
     user_model_yaml.cpp

@@ -5,6 +5,7 @@
 #include "bench/core/median.hpp"
 #include "workloads/torch_trace_names.hpp"
 #include "workloads/torch_trace_passes.hpp"
+#include "workloads/torch_trace_processes.hpp"
 
 #include <fmt/format.h>
 
@@ -150,10 +151,11 @@ void add_notes(const TraceEvents& events, const TracePass& pass, std::vector<std
 ImportedModel import_torch_trace(const std::filesystem::path& file,
                                  const TorchTraceOptions& options) {
   const std::string where = file.string();
-  const TraceEvents events = detail::read_trace_events(file);
+  ImportedModel imported;
+  TraceEvents events = detail::read_trace_events(file);
+  detail::keep_one_process(events, where, imported.notes);
   const std::vector<TracePass> passes = detail::find_passes(events, where);
   require_equal(events, passes, where);
-  ImportedModel imported;
   const Measured measured = measure(events, passes, where, imported.notes);
 
   MeasuredIteration iteration;

@@ -33,7 +33,8 @@ void TraceCollector::add(const TraceEvent& event) {
   const std::string& category = event.category;
   const bool collective = is_collective(event.name);
   events_.collectives = events_.collectives || collective;
-  if (category.empty() || category == "cpu_op" || category == "Operator") {
+  if (category.empty() || category == "cpu_op" || category == "Operator" ||
+      category == "user_annotation") {
     add_operation(event);
   } else if (category == "python_function") {
     if (event.name.starts_with(kModule)) {
@@ -41,21 +42,23 @@ void TraceCollector::add(const TraceEvent& event) {
     }
   } else if (category == "Runtime" || category.ends_with("_runtime") ||
              category.ends_with("_driver")) {
-    events_.launches.push_back({event.correlation, nanoseconds(event.start_us)});
+    events_.launches.push_back(
+        {event.correlation, nanoseconds(event.start_us), index_of(event.process)});
   } else {
     const bool kernel = category == "kernel" || category == "Kernel";
     if (kernel || category == "gpu_memcpy" || category == "gpu_memset" || category == "Memcpy" ||
         category == "Memset") {
       const Nanoseconds start = nanoseconds(event.start_us);
       events_.work.push_back({start, start + 1e3 * event.duration_us, event.correlation,
-                              event.device, event.stream, kernel, collective});
+                              event.device, event.stream, kernel, collective,
+                              index_of(event.process)});
     }
   }
 }
 
 TraceEvents TraceCollector::finish() {
   const auto earlier = [](const auto& a, const auto& b) { return a.start < b.start; };
-  for (auto* list : {&events_.forward, &events_.nodes, &events_.gradients, &events_.modules}) {
+  for (auto* list : events_.host_lists()) {
     std::stable_sort(list->begin(), list->end(), earlier);
   }
   std::stable_sort(events_.work.begin(), events_.work.end(), earlier);
@@ -67,7 +70,10 @@ TraceEvents TraceCollector::finish() {
 void TraceCollector::add_operation(const TraceEvent& event) {
   if (event.name == kGradient) {
     events_.gradients.push_back(op_of(event, event.name));
-  } else if (event.name.starts_with(kEvaluate) || event.sequence < 0) {
+  } else if (event.name.starts_with("ProfilerStep#")) {
+    events_.steps.push_back(op_of(event, event.name));
+  } else if (event.name.starts_with(kEvaluate) || event.category == "user_annotation" ||
+             event.sequence < 0) {
     return;
   } else if (event.forward_thread > 0) {
     events_.nodes.push_back(op_of(event, event.name));
@@ -84,7 +90,8 @@ TraceOp TraceCollector::op_of(const TraceEvent& event, std::string_view name) {
              event.sequence,
              index_of(name),
              index_of(event.type),
-             events_.shapes.size()};
+             events_.shapes.size(),
+             index_of(event.process)};
   events_.shapes.push_back(event.shape_count);
   events_.shapes.insert(events_.shapes.end(), event.shapes.begin(), event.shapes.end());
   return op;

@@ -19,6 +19,7 @@ struct TraceEvent {
   std::string category;
   std::string name;
   std::string type;
+  std::string process;
   std::int64_t thread = 0;
   double start_us = 0;
   double duration_us = 0;
@@ -35,6 +36,7 @@ struct TraceEvent {
     category.clear();
     name.clear();
     type.clear();
+    process.clear();
     shapes.clear();
     thread = forward_thread = stream = device = shape_count = 0;
     start_us = duration_us = 0;

@@ -26,6 +26,7 @@ enum class Field {
   kPhase,
   kCategory,
   kName,
+  kProcess,
   kThread,
   kStart,
   kDuration,
@@ -43,6 +44,7 @@ Field event_field(std::string_view key) {
   if (key == "ph") return Field::kPhase;
   if (key == "cat") return Field::kCategory;
   if (key == "name") return Field::kName;
+  if (key == "pid") return Field::kProcess;
   if (key == "tid") return Field::kThread;
   if (key == "ts") return Field::kStart;
   if (key == "dur") return Field::kDuration;
@@ -160,6 +162,7 @@ bool TraceReader::number(double value, std::int64_t integer) {
   if (in_event()) {
     if (event_key_ == Field::kStart) event_.start_us = value;
     if (event_key_ == Field::kDuration) event_.duration_us = std::max(value, 0.0);
+    if (event_key_ == Field::kProcess) event_.process = std::to_string(integer);
     if (event_key_ == Field::kThread) event_.thread = integer;
   } else if (in_arguments()) {
     if (argument_key_ == Field::kSequence) event_.sequence = integer;
@@ -181,6 +184,8 @@ bool TraceReader::string(std::string& text) {
     (event_key_ == Field::kPhase      ? event_.phase
      : event_key_ == Field::kCategory ? event_.category
                                       : event_.name) = std::move(text);
+  } else if (in_event() && event_key_ == Field::kProcess) {
+    event_.process = std::move(text);
   } else if ((in_event() && event_key_ == Field::kThread) ||
              (in_arguments() && argument_key_ != Field::kNone)) {
     // Some versions write numbers as texts.
@@ -262,6 +267,15 @@ std::vector<std::vector<std::int64_t>> TraceEvents::inputs_of(const TraceOp& op)
     for (std::int64_t rank = shapes[at++]; rank > 0; --rank) input.push_back(shapes[at++]);
   }
   return inputs;
+}
+
+std::optional<Nanoseconds> launch_of(const TraceEvents& events, const TraceWork& work) {
+  const auto launch = std::lower_bound(
+      events.launches.begin(), events.launches.end(), work.correlation,
+      [](const TraceLaunch& a, std::int64_t correlation) { return a.correlation < correlation; });
+  const bool found = work.correlation >= 0 && launch != events.launches.end() &&
+                     launch->correlation == work.correlation;
+  return found ? std::optional(launch->at) : std::nullopt;
 }
 
 TraceEvents read_trace_events(const std::filesystem::path& path) {

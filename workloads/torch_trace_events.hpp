@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -23,6 +24,7 @@ struct TraceOp {
   std::uint32_t name = 0;      ///< index into TraceEvents::names
   std::uint32_t type = 0;      ///< of the first input, likewise; "" where the trace has none
   std::size_t inputs = 0;      ///< where its shapes begin in TraceEvents::shapes
+  std::uint32_t process = 0;   ///< its "pid", an index into TraceEvents::names
   [[nodiscard]] bool contains(const TraceOp& other) const {
     return thread == other.thread && start <= other.start && other.end <= end;
   }
@@ -32,6 +34,7 @@ struct TraceOp {
 struct TraceLaunch {
   std::int64_t correlation = 0;
   Nanoseconds at = 0;
+  std::uint32_t process = 0;
 };
 
 /// A kernel, copy or fill on a device.
@@ -42,7 +45,8 @@ struct TraceWork {
   std::int64_t device = 0;
   std::int64_t stream = 0;
   bool kernel = false;
-  bool collective = false;  ///< NCCL's
+  bool collective = false;    ///< NCCL's
+  std::uint32_t process = 0;  ///< stands for the device, not for who launched it
 };
 
 struct TraceEvents {
@@ -51,6 +55,7 @@ struct TraceEvents {
   std::vector<TraceOp> nodes;      ///< autograd's functions in the backward pass
   std::vector<TraceOp> gradients;  ///< AccumulateGrad: a parameter's gradient is complete
   std::vector<TraceOp> modules;    ///< calls of torch modules (with_stack)
+  std::vector<TraceOp> steps;      ///< ProfilerStep#N
   std::vector<TraceLaunch> launches;
   std::vector<TraceWork> work;
   std::vector<std::int64_t> shapes;   ///< of all operations: how many, then rank and sizes of each
@@ -60,9 +65,16 @@ struct TraceEvents {
   bool operators = false;             ///< has the category "Operator" of PyTorch 1.8 and 1.9
   std::size_t first_mended_line = 0;  ///< 0: the file is valid JSON
 
+  [[nodiscard]] std::vector<std::vector<TraceOp>*> host_lists() {
+    return {&forward, &nodes, &gradients, &modules, &steps};
+  }
   [[nodiscard]] const std::string& name_of(const TraceOp& op) const { return names[op.name]; }
   [[nodiscard]] std::vector<std::vector<std::int64_t>> inputs_of(const TraceOp& op) const;
 };
+
+/// The host's time at which it was launched.
+[[nodiscard]] std::optional<Nanoseconds> launch_of(const TraceEvents& events,
+                                                   const TraceWork& work);
 
 /// Reads the file as a stream; each list is sorted by start (launches by number). Throws
 /// InputError: unreadable, damaged, cut off, not JSON, not a trace.

@@ -170,16 +170,6 @@ namespace {
 
 constexpr double kMostLost = 0.05;
 
-/// The host's time at which it was launched.
-std::optional<Nanoseconds> launch_of(const TraceEvents& events, const TraceWork& work) {
-  const auto launch = std::lower_bound(
-      events.launches.begin(), events.launches.end(), work.correlation,
-      [](const TraceLaunch& a, std::int64_t correlation) { return a.correlation < correlation; });
-  const bool found = work.correlation >= 0 && launch != events.launches.end() &&
-                     launch->correlation == work.correlation;
-  return found ? std::optional(launch->at) : std::nullopt;
-}
-
 /// A stream works in the order of launches: what lies before the first known one was launched
 /// before the recording.
 void add_work(const TraceEvents& events, DeviceTimeline& timeline) {

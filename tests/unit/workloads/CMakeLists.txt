@@ -11,6 +11,7 @@ mergewise_test(unit_workloads
     torch_trace_faults_test.cpp
     torch_trace_names_test.cpp
     torch_trace_test.cpp
+    torch_trace_trainings_test.cpp
     user_model_layers_test.cpp
     user_model_test.cpp
     workload_test.cpp

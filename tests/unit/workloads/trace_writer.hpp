@@ -45,14 +45,24 @@ class TraceWriter {
   void work(double at, double takes, int correlation, int stream = 7,
             const std::string& name = "gemm", const std::string& category = "kernel") {
     event(category, name, at, takes, stream,
-          fmt::format(R"("correlation": {}, "stream": {}, "device": 0)", correlation, stream));
+          fmt::format(R"("correlation": {}, "stream": {}, "device": {})", correlation, stream,
+                      device_));
   }
   void event(const std::string& category, const std::string& name, double at, double takes,
              int thread, const std::string& arguments) {
     events_.push_back(fmt::format(
-        R"({{"ph": "X", "cat": "{}", "name": "{}", "pid": 9, "tid": {}, "ts": {}, "dur": {}, )"
+        R"({{"ph": "X", "cat": "{}", "name": "{}", "pid": {}, "tid": {}, "ts": {}, "dur": {}, )"
         R"("args": {{{}}}}})",
-        category, name, thread, origin_ + at, takes, arguments));
+        category, name, category == "kernel" ? device_ : process_, thread, origin_ + at, takes,
+        arguments));
+  }
+  /// Whose the events from here on are.
+  void rank(int process, int device) {
+    process_ = process;
+    device_ = device;
+  }
+  void step(int number, double at, double takes) {
+    event("user_annotation", fmt::format("ProfilerStep#{}", number), at, takes, 1, "");
   }
   void raw(const std::string& text) { events_.push_back(text); }
 
@@ -85,6 +95,8 @@ class TraceWriter {
  private:
   std::vector<std::string> events_;
   double origin_;
+  int process_ = 9;
+  int device_ = 0;
 };
 
 }  // namespace mergewise
