@@ -26,6 +26,7 @@ mergewise_library(workloads
     torch_trace_origins.cpp
     torch_trace_passes.cpp
     torch_trace_processes.cpp
+    torch_trace_steps.cpp
     user_model.cpp
     user_model_layers.cpp
     user_model_yaml.cpp

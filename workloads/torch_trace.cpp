@@ -6,6 +6,7 @@
 #include "workloads/torch_trace_names.hpp"
 #include "workloads/torch_trace_passes.hpp"
 #include "workloads/torch_trace_processes.hpp"
+#include "workloads/torch_trace_steps.hpp"
 
 #include <fmt/format.h>
 
@@ -22,30 +23,6 @@ using detail::TraceEvents;
 using detail::TraceOp;
 using detail::TracePass;
 using Shape = std::vector<std::int64_t>;
-
-std::vector<Shape> shapes_of(const TraceEvents& events, const TracePass& pass) {
-  std::vector<Shape> shapes;
-  for (const TraceOp* gradient : pass.gradients) {
-    shapes.push_back(events.inputs_of(*gradient).front());
-  }
-  return shapes;
-}
-
-void require_equal(const TraceEvents& events, const std::vector<TracePass>& passes,
-                   const std::string& where) {
-  const auto first = shapes_of(events, passes.front());
-  for (std::size_t i = 1; i < passes.size(); ++i) {
-    const auto other = shapes_of(events, passes[i]);
-    if (other == first) continue;
-    const auto differ =
-        std::mismatch(first.begin(), first.end(), other.begin(), other.end()).first - first.begin();
-    throw InputError(fmt::format(
-        "{}: its backward passes complete different parameters (pass 1 has {}, pass {} has {}, the "
-        "{}. is the first that differs), expected the same ones in the same order: record whole "
-        "steps of one network (schedule() and step() of torch.profiler)",
-        where, first.size(), i + 1, other.size(), differ + 1));
-  }
-}
 
 struct Measured {
   std::vector<PassTimes> passes;
@@ -154,8 +131,8 @@ ImportedModel import_torch_trace(const std::filesystem::path& file,
   ImportedModel imported;
   TraceEvents events = detail::read_trace_events(file);
   detail::keep_one_process(events, where, imported.notes);
-  const std::vector<TracePass> passes = detail::find_passes(events, where);
-  require_equal(events, passes, where);
+  std::vector<TracePass> passes = detail::training_passes(events, where, imported.notes);
+  detail::make_iterations(events, passes, where, imported.notes);
   const Measured measured = measure(events, passes, where, imported.notes);
 
   MeasuredIteration iteration;

@@ -19,9 +19,8 @@ struct TorchTraceOptions {
 /// Reads a Chrome trace written by torch.profiler (Kineto; PyTorch 1.9 to 2.x), plain or gzip, with
 /// shapes. Needs memory for what is kept of it (about a tenth of the file), not for the file.
 ///
-/// Each backward pass that completes gradients is an iteration; a new one begins where autograd's
-/// sequence numbers rise (they fall within a pass). The times are medians over the iterations, by
-/// tensor.
+/// An iteration is a forward pass with the last backward pass over it that completes gradients, of
+/// one process. The times are medians over the iterations, by tensor.
 /// - Ready, on a CPU: the end of the tensor's AccumulateGrad, from the start of the pass's first
 ///   autograd function.
 /// - Ready, on a GPU: the end of all work on the compute stream (the one with the most kernel time;

@@ -72,6 +72,10 @@ void TraceCollector::add_operation(const TraceEvent& event) {
     events_.gradients.push_back(op_of(event, event.name));
   } else if (event.name.starts_with("ProfilerStep#")) {
     events_.steps.push_back(op_of(event, event.name));
+  } else if (event.name.starts_with("Optimizer.step#")) {
+    events_.updates.push_back(op_of(event, event.name));
+  } else if (event.name == "aten::ones_like" && !event.shapes.empty() && event.shapes[0] == 0) {
+    events_.seeds.push_back(op_of(event, event.name));
   } else if (event.name.starts_with(kEvaluate) || event.category == "user_annotation" ||
              event.sequence < 0) {
     return;
@@ -91,7 +95,8 @@ TraceOp TraceCollector::op_of(const TraceEvent& event, std::string_view name) {
              index_of(name),
              index_of(event.type),
              events_.shapes.size(),
-             index_of(event.process)};
+             index_of(event.process),
+             static_cast<std::uint32_t>(event.forward_thread)};
   events_.shapes.push_back(event.shape_count);
   events_.shapes.insert(events_.shapes.end(), event.shapes.begin(), event.shapes.end());
   return op;

@@ -269,6 +269,12 @@ std::vector<std::vector<std::int64_t>> TraceEvents::inputs_of(const TraceOp& op)
   return inputs;
 }
 
+std::size_t begun_by(const std::vector<TraceOp>& spans, Nanoseconds at) {
+  const auto later = std::partition_point(spans.begin(), spans.end(),
+                                          [at](const TraceOp& span) { return span.start <= at; });
+  return static_cast<std::size_t>(later - spans.begin());
+}
+
 std::optional<Nanoseconds> launch_of(const TraceEvents& events, const TraceWork& work) {
   const auto launch = std::lower_bound(
       events.launches.begin(), events.launches.end(), work.correlation,

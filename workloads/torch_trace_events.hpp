@@ -15,6 +15,8 @@
 
 namespace mergewise::detail {
 
+using TraceShape = std::vector<std::int64_t>;
+
 /// A span on the host; times are from the first event of the file.
 struct TraceOp {
   Nanoseconds start = 0;
@@ -25,6 +27,7 @@ struct TraceOp {
   std::uint32_t type = 0;      ///< of the first input, likewise; "" where the trace has none
   std::size_t inputs = 0;      ///< where its shapes begin in TraceEvents::shapes
   std::uint32_t process = 0;   ///< its "pid", an index into TraceEvents::names
+  std::uint32_t forward_thread = 0;  ///< of a node: each thread has its own sequence numbers
   [[nodiscard]] bool contains(const TraceOp& other) const {
     return thread == other.thread && start <= other.start && other.end <= end;
   }
@@ -56,6 +59,8 @@ struct TraceEvents {
   std::vector<TraceOp> gradients;  ///< AccumulateGrad: a parameter's gradient is complete
   std::vector<TraceOp> modules;    ///< calls of torch modules (with_stack)
   std::vector<TraceOp> steps;      ///< ProfilerStep#N
+  std::vector<TraceOp> updates;    ///< steps of an optimizer
+  std::vector<TraceOp> seeds;      ///< ones_like of a loss, with which backward() begins
   std::vector<TraceLaunch> launches;
   std::vector<TraceWork> work;
   std::vector<std::int64_t> shapes;   ///< of all operations: how many, then rank and sizes of each
@@ -66,11 +71,14 @@ struct TraceEvents {
   std::size_t first_mended_line = 0;  ///< 0: the file is valid JSON
 
   [[nodiscard]] std::vector<std::vector<TraceOp>*> host_lists() {
-    return {&forward, &nodes, &gradients, &modules, &steps};
+    return {&forward, &nodes, &gradients, &modules, &steps, &updates, &seeds};
   }
   [[nodiscard]] const std::string& name_of(const TraceOp& op) const { return names[op.name]; }
   [[nodiscard]] std::vector<std::vector<std::int64_t>> inputs_of(const TraceOp& op) const;
 };
+
+/// How many of a list's spans have begun by then.
+[[nodiscard]] std::size_t begun_by(const std::vector<TraceOp>& spans, Nanoseconds at);
 
 /// The host's time at which it was launched.
 [[nodiscard]] std::optional<Nanoseconds> launch_of(const TraceEvents& events,

@@ -13,10 +13,6 @@
 namespace mergewise::detail {
 namespace {
 
-constexpr const char* kRecipe =
-    "; record whole training steps with torch.profiler.profile(record_shapes=True) and "
-    "export_chrome_trace()";
-
 void require_gradients(const TraceEvents& events, const std::string& where) {
   if (events.complete_events == 0) {
     throw InputError(where + ": holds no events with a duration" + kRecipe);
@@ -68,21 +64,38 @@ bool is_defined(const TraceEvents& events, const TraceOp& gradient) {
          (events.shapes[gradient.inputs + 1] > 0 || !events.names[gradient.type].empty());
 }
 
+/// Autograd takes the functions of one thread by falling numbers. Those of several (`mixed`: a
+/// gradient penalty on a GPU) come in any order below the loss's.
+bool begins_pass(const TraceEvents& events, const TracePass& pass, const TraceOp& node,
+                 bool mixed) {
+  for (const auto* marks : {&events.steps, &events.seeds}) {
+    if (begun_by(*marks, node.start) > begun_by(*marks, pass.end)) return true;
+  }
+  return node.forward_thread == pass.nodes.front()->forward_thread &&
+         node.sequence > (mixed ? pass.highest_sequence : pass.lowest_sequence);
+}
+
 /// Functions that run inside another one (checkpointing) have sequence numbers of their own.
 std::vector<TracePass> split(const TraceEvents& events) {
   std::vector<TracePass> passes;
-  std::int64_t last = -1;
+  bool mixed = false;
   for (const TraceOp& node : events.nodes) {
     const bool nested = !passes.empty() && node.start < passes.back().end;
-    if (passes.empty() || (!nested && node.sequence > last)) {
-      passes.emplace_back();
-      passes.back().start = node.start;
-      passes.back().highest_sequence = node.sequence;
+    if (passes.empty() || (!nested && begins_pass(events, passes.back(), node, mixed))) {
+      TracePass& begun = passes.emplace_back();
+      begun.start = begun.end = node.start;
+      begun.lowest_sequence = begun.highest_sequence = node.sequence;
+      mixed = false;
     }
     TracePass& pass = passes.back();
     pass.nodes.push_back(&node);
     pass.end = std::max(pass.end, node.end);
-    if (!nested) pass.lowest_sequence = last = node.sequence;
+    if (nested) continue;
+    if (node.forward_thread == pass.nodes.front()->forward_thread) {
+      pass.lowest_sequence = std::min(pass.lowest_sequence, node.sequence);
+    } else {
+      mixed = true;
+    }
   }
   return passes;
 }
@@ -103,40 +116,8 @@ void add_gradients(const TraceEvents& events, std::vector<TracePass>& passes) {
   }
 }
 
-/// The operations between the end of the pass before and this one that made its functions. An
-/// operation carries the number that the next function will get, so that those of loading data
-/// carry the lowest one too: the last operation with it made the function.
-void find_forward(const TraceEvents& events, Nanoseconds after, TracePass& pass) {
-  const auto begin =
-      std::lower_bound(events.forward.begin(), events.forward.end(), after,
-                       [](const TraceOp& op, Nanoseconds at) { return op.start < at; });
-  const TraceOp* loss = nullptr;
-  std::vector<const TraceOp*> all;
-  for (auto op = begin; op != events.forward.end() && op->start < pass.start; ++op) {
-    if (op->sequence < pass.lowest_sequence || op->sequence > pass.highest_sequence) continue;
-    all.push_back(&*op);
-    if (loss == nullptr || op->sequence >= loss->sequence) loss = &*op;
-  }
-  const TraceOp* first = nullptr;
-  for (const TraceOp* op : all) {
-    if (op->thread == loss->thread && (first == nullptr || op->sequence <= first->sequence)) {
-      first = op;
-    }
-  }
-  Nanoseconds start = 0;
-  for (const TraceOp* op : all) {
-    if (op->contains(*first)) {
-      start = op->start;
-      break;
-    }
-  }
-  for (const TraceOp* op : all) {
-    if (op->thread == loss->thread && op->start >= start) pass.forward.push_back(op);
-  }
-}
-
 std::pair<Nanoseconds, Nanoseconds> host_forward(const TracePass& pass) {
-  Nanoseconds end = pass.forward.front()->end;
+  Nanoseconds end = pass.earlier_passes > 0 ? pass.earlier_end : pass.forward.front()->end;
   for (const TraceOp* op : pass.forward) end = std::max(end, op->end);
   return {pass.forward.front()->start, end};
 }
@@ -148,22 +129,19 @@ std::vector<TracePass> find_passes(const TraceEvents& events, const std::string&
   refuse_reentrant_checkpoints(events, where);
   std::vector<TracePass> passes = split(events);
   add_gradients(events, passes);
-  Nanoseconds before = -1e18;
-  for (TracePass& pass : passes) {
-    find_forward(events, before, pass);
-    before = pass.end;
-  }
-  std::erase_if(passes, [](const TracePass& pass) { return pass.gradients.empty(); });
-  if (passes.empty()) {
+  if (std::all_of(passes.begin(), passes.end(),
+                  [](const TracePass& pass) { return pass.gradients.empty(); })) {
     throw InputError(where + ": no backward pass completes a gradient" + kRecipe);
   }
-  for (std::size_t i = 0; i < passes.size(); ++i) {
-    if (passes[i].forward.empty()) {
-      throw InputError(where + ": the forward pass of its backward pass " + std::to_string(i + 1) +
-                       " is not in it" + kRecipe);
-    }
-  }
   return passes;
+}
+
+std::vector<TraceShape> shapes_of(const TraceEvents& events, const TracePass& pass) {
+  std::vector<TraceShape> shapes;
+  for (const TraceOp* gradient : pass.gradients) {
+    shapes.push_back(events.inputs_of(*gradient).front());
+  }
+  return shapes;
 }
 
 namespace {

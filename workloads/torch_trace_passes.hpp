@@ -11,7 +11,12 @@
 
 namespace mergewise::detail {
 
-/// A backward pass that completes gradients, with its forward pass; points into the TraceEvents.
+/// How refusals end.
+inline constexpr const char* kRecipe =
+    "; record whole training steps with torch.profiler.profile(record_shapes=True) and "
+    "export_chrome_trace()";
+
+/// A backward pass, with its forward pass; points into the TraceEvents.
 struct TracePass {
   Nanoseconds start = 0;  ///< of the backward pass
   Nanoseconds end = 0;
@@ -20,11 +25,18 @@ struct TracePass {
   std::int64_t lowest_sequence = 0;
   std::int64_t highest_sequence = 0;
   std::vector<const TraceOp*> forward;  ///< by start; empty: not in the trace
+  /// Backward passes over the same forward pass before this one, which count as forward time.
+  int earlier_passes = 0;
+  Nanoseconds earlier_end = 0;
 };
 
-/// Throws InputError "WHERE: ..." where there is none, or where shapes are missing.
+/// All backward passes, yet without their forward passes. Throws InputError "WHERE: ..." where none
+/// completes a gradient, or where shapes are missing.
 [[nodiscard]] std::vector<TracePass> find_passes(const TraceEvents& events,
                                                  const std::string& where);
+
+/// Of pass.gradients.
+[[nodiscard]] std::vector<TraceShape> shapes_of(const TraceEvents& events, const TracePass& pass);
 
 struct PassTimes {
   Nanoseconds forward = 0;

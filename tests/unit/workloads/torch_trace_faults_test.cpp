@@ -111,7 +111,7 @@ TEST_F(TorchTraceFaults, ASecondBackwardPassOfTheSameForwardPass) {
   trace_.iteration(0, 5);
   trace_.node("AddmmBackward0", 150, 5, 7);
   trace_.gradient(156, 1, "[2]");
-  EXPECT_THAT(refusal(), HasSubstr("forward pass of its backward pass 2"));
+  EXPECT_THAT(refusal(), HasSubstr("several backward passes of one step complete different"));
 }
 
 TEST_F(TorchTraceFaults, PassesWithDifferentParameters) {

@@ -39,6 +39,20 @@ class TorchTraceTrainings : public testing::Test {
     trace_.launch(at + 51, 2);
     trace_.work(at + 52, kernel_takes, 2);
   }
+  /// A linear layer without a bias; each of its passes takes 10 us.
+  void linear(double at, int sequence, const std::string& dims = "[[4, 8], [2, 8]]") {
+    trace_.forward("aten::linear", at, 10, sequence, dims);
+  }
+  void linear_backward(double at, int sequence) {
+    trace_.node("MmBackward0", at, 5, sequence);
+    trace_.gradient(at + 6, 4, "[2, 8]");
+  }
+  void seed(double at) {
+    trace_.event("cpu_op", "aten::ones_like", at, 1, 1, R"("Input Dims": [[]])");
+  }
+  void update(double at) {
+    trace_.event("user_annotation", "Optimizer.step#SGD.step", at, 5, 1, "");
+  }
 
   TemporaryFolder folder_;
   TraceWriter trace_;
@@ -65,6 +79,52 @@ TEST_F(TorchTraceTrainings, RanksWithOneProcessIdAreRefused) {
     trace_.iteration(at, 5);
   }
   EXPECT_THAT(told(), HasSubstr("ProfilerStep#2 twice"));
+}
+
+TEST_F(TorchTraceTrainings, MicroBatchesOfAStepAreAccumulationUnlessEachIsApplied) {
+  trace_.step(2, 0, 300);
+  for (int i = 0; i < 3; ++i) trace_.iteration(100 * i, 5 + 3 * i);
+  EXPECT_THAT(told(), AllOf(HasSubstr("3 backward passes a step"), HasSubstr("accumulation: 3")));
+  for (int i = 0; i < 3; ++i) update(100 * i + 90);
+  EXPECT_THAT(told(), AllOf(HasSubstr("3 iterations"), Not(HasSubstr("accumulation"))));
+}
+
+TEST_F(TorchTraceTrainings, AllForwardPassesMayComeFirst) {
+  trace_.step(2, 0, 100);
+  linear(0, 5);
+  linear(20, 6);
+  linear_backward(40, 6);
+  seed(55);
+  linear_backward(60, 5);
+  EXPECT_THAT(told(), AllOf(HasSubstr("1 tensors, batch 4, forward 10, backward 10;"),
+                            HasSubstr("accumulation: 2")));
+}
+
+TEST_F(TorchTraceTrainings, OfTwoBackwardPassesTheFirstIsForwardTime) {
+  linear(0, 5);
+  linear_backward(20, 5);
+  seed(35);
+  linear_backward(40, 5);
+  EXPECT_THAT(told(), AllOf(HasSubstr("1 tensors, batch 4, forward 30, backward 10;"),
+                            HasSubstr("2 backward passes over one forward pass")));
+}
+
+// On a GPU autograd's own thread makes the penalty's functions, with numbers of its own.
+TEST_F(TorchTraceTrainings, AGradientPenaltyIsPartOfTheForwardPass) {
+  linear(0, 5);
+  trace_.node("MmBackward0", 20, 5, 5);
+  trace_.forward("aten::norm", 30, 5, 6);
+  trace_.node("NormBackward0", 40, 5, 6);
+  trace_.event("cpu_op", "MmBackward0", 50, 5, 1, R"("Sequence number": 1, "Fwd thread id": 2)");
+  linear_backward(60, 5);
+  EXPECT_THAT(told(), AllOf(HasSubstr("forward 35, backward 30;"), HasSubstr("gradient penalty")));
+}
+
+TEST_F(TorchTraceTrainings, WhatIsOutsideTheStepsIsLeftOut) {
+  linear_backward(0, 2);
+  trace_.step(2, 100, 100);
+  trace_.iteration(100, 5);
+  EXPECT_THAT(told(), AllOf(HasSubstr("4 tensors"), HasSubstr("left out: 1 of 2")));
 }
 
 }  // namespace
