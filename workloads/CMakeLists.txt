@@ -21,6 +21,7 @@ mergewise_library(workloads
     torch_trace_collector.cpp
     torch_trace_events.cpp
     torch_trace_file.cpp
+    torch_trace_inputs.cpp
     torch_trace_mending.cpp
     torch_trace_names.cpp
     torch_trace_origins.cpp

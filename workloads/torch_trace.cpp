@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
+#include "workloads/torch_trace_inputs.hpp"
 #include "workloads/torch_trace_names.hpp"
 #include "workloads/torch_trace_passes.hpp"
 #include "workloads/torch_trace_processes.hpp"
@@ -11,7 +12,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 #include <set>
 #include <utility>
 
@@ -22,7 +22,6 @@ using detail::PassTimes;
 using detail::TraceEvents;
 using detail::TraceOp;
 using detail::TracePass;
-using Shape = std::vector<std::int64_t>;
 
 struct Measured {
   std::vector<PassTimes> passes;
@@ -63,44 +62,6 @@ Measured measure(const TraceEvents& events, const std::vector<TracePass>& passes
   return measured;
 }
 
-/// What most of the pass's functions have as the first dimension of the gradient they get.
-std::int64_t usual_first_size(const TraceEvents& events, const TracePass& pass) {
-  std::map<std::int64_t, int> counts;
-  for (const TraceOp* node : pass.nodes) {
-    const auto inputs = events.inputs_of(*node);
-    if (!inputs.empty() && !inputs.front().empty()) ++counts[inputs.front().front()];
-  }
-  const auto most =
-      std::max_element(counts.begin(), counts.end(),
-                       [](const auto& a, const auto& b) { return a.second < b.second; });
-  return most == counts.end() ? 0 : most->first;
-}
-
-/// The first input of the first operation that is no parameter (an embedding's table comes first),
-/// if the backward pass agrees.
-std::int64_t batch_of(const TraceEvents& events, const TracePass& pass, const std::string& where,
-                      std::vector<std::string>& notes) {
-  const auto parameters = shapes_of(events, pass);
-  const TraceOp& first = *pass.forward.front();
-  const std::int64_t usual = usual_first_size(events, pass);
-  for (const Shape& shape : events.inputs_of(first)) {
-    if (shape.empty() || shape.front() < 1 ||
-        std::find(parameters.begin(), parameters.end(), shape) != parameters.end()) {
-      continue;
-    }
-    if (shape.front() != usual) break;
-    notes.push_back(
-        fmt::format("batch {} is the first dimension of what goes into the first operation ({} of "
-                    "[{}]) and of most gradients; --batch says another",
-                    shape.front(), events.name_of(first), fmt::join(shape, ", ")));
-    return shape.front();
-  }
-  throw InputError(fmt::format(
-      "{}: does not tell the batch size (what goes into its first operation, {}, does not begin "
-      "with the size that most gradients begin with, {}): say it: --batch N",
-      where, events.name_of(first), usual));
-}
-
 void add_notes(const TraceEvents& events, const TracePass& pass, std::vector<std::string>& notes) {
   if (events.first_mended_line > 0) {
     notes.push_back(fmt::format(
@@ -132,6 +93,7 @@ ImportedModel import_torch_trace(const std::filesystem::path& file,
   TraceEvents events = detail::read_trace_events(file);
   detail::keep_one_process(events, where, imported.notes);
   std::vector<TracePass> passes = detail::training_passes(events, where, imported.notes);
+  detail::leave_out_inputs(events, passes, options.batch, imported.notes);
   detail::make_iterations(events, passes, where, imported.notes);
   const Measured measured = measure(events, passes, where, imported.notes);
 

@@ -68,6 +68,9 @@ TraceEvents TraceCollector::finish() {
 }
 
 void TraceCollector::add_operation(const TraceEvent& event) {
+  if (event.name == "aten::add_" || event.name == "aten::addcdiv_") {
+    events_.additions.push_back(op_of(event, event.name));
+  }
   if (event.name == kGradient) {
     events_.gradients.push_back(op_of(event, event.name));
   } else if (event.name.starts_with("ProfilerStep#")) {

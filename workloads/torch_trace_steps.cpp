@@ -147,7 +147,9 @@ void keep_last_of_each_forward(std::vector<TracePass>& passes, std::vector<std::
   int most = 0;
   for (TracePass& pass : passes) {
     most = std::max(most, pass.earlier_passes);
-    if (pass.earlier_passes > 0 && !kept.empty()) kept.pop_back();
+    if (pass.earlier_passes > 0 && !kept.empty() && kept.back().forward[0] == pass.forward[0]) {
+      kept.pop_back();
+    }
     kept.push_back(std::move(pass));
   }
   passes = std::move(kept);

@@ -127,5 +127,40 @@ TEST_F(TorchTraceTrainings, WhatIsOutsideTheStepsIsLeftOut) {
   EXPECT_THAT(told(), AllOf(HasSubstr("4 tensors"), HasSubstr("left out: 1 of 2")));
 }
 
+TEST_F(TorchTraceTrainings, AnInputThatNeedsAGradientIsNoParameterUnlessItIsUpdated) {
+  linear(0, 5);
+  linear_backward(20, 5);
+  trace_.gradient(31, 1, "[4, 8]");
+  EXPECT_THAT(told(), AllOf(HasSubstr("1 tensors, batch 4"), HasSubstr("not a parameter: [4, 8]")));
+  update(40);
+  trace_.event("cpu_op", "aten::add_", 41, 1, 1, R"("Input Dims": [[4, 8], [4, 8]])");
+  EXPECT_THAT(told(), HasSubstr("2 tensors, batch 4"));
+}
+
+TEST_F(TorchTraceTrainings, WhatMayBeAWeightOrAnInputIsKeptAndNamed) {
+  trace_.forward("aten::matmul", 0, 10, 5, "[[4, 4], [4, 8]]");
+  trace_.node("MmBackward0", 20, 5, 5);
+  trace_.gradient(26, 1, "[4, 4]");
+  EXPECT_THAT(told(), AllOf(HasSubstr("1 tensors"), HasSubstr("may be an input")));
+}
+
+TEST_F(TorchTraceTrainings, APassForTheInputAloneIsNoIteration) {
+  linear(0, 5);
+  trace_.node("MmBackward0", 20, 5, 5);
+  trace_.gradient(26, 1, "[4, 8]");
+  linear(30, 6);
+  linear_backward(50, 6);
+  EXPECT_THAT(told(), AllOf(HasSubstr("1 iteration"), HasSubstr("for an input alone")));
+}
+
+TEST_F(TorchTraceTrainings, AWeightWithTheShapeOfTheInputStays) {
+  linear(0, 5, "[[4, 8], [4, 8]]");
+  trace_.node("MmBackward0", 20, 5, 5);
+  for (const double at : {30, 26}) {
+    trace_.gradient(at, 1, "[4, 8]");
+    EXPECT_THAT(told(), HasSubstr("1 tensors, batch 4, forward 10, backward 11;"));
+  }
+}
+
 }  // namespace
 }  // namespace mergewise
