@@ -24,6 +24,7 @@ mergewise_library(workloads
     torch_trace_inputs.cpp
     torch_trace_mending.cpp
     torch_trace_names.cpp
+    torch_trace_notes.cpp
     torch_trace_origins.cpp
     torch_trace_passes.cpp
     torch_trace_processes.cpp

@@ -5,6 +5,7 @@
 #include "bench/core/median.hpp"
 #include "workloads/torch_trace_inputs.hpp"
 #include "workloads/torch_trace_names.hpp"
+#include "workloads/torch_trace_notes.hpp"
 #include "workloads/torch_trace_passes.hpp"
 #include "workloads/torch_trace_processes.hpp"
 #include "workloads/torch_trace_steps.hpp"
@@ -12,7 +13,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 namespace mergewise {
@@ -20,7 +20,6 @@ namespace {
 
 using detail::PassTimes;
 using detail::TraceEvents;
-using detail::TraceOp;
 using detail::TracePass;
 
 struct Measured {
@@ -62,28 +61,6 @@ Measured measure(const TraceEvents& events, const std::vector<TracePass>& passes
   return measured;
 }
 
-void add_notes(const TraceEvents& events, const TracePass& pass, std::vector<std::string>& notes) {
-  if (events.first_mended_line > 0) {
-    notes.push_back(fmt::format(
-        "quotes, bytes or values that PyTorch wrote wrongly were passed over, first in line {}",
-        events.first_mended_line));
-  }
-  if (events.collectives) {
-    notes.emplace_back(
-        "ranks communicated while it was recorded (NCCL, Gloo or torch.distributed): left out, but "
-        "the times include its interference");
-  }
-  std::set<std::string> others;
-  for (const TraceOp* gradient : pass.gradients) {
-    const std::string& type = events.names[gradient->type];
-    if (!type.empty() && type != "float") others.insert(type);
-  }
-  if (!others.empty()) {
-    notes.push_back(fmt::format("gradients of type {} are replayed as fp32, 4 bytes an element",
-                                fmt::join(others, ", ")));
-  }
-}
-
 }  // namespace
 
 ImportedModel import_torch_trace(const std::filesystem::path& file,
@@ -102,7 +79,7 @@ ImportedModel import_torch_trace(const std::filesystem::path& file,
   iteration.name = options.name.empty() ? base.substr(0, base.find('.', 1)) : options.name;
   iteration.batch =
       options.batch > 0 ? options.batch : batch_of(events, passes.front(), where, imported.notes);
-  add_notes(events, passes.front(), imported.notes);
+  detail::note_recording(events, passes.front(), imported.notes);
   iteration.source = fmt::format("PyTorch profiler trace {}, {}, median of {} iteration{}{}", base,
                                  measured.clock, passes.size(), passes.size() == 1 ? "" : "s",
                                  events.collectives ? ", with communication beside it" : "");

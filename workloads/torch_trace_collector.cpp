@@ -28,6 +28,9 @@ TraceCollector::TraceCollector() { static_cast<void>(index_of("")); }
 void TraceCollector::add(const TraceEvent& event) {
   if (event.name.starts_with("NEGOTIATE_") || event.name == "ALLREDUCE") events_.horovod = true;
   if (event.category == "Operator") events_.operators = true;
+  if (event.name.starts_with("FullyShardedDataParallel") || event.name.starts_with("FSDP::")) {
+    events_.fsdp = true;
+  }
   if (event.phase != "X") return;
   ++events_.complete_events;
   const std::string& category = event.category;

@@ -67,6 +67,7 @@ struct TraceEvents {
   std::vector<std::int64_t> shapes;   ///< of all operations: how many, then rank and sizes of each
   std::size_t complete_events = 0;    ///< all that have a duration
   bool collectives = false;           ///< ranks communicated meanwhile
+  bool fsdp = false;                  ///< has the annotations of FSDP
   bool horovod = false;               ///< has events of Horovod's timeline
   bool operators = false;             ///< has the category "Operator" of PyTorch 1.8 and 1.9
   std::size_t first_mended_line = 0;  ///< 0: the file is valid JSON

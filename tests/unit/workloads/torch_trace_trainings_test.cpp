@@ -162,5 +162,21 @@ TEST_F(TorchTraceTrainings, AWeightWithTheShapeOfTheInputStays) {
   }
 }
 
+TEST_F(TorchTraceTrainings, AFlatParameterIsNamedAsFsdps) {
+  trace_.forward("aten::split_with_sizes", 0, 5, 4, "[[16]]");
+  linear(10, 5);
+  trace_.node("MmBackward0", 30, 5, 5);
+  trace_.node("SplitWithSizesBackward0", 40, 5, 4);
+  trace_.gradient(46, 1, "[16]");
+  EXPECT_THAT(told(), AllOf(HasSubstr("batch 4"), HasSubstr("FSDP")));
+}
+
+TEST_F(TorchTraceTrainings, ACompiledGraphIsNamed) {
+  trace_.forward("CompiledFunction", 0, 10, 5, "[[2, 8], [4, 8]]");
+  trace_.node("CompiledFunctionBackward", 20, 5, 5);
+  trace_.gradient(26, 1, "[2, 8]");
+  EXPECT_THAT(told(), HasSubstr("1 of 1 gradients come out of graphs of torch.compile"));
+}
+
 }  // namespace
 }  // namespace mergewise
