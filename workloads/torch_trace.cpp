@@ -80,8 +80,8 @@ ImportedModel import_torch_trace(const std::filesystem::path& file,
   iteration.batch =
       options.batch > 0 ? options.batch : batch_of(events, passes.front(), where, imported.notes);
   detail::note_recording(events, passes.front(), imported.notes);
-  iteration.source = fmt::format("PyTorch profiler trace {}, {}, median of {} iteration{}{}", base,
-                                 measured.clock, passes.size(), passes.size() == 1 ? "" : "s",
+  iteration.source = fmt::format("PyTorch profiler trace {}, {}, {}{}", base, measured.clock,
+                                 detail::median_with_spread(measured.passes),
                                  events.collectives ? ", with communication beside it" : "");
   const auto median_of = [&](const auto& value) {
     std::vector<Nanoseconds> values;
@@ -97,6 +97,7 @@ ImportedModel import_torch_trace(const std::filesystem::path& file,
          median_of([i](const PassTimes& times) { return times.ready[i]; })});
   }
   imported.user_model = measured_model(iteration, where);
+  detail::note_times(events, measured.passes, imported.notes);
   return imported;
 }
 

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "workloads/torch_trace_notes.hpp"
 
+#include "bench/core/median.hpp"
+#include "bench/core/text.hpp"
 #include "workloads/torch_trace_origins.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
+#include <numeric>
 #include <set>
 #include <string_view>
 
@@ -13,6 +17,8 @@ namespace mergewise::detail {
 namespace {
 
 constexpr std::string_view kCompiled = "CompiledFunction";
+constexpr double kWidestSpread = 0.25;  // of the median
+constexpr double kMostOfAPass = 0.5;
 
 void note_wrappers(const TraceEvents& events, const TracePass& pass,
                    std::vector<std::string>& notes) {
@@ -42,6 +48,66 @@ void note_wrappers(const TraceEvents& events, const TracePass& pass,
   }
 }
 
+/// The forward or the backward passes of all iterations.
+struct PassSeries {
+  std::string_view name;
+  std::vector<Nanoseconds> times;
+  std::vector<PassLoad> loads;
+};
+
+std::array<PassSeries, 2> series_of(const std::vector<PassTimes>& passes) {
+  PassSeries forward{"forward", {}, {}};
+  PassSeries backward{"backward", {}, {}};
+  for (const PassTimes& pass : passes) {
+    forward.times.push_back(pass.forward);
+    forward.loads.push_back(pass.forward_load);
+    backward.times.push_back(pass.backward());
+    backward.loads.push_back(pass.backward_load);
+  }
+  return {forward, backward};
+}
+
+std::string range_text(const PassSeries& series) {
+  const auto [least, most] = std::minmax_element(series.times.begin(), series.times.end());
+  return fmt::format("{} {} to {}", series.name, human_time(*least), human_time(*most));
+}
+
+bool is_unsteady(const PassSeries& series) {
+  const auto [least, most] = std::minmax_element(series.times.begin(), series.times.end());
+  return *most - *least > kWidestSpread * median(series.times);
+}
+
+/// Looks at the slowest iteration that is still part of the median.
+void note_long_event(const TraceEvents& events, const PassSeries& series,
+                     std::vector<std::string>& notes) {
+  std::vector<std::size_t> order(series.times.size());
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  std::sort(order.begin(), order.end(),
+            [&](std::size_t a, std::size_t b) { return series.times[a] < series.times[b]; });
+  const std::size_t middle = order[order.size() / 2];
+  const PassLoad& load = series.loads[middle];
+  const std::string name =
+      load.longest_op != nullptr ? events.name_of(*load.longest_op) : "a kernel or copy";
+  if (load.longest <= kMostOfAPass * series.times[middle] || name.starts_with(kCompiled)) return;
+  notes.push_back(
+      fmt::format("one event is {} % of the {} pass of iteration {} ({}, {}): unless it always "
+                  "takes so long, record later steps",
+                  static_cast<int>(std::min(100.0, 100 * load.longest / series.times[middle])),
+                  series.name, middle + 1, excerpt(name), human_time(load.longest)));
+}
+
+void note_idle_device(const PassSeries& series, std::vector<std::string>& notes) {
+  std::vector<double> idle;
+  for (std::size_t i = 0; i < series.times.size(); ++i) {
+    idle.push_back(series.times[i] > 0 ? 1 - series.loads[i].busy / series.times[i] : 0);
+  }
+  if (median(idle) <= kMostOfAPass) return;
+  notes.push_back(
+      fmt::format("the device was idle for {:.0f} % of the {} pass: the time is mostly waiting, as "
+                  "for a host that the profiler slows down",
+                  100 * median(idle), series.name));
+}
+
 }  // namespace
 
 void note_recording(const TraceEvents& events, const TracePass& pass,
@@ -66,6 +132,33 @@ void note_recording(const TraceEvents& events, const TracePass& pass,
     notes.push_back(fmt::format("gradients of type {} are replayed as fp32, 4 bytes an element",
                                 fmt::join(others, ", ")));
   }
+}
+
+void note_times(const TraceEvents& events, const std::vector<PassTimes>& passes,
+                std::vector<std::string>& notes) {
+  if (passes.size() == 1) {
+    notes.emplace_back(
+        "one iteration does not show whether its times are typical: record several, with "
+        "schedule(wait=1, warmup=2, active=5)");
+  }
+  std::vector<std::string> unsteady;
+  for (const PassSeries& series : series_of(passes)) {
+    if (is_unsteady(series)) unsteady.push_back(range_text(series));
+    note_long_event(events, series, notes);
+    if (passes.front().on_device) note_idle_device(series, notes);
+  }
+  if (unsteady.empty()) return;
+  notes.push_back(
+      fmt::format("the iterations differ ({}): record more steps, after a longer warm-up and on a "
+                  "quiet machine",
+                  join(unsteady)));
+}
+
+std::string median_with_spread(const std::vector<PassTimes>& passes) {
+  if (passes.size() == 1) return "median of 1 iteration";
+  const auto [forward, backward] = series_of(passes);
+  return fmt::format("median of {} iterations ({}, {})", passes.size(), range_text(forward),
+                     range_text(backward));
 }
 
 }  // namespace mergewise::detail

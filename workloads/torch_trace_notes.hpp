@@ -13,4 +13,11 @@ namespace mergewise::detail {
 void note_recording(const TraceEvents& events, const TracePass& pass,
                     std::vector<std::string>& notes);
 
+/// About what a median hides: a single iteration, unequal ones, one long event, an idle device.
+void note_times(const TraceEvents& events, const std::vector<PassTimes>& passes,
+                std::vector<std::string>& notes);
+
+/// "median of 3 iterations (forward 1.0 ms to 1.1 ms, backward 2.0 ms to 2.3 ms)".
+[[nodiscard]] std::string median_with_spread(const std::vector<PassTimes>& passes);
+
 }  // namespace mergewise::detail

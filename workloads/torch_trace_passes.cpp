@@ -204,8 +204,16 @@ std::optional<DeviceTimeline> device_timeline(const TraceEvents& events, const s
 
 PassTimes host_times(const TracePass& pass) {
   const auto [start, end] = host_forward(pass);
-  PassTimes times{end - start, {}};
+  PassTimes times;
+  times.forward = end - start;
   for (const TraceOp* gradient : pass.gradients) times.ready.push_back(gradient->end - pass.start);
+  for (const TraceOp* op : pass.forward) times.forward_load.add(op->end - op->start, op);
+  for (const auto* list : {&pass.nodes, &pass.gradients}) {
+    for (const TraceOp* op : *list) {
+      if (op->end - pass.start <= times.backward())
+        times.backward_load.add(op->end - op->start, op);
+    }
+  }
   return times;
 }
 
@@ -223,14 +231,17 @@ std::optional<PassTimes> device_times(const TracePass& pass, const DeviceTimelin
     return std::nullopt;
   }
   PassTimes times;
+  times.on_device = true;
   for (auto work = first; work != timeline.work.end() && work->launched <= forward_end; ++work) {
     times.forward = std::max(times.forward, work->end - first->start);
+    times.forward_load.add(work->end - work->start);
   }
   auto work = first_backward;
   Nanoseconds ready = 0;
   for (const TraceOp* gradient : pass.gradients) {
     for (; work != timeline.work.end() && work->launched <= gradient->end; ++work) {
       ready = std::max(ready, work->end - first_backward->start);
+      times.backward_load.add(work->end - work->start);
     }
     times.ready.push_back(ready);
   }

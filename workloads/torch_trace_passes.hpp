@@ -38,9 +38,28 @@ struct TracePass {
 /// Of pass.gradients.
 [[nodiscard]] std::vector<TraceShape> shapes_of(const TraceEvents& events, const TracePass& pass);
 
+/// The events of a forward or a backward pass.
+struct PassLoad {
+  Nanoseconds busy = 0;  ///< their sum, which says something only of a device's stream
+  Nanoseconds longest = 0;
+  const TraceOp* longest_op = nullptr;  ///< null on a device
+
+  void add(Nanoseconds takes, const TraceOp* op = nullptr) {
+    busy += takes;
+    if (takes <= longest) return;
+    longest = takes;
+    longest_op = op;
+  }
+};
+
 struct PassTimes {
   Nanoseconds forward = 0;
   std::vector<Nanoseconds> ready;  ///< of pass.gradients, from the start of the backward pass
+  PassLoad forward_load;
+  PassLoad backward_load;
+  bool on_device = false;
+
+  [[nodiscard]] Nanoseconds backward() const { return ready.empty() ? 0 : ready.back(); }
 };
 
 /// What a device did, by the host's time of the launch.

@@ -229,6 +229,7 @@ TEST_F(TorchTrace, TakesTheBatchFromTheFirstInputThatIsNoParameter) {
 TEST_F(TorchTrace, LetsTheUserSayNameAndBatch) {
   TraceWriter trace;
   trace.iteration(0, 5);
+  trace.iteration(100, 8);
   const ImportedModel made = import(trace.text(), {"mine", 32});
   EXPECT_EQ(made.user_model.workload.name, "mine");
   EXPECT_EQ(made.user_model.workload.batch, 32);

@@ -178,5 +178,26 @@ TEST_F(TorchTraceTrainings, ACompiledGraphIsNamed) {
   EXPECT_THAT(told(), HasSubstr("1 of 1 gradients come out of graphs of torch.compile"));
 }
 
+TEST_F(TorchTraceTrainings, AMedianComesWithItsSpread) {
+  trace_.iteration(0, 5);
+  trace_.gradient(90, 360, "[3]");
+  EXPECT_THAT(told(),
+              AllOf(HasSubstr("one iteration"), HasSubstr("one event is 90 % of the backward")));
+  for (int i = 1; i < 3; ++i) {
+    trace_.iteration(1000 * i, 5 + 3 * i);
+    trace_.gradient(1000 * i + 90, 1, "[3]");
+  }
+  EXPECT_THAT(told(), AllOf(HasSubstr("the iterations differ (backward 41.0 us to 400"),
+                            Not(HasSubstr("one iteration")), Not(HasSubstr("one event"))));
+}
+
+TEST_F(TorchTraceTrainings, AnIdleDeviceIsNoted) {
+  on_device(0, 2);
+  EXPECT_THAT(told(), Not(HasSubstr("idle")));
+  trace_.launch(69, 3);
+  trace_.work(70, 2, 3);
+  EXPECT_THAT(told(), HasSubstr("idle for 80 % of the backward pass"));
+}
+
 }  // namespace
 }  // namespace mergewise
