@@ -12,6 +12,8 @@ namespace mergewise {
 nlohmann::json plan_document(const PlannedCase& planned, const Profile& profile) {
   nlohmann::json json = to_json(planned.plan);
   for (const ProfileTensor& tensor : profile.tensors) json["tensors"].push_back(tensor.name);
+  // A trace's names are not the model's, so that training finds such tensors by their shapes.
+  for (const ProfileTensor& tensor : profile.tensors) json["shapes"].push_back(tensor.shape);
   json["options"] = nlohmann::json::object();
   for (const auto& [name, value] : planned.options.values()) {
     std::visit([&, &key = name](const auto& held) { json["options"][key] = held; }, value);

@@ -9,6 +9,7 @@ import torch.distributed as dist
 
 from mergewise_torch.advice import about_prefix, listed, why_missing
 from mergewise_torch.hooks import after_gradient
+from mergewise_torch.naming import by_name, by_ready_order, by_shape, is_from_trace
 from mergewise_torch.plan import Plan, PlanError
 
 
@@ -63,9 +64,17 @@ class MergedAllReduce:
         self._model = model
         self._frozen = [(name, p) for name, p in model.named_parameters() if not p.requires_grad]
         self._ever_used = set()
+        parameters = dict(model.named_parameters())
+        from_trace = is_from_trace(plan, parameters)
+        self._plan = plan = (by_shape if from_trace else by_name)(plan, parameters)
+        self._learns_order = from_trace
+        self._ready = []
         self._groups = [_Group(names, found) for names, found in zip(plan.groups, match(model, plan))]
         self._check_ranks_agree(plan)
         self._copy_first_rank(model)
+        self._add_hooks()
+
+    def _add_hooks(self) -> None:
         self._hooks = [
             after_gradient(parameter, self._caller(group, index))
             for group in self._groups
@@ -109,6 +118,8 @@ class MergedAllReduce:
         for group in self._groups:
             for parameter, mean in zip(group.parameters, group.slices):
                 parameter.grad.copy_(mean.view_as(parameter.grad))
+        if self._learns_order:
+            self._take_first_ranks_order()
         self._reset()
 
     def remove(self):
@@ -136,6 +147,7 @@ class MergedAllReduce:
         group.slices[index].copy_(parameter.grad.reshape(-1))
         group.seen[index] = True
         group.left -= 1
+        self._ready.append(group.names[index])
         self._send_what_is_ready()
 
     def _send_what_is_ready(self):
@@ -167,6 +179,7 @@ class MergedAllReduce:
         self._reset()
 
     def _reset(self):
+        self._ready.clear()
         self._next = 0
         for group in self._groups:
             group.reset()
@@ -174,7 +187,7 @@ class MergedAllReduce:
     def _check_ranks_agree(self, plan):
         """A mismatch would hang or mix up gradients; it is an error here, on every rank."""
         shapes = [[tuple(p.shape) for p in group.parameters] for group in self._groups]
-        digest = hashlib.sha256(repr((plan.groups, shapes)).encode()).digest()
+        digest = hashlib.sha256(repr((plan.groups, shapes, self._learns_order)).encode()).digest()
         mine = torch.tensor([int.from_bytes(digest[:7], "big")], device=self._groups[0].buffer.device)
         all_of_them = [torch.empty_like(mine) for _ in range(self._ranks)]
         dist.all_gather(all_of_them, mine, group=self._process_group)
@@ -183,8 +196,26 @@ class MergedAllReduce:
             ranks = ", ".join(map(str, others))
             raise PlanError(f"{plan.source}: rank {ranks} has another plan or model than rank 0")
 
+    def _take_first_ranks_order(self) -> None:
+        """Only a backward pass tells equal shapes apart. Its order can differ between ranks, so one of them decides."""
+        parameters = {name: p for group in self._groups for name, p in zip(group.names, group.parameters)}
+        names = list(parameters)
+        places = {name: place for place, name in enumerate(names)}
+        order = torch.tensor([places[name] for name in self._ready], device=self._groups[0].buffer.device)
+        dist.broadcast(order, self._first_rank(), group=self._process_group)
+        self._plan = by_ready_order(self._plan, parameters, [names[place] for place in order.tolist()])
+        for group, members in zip(self._groups, self._plan.groups):
+            group.names, group.parameters = members, [parameters[name] for name in members]
+        self._learns_order = False
+        if self._hooks:
+            self.remove()
+            self._add_hooks()
+
+    def _first_rank(self) -> int:
+        return 0 if self._process_group is None else dist.get_global_rank(self._process_group, 0)
+
     def _copy_first_rank(self, model):
-        first = 0 if self._process_group is None else dist.get_global_rank(self._process_group, 0)
+        first = self._first_rank()
         for tensor in [*model.parameters(), *model.buffers()]:
             dist.broadcast(tensor.detach(), first, group=self._process_group)
 

@@ -17,6 +17,7 @@ class Plan(NamedTuple):
 
     groups: Tuple[Tuple[str, ...], ...]
     source: str = "the plan"  # what messages call it
+    shapes: Tuple[Tuple[int, ...], ...] = ()  # of all tensors in their order; empty where the file has none
 
 
 def load_plan(path):
@@ -50,7 +51,12 @@ def plan_from(document, source="the plan"):
         rising and ends and ends[-1] == len(names),
         f"the ends of the groups must rise to the number of tensors, {len(names)}, but are {_shown(ends)}",
     )
-    return Plan(tuple(tuple(names[a:b]) for a, b in zip([0] + ends, ends)), source)
+    shapes = document.get("shapes", [])
+    need(
+        _is_list(shapes, list) and len(shapes) in (0, len(names)) and all(_is_list(shape, int) for shape in shapes),
+        "'shapes' must have a list of sizes for each tensor",
+    )
+    return Plan(tuple(tuple(names[a:b]) for a, b in zip([0] + ends, ends)), source, tuple(map(tuple, shapes)))
 
 
 def _is_list(value, kind):

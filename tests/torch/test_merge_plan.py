@@ -20,7 +20,7 @@ NAMES = ["head.bias", "head.weight", "second.bias", "first.bias", "first.weight"
 PLAN = {"schema": "mergewise/plan/1", "strategy": "mg_wfbp", "groups": [2, 9], "tensors": NAMES,
         "collective": "all_reduce"}
 PROFILE = {"schema": "mergewise/profile/1", "name": "small", "forward_ns": 1e6,
-           "tensors": [{"name": name, "bytes": 400, "backward_ns": 1e5} for name in NAMES],
+           "tensors": [{"name": name, "bytes": 400, "shape": [4, 25], "backward_ns": 1e5} for name in NAMES],
            "all_reduce": {"model": "linear", "a_ns": 3e5, "b_ns_per_byte": 1}}
 
 
@@ -78,6 +78,22 @@ def test_the_programs_own_plan_file_is_applied(ranks, tmp_path):
     written = plan(tmp_path / "plan.json")
     assert written["tensors"] == NAMES and 1 < len(written["groups"]) < len(NAMES)
     assert all(found["differ"] == [] for found in of(ranks, "file"))
+
+
+def test_a_plan_file_has_the_shapes_of_its_profile(tmp_path):
+    assert plan(tmp_path / "plan.json")["shapes"] == [[4, 25]] * len(NAMES)
+
+
+def test_a_plan_of_a_trace_fits_by_shape_in_the_order_of_rank_0(ranks):
+    for found in of(ranks, "plan_of_a_trace"):
+        assert found["differ"] == []
+        assert found["groups"] == [["1.weight"], ["0.weight"], ["2.weight"]]
+        assert "with 3 of shape [6, 6], but the model trains 4" in found["longer"] and "freeze" in found["longer"]
+        assert "no shapes" in found["shapeless"]
+
+
+def test_the_prefix_of_torch_compile_may_be_in_the_plan_or_the_model(ranks):
+    assert all(found["differ"] == [] for found in of(ranks, "names_of_torch_compile"))
 
 
 def test_training_goes_ddps_way(ranks):
@@ -149,6 +165,7 @@ def test_passes_in_the_wrong_order_are_refused(ranks):
     ({"schema": "mergewise/plan/2"}, "schema is 'mergewise/plan/2'"),
     ({"tensors": None}, "has no tensor names: write it with `mergewise plan --output FILE`"),
     ({"tensors": ["a", 1]}, "'tensors' must be a list of names"),
+    ({"shapes": [[4]]}, "'shapes' must have a list of sizes for each tensor"),
     ({"groups": [2, 8]}, "must rise to the number of tensors, 9, but are 2, 8"),
     ({"groups": [2, 2, 9]}, "must rise"),
     ({"groups": []}, "must rise"),

@@ -187,6 +187,45 @@ def after_a_failed_pass():
     return {"first": first, "later": [refusal(action) for action in later]}
 
 
+class Chain(torch.nn.ModuleList):
+    """Equal layers, which run in another order than that of their definition."""
+
+    def __init__(self, order: list[int]) -> None:
+        torch.manual_seed(1)
+        super().__init__(torch.nn.Linear(6, 6, bias=False) for _ in order)
+        self.order = order
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        for index in self.order:
+            x = self[index](x).tanh()
+        return x.sum()
+
+
+def plan_of_a_trace() -> dict:
+    """The ranks' gradients come in different orders."""
+    traced = Plan(tuple((f"linear_{n}.weight",) for n in (3, 2, 1)), "p.json", ((6, 6),) * 3)
+    order = [[2, 0, 1], [1, 2, 0]][dist.get_rank()]
+    net, reference = Chain(order), DistributedDataParallel(Chain(order))
+    merged, differ = MergedAllReduce(net, traced), []
+    for _ in range(3):
+        finish(merged, net)
+        reference(batch(0)).backward()
+        differ += same(gradients(net), gradients(reference.module))
+    return {
+        "differ": differ,
+        "groups": [group.names for group in merged._groups],
+        "longer": refusal(lambda: MergedAllReduce(Chain([0, 1, 2, 3]), traced)),
+        "shapeless": refusal(lambda: MergedAllReduce(Chain(order), traced._replace(shapes=()))),
+    }
+
+
+def names_of_torch_compile() -> dict:
+    net = model()
+    finish(MergedAllReduce(torch.nn.ModuleDict({"_orig_mod": net}), PLANS["three"]), net)
+    compiled = Plan((tuple(f"_orig_mod.{name}" for name in names()),))
+    return {"differ": same(gradients(net), of_ddp(1)) + same_as_ddp(compiled, 1)["differ"]}
+
+
 def finish(merged, net):
     with merged:
         net(batch(0)).backward()
@@ -251,6 +290,7 @@ def main():
     alone = (
         training_is_ddps, sends_beside_the_backward_pass, groups_keep_the_plans_order, unused_parameters_are_named,
         other_parameters_are_those_of_rank_0, after_remove_gradients_are_local, refusals, causes, after_a_failed_pass,
+        names_of_torch_compile, plan_of_a_trace,
     )  # fmt: skip
     scenarios.update({action.__name__: (action,) for action in alone})
     scenarios["file"] = (lambda: same_as_ddp(load_plan(file), 1),)
