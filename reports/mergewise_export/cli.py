@@ -6,13 +6,13 @@ import contextlib
 import json
 import math
 import os
-import re
 import sys
 import traceback
 from pathlib import Path
 
 from mergewise_export import __version__, training
 from mergewise_export.errors import ExportError, UsageError, describe, some, told_as
+from mergewise_export.output import output_path
 from mergewise_export.passes import CudaClock, HostClock, Trainer, sparse_names
 from mergewise_export.summary import summary
 from mergewise_export.times import summarise
@@ -65,7 +65,7 @@ def _parser():
     add("--passes", type=_positive, default=10, metavar="N", help="that are measured (default: 10)")
     add("--warmup", type=_positive, default=3, metavar="N", help="passes before them (default: 3)")
     add("--name", help="of the model (default: the factory's)")
-    add("-o", "--output", metavar="FILE", help="default: NAME.yaml; - is standard output")
+    add("-o", "--output", "--out", metavar="PATH", help="a file or FOLDER/ (default: NAME.yaml); - is standard output")
     add("--debug", action="store_true", help="show where an error comes from")
     add("--version", action="version", version=f"mergewise-export {__version__}")
     return parser
@@ -98,7 +98,10 @@ def _json_object(text):
 def _export(options):
     _check_inputs(options)
     name = options.name or options.model.rpartition(":")[2]
-    output = options.output or re.sub(r"[^\w.-]+", "_", name) + ".yaml"
+    output = output_path(options.output, name)
+    if options.output and options.output.endswith("/"):
+        with told_as(UsageError, f"making the folder {options.output}"):
+            os.makedirs(options.output, exist_ok=True)
     _check_output(output)
     # What the user's own code prints must not get into the file.
     with contextlib.redirect_stdout(sys.stderr):

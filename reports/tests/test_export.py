@@ -159,6 +159,13 @@ def test_a_model_in_the_current_folder_is_found_and_the_file_lands_there(tmp_pat
     assert (tmp_path / "Partial.yaml").exists()
 
 
+def test_a_folder_gets_the_file(tmp_path):
+    for flag, name, folder in [("--out", "new", f"{tmp_path}/models/"), ("--output", "again", tmp_path / "models")]:
+        done = export("--model", "export_models:Partial", "--batch", 2, "--input-shape", 8, "--name", name, flag, folder)
+        assert done.returncode == 0, done.stderr
+        assert (tmp_path / "models" / f"{name}.yaml").is_file()
+
+
 MISTAKES = [
     (["nowhere.at:all"], 2, "there is no module 'nowhere'"),
     (["export_models"], 2, "expected package.module:name"),
@@ -179,7 +186,7 @@ MISTAKES = [
     (["export_models:Partial", "--inputs", "export_models:raises"], 2, "(2) failed: ValueError: first line"),
     (["export_models:Partial", "--inputs", "export_models:raises", "--vocab", "5"], 2, "leave one of them out"),
     (["export_models:Partial", "-o", "no/such/folder.yaml"], 2, "there is no folder no/such"),
-    (["export_models:Partial", "-o", "."], 2, "is a folder"),
+    (["export_models:Partial", "-o", "export_models.py/"], 2, "making the folder export_models.py/ failed"),
     (["export_models:Partial", "--input-shape", "1000000000,1000000"], 2, "making 2 inputs of [1000000000, 1000000]"),
     (["export_models:Partial", "--input-shape", "8", "-o", "/dev/full"], 2, "/dev/full: cannot be written"),
     (["export_models:Partial", "--input-shape", "9"], 3, "the forward pass failed: RuntimeError: "),
