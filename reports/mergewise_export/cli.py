@@ -12,7 +12,7 @@ from pathlib import Path
 
 from mergewise_export import __version__, training
 from mergewise_export.errors import ExportError, UsageError, describe, some, told_as
-from mergewise_export.output import output_path
+from mergewise_export.output import InputWatch, output_path
 from mergewise_export.passes import CudaClock, HostClock, Trainer, sparse_names
 from mergewise_export.summary import summary
 from mergewise_export.times import summarise
@@ -105,7 +105,7 @@ def _export(options):
     _check_output(output)
     # What the user's own code prints must not get into the file.
     with contextlib.redirect_stdout(sys.stderr):
-        text, report = _measure(options, name)
+        text, report = _measure(options, name, InputWatch(output))
     try:
         if output == "-":
             sys.stdout.write(text)
@@ -142,7 +142,7 @@ def _check_output(output):
         raise UsageError(f"{output}: cannot be written: permission denied")
 
 
-def _measure(options, name):
+def _measure(options, name, input_watch):
     """The file's text, and a function that makes the summary once it is known where the file is."""
     torch = training.import_torch(options.threads)
     device = training.choose_device(torch, options.device)
@@ -154,6 +154,7 @@ def _measure(options, name):
     trainer = Trainer(torch, model, inputs, loss, clock)
     for _ in range(options.warmup):
         trainer.run()
+    input_watch.check(*options.kwargs.values())
     trainer.watch()
     passes = []
     for _ in range(options.passes):

@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where the model file goes."""
+"""Where the model file goes, and where it must not."""
 
 from __future__ import annotations
 
 import os
 import re
+import sys
+from types import ModuleType
+
+from mergewise_export.errors import UsageError
 
 
 def output_path(given: str | None, name: str) -> str:
@@ -13,3 +17,36 @@ def output_path(given: str | None, name: str) -> str:
     if given and given != "-" and (given.endswith("/") or os.path.isdir(given)):
         return os.path.join(given, file)
     return given or file
+
+
+class InputWatch:
+    """Notices when the output is a file that the user's code consists of or opens, such as its config."""
+
+    def __init__(self, output: str) -> None:
+        self._output = output
+        self._exists = output != "-" and os.path.isfile(output)
+        self._opened = False
+        if self._exists:
+            self._status = os.stat(output)
+            sys.addaudithook(self._on_event)
+
+    def check(self, *named: object) -> None:
+        """Throws UsageError if so. `named` may be paths too: not every library opens its files through Python."""
+        if not self._exists:
+            return
+        # A module that comes from its cached byte code is never opened.
+        modules = [vars(module).get("__file__") for module in list(sys.modules.values()) if type(module) is ModuleType]
+        if self._opened or any(map(self._is_output, [*named, *modules])):
+            raise UsageError(f"{self._output}: is a file that the model is made from: name another one with --output")
+
+    def _on_event(self, event: str, arguments: tuple[object, ...]) -> None:
+        if event == "open" and self._is_output(arguments[0]):
+            self._opened = True
+
+    def _is_output(self, path: object) -> bool:
+        if not isinstance(path, (str, bytes, os.PathLike)):
+            return False
+        try:
+            return os.path.samestat(os.stat(path), self._status)
+        except (OSError, ValueError):
+            return False

@@ -166,6 +166,17 @@ def test_a_folder_gets_the_file(tmp_path):
         assert (tmp_path / "models" / f"{name}.yaml").is_file()
 
 
+@pytest.mark.parametrize(("output", "code"), [("mine.py", 2), ("width.yaml", 2), ("older.yaml", 0)])
+def test_the_output_replaces_no_input(tmp_path, output, code):
+    source = "import torch\ndef net(): return torch.nn.Linear(8, int(open('width.yaml').read()))\n"
+    files = {"mine.py": source, "width.yaml": "4", "older.yaml": ""}
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    done = export("--model", "mine:net", "--batch", 2, "--input-shape", 8, "-o", output, folder=tmp_path)
+    assert done.returncode == code, done.stderr
+    assert ((tmp_path / output).read_text() == files[output]) == (code == 2)
+
+
 MISTAKES = [
     (["nowhere.at:all"], 2, "there is no module 'nowhere'"),
     (["export_models"], 2, "expected package.module:name"),
