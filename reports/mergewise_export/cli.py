@@ -16,6 +16,7 @@ from mergewise_export.output import InputWatch, output_path
 from mergewise_export.passes import CudaClock, HostClock, Trainer, sparse_names
 from mergewise_export.summary import summary
 from mergewise_export.times import summarise
+from mergewise_export.tokens import advice_on_tokens
 from mergewise_export.user_model import to_yaml
 
 IMAGES = (3, 224, 224)
@@ -152,8 +153,10 @@ def _measure(options, name, input_watch):
     loss = training.find("--loss", options.loss) if options.loss else training.DefaultLoss(torch)
     clock = CudaClock(torch) if device.type == "cuda" else HostClock()
     trainer = Trainer(torch, model, inputs, loss, clock)
-    for _ in range(options.warmup):
-        trainer.run()
+    got_floats = not options.inputs and options.input_dtype != "long"
+    with advice_on_tokens(torch, model, got_floats=got_floats, has_shape=bool(options.input_shape)):
+        for _ in range(options.warmup):
+            trainer.run()
     input_watch.check(*options.kwargs.values())
     trainer.watch()
     passes = []

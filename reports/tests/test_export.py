@@ -178,6 +178,7 @@ def test_the_output_replaces_no_input(tmp_path, output, code):
 
 
 MISTAKES = [
+    (["export_models:Tied"], 3, "add --input-dtype long --vocab 50 --input-shape 128"),
     (["nowhere.at:all"], 2, "there is no module 'nowhere'"),
     (["export_models"], 2, "expected package.module:name"),
     (["export_models:missing"], 2, "export_models has no 'missing'"),

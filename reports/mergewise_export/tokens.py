@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Advice for a model that takes token ids, but was given random floats."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from mergewise_export.errors import PassError
+
+
+@contextmanager
+def advice_on_tokens(torch: Any, model: Any, *, got_floats: bool, has_shape: bool) -> Iterator[None]:
+    """Adds the flags to a failed forward pass. Such a model can fail on the shape before it reaches its embedding."""
+    try:
+        yield
+    except PassError as error:
+        tables = (torch.nn.Embedding, torch.nn.EmbeddingBag)
+        sizes = [module.num_embeddings for module in model.modules() if isinstance(module, tables)]
+        if not (got_floats and sizes and str(error).startswith("the forward pass")):
+            raise
+        # By custom the tokens' table is defined before that of the positions, which can be the larger one.
+        flags = f"--input-dtype long --vocab {sizes[0]}"
+        if not has_shape:
+            flags += " --input-shape 128 (the tokens of a sample)"
+        raise PassError(f"{error}; the model has an embedding: if it takes token ids, add {flags}") from error
