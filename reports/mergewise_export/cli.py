@@ -17,7 +17,7 @@ from mergewise_export.passes import CudaClock, HostClock, Trainer, sparse_names
 from mergewise_export.summary import summary
 from mergewise_export.times import summarise
 from mergewise_export.tokens import advice_on_tokens
-from mergewise_export.user_model import to_yaml
+from mergewise_export.user_model import check_name, to_yaml
 
 IMAGES = (3, 224, 224)
 # Inputs, targets and the factory's weights are the same at every call.
@@ -99,6 +99,7 @@ def _json_object(text):
 def _export(options):
     _check_inputs(options)
     name = options.name or options.model.rpartition(":")[2]
+    check_name(name, "--name")
     output = output_path(options.output, name)
     if options.output and options.output.endswith("/"):
         with told_as(UsageError, f"making the folder {options.output}"):
@@ -158,6 +159,9 @@ def _measure(options, name, input_watch):
         for _ in range(options.warmup):
             trainer.run()
     input_watch.check(*options.kwargs.values())
+    for tensor, parameter in model.named_parameters():
+        if parameter.grad is not None:
+            check_name(tensor, "parameter")
     trainer.watch()
     passes = []
     for _ in range(options.passes):

@@ -4,8 +4,16 @@
 import json
 import re
 
+from mergewise_export.errors import UsageError
+
 _PLAIN = re.compile(r"[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z0-9_]+)*")
 _WORDS = {"null", "true", "false", "yes", "no", "on", "off", "y", "n"}
+
+
+def check_name(name: str, what: str) -> None:
+    """Refuses what the program would refuse to read. A changed name would not be found in training."""
+    if re.search(r"[\x00-\x1f\x7f\ud800-\udfff]", name):
+        raise UsageError(f"{what} {name!r} has characters that are no text, expected a printable name: rename it")
 
 
 def to_yaml(name, batch, source, times, shapes):

@@ -129,6 +129,12 @@ def named_on():
     return model
 
 
+def line_break():
+    model = nn.Sequential()
+    model.add_module("a\nb", nn.Linear(8, 4))
+    return model
+
+
 def all_frozen():
     model = nn.Linear(8, 8)
     for parameter in model.parameters():

@@ -178,6 +178,8 @@ def test_the_output_replaces_no_input(tmp_path, output, code):
 
 
 MISTAKES = [
+    (["export_models:line_break", "--input-shape", "8"], 2, r"parameter 'a\nb.weight' has characters that are no text"),
+    (["export_models:Partial", "--name", "a\tb"], 2, "expected a printable name"),
     (["export_models:Tied"], 3, "add --input-dtype long --vocab 50 --input-shape 128"),
     (["nowhere.at:all"], 2, "there is no module 'nowhere'"),
     (["export_models"], 2, "expected package.module:name"),
