@@ -186,7 +186,7 @@ bool TraceReader::string(std::string& text) {
                                       : event_.name) = std::move(text);
   } else if (in_event() && event_key_ == Field::kProcess) {
     event_.process = std::move(text);
-  } else if ((in_event() && event_key_ == Field::kThread) ||
+  } else if ((in_event() && event_key_ != Field::kNone) || lists_in(Field::kShapes) == 2 ||
              (in_arguments() && argument_key_ != Field::kNone)) {
     // Some versions write numbers as texts.
     double value = 0;

@@ -197,6 +197,8 @@ TEST_F(TorchTrace, ReadsTheFormsOfOlderVersions) {
   replace("\"tid\": 1,", "\"tid\": \"1\",");
   replace("\"tid\": 2,", "\"tid\": \"2\",");
   replace("\"tid\": 7,", "\"tid\": \"stream 7\",");
+  replace("[4, 8]", R"(["4", "8"])");
+  replace("\"dur\": 60,", "\"dur\": \"60\",");
   replace("\"Sequence number\": 5", "\"Sequence number\": \"5\"");
   EXPECT_THAT(ready(import(text).user_model.workload), are_near({100, 110, 340, 340}));
 }
