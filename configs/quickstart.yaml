@@ -9,7 +9,7 @@ name: quickstart
 workloads:
   - {model: resnet50, batch: 64}
 
-# Which merge strategies are compared (see `mergewise list`). Options go like this: {ddp: {cap_bytes: 26214400}}.
+# Which merge strategies are compared (see `mergewise list`). Options go like this: {ddp: {cap_bytes: 25MiB}}.
 strategies: [wfbp, single, ddp, mg_wfbp, optimal]
 
 # How gradients are compressed before they are sent. none: not at all.

@@ -8,19 +8,18 @@
 #include "bench/app/rank_options.hpp"
 #include "bench/backend/backend.hpp"
 #include "bench/config/run_config.hpp"
+#include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/device_rules.hpp"
 #include "bench/prepare/load_workloads.hpp"
+#include "bench/prepare/unit_notes.hpp"
 #include "bench/result/output.hpp"
 #include "bench/session/calibration_session.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
-#include <array>
-#include <charconv>
-#include <cmath>
 #include <memory>
 #include <set>
 
@@ -47,25 +46,12 @@ struct CalibrateArguments {
 
 // "256MiB", "4096".
 Bytes parse_bytes(const std::string& text) {
-  constexpr std::array<std::pair<std::string_view, double>, 8> kUnits{{{"", 1},
-                                                                       {"B", 1},
-                                                                       {"KiB", 1024.0},
-                                                                       {"MiB", 1048576.0},
-                                                                       {"GiB", 1073741824.0},
-                                                                       {"KB", 1e3},
-                                                                       {"MB", 1e6},
-                                                                       {"GB", 1e9}}};
-  double number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [rest, error] = std::from_chars(text.data(), end, number);
-  if (error == std::errc{} && std::isfinite(number)) {
-    const std::string_view suffix(rest, static_cast<std::size_t>(end - rest));
-    for (const auto& [name, size] : kUnits) {
-      const double bytes = number * size;
-      if (suffix == name && bytes >= 4 && bytes <= static_cast<double>(kLargest)) {
-        return static_cast<Bytes>(bytes) / 4 * 4;
-      }
-    }
+  try {
+    const double bytes = parse_quantity(text, KeyUnit::kBytes).value_or(0);
+    if (bytes >= 4 && bytes <= static_cast<double>(kLargest))
+      return static_cast<Bytes>(bytes) / 4 * 4;
+  } catch (const InputError& error) {
+    throw InputError(fmt::format("--largest: {}", error.what()));
   }
   throw InputError(fmt::format(
       "--largest {}: expected a size of 4 bytes to 16GiB, such as 256MiB (B, KiB, MiB, GiB, KB, MB "
@@ -129,6 +115,8 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
   check_device(arguments.device);
   const CalibrationRequest request = request_of(arguments);
   const RankIdentity identity = identity_of(arguments.rank);
+  if (identity.rank == 0 && !local_launch())
+    print_notes(accelerator_notes(arguments.network.accelerator));
   const NetworkOptions network = network_of(arguments.rank, NetworkOptions{}.deadline_ns);
   const std::filesystem::path folder = request.out.parent_path();
   if (identity.rank == 0) {

@@ -4,6 +4,7 @@
 #include "bench/app/describe.hpp"
 #include "bench/app/measure_layers.hpp"
 #include "bench/prepare/data_folder.hpp"
+#include "bench/prepare/unit_notes.hpp"
 #include "workloads/workload.hpp"
 
 #include <CLI/CLI.hpp>
@@ -31,6 +32,7 @@ bool is_file(const std::string& model) {
 UserModel load(const DescribeArguments& arguments) {
   if (is_file(arguments.model)) return load_user_model(arguments.model);
   Model model = build_model(arguments.model, arguments.sizes);
+  print_notes(accelerator_notes(arguments.accelerator));
   Workload workload = make_workload(model, arguments.batch,
                                     load_accelerator(arguments.accelerator, accelerators_folder()));
   return {std::move(model), std::move(workload)};

@@ -3,12 +3,11 @@
 
 #include "bench/config/run_config.hpp"
 #include "bench/core/error.hpp"
+#include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
-
-#include <charconv>
 
 namespace mergewise {
 
@@ -20,19 +19,20 @@ void add_link_option(CLI::App& command, std::string& link) {
 std::optional<LinkModel> parse_link(const std::string& text) {
   if (text.empty()) return std::nullopt;
   using Limits = RunConfig::Link;
-  LinkModel link;
-  const char* const end = text.data() + text.size();
-  const auto first = std::from_chars(text.data(), end, link.a_us);
-  if (first.ec == std::errc{} && first.ptr != end && *first.ptr == ',') {
-    const auto second = std::from_chars(first.ptr + 1, end, link.gbps);
-    const bool sound = second.ec == std::errc{} && second.ptr == end && link.a_us >= 0 &&
-                       link.a_us <= Limits::kMostUs && link.gbps >= Limits::kLeastGbps &&
-                       link.gbps <= Limits::kMostGbps;
-    if (sound) return link;
+  if (const std::size_t comma = text.find(','); comma != std::string::npos) {
+    try {
+      const LinkModel link{parse_quantity(text.substr(0, comma), KeyUnit::kUs).value_or(-1),
+                           parse_quantity(text.substr(comma + 1), KeyUnit::kGbps).value_or(-1)};
+      const bool sound = link.a_us >= 0 && link.a_us <= Limits::kMostUs &&
+                         link.gbps >= Limits::kLeastGbps && link.gbps <= Limits::kMostGbps;
+      if (sound) return link;
+    } catch (const InputError& error) {
+      throw InputError(fmt::format("--link A_US,GBPS: {}", error.what()));
+    }
   }
   throw InputError(fmt::format(
       "--link {}: expected A_US,GBPS, the start-up in microseconds (0 to {}) and the rate in 1e9 "
-      "bit/s ({} to {}), such as 50,10",
+      "bit/s ({} to {}), such as 50,10 or 3ms,1GBps",
       excerpt(text), Limits::kMostUs, Limits::kLeastGbps, Limits::kMostGbps));
 }
 

@@ -9,6 +9,7 @@
 #include "bench/app/rank_options.hpp"
 #include "bench/app/recommendation.hpp"
 #include "bench/app/report_option.hpp"
+#include "bench/prepare/unit_notes.hpp"
 #include "bench/result/output.hpp"
 #include "bench/session/ranking.hpp"
 #include "bench/session/run_session.hpp"
@@ -119,6 +120,8 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config, const Session
 ExitCode recommend_here(const RecommendArguments& arguments) {
   const NetworkOptions network = network_of(arguments.rank, RunConfig{}.deadline_ns);
   const RankIdentity identity = identity_of(arguments.rank);
+  if (identity.rank == 0 && !local_launch())
+    print_notes(accelerator_notes(arguments.network.accelerator));
   const bool alone = is_alone(identity);
   const int ranks = alone ? arguments.rank.ranks.value_or(kDefaultRanks) : identity.size;
   if (ranks < 2) {

@@ -11,6 +11,7 @@
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/device_rules.hpp"
 #include "bench/prepare/shipped_configs.hpp"
+#include "bench/prepare/unit_notes.hpp"
 #include "bench/prepare/vocabulary.hpp"
 #include "bench/ranges/ranges.hpp"
 #include "bench/result/output.hpp"
@@ -83,6 +84,7 @@ ExitCode run(const RunArguments& arguments) {
   // Before anything starts, so that a missing device or a wrong model or profile is one message and
   // no rank waits for another.
   check_back_end(config);
+  if (speaks) print_notes(accelerator_notes(config.compute.accelerator));
   const auto workloads =
       load_workloads(config, !arguments.compressors.empty() || root.find("compressors"));
   check_device_rules(config);  // Profiles may have brought compressors.

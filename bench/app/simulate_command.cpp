@@ -5,6 +5,7 @@
 #include "bench/app/report_option.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/shipped_configs.hpp"
+#include "bench/prepare/unit_notes.hpp"
 #include "bench/prepare/vocabulary.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/result_folder.hpp"
@@ -38,6 +39,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     config.compressors = parse_compressors(arguments.compressors);
     config.own_compressors = false;
   }
+  for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
   const Simulation simulation = load_simulation(config);
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/config/choices.hpp"
 
+#include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -17,7 +18,10 @@ bool contains(const std::vector<std::string>& words, const std::string& word) {
 
 OptionValue option_value(const Node& node) {
   const std::string& text = node.text();
-  return node.quoted() ? OptionValue(text) : parse_value(text);
+  OptionValue value = parse_value(text);
+  // This refuses quotes and leading zeros, as everywhere in a file.
+  if (!std::holds_alternative<std::string>(value)) (void)node.as_number(-1.7e308, 1.7e308);
+  return value;
 }
 
 }  // namespace
@@ -42,7 +46,10 @@ Options read_options(const Node& node, const std::string& owner,
     Options given;
     given.set(name, known ? option_value(value) : OptionValue());
     try {
-      options.set(name, resolve(specs, given).values().at(name));
+      const OptionValue checked = resolve(specs, given).values().at(name);
+      const bool has_unit =
+          may_have_unit(value.text()) && !std::holds_alternative<std::string>(checked);
+      options.set(name, has_unit ? value.text() : checked);
     } catch (const InputError& error) {
       (known ? value : key).fail(owner + ": " + error.what());
     }

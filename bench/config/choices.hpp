@@ -17,8 +17,9 @@ namespace mergewise {
 [[nodiscard]] std::string one_of(const Node& node, std::string_view kind,
                                  const std::vector<std::string>& choices);
 
-/// What a map gives of these options, checked, in the types of the specs; every error names the
-/// place. `owner` is whose they are, for messages: "strategy 'ddp'".
+/// What a map gives of these options, checked, in the types of the specs (but a number with a unit
+/// stays as it was typed, for notes on it); every error names the place. `owner` is whose they are,
+/// for messages: "strategy 'ddp'".
 [[nodiscard]] Options read_options(const Node& node, const std::string& owner,
                                    const std::vector<OptionSpec>& specs);
 

@@ -39,6 +39,7 @@ void TreeBuilder::scalar(Place place, std::string text, bool quoted) {
   if (expects_key()) {
     value.value = &*document_->keys.insert(std::move(text)).first;
   } else {
+    if (may_have_unit(text)) value.unit = unit_of_open_key();
     value.value = &document_->texts.emplace_back(std::move(text));
   }
   add(value);
@@ -79,6 +80,16 @@ Node TreeBuilder::finish() {
 
 bool TreeBuilder::expects_key() const {
   return !open_.empty() && open_.back().is_map && (children_.size() - open_.back().first) % 2 == 0;
+}
+
+// The entries of a list have the unit of the list's key.
+KeyUnit TreeBuilder::unit_of_open_key() const {
+  std::size_t end = children_.size();
+  for (auto open = open_.rbegin(); open != open_.rend(); ++open) {
+    if (open->is_map) return unit_of_key(children_[end - 1].text());
+    end = open->first;
+  }
+  return KeyUnit::kNone;
 }
 
 void TreeBuilder::add(Node::Data value) {

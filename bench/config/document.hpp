@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/config/node.hpp"
+#include "bench/core/quantity.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -65,6 +66,7 @@ class TreeBuilder {
 
   void start(Place place, bool is_map);
   [[nodiscard]] bool expects_key() const;
+  [[nodiscard]] KeyUnit unit_of_open_key() const;
   void add(Node::Data value);
   [[nodiscard]] NodeMap take_map(std::size_t first);
   void refuse_duplicates(const NodeMap& map) const;
@@ -96,6 +98,7 @@ struct Node::Data {
   std::variant<std::monostate, const std::string*, const detail::NodeList*, const detail::NodeMap*>
       value;
   bool quoted = false;
+  KeyUnit unit = KeyUnit::kNone;  ///< of its key, where the text may have a unit of its own
 };
 
 }  // namespace mergewise

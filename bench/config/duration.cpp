@@ -1,41 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/config/run_config.hpp"
+#include "bench/core/error.hpp"
+#include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
 
-#include <array>
-#include <charconv>
-#include <cmath>
-
 namespace mergewise {
-namespace {
-
-struct Unit {
-  std::string_view name;
-  Nanoseconds size;
-};
-constexpr std::array<Unit, 5> kUnits{
-    {{"", 1e9}, {"ms", 1e6}, {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}}};
-constexpr Nanoseconds kLongest = 10000 * 3600e9;
-
-}  // namespace
 
 Nanoseconds parse_duration(const std::string& text) {
-  double number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [rest, error] = std::from_chars(text.data(), end, number);
-  if (error == std::errc{} && std::isfinite(number)) {
-    const std::string_view suffix(rest, static_cast<std::size_t>(end - rest));
-    for (const Unit& unit : kUnits) {
-      const Nanoseconds duration = number * unit.size;
-      if (suffix == unit.name && duration > 0 && duration <= kLongest) return duration;
-    }
+  constexpr Nanoseconds kLongest = 10000 * 3600e9;
+  Nanoseconds duration = 0;
+  try {
+    duration = parse_quantity(text, KeyUnit::kNs).value_or(0) * (may_have_unit(text) ? 1 : 1e9);
+  } catch (const InputError&) {
+    duration = 0;  // The message below names the units too.
   }
-  throw InputError(fmt::format(
-      "'{}' is not a duration, expected a number above 0 with ms, s, m or h, such as 150s or "
-      "1.5h, and at most 10000h",
-      excerpt(text)));
+  if (duration > 0 && duration <= kLongest) return duration;
+  throw InputError(
+      fmt::format("'{}' is not a duration, expected a number above 0 with ns, us, ms, s, m or h, "
+                  "such as 150s or "
+                  "1.5h, and at most 10000h",
+                  excerpt(text)));
 }
 
 }  // namespace mergewise

@@ -2,6 +2,7 @@
 #include "bench/config/node.hpp"
 
 #include "bench/config/document.hpp"
+#include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -26,19 +27,21 @@ const char* describe(Node::Kind kind) {
   return "?";
 }
 
+// Leading zeros mean octal to some YAML readers, so they mean nothing to us.
+bool has_leading_zero(std::string_view text) {
+  if (!text.empty() && text.front() == '-') text.remove_prefix(1);
+  return text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9';
+}
+
 // "'12abc' is not valid here" for a scalar, "a list is not valid here" for the rest.
 [[noreturn]] void unexpected(const Node& node, const std::string& expected) {
   const std::string what =
       node.is_scalar()
           ? fmt::format("{}'{}'", node.quoted() ? "the text " : "", excerpt(node.text()))
           : std::string(describe(node.kind()));
-  node.fail(fmt::format("{} is not valid here, expected {}", what, expected));
-}
-
-// Leading zeros mean octal to some YAML readers, so they mean nothing to us.
-bool has_leading_zero(std::string_view text) {
-  if (!text.empty() && text.front() == '-') text.remove_prefix(1);
-  return text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9';
+  const bool padded = node.is_scalar() && has_leading_zero(node.text());
+  node.fail(fmt::format("{} is not valid here, expected {}{}", what, expected,
+                        padded ? " (a leading zero means octal to some readers)" : ""));
 }
 
 template <typename Number>
@@ -50,15 +53,23 @@ std::optional<Number> whole_text_as(std::string_view text) {
   return number;
 }
 
-std::optional<double> number_of(const Node& node) {
+std::optional<double> number_of(const Node& node, KeyUnit unit) {
+  // JSON has no other way than quotes to write a unit.
+  if (unit != KeyUnit::kNone) {
+    try {
+      return parse_quantity(node.text(), unit);
+    } catch (const InputError& error) {
+      node.fail(error.what());
+    }
+  }
   if (!node.is_scalar() || node.quoted()) return std::nullopt;
   const auto number = whole_text_as<double>(node.text());
   if (!number || !std::isfinite(*number)) return std::nullopt;
   return number;
 }
 
-std::optional<std::int64_t> integer_of(const Node& node) {
-  const auto number = number_of(node);
+std::optional<std::int64_t> integer_of(const Node& node, KeyUnit unit) {
+  const auto number = number_of(node, unit);
   if (!number) return std::nullopt;
   if (const auto integer = whole_text_as<std::int64_t>(node.text())) return integer;
   constexpr double kTooLarge = 9223372036854775808.0;  // 2^63
@@ -116,15 +127,16 @@ bool Node::as_bool() const {
 }
 
 std::int64_t Node::as_integer(std::int64_t minimum, std::int64_t maximum) const {
-  const auto integer = integer_of(*this);
+  const auto integer = integer_of(*this, data_->unit);
   if (!integer || *integer < minimum || *integer > maximum) {
-    unexpected(*this, integer_range(minimum, maximum));
+    const bool huge = !integer && number_of(*this, data_->unit) > 9e18;
+    unexpected(*this, integer_range(minimum, maximum) + (huge ? " (it is too large)" : ""));
   }
   return *integer;
 }
 
 double Node::as_number(double minimum, double maximum) const {
-  const auto number = number_of(*this);
+  const auto number = number_of(*this, data_->unit);
   if (!number || *number < minimum || *number > maximum) {
     unexpected(*this, number_range(minimum, maximum));
   }

@@ -38,7 +38,8 @@ class Node {
   [[nodiscard]] bool quoted() const;  ///< a scalar that was quoted is a word, never a number
   [[nodiscard]] std::string as_string() const;  ///< any scalar
   [[nodiscard]] bool as_bool() const;           ///< true | false
-  /// Decimal; 1e6 is an integer too.
+  /// Decimal; 1e6 is an integer too. Where the key's name says a unit, numbers may have another one
+  /// of that kind (25MiB, 10us), and are given in the key's.
   [[nodiscard]] std::int64_t as_integer(std::int64_t minimum = INT64_MIN,
                                         std::int64_t maximum = INT64_MAX) const;
   [[nodiscard]] double as_number(double minimum,

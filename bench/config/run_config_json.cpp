@@ -23,7 +23,8 @@ json choice_json(const ChoiceConfig& choice) {
   if (choice.options.values().empty()) return choice.id;
   json options = json::object();
   for (const auto& [name, value] : choice.options.values()) {
-    std::visit([&options, &key = name](const auto& held) { options[key] = held; }, value);
+    std::visit([&options, &key = name](const auto& held) { options[key] = held; },
+               in_own_unit(name, value));
   }
   return {{choice.id, options}};
 }

@@ -2,6 +2,7 @@
 #include "bench/core/options.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -36,8 +37,10 @@ std::string expected_text(const OptionSpec& spec) {
 }
 
 [[noreturn]] void reject(const OptionSpec& spec, const OptionValue& value) {
-  throw InputError(fmt::format("option '{}' is '{}', expected {}", spec.name, to_string(value),
-                               expected_text(spec)));
+  const auto* number = std::get_if<double>(&value);
+  const bool huge = number != nullptr && *number > 9.0e18;
+  throw InputError(fmt::format("option '{}' is '{}', expected {}{}", spec.name, to_string(value),
+                               expected_text(spec), huge ? " (it is too large)" : ""));
 }
 
 bool is_choice(const OptionSpec& spec, const std::string& word) {
@@ -61,7 +64,17 @@ bool Options::is_word(const std::string& name, std::string_view value) const {
   return word != nullptr && *word == value;
 }
 
-OptionValue checked_value(const OptionSpec& spec, const OptionValue& value) {
+OptionValue in_own_unit(const std::string& name, const OptionValue& value) {
+  const auto* word = std::get_if<std::string>(&value);
+  if (word == nullptr || !may_have_unit(*word)) return value;
+  const auto number = parse_quantity(*word, unit_of_key(name));
+  if (!number) return value;
+  // Options count bytes or nanoseconds, of which parts mean nothing.
+  return std::abs(*number) < 9.0e18 ? OptionValue(std::int64_t{std::llround(*number)}) : *number;
+}
+
+OptionValue checked_value(const OptionSpec& spec, const OptionValue& given) {
+  const OptionValue value = in_own_unit(spec.name, given);
   if (const auto* word = std::get_if<std::string>(&value)) {
     if (!is_choice(spec, *word)) reject(spec, value);
     return value;

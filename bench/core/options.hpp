@@ -52,9 +52,13 @@ class Options {
   std::map<std::string, OptionValue> values_;
 };
 
+/// A word such as 25MiB as a number of the unit that the option's name says; any other value as it
+/// is. Throws InputError for a wrong unit.
+[[nodiscard]] OptionValue in_own_unit(const std::string& name, const OptionValue& value);
+
 /// Checks one value against its spec and gives it the spec's type (an integer is a fine double).
 /// Throws InputError: wrong type, out of range, not a valid choice.
-[[nodiscard]] OptionValue checked_value(const OptionSpec& spec, const OptionValue& value);
+[[nodiscard]] OptionValue checked_value(const OptionSpec& spec, const OptionValue& given);
 
 /// `given` checked, completed with defaults. Throws InputError for a name no spec has (with the
 /// valid names).

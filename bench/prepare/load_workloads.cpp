@@ -5,6 +5,7 @@
 #include "bench/plan/time_model.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/data_folder.hpp"
+#include "bench/prepare/workload_profile.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
@@ -167,7 +168,9 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, bool compressors_n
   config.compressors.clear();
   std::set<std::string> labels;
   for (LoadedWorkload& loaded : workloads) {
-    loaded.cases = cases_of(loaded.profile, config.strategies, named);
+    Profile whole = loaded.profile;
+    whole.tensors = times_of(loaded.workload).tensors;
+    loaded.cases = cases_of(whole, config.strategies, named);
     for (const ChoiceConfig& strategy : loaded.cases->strategies) {
       (void)resolve(make_strategy(strategy.id)->options(), strategy.options);  // throws early
     }

@@ -2,6 +2,7 @@
 #include "bench/prepare/profile_cases.hpp"
 
 #include "bench/prepare/compressor_choice.hpp"
+#include "bench/prepare/unit_notes.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <set>
@@ -34,6 +35,8 @@ ProfileCases cases_of(const Profile& profile, const std::vector<ChoiceConfig>& s
     }
     for (const auto& [name, value] : strategy.options.values()) options.set(name, value);
     cases.strategies.push_back({strategy.id, options});
+    for (std::string& note : cap_notes(cases.strategies.back(), profile.tensors))
+      cases.notes.push_back(std::move(note));
   }
   for (const auto& [name, value] : profile.options.values()) {
     if (used.contains(name)) continue;

@@ -15,7 +15,7 @@ namespace mergewise {
 struct ProfileCases {
   std::vector<ChoiceConfig> strategies;   ///< as many as were given, in their order
   std::vector<ChoiceConfig> compressors;  ///< at least one, each once
-  std::vector<std::string> notes;         ///< what of the profile is ignored
+  std::vector<std::string> notes;         ///< what of the profile is ignored, and doubtful caps
 };
 
 /// What is given beats the profile. Strategies get those of its options that they know, compressors

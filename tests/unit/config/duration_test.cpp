@@ -14,6 +14,7 @@ using ::testing::ThrowsMessage;
 
 TEST(Duration, ReadsEveryUnit) {
   EXPECT_EQ(parse_duration("500ms"), 500e6);
+  EXPECT_EQ(parse_duration("10 us"), 10e3);
   EXPECT_EQ(parse_duration("150s"), 150e9);
   EXPECT_EQ(parse_duration("10m"), 600e9);
   EXPECT_EQ(parse_duration("2h"), 7200e9);
@@ -27,8 +28,8 @@ TEST(Duration, TakesAPlainNumberForSeconds) {
 }
 
 TEST(Duration, RefusesAllElse) {
-  for (const char* text : {"", "s", "10 s", " 10s", "10S", "10d", "10min", "10ss", "-5s", "0s", "0",
-                           "nan", "inf", "infs", "nans", "1e999s", "10001h", "5s5", "0x5s"}) {
+  for (const char* text : {"", "s", " 10s", "10S", "10d", "10min", "10ss", "-5s", "0s", "0", "nan",
+                           "inf", "infs", "nans", "1e999s", "10001h", "5s5", "0x5s"}) {
     SCOPED_TRACE(text);
     EXPECT_THAT([&] { (void)parse_duration(text); },
                 ThrowsMessage<InputError>(AllOf(HasSubstr(fmt::format("'{}'", text)),
