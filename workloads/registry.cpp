@@ -51,7 +51,7 @@ std::vector<std::string> model_ids() {
 
 Model build_model(const std::string& id, const ModelArguments& arguments) {
   for (const Entry& entry : kModels) {
-    if (id == entry.id) {
+    if (as_id(id) == entry.id) {
       return entry.build(arguments);
     }
   }

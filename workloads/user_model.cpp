@@ -101,7 +101,7 @@ TimesKind times_kind_from(const Node& node) {
   std::vector<std::string> names;
   for (const TimesKind kind : {TimesKind::kMeasured, TimesKind::kModelled, TimesKind::kGiven}) {
     names.emplace_back(name_of(kind));
-    if (node.as_string() == names.back()) {
+    if (as_id(node.text()) == names.back()) {
       return kind;
     }
   }

@@ -71,7 +71,7 @@ class LayerReader {
  private:
   static LayerKind kind_from(const Node& node) {
     const std::vector<std::string>& names = layer_kind_names();
-    const auto found = std::find(names.begin(), names.end(), node.as_string());
+    const auto found = std::find(names.begin(), names.end(), spelled_as(node.text(), names));
     if (found == names.end()) {
       node.fail(unknown_name("kind of layer", node.as_string(), names));
     }

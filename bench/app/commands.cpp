@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/app/commands.hpp"
 
+#include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
 #include "bench/result/output.hpp"
 
@@ -8,6 +9,7 @@
 
 #include <cstdio>
 #include <exception>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -48,9 +50,14 @@ ExitCode run_action(const Action& action) {
   }
 }
 
-// CLI11 reads integers as C does, where a padded 032 is octal.
-void read_integers_as_decimal(CLI::App& command) {
+// Words count in any case. CLI11 reads integers as C does, where a padded 032 is octal.
+void read_as_typed(CLI::App& command) {
+  const std::set<std::string> words{"KIND",       "paper",     "--format",
+                                    "--device",   "--buffers", "--collectives",
+                                    "--variants", "--nvtx",    "--export"};
   for (CLI::Option* option : command.get_options()) {
+    if (words.contains(option->get_name()))
+      option->transform([](const std::string& word) { return as_id(word); });
     const std::string type = option->get_type_name();
     if (!type.starts_with("INT") && !type.starts_with("UINT")) continue;
     option->transform([](std::string text) {
@@ -60,7 +67,7 @@ void read_integers_as_decimal(CLI::App& command) {
       return text;
     });
   }
-  for (CLI::App* below : command.get_subcommands({})) read_integers_as_decimal(*below);
+  for (CLI::App* below : command.get_subcommands({})) read_as_typed(*below);
 }
 
 }  // namespace
@@ -101,7 +108,7 @@ int run_program(int argc, const char* const* argv) {
   add_recommend_command(app, action);
   add_reproduce_command(app, action);
   add_simulate_command(app, action);
-  read_integers_as_decimal(app);
+  read_as_typed(app);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

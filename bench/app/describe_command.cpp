@@ -3,6 +3,8 @@
 #include "bench/app/commands.hpp"
 #include "bench/app/describe.hpp"
 #include "bench/app/measure_layers.hpp"
+#include "bench/config/choices.hpp"
+#include "bench/core/text.hpp"
 #include "bench/prepare/data_folder.hpp"
 #include "bench/prepare/unit_notes.hpp"
 #include "workloads/workload.hpp"
@@ -25,8 +27,10 @@ struct DescribeArguments {
 };
 
 bool is_file(const std::string& model) {
-  const std::string extension = std::filesystem::path(model).extension().string();
-  return extension == ".yaml" || extension == ".yml" || extension == ".json";
+  const std::vector<std::string> ids = model_ids();
+  if (std::find(ids.begin(), ids.end(), as_id(model)) != ids.end()) return false;
+  std::error_code ignored;
+  return names_a_file(model) || std::filesystem::is_regular_file(model, ignored);
 }
 
 UserModel load(const DescribeArguments& arguments) {

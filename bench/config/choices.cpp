@@ -28,7 +28,7 @@ OptionValue option_value(const Node& node) {
 
 std::string one_of(const Node& node, std::string_view kind,
                    const std::vector<std::string>& choices) {
-  const std::string text = node.as_string();
+  std::string text = spelled_as(node.text(), choices);
   if (!contains(choices, text)) node.fail(unknown_name(kind, text, choices));
   return text;
 }
@@ -37,7 +37,9 @@ Options read_options(const Node& node, const std::string& owner,
                      const std::vector<OptionSpec>& specs) {
   Options options;
   for (const auto& [key, value] : node.as_map()) {
-    const std::string name = key.text();
+    const std::string name = as_id(key.text());
+    if (options.contains(name))
+      key.fail(fmt::format("{}: option '{}' is given twice; keep one", owner, name));
     const bool known = std::any_of(specs.begin(), specs.end(),
                                    [&](const OptionSpec& spec) { return spec.name == name; });
     if (known && !value.is_scalar()) {
@@ -72,12 +74,19 @@ std::vector<std::string> yaml_ids(const std::filesystem::path& folder, std::stri
   return ids;
 }
 
+bool names_a_file(const std::string& word) {
+  const std::string extension = as_id(std::filesystem::path(word).extension().string());
+  return extension == ".yaml" || extension == ".yml" || extension == ".json" ||
+         word.find('/') != std::string::npos;
+}
+
 std::filesystem::path yaml_file(const std::string& id, const std::filesystem::path& folder,
                                 std::string_view kind) {
-  if (std::filesystem::path(id).extension() == ".yaml") return id;
+  if (names_a_file(id)) return id;
   const std::vector<std::string> ids = yaml_ids(folder, kind);
-  if (!contains(ids, id)) throw InputError(unknown_name(kind, id, ids));
-  return folder / (id + ".yaml");
+  const std::string known = spelled_as(id, ids);
+  if (!contains(ids, known)) throw InputError(unknown_name(kind, id, ids));
+  return folder / (known + ".yaml");
 }
 
 }  // namespace mergewise

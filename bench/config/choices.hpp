@@ -12,8 +12,8 @@
 
 namespace mergewise {
 
-/// The node's text, which must be one of the choices: throws InputError with them and the node's
-/// place else. `kind` is what the message calls them, as below: "cluster".
+/// The choice that the node's text is, in any case and with '-' for '_': throws InputError with
+/// them and the node's place else. `kind` is what the message calls them, as below: "cluster".
 [[nodiscard]] std::string one_of(const Node& node, std::string_view kind,
                                  const std::vector<std::string>& choices);
 
@@ -28,7 +28,11 @@ namespace mergewise {
 [[nodiscard]] std::vector<std::string> yaml_ids(const std::filesystem::path& folder,
                                                 std::string_view kind);
 
-/// The file of `id` in the folder; a path that ends in .yaml is its own. Throws InputError with the
+/// Whether a word is a path rather than an id: it has a slash, or ends in .yaml, .yml or .json in
+/// any case.
+[[nodiscard]] bool names_a_file(const std::string& word);
+
+/// The file of `id` in the folder; a path is its own. Throws InputError with the
 /// ids that exist.
 [[nodiscard]] std::filesystem::path yaml_file(const std::string& id,
                                               const std::filesystem::path& folder,

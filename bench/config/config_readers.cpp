@@ -148,8 +148,7 @@ std::vector<WorkloadConfig> read_workloads(const Node& node, const std::filesyst
 
 std::string id_or_file(const Node& node, std::string_view kind, const std::vector<std::string>& ids,
                        const std::filesystem::path& folder) {
-  return node.as_string().ends_with(".yaml") ? existing_file(node, folder).string()
-                                             : one_of(node, kind, ids);
+  return names_a_file(node.text()) ? existing_file(node, folder).string() : one_of(node, kind, ids);
 }
 
 }  // namespace mergewise::detail

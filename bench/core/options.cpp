@@ -76,8 +76,8 @@ OptionValue in_own_unit(const std::string& name, const OptionValue& value) {
 OptionValue checked_value(const OptionSpec& spec, const OptionValue& given) {
   const OptionValue value = in_own_unit(spec.name, given);
   if (const auto* word = std::get_if<std::string>(&value)) {
-    if (!is_choice(spec, *word)) reject(spec, value);
-    return value;
+    if (!is_choice(spec, as_id(*word))) reject(spec, value);
+    return as_id(*word);
   }
   const auto* integer = std::get_if<std::int64_t>(&value);
   const double number =
@@ -129,7 +129,7 @@ std::pair<std::string, OptionValue> parse_assignment(std::string_view text) {
   if (split == std::string_view::npos || split == 0) {
     throw InputError(fmt::format("option '{}' is not of the form name=value", text));
   }
-  return {std::string(text.substr(0, split)), parse_value(text.substr(split + 1))};
+  return {as_id(text.substr(0, split)), parse_value(text.substr(split + 1))};
 }
 
 std::string to_string(const OptionValue& value) {

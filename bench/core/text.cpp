@@ -99,13 +99,29 @@ std::string shell_word(const std::string& text) {
   return quoted + "'";
 }
 
+std::string as_id(std::string_view word) {
+  std::string id(word);
+  for (char& c : id)
+    c = c == '-' ? '_' : static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return id;
+}
+
+std::string spelled_as(std::string_view word, std::span<const std::string> choices) {
+  if (std::find(choices.begin(), choices.end(), word) != choices.end()) return std::string(word);
+  const std::string id = as_id(word);
+  for (const std::string& choice : choices) {
+    if (as_id(choice) == id) return choice;
+  }
+  return std::string(word);
+}
+
 std::string nearest(std::string_view word, std::span<const std::string> choices) {
   constexpr std::size_t kLongest = 100;  // nobody mistypes more, and the distance costs the product
   if (word.size() > kLongest) return "";
   std::string best;
   std::size_t best_distance = std::max<std::size_t>(2, word.size() / 2) + 1;
   for (const std::string& choice : choices) {
-    const std::size_t distance = edit_distance(word, choice);
+    const std::size_t distance = edit_distance(as_id(word), as_id(choice));
     if (distance < best_distance) {
       best = choice;
       best_distance = distance;

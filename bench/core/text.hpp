@@ -31,6 +31,12 @@ namespace mergewise {
 /// Someone's text as one word of a command that is printed to be pasted into a shell.
 [[nodiscard]] std::string shell_word(const std::string& text);
 
+/// As ids are written: in small letters, with '_' for '-'.
+[[nodiscard]] std::string as_id(std::string_view word);
+
+/// The choice that differs from `word` at most in what as_id() changes; else the word itself.
+[[nodiscard]] std::string spelled_as(std::string_view word, std::span<const std::string> choices);
+
 /// The choice nearest to `word` by edit distance, or "" when none is near enough to be a likely
 /// typing slip.
 [[nodiscard]] std::string nearest(std::string_view word, std::span<const std::string> choices);

@@ -279,7 +279,8 @@ std::map<std::string, CompressorCost> compressor_costs_from(const Node& node) {
   std::map<std::string, CompressorCost> costs;
   for (const auto& [id, cost] : node.as_map()) {
     cost.allow_keys({"compress", "decompress"});
-    costs[id.as_string()] = {read_model(cost.at("compress")), read_model(cost.at("decompress"))};
+    costs[spelled_as(id.text(), compressor_ids())] = {read_model(cost.at("compress")),
+                                                      read_model(cost.at("decompress"))};
   }
   return costs;
 }

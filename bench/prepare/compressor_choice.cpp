@@ -58,7 +58,7 @@ void check_compressor(const ChoiceConfig& compressor) {
 
 ChoiceConfig parse_compressor(const std::string& text) {
   std::size_t end = std::min(text.find(','), text.size());
-  ChoiceConfig compressor{text.substr(0, end), {}};
+  ChoiceConfig compressor{spelled_as(text.substr(0, end), compressor_ids()), {}};
   (void)compressor_options(compressor.id);  // an unknown id is the first thing to say
   while (end < text.size()) {
     const std::size_t begin = end + 1;
@@ -88,7 +88,7 @@ std::vector<ChoiceConfig> parse_compressors(const std::vector<std::string>& text
     complete.push_back(std::move(full));
   };
   for (const std::string& text : texts) {
-    if (text != "all") {
+    if (as_id(text) != "all") {
       add(text);
       continue;
     }

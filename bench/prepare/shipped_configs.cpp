@@ -38,7 +38,8 @@ std::vector<ShippedConfig> shipped_configs() {
 FoundConfig find_config(const std::string& name) {
   if (name.find('/') != std::string::npos) return {name, {}};
   const std::vector<std::string> ids = yaml_ids(configs_folder(), "config");
-  const std::string id = name.ends_with(".yaml") ? name.substr(0, name.rfind('.')) : name;
+  const std::string id =
+      spelled_as(name.ends_with(".yaml") ? name.substr(0, name.rfind('.')) : name, ids);
   const bool shipped = std::find(ids.begin(), ids.end(), id) != ids.end();
   std::error_code ignored;
   for (const std::string& here : {name, name + ".yaml"}) {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a simulation config names, loaded: layer times, networks, and costs of what is no
 // collective.
+#include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
 #include "bench/prepare/data_folder.hpp"
 #include "bench/prepare/load_workloads.hpp"
 #include "bench/prepare/profile_cases.hpp"
@@ -59,7 +61,7 @@ nlohmann::json config_json(const SimulateConfig& config, const GivenCosts& costs
 
 // The same gradients with elements of another size.
 void change_dtype(Profile& profile, const Node& node) {
-  const std::string& wanted = node.text();
+  const std::string wanted = as_id(node.text());
   const Bytes old_size = size_of(profile.grad_dtype);
   for (const DType dtype : {DType::kFloat32, DType::kBfloat16, DType::kFloat16}) {
     if (name_of(dtype) == wanted) profile.grad_dtype = dtype;
@@ -105,7 +107,7 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
   if (!workload.file.empty()) return {from_workload(load_workload(workload, "").workload, "")};
   std::vector<SimulatedWorkload> on_each;
   for (const std::string& accelerator : config.accelerators) {
-    const bool is_path = accelerator.ends_with(".yaml");
+    const bool is_path = names_a_file(accelerator);
     on_each.push_back(
         from_workload(load_workload(workload, accelerator).workload,
                       is_path ? std::filesystem::path(accelerator).stem().string() : accelerator));

@@ -42,7 +42,7 @@ std::vector<std::string> strategy_ids() {
 std::unique_ptr<Strategy> make_strategy(std::string_view id) {
   for (const Factory factory : kFactories) {
     std::unique_ptr<Strategy> strategy = factory();
-    if (strategy->id() == id) return strategy;
+    if (strategy->id() == as_id(id)) return strategy;
   }
   throw InputError(unknown_name("strategy", id, strategy_ids()));
 }

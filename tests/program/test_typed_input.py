@@ -79,3 +79,26 @@ def test_a_peak_rate_without_its_unit_gets_a_note(program, peak, noted):
     for done in (program.run("describe", "resnet18", "--accelerator", "a.yaml"),
                  simulate(program, workloads="[{model: resnet18, batch: 1}]", accelerators="[a.yaml]")):
         assert done.returncode == 0 and ("35 FLOP/s" in done.stderr) == noted, done.stderr
+
+
+def test_ids_count_in_any_case_in_a_config(program):
+    line = "{model: linear, a_ns: 1, b_ns_per_byte: 1}"
+    typed = {"strategies": "[MG-WFBP, {DDP: {Unit: Layer}}]", "clusters": "[Ethernet-10G]", "grad_dtype": "BF16",
+             "workloads": "[{model: ResNet18, batch: 1}]", "accelerators": "[H100]", "compressors": "[TopK]",
+             "compressor_costs": f"{{TOPK: {{compress: {line}, decompress: {line}}}}}"}
+    clean = {key: value.lower().replace("-", "_") for key, value in typed.items()}
+    assert outcome(simulate(program, **typed)) == outcome(simulate(program, **clean))
+
+
+@pytest.mark.parametrize(("typed", "clean"), [
+    ("describe VGG16 --accelerator H100 --format JSON", "describe vgg16 --accelerator h100 --format json"),
+    ("plan --profile p.json --strategy MG-WFBP --compressor None", "plan --profile p.json --strategy mg_wfbp"),
+    ("list Clusters", "list clusters")])
+def test_ids_count_in_any_case_on_the_command_line(program, typed, clean):
+    assert program.run(*typed.split()).stdout == program.run(*clean.split()).stdout != ""
+
+
+@pytest.mark.parametrize("name", ["M.YAML", "plain"])
+def test_a_model_file_may_have_any_name(program, name):
+    Path("M.YAML").rename(name)
+    assert program.run("describe", name).stdout.startswith("tiny")
