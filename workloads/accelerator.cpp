@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads accelerator descriptions (configs/accelerators/*.yaml).
 #include "bench/config/choices.hpp"
+#include "bench/config/file_kind.hpp"
 #include "bench/core/error.hpp"
 #include "workloads/roofline.hpp"
 
@@ -111,6 +112,7 @@ bool same_training(const PublishedThroughput& one, const PublishedThroughput& ot
 }
 
 Accelerator accelerator_from(const Node& root, const std::string& expected_name) {
+  refuse_other_kind(root, "accelerator");
   root.allow_keys({"schema", "name", "description", "arithmetic", "peak_flops", "flops_fraction",
                    "memory_bytes_per_s", "bandwidth_fraction", "achieved", "layer_overhead_ns",
                    "throughput"});

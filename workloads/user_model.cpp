@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads a user's own model: a list of tensors with backward times.
+#include "bench/config/file_kind.hpp"
 #include "bench/config/node.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
@@ -109,6 +110,7 @@ TimesKind times_kind_from(const Node& node) {
 }
 
 void read_head(const Node& root, const std::filesystem::path& file, Workload& workload) {
+  refuse_other_kind(root, "model");
   root.allow_keys({"schema", "name", "batch", "times", "source", "forward_ns", "forward_us",
                    "forward_ms", "tensors", "input_shape", "layers"});
   const Node schema = root.at("schema");

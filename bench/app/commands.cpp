@@ -70,6 +70,17 @@ void read_as_typed(CLI::App& command) {
   for (CLI::App* below : command.get_subcommands({})) read_as_typed(*below);
 }
 
+// CLI11 would only say that a subcommand is required. "" where all words name commands.
+std::string unknown_command(const CLI::App& app, std::span<const char* const> words) {
+  if (words.empty() || words[0][0] == '-') return "";
+  std::vector<std::string> names;
+  for (const CLI::App* below : app.get_subcommands({})) {
+    if (below->get_name() == words[0]) return unknown_command(*below, words.subspan(1));
+    names.push_back(below->get_name());
+  }
+  return names.empty() ? "" : unknown_name("subcommand", words[0], names);
+}
+
 }  // namespace
 
 void add_format_option(CLI::App& command, std::string& format) {
@@ -113,6 +124,9 @@ int run_program(int argc, const char* const* argv) {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     const bool asked_for_text = error.get_exit_code() == static_cast<int>(CLI::ExitCodes::Success);
+    const std::string unknown = asked_for_text ? "" : unknown_command(app, {argv + 1, argv + argc});
+    if (!unknown.empty())
+      return static_cast<int>(report_error(unknown.c_str(), ExitCode::kBadInput));
     app.exit(error);
     return static_cast<int>(asked_for_text ? ExitCode::kOk : ExitCode::kBadInput);
   }

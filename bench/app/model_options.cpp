@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/app/model_options.hpp"
 
+#include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "workloads/model.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -25,8 +28,11 @@ std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
   WorkloadConfig workload;
   if (!arguments.file.empty()) {
     workload.file = std::filesystem::absolute(arguments.file);
+  } else if (names_a_file(arguments.model)) {
+    throw InputError("--model takes an id of `mergewise list models`: write --file " +
+                     shell_word(arguments.model));
   } else if (!arguments.model.empty()) {
-    workload.model = arguments.model;
+    workload.model = spelled_as(arguments.model, model_ids());
     workload.batch = std::max<std::int64_t>(arguments.batch, 1);
   } else if (arguments.batch > 0 || !arguments.accelerator.empty()) {
     throw InputError(

@@ -25,6 +25,10 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& fold
     node.fail("expected exactly one of the keys model, profile, file in a workload");
   }
   if (model) {
+    if (names_a_file(model->text())) {
+      model->fail(fmt::format("'{0}' is a file, expected a model's id: write {{file: {0}}}",
+                              excerpt(model->text())));
+    }
     workload.model = one_of(*model, "model", vocabulary.models);
     workload.batch = node.at("batch").as_integer(1, kMaxBatch);
     if (auto size = node.find("image_size")) workload.image_size = size->as_integer(1, kMaxSize);

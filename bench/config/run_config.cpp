@@ -3,6 +3,7 @@
 
 #include "bench/config/choices.hpp"
 #include "bench/config/config_readers.hpp"
+#include "bench/config/file_kind.hpp"
 
 #include <fmt/format.h>
 
@@ -172,6 +173,7 @@ RunConfig load_run_config(const std::filesystem::path& file, const ConfigVocabul
 
 RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
                           const ConfigVocabulary& vocabulary) {
+  refuse_other_kind(root, "run");
   root.allow_keys({"name",         "workloads",  "strategies", "compressors", "ranks",
                    "device",       "collective", "compute",    "link",        "nccl",
                    "accumulation", "grad_dtype", "buffers",    "iterations",  "budget",

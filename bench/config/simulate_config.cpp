@@ -3,6 +3,7 @@
 
 #include "bench/config/choices.hpp"
 #include "bench/config/config_readers.hpp"
+#include "bench/config/file_kind.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -106,6 +107,7 @@ SimulateConfig load_simulate_config(const std::filesystem::path& file,
 
 SimulateConfig simulate_config_from(const Node& root, const std::filesystem::path& source,
                                     const ConfigVocabulary& vocabulary) {
+  refuse_other_kind(root, "simulate");
   root.allow_keys({"name", "workloads", "strategies", "compressors", "accelerators", "clusters",
                    "ranks", "bandwidths_gbps", "grad_dtype", "accumulation", "compressor_costs",
                    "pack", "unpack", "update"});

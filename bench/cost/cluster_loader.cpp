@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads cluster descriptions (configs/clusters/*.yaml).
 #include "bench/config/choices.hpp"
+#include "bench/config/file_kind.hpp"
 #include "bench/cost/cluster.hpp"
 
 #include <fmt/format.h>
@@ -87,6 +88,7 @@ void read_links(const Node& root, Cluster& cluster) {
 }
 
 Cluster cluster_from(const Node& root, const std::string& expected_name) {
+  refuse_other_kind(root, "cluster");
   root.allow_keys({"schema", "name", "description", "source", "gpus_per_node", "network", "node",
                    "algorithm", "all_reduce", "all_gather", "reduce_scatter"});
   static_cast<void>(one_of(root.at("schema"), "schema", {kSchema}));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads profiles: each value is checked where it stands, so that messages name its place.
 #include "bench/config/choices.hpp"
+#include "bench/config/file_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/profile.hpp"
@@ -286,6 +287,7 @@ std::map<std::string, CompressorCost> compressor_costs_from(const Node& node) {
 }
 
 Profile profile_from(const Node& root) {
+  refuse_other_kind(root, "profile");
   const Node schema = root.at("schema");
   if (schema.as_string() != kProfileSchema) {
     schema.fail(fmt::format("schema is '{}', expected '{}'", schema.as_string(), kProfileSchema));

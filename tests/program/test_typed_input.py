@@ -102,3 +102,14 @@ def test_ids_count_in_any_case_on_the_command_line(program, typed, clean):
 def test_a_model_file_may_have_any_name(program, name):
     Path("M.YAML").rename(name)
     assert program.run("describe", name).stdout.startswith("tiny")
+
+
+@pytest.mark.parametrize(("command", "said"), [
+    ("lists", "'lists', did you mean 'list'"), ("import torch_trace t.json", "did you mean 'torch-trace'"),
+    ("recommend --model cnn.yaml", "write --file cnn.yaml"), ("describe p.json", "this is a profile"),
+    ("run break_even", "this is a config of `mergewise simulate`"),
+    ("simulate quickstart", "this is a config of `mergewise run`"),
+    ("plan --strategy ddp --profile M.YAML", "mergewise calibrate --file")])
+def test_the_wrong_word_is_named_with_the_right_command(program, command, said):
+    done = program.run(*command.split())
+    assert done.returncode == 2 and said in done.stderr, done.stderr

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/config/file_kind.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <initializer_list>
+#include <map>
+#include <string>
+
+namespace mergewise {
+namespace {
+
+struct FileKind {
+  const char* what;
+  const char* use;
+};
+
+const std::map<std::string_view, FileKind>& file_kinds() {
+  static const std::map<std::string_view, FileKind> kKinds{
+      {"run", {"a config of `mergewise run`", "give it to that command"}},
+      {"simulate", {"a config of `mergewise simulate`", "give it to that command"}},
+      {"profile",
+       {"a profile",
+        "give it to `mergewise plan --profile`, or name it in `workloads: [{profile: FILE}]`"}},
+      {"model",
+       {"a model file",
+        "name it in `workloads: [{file: FILE}]`, or make a profile of it with `mergewise calibrate "
+        "--file`"}},
+      {"plan", {"a plan", "name it in `strategies: [{plan: FILE}]`"}},
+      {"result", {"a result", "give it to `mergewise-report html`"}},
+      {"calibration", {"the record of a calibration", "its profile lies beside it"}},
+      {"cluster", {"a cluster's description", "name it in `clusters`"}},
+      {"accelerator", {"an accelerator's description", "give it to --accelerator"}},
+      {"trace", {"a trace", "make a model file of it with `mergewise import torch-trace`"}}};
+  return kKinds;
+}
+
+// "" where the file does not tell, as a config with keys of both commands or of neither.
+std::string kind_of_file(const Node& root) {
+  if (!root.is_map()) return "";
+  if (const auto schema = root.find("schema"); schema && schema->is_scalar()) {
+    const std::filesystem::path words = schema->text();
+    return schema->text().starts_with("mergewise/") ? words.parent_path().filename() : "";
+  }
+  if (root.find("traceEvents")) return "trace";
+  const auto has = [&](std::initializer_list<const char*> keys) {
+    return std::any_of(keys.begin(), keys.end(),
+                       [&](const char* key) { return root.find(key).has_value(); });
+  };
+  const bool simulates = has({"clusters", "accelerators", "bandwidths_gbps", "compressor_costs"});
+  const bool runs = has({"device", "collective", "compute", "link", "iterations", "budget"});
+  if (!root.find("workloads") || simulates == runs) return "";
+  return runs ? "run" : "simulate";
+}
+
+}  // namespace
+
+void refuse_other_kind(const Node& root, std::string_view expected) {
+  const auto found = file_kinds().find(kind_of_file(root));
+  if (found == file_kinds().end() || found->first == expected) return;
+  root.fail(fmt::format("this is {}, expected {}: {}", found->second.what,
+                        file_kinds().at(expected).what, found->second.use));
+}
+
+}  // namespace mergewise
