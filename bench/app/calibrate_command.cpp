@@ -174,7 +174,7 @@ void add_calibrate_command(CLI::App& app, Action& action) {
                     "Take its layer times (see `mergewise list accelerators`) instead of measuring "
                     "the network's real work here");
   command
-      ->add_option("--out", arguments->out,
+      ->add_option("-o,--out,--output", arguments->out,
                    "The profile; the record goes beside it as NAME.calibration.json")
       ->capture_default_str();
   add_measuring_options(*command, *arguments);

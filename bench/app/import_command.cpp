@@ -76,7 +76,7 @@ CLI::App* add_kind(CLI::App& import, const std::string& name, const std::string&
                    const std::shared_ptr<ImportArguments>& arguments) {
   auto* command = import.add_subcommand(name, description);
   command->add_option("FILE", arguments->file, "The file to read")->required();
-  command->add_option("-o,--output", arguments->out,
+  command->add_option("-o,--out,--output", arguments->out,
                       "Where to write the model (YAML); default, and -: to standard output");
   return command;
 }

@@ -143,7 +143,7 @@ void add_plan_command(CLI::App& app, Action& action) {
   command->add_flag(
       "--explain", arguments->explain,
       "Say for each border what decided it, and how far the plan is from the optimum");
-  command->add_option("--output", arguments->output,
+  command->add_option("-o,--out,--output", arguments->output,
                       "Also write the plan as JSON to this file, for mergewise_torch");
   command
       ->add_option("--export", arguments->export_for,

@@ -164,7 +164,7 @@ void add_recommend_command(CLI::App& app, Action& action) {
   command->add_option("--budget", arguments->budget, "Stop in time, e.g. 60s or 10m")
       ->capture_default_str();
   command
-      ->add_option("--out", arguments->out,
+      ->add_option("-o,--out,--output", arguments->out,
                    "Folder for plan.json, profile.json, result.json, trace.json and report.html")
       ->capture_default_str();
   command->add_option("--seed", arguments->seed, "Of the order of blocks, and of intervals")

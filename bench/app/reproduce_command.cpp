@@ -114,7 +114,7 @@ void add_reproduce_command(CLI::App& app, Action& action) {
                    "Folder with published measurements: published/*.csv, traces/*.json")
       ->envname("MERGEWISE_REFERENCE");
   command->add_option(
-      "--out", arguments->out,
+      "-o,--out,--output", arguments->out,
       "FOLDER/ for result.json and report.html (default: out/reproduce/), or a JSON file");
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);

@@ -119,7 +119,7 @@ void add_run_command(CLI::App& app, Action& action) {
                    "Run config (YAML), or one of `mergewise list configs`")
       ->required();
   command->add_option(
-      "--out", arguments->out,
+      "-o,--out,--output", arguments->out,
       "Folder for result.json, trace.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
                         "Compressor instead of the config's; may be repeated");

@@ -83,7 +83,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
       ->add_option("CONFIG", arguments->config,
                    "Simulation config (YAML), or one of `mergewise list configs`")
       ->required();
-  command->add_option("--out", arguments->out,
+  command->add_option("-o,--out,--output", arguments->out,
                       "Folder for result.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
                         "Compressor instead of the config's; may be repeated");

@@ -113,3 +113,9 @@ def test_a_model_file_may_have_any_name(program, name):
 def test_the_wrong_word_is_named_with_the_right_command(program, command, said):
     done = program.run(*command.split())
     assert done.returncode == 2 and said in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("command", ["run", "simulate", "calibrate", "recommend", "reproduce", "plan",
+                                     "import timings"])
+def test_out_and_output_are_one_option(program, command):
+    assert "-o,--out,--output" in program.run(*command.split(), "--help").stdout.replace(" ", "")
