@@ -8,6 +8,7 @@
 #include <yaml-cpp/parser.h>
 
 #include <algorithm>
+#include <deque>
 #include <sstream>
 
 namespace mergewise::detail {
@@ -90,6 +91,31 @@ Place refuse_binary(std::string_view text, const std::string& name) {
   return place;
 }
 
+// Characters that look like spaces make yaml-cpp stumble in their line or the next that has text,
+// where it names something else.
+void refuse_false_spaces(std::string_view text, const std::string& name, Place error) {
+  std::istringstream stream{std::string(text)};
+  std::deque<std::pair<std::uint32_t, std::string>> last_two;
+  std::string next;
+  for (std::uint32_t number = 1; number <= error.line && std::getline(stream, next); ++number) {
+    next.resize(std::min(next.find('#'), next.size()));
+    if (next.find_first_not_of(" \t\r") != std::string::npos) last_two.emplace_back(number, next);
+    if (last_two.size() > 2) last_two.pop_front();
+  }
+  for (const auto& [number, line] : last_two) {
+    if (const std::size_t at = line.find('\t'); at < line.find_first_not_of(" \t")) {
+      fail_at(name, {number, static_cast<std::uint32_t>(at + 1)},
+              "not valid YAML: a tab indents this line, expected spaces");
+    }
+    if (const std::size_t at = std::min(line.find("\u00a0"), line.find("\u202f"));
+        at != std::string::npos) {
+      fail_at(name, {number, static_cast<std::uint32_t>(at + 1)},
+              "not valid YAML: this is a no-break space, as web pages have them, expected a plain "
+              "space");
+    }
+  }
+}
+
 }  // namespace
 
 Node read_yaml(std::string_view text, const std::string& name, int max_depth) {
@@ -103,6 +129,7 @@ Node read_yaml(std::string_view text, const std::string& name, int max_depth) {
     }
   } catch (const YAML::Exception& error) {
     const Place place = place_of(error.mark);
+    refuse_false_spaces(text, name, place);
     if (place.line < end.line || (place.line == end.line && place.column < end.column)) {
       fail_at(name, place, fmt::format("not valid YAML: {}", error.msg));
     }

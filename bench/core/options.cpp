@@ -39,8 +39,9 @@ std::string expected_text(const OptionSpec& spec) {
 [[noreturn]] void reject(const OptionSpec& spec, const OptionValue& value) {
   const auto* number = std::get_if<double>(&value);
   const bool huge = number != nullptr && *number > 9.0e18;
-  throw InputError(fmt::format("option '{}' is '{}', expected {}{}", spec.name, to_string(value),
-                               expected_text(spec), huge ? " (it is too large)" : ""));
+  throw InputError(fmt::format("option '{}' is '{}', expected {}{}", spec.name,
+                               excerpt(to_string(value)), expected_text(spec),
+                               huge ? " (it is too large)" : ""));
 }
 
 bool is_choice(const OptionSpec& spec, const std::string& word) {

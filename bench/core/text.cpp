@@ -78,6 +78,8 @@ std::string excerpt(std::string_view text, std::size_t most) {
       shown += "\\n";
     } else if (byte == '\t') {
       shown += "\\t";
+    } else if (text.substr(at, length) == "\u00a0" || text.substr(at, length) == "\u202f") {
+      shown += "<no-break space>";
     } else if (length == 0 || byte < 0x20 || byte == 0x7F) {
       shown += fmt::format("\\x{:02x}", byte);
     } else {

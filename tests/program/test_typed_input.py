@@ -119,3 +119,12 @@ def test_the_wrong_word_is_named_with_the_right_command(program, command, said):
                                      "import timings"])
 def test_out_and_output_are_one_option(program, command):
     assert "-o,--out,--output" in program.run(*command.split(), "--help").stdout.replace(" ", "")
+
+
+@pytest.mark.parametrize(("workloads", "said"), [
+    ("\n\t- {profile: p.json}", "a tab"), ("\n  - model: resnet18\n\t batch: 8", "a tab"),
+    ("\n\tmodel: resnet18", "a tab"), ("\n  - profile:\xa0p.json", "no-break space"),
+    ("\n\xa0\xa0- profile: p.json", "no-break space"), ("[{profile: p.json}]\naccumulation:\xa02", "no-break space")])
+def test_what_only_looks_like_a_space_is_named(program, workloads, said):
+    done = simulate(program, workloads=workloads)
+    assert done.returncode == 2 and said in done.stderr, done.stderr
