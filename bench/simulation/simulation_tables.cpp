@@ -28,7 +28,14 @@ Nanoseconds time_of(const CaseRecord& record) {
 
 std::string milliseconds(Nanoseconds time) { return fmt::format("{:.2f}", time / 1e6); }
 
-std::string percent(double part) { return fmt::format("{:+.1f} %", part * 100); }
+std::string percent(double part) {
+  return std::isfinite(part) ? fmt::format("{:+.1f} %", part * 100) : "-";
+}
+
+// An iteration without compute on one rank takes no time, by every strategy alike.
+double times_as_long(Nanoseconds time, Nanoseconds least) {
+  return time == least ? 1 : time / least;
+}
 
 bool same_workload(const CaseRecord& a, const CaseRecord& b) {
   return a.workload == b.workload && a.batch == b.batch && a.accelerator == b.accelerator &&
@@ -134,7 +141,7 @@ struct Standing {
       const CaseRecord* other = find(set, strategy);
       if (other != nullptr) slower.add(is_slower(record, time_of(*other)));
     };
-    over_fastest.push_back(time_of(record) / least - 1);
+    over_fastest.push_back(times_as_long(time_of(record), least) - 1);
     fastest.add(is_fastest(record, least));
     compare("wfbp", slower_than_wfbp);
     compare("single", slower_than_single);
@@ -179,7 +186,7 @@ std::vector<std::string> workload_row(std::span<const Cases> sets) {
     const CaseRecord* wfbp = find(set, "wfbp");
     if (wfbp == nullptr) continue;
     by_wfbp.add(is_fastest(*wfbp, least));
-    gains.push_back(time_of(*wfbp) / least);
+    gains.push_back(times_as_long(time_of(*wfbp), least));
   }
   const auto factor = [&](double gain) { return fmt::format("{:.2f} x", gain); };
   const CaseRecord& first = sets.front().front();

@@ -128,3 +128,10 @@ def test_out_and_output_are_one_option(program, command):
 def test_what_only_looks_like_a_space_is_named(program, workloads, said):
     done = simulate(program, workloads=workloads)
     assert done.returncode == 2 and said in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("bandwidths", [1, 101])
+def test_an_iteration_of_no_time_makes_no_nan(program, bandwidths):
+    simulate(program, ranks="[1]", strategies="[wfbp]", bandwidths_gbps=list(range(1, bandwidths + 1)))
+    done = program.run("simulate", "c.yaml")
+    assert done.returncode == 0 and "nan" not in done.stdout
