@@ -4,17 +4,16 @@
 #include "bench/config/node.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/papers/csv.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <charconv>
 #include <cmath>
 #include <map>
 #include <set>
-#include <sstream>
 #include <tuple>
 
 namespace mergewise {
@@ -23,24 +22,41 @@ namespace {
 constexpr double kMostRate = 1e15;
 constexpr double kMostPublishedRanks = 1e6;
 
-struct Field {
-  std::string text;
-  std::size_t column = 1;  // from 1, in bytes
-};
+const std::vector<std::string>& column_names() {
+  static const std::vector<std::string> kNames{"model", "batch_size",    "method", "network",
+                                               "gpus",  "samples_per_s", "stddev"};
+  return kNames;
+}
 
-std::vector<Field> split(const std::string& line) {
-  std::vector<Field> fields;
-  std::size_t begin = 0;
-  for (std::size_t i = 0; i <= line.size(); ++i) {
-    if (i < line.size() && line[i] != ',') continue;
-    std::size_t first = begin;
-    std::size_t last = i;
-    while (first < last && std::isspace(static_cast<unsigned char>(line[first])) != 0) ++first;
-    while (last > first && std::isspace(static_cast<unsigned char>(line[last - 1])) != 0) --last;
-    fields.push_back({line.substr(first, last - first), first + 1});
-    begin = i + 1;
+// "" for a column that is not ours.
+std::string column_of(const CsvField& field) {
+  std::string name = as_id(field.text);
+  std::replace(name.begin(), name.end(), ' ', '_');
+  if (name == "nodes") return "gpus";
+  return std::count(column_names().begin(), column_names().end(), name) > 0 ? name : "";
+}
+
+// The rows from the header on, which is the one of the first lines that names most columns by any
+// separator.
+CsvRows from_header(std::string_view text, const std::string& name) {
+  constexpr int kMostTitleLines = 20;
+  constexpr int kSurelyTheHeader = 3;
+  CsvRows best(text, ',', name);
+  std::ptrdiff_t most = 0;
+  std::vector<CsvRows> readers;
+  for (const char separator : {',', ';', '\t', '|'}) readers.emplace_back(text, separator, name);
+  for (int line = 0; line <= kMostTitleLines && most < kSurelyTheHeader; ++line) {
+    for (CsvRows& rows : readers) {
+      const CsvRows before = rows;
+      const std::vector<CsvField> fields = rows.next();
+      const auto named = std::count_if(fields.begin(), fields.end(), [](const CsvField& field) {
+        return !column_of(field).empty();
+      });
+      if (named > most) best = before;
+      most = std::max(most, named);
+    }
   }
-  return fields;
+  return best;
 }
 
 struct Modelled {
@@ -57,7 +73,7 @@ constexpr std::array<Modelled, 3> kModelled{{{"single", "BSP-A2A", &PublishedRat
 std::size_t rank_of(const std::string& method) {
   const auto found =
       std::find_if(kModelled.begin(), kModelled.end(), [&](const Modelled& modelled) {
-        return method == modelled.id || method == modelled.published;
+        return as_id(method) == modelled.id || as_id(method) == as_id(modelled.published);
       });
   return static_cast<std::size_t>(found - kModelled.begin());
 }
@@ -65,7 +81,7 @@ std::size_t rank_of(const std::string& method) {
 class Reader {
  public:
   explicit Reader(const std::filesystem::path& file)
-      : file_(file), stream_(without_mark(read_file(file, kDataLimits))) {}
+      : text_(without_mark(read_file(file, kDataLimits))), csv_(from_header(text_, file)) {}
 
   PublishedTable table() {
     if (!next_line()) fail(1, "the table is empty, expected a line with the names of its columns");
@@ -95,39 +111,27 @@ class Reader {
   }
 
   [[noreturn]] void fail(std::size_t column, const std::string& message) const {
-    throw InputError(fmt::format("{}:{}:{}: {}", file_.string(), line_, column, message));
+    csv_.fail(column, message);
   }
 
   bool next_line() {
-    std::string text;
-    while (std::getline(stream_, text)) {
-      ++line_;
-      check_utf8(text);
-      fields_ = split(text);
-      if (fields_.size() > 1 || !fields_.front().text.empty()) return true;
-    }
-    return false;
-  }
-
-  void check_utf8(std::string_view text) const {
-    for (std::size_t i = 0; i < text.size();) {
-      const std::size_t length = utf8_length(text.substr(i));
-      if (length == 0) fail(i + 1, "this is no UTF-8, expected a file in that encoding");
-      i += length;
-    }
+    fields_ = csv_.next();
+    return !fields_.empty();
   }
 
   void read_header() {
-    static const std::vector<std::string> kNames{"model", "batch_size", "method",        "network",
-                                                 "gpus",  "nodes",      "samples_per_s", "stddev"};
+    std::vector<std::string> missing = column_names();
     for (std::size_t i = 0; i < fields_.size(); ++i) {
-      const Field& field = fields_[i];
-      if (std::find(kNames.begin(), kNames.end(), field.text) == kNames.end()) {
-        fail(field.column, unknown_name("column", excerpt(field.text), kNames));
+      const std::string name = column_of(fields_[i]);
+      if (!name.empty() && !columns_.emplace(name, i).second) {
+        fail(fields_[i].column, fmt::format("column '{}' is there already", fields_[i].text));
       }
-      if (!columns_.emplace(field.text == "nodes" ? "gpus" : field.text, i).second) {
-        fail(field.column, fmt::format("column '{}' is there already", field.text));
-      }
+      std::erase(missing, name);
+    }
+    // Other columns are passed over, unless one looks like a slip for one of ours.
+    for (const CsvField& field : fields_) {
+      if (!column_of(field).empty() || nearest(field.text, missing).empty()) continue;
+      fail(field.column, unknown_name("column", field.text, column_names()));
     }
     for (const char* name : {"model", "batch_size", "method", "gpus", "samples_per_s"}) {
       if (columns_.count(name) == 0) fail(1, fmt::format("column '{}' is missing", name));
@@ -135,15 +139,25 @@ class Reader {
     count_ = fields_.size();
   }
 
-  const Field* field(const char* name) const {
+  const CsvField* field(const char* name) const {
     const auto found = columns_.find(name);
     return found == columns_.end() ? nullptr : &fields_[found->second];
   }
 
-  double number(const Field& field, double minimum, double maximum, bool whole) const {
+  double number(const CsvField& field, double minimum, double maximum, bool whole) const {
     double value = 0;
-    const char* end = field.text.data() + field.text.size();
-    const auto [stop, error] = std::from_chars(field.text.data(), end, value);
+    std::string text = field.text;
+    if (const std::size_t comma = text.find(','); comma != std::string::npos) {
+      if (text.find('.') != std::string::npos ||
+          (comma + 4 == text.size() && comma <= 3 && text[0] != '0')) {
+        fail(field.column,
+             fmt::format("'{}' may have a separator of thousands, expected a number such as 1234.5",
+                         excerpt(text)));
+      }
+      text[comma] = '.';
+    }
+    const char* end = text.data() + text.size();
+    const auto [stop, error] = std::from_chars(text.data(), end, value);
     if (error != std::errc() || stop != end || !(value >= minimum && value <= maximum) ||
         (whole && value != std::floor(value))) {
       fail(field.column, fmt::format("'{}', expected a{} number from {} to {}", excerpt(field.text),
@@ -168,6 +182,7 @@ class Reader {
   }
 
   void read_row() {
+    while (fields_.size() > count_ && fields_.back().text.empty()) fields_.pop_back();
     if (fields_.size() != count_) {
       fail(1, fmt::format("the line has {} fields, expected {}", fields_.size(), count_));
     }
@@ -177,11 +192,11 @@ class Reader {
     const std::string network = field("network") == nullptr ? "" : field("network")->text;
     const auto gpus = static_cast<int>(number(*field("gpus"), 1, kMostPublishedRanks, true));
     PublishedRates::Rate rate{number(*field("samples_per_s"), 1e-9, kMostRate, false), {}};
-    const Field* deviation = field("stddev");
+    const CsvField* deviation = field("stddev");
     if (deviation != nullptr && !deviation->text.empty()) {
       rate.stddev = number(*deviation, 0, kMostRate, false);
     }
-    const Field& method = *field("method");
+    const CsvField& method = *field("method");
     const std::size_t rank = rank_of(method.text);
     const bool modelled = rank < kModelled.size();
     const std::string name = modelled ? kModelled[rank].id : method.text;
@@ -229,11 +244,10 @@ class Reader {
     }
   }
 
-  std::filesystem::path file_;
-  std::istringstream stream_;
-  std::size_t line_ = 0;
+  std::string text_;
+  CsvRows csv_;
   std::size_t count_ = 0;  // of columns
-  std::vector<Field> fields_;
+  std::vector<CsvField> fields_;
   std::map<std::string, std::size_t> columns_;
   std::set<std::tuple<std::string, std::int64_t, std::string, int, std::string>> rows_;
   std::map<std::tuple<std::string, std::int64_t, std::string, int>, std::size_t> entries_;
