@@ -9,6 +9,7 @@
 #include "bench/core/table.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/prepare/compressor_choice.hpp"
+#include "bench/prepare/plan_file.hpp"
 #include "bench/prepare/planning.hpp"
 #include "bench/prepare/profile_cases.hpp"
 #include "bench/result/output.hpp"
@@ -78,7 +79,7 @@ void print(const PlanArguments& arguments, const PlannedCase& planned, const Tim
            const Profile& profile) {
   nlohmann::json document = plan_document(planned, profile);
   Decisions decisions;
-  if (arguments.explain) {
+  if (arguments.explain && !planned.options.contains("file")) {
     decisions = make_strategy(arguments.strategy)->explain(model, planned.options).second;
     document["decisions"] = explanation_json(decisions, profile);
   }
@@ -111,6 +112,7 @@ ExitCode plan(const PlanArguments& arguments) {
     const auto [name, value] = parse_assignment(assignment);
     options.set(name, value);
   }
+  check_not_input(arguments.output, "--output", {plan_file_of({arguments.strategy, options})});
   const ProfileCases cases =
       cases_of(profile, {{arguments.strategy, options}}, named_compressor(arguments.compressor));
   set_compressor(profile, cases.compressors[0].id, cases.compressors[0].options);

@@ -48,6 +48,20 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& fold
   return workload;
 }
 
+// {plan: FILE}, or {plan: {file: FILE}} as results write it. Nothing for other entries.
+std::optional<ChoiceConfig> read_given_plan(const Node& node, const std::filesystem::path& folder) {
+  if (node.is_scalar() && as_id(node.text()) == "plan")
+    node.fail("'plan' needs a file: write {plan: FILE}");
+  if (!node.is_map() || node.as_map().size() != 1) return std::nullopt;
+  const auto& [key, value] = node.as_map().front();
+  if (as_id(key.text()) != "plan") return std::nullopt;
+  if (value.is_map()) value.allow_keys({"file"});
+  ChoiceConfig choice{"plan", {}};
+  choice.options.set("file",
+                     existing_file(value.is_map() ? value.at("file") : value, folder).string());
+  return choice;
+}
+
 ChoiceConfig read_choice(const Node& node, const std::string& kind, const Specs& known) {
   std::vector<std::string> ids;
   for (const auto& [id, specs] : known) ids.push_back(id);
@@ -112,14 +126,15 @@ std::string read_name(const Node& node) {
 }
 
 std::vector<ChoiceConfig> read_choices(const Node& node, const std::string& kind,
-                                       const Specs& known) {
+                                       const Specs& known, const std::filesystem::path& plans) {
   const std::vector<Node>& list = filled_list(node, kind);
   std::vector<ChoiceConfig> choices;
   std::vector<ChoiceConfig> complete;  // {ddp: {cap_bytes: 26214400}} is ddp once more
   for (const Node& entry : list) {
-    choices.push_back(read_choice(entry, kind, known));
-    const std::string& id = choices.back().id;
-    ChoiceConfig resolved{id, resolve(known.at(id), choices.back().options)};
+    const auto given = plans.empty() ? std::nullopt : read_given_plan(entry, plans);
+    choices.push_back(given ? *given : read_choice(entry, kind, known));
+    ChoiceConfig resolved = choices.back();
+    if (!given) resolved.options = resolve(known.at(resolved.id), resolved.options);
     refuse_repeated(complete, resolved, list, kind);
     complete.push_back(std::move(resolved));
   }

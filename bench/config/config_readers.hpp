@@ -75,8 +75,10 @@ auto read_distinct(const Node& node, std::string_view what, const Read& read) {
                                                          const std::filesystem::path& folder,
                                                          const ConfigVocabulary& vocabulary);
 /// Strategies or compressors, none of them twice.
+/// With `plans`, the folder that their paths begin at, {plan: FILE} is a choice too.
 [[nodiscard]] std::vector<ChoiceConfig> read_choices(const Node& node, const std::string& kind,
-                                                     const Specs& known);
+                                                     const Specs& known,
+                                                     const std::filesystem::path& plans = {});
 /// The same of compressors, whose options go together.
 [[nodiscard]] std::vector<ChoiceConfig> read_compressors(const Node& node,
                                                          const ConfigVocabulary& vocabulary);

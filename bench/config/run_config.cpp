@@ -185,7 +185,7 @@ RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
   config.name = detail::read_name(root.at("name"));
   config.workloads = detail::read_workloads(root.at("workloads"), folder, vocabulary);
   config.strategies =
-      detail::read_choices(root.at("strategies"), "strategy", vocabulary.strategies);
+      detail::read_choices(root.at("strategies"), "strategy", vocabulary.strategies, folder);
   if (auto node = root.find("compressors")) {
     config.compressors = detail::read_compressors(*node, vocabulary);
   }

@@ -118,7 +118,7 @@ SimulateConfig simulate_config_from(const Node& root, const std::filesystem::pat
   config.name = detail::read_name(root.at("name"));
   config.workloads = detail::read_workloads(root.at("workloads"), folder, vocabulary);
   config.strategies =
-      detail::read_choices(root.at("strategies"), "strategy", vocabulary.strategies);
+      detail::read_choices(root.at("strategies"), "strategy", vocabulary.strategies, folder);
   if (const auto node = root.find("compressors")) {
     config.compressors = detail::read_compressors(*node, vocabulary);
   }

@@ -75,7 +75,8 @@ OptionValue in_own_unit(const std::string& name, const OptionValue& value) {
 }
 
 OptionValue checked_value(const OptionSpec& spec, const OptionValue& given) {
-  const OptionValue value = in_own_unit(spec.name, given);
+  if (spec.kind == OptionKind::kText) return to_string(given);
+  OptionValue value = in_own_unit(spec.name, given);
   if (const auto* word = std::get_if<std::string>(&value)) {
     if (!is_choice(spec, as_id(*word))) reject(spec, value);
     return as_id(*word);

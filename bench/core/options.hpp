@@ -16,7 +16,7 @@ namespace mergewise {
 
 using OptionValue = std::variant<std::int64_t, double, std::string>;
 
-enum class OptionKind { kInteger, kNumber, kWord };
+enum class OptionKind { kInteger, kNumber, kWord, kText };
 
 /// What an option is called, what it may be, and what it is when nobody says.
 struct OptionSpec {
@@ -37,6 +37,7 @@ class Options {
   explicit Options(std::map<std::string, OptionValue> values) : values_(std::move(values)) {}
 
   void set(const std::string& name, OptionValue value) { values_[name] = std::move(value); }
+  void erase(const std::string& name) { values_.erase(name); }
   [[nodiscard]] bool contains(const std::string& name) const { return values_.contains(name); }
   /// These throw std::logic_error when the option is absent or of another type: resolve() first.
   [[nodiscard]] std::int64_t integer(const std::string& name) const;

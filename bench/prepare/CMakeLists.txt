@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(prepare
-  SOURCES compressor_choice.cpp data_folder.cpp device_rules.cpp load_workloads.cpp planning.cpp profile_cases.cpp vocabulary.cpp
-          shipped_configs.cpp source_folder.cpp unit_notes.cpp workload_profile.cpp
+  SOURCES compressor_choice.cpp data_folder.cpp device_rules.cpp load_workloads.cpp plan_file.cpp planning.cpp
+          profile_cases.cpp shipped_configs.cpp source_folder.cpp unit_notes.cpp vocabulary.cpp workload_profile.cpp
   DEPENDS mergewise::strategies mergewise::workloads
   PRIVATE fmt::fmt)
 # An object of its own, in whose place the installed program links one that knows no folder.

@@ -38,6 +38,7 @@ std::optional<Nanoseconds> Optima::of(const Options& complete) {
 PlannedCase judge(MergePlan plan, Options complete, const TimeModel& model, Optima& optima) {
   Timeline timeline = predict(model, plan);
   const std::optional<Nanoseconds> optimal = optima.of(complete);
+  complete.erase("groups");  // Those of a given plan are now the plan's own.
   return {std::move(plan), std::move(complete), std::move(timeline), optimal};
 }
 

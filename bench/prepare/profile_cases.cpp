@@ -2,7 +2,9 @@
 #include "bench/prepare/profile_cases.hpp"
 
 #include "bench/prepare/compressor_choice.hpp"
+#include "bench/prepare/plan_file.hpp"
 #include "bench/prepare/unit_notes.hpp"
+#include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <set>
@@ -28,6 +30,11 @@ ProfileCases cases_of(const Profile& profile, const std::vector<ChoiceConfig>& s
   for (const ChoiceConfig& strategy : strategies) {
     Options options;
     const auto planner = make_strategy(strategy.id);
+    if (planner->id() == kGivenPlan) {
+      cases.strategies.push_back(
+          {strategy.id, options_of_plan_file(strategy, strategies, profile.tensors)});
+      continue;
+    }
     for (const OptionSpec& spec : planner->options()) {
       if (!profile.options.contains(spec.name)) continue;
       options.set(spec.name, profile.options.values().at(spec.name));

@@ -141,6 +141,7 @@ void plan(CaseRecord& record, const Set& set, const TimeModel& model, Optima& op
     if (record.strategy == "optimal") require_optimum(model, record.optimal_ns);
     PlannedCase planned = plan_case(record.strategy, record.options, model, optima);
     record.status = CaseStatus::kOk;
+    record.options = std::move(planned.options);
     record.predicted = std::move(planned.timeline);
     record.predicted_ns = record.predicted.iteration_ns;
     if (compact) {
@@ -150,6 +151,7 @@ void plan(CaseRecord& record, const Set& set, const TimeModel& model, Optima& op
     record.plan_hash = fmt::format("{:016x}", hash(planned.plan, model));
     record.plan = std::move(planned.plan);
   } catch (const UnsupportedError& reason) {
+    record.options.erase("groups");  // as judge() does
     record.reason = reason.what();
   }
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(strategies
   SOURCES explain.cpp registry.cpp strategy.cpp
-          bytescheduler.cpp ddp.cpp dear.cpp horovod.cpp mergecomp.cpp mg_wfbp.cpp omgs.cpp
+          bytescheduler.cpp ddp.cpp dear.cpp given_plan.cpp horovod.cpp mergecomp.cpp mg_wfbp.cpp omgs.cpp
           optimal.cpp optimal_costs.cpp optimal_general.cpp single.cpp tuned.cpp wfbp.cpp
   DEPENDS mergewise::plan
   PRIVATE fmt::fmt)

@@ -7,6 +7,7 @@
 #include "bench/strategies/bytescheduler.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/dear.hpp"
+#include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/horovod.hpp"
 #include "bench/strategies/mergecomp.hpp"
 #include "bench/strategies/mg_wfbp.hpp"
@@ -44,6 +45,7 @@ std::unique_ptr<Strategy> make_strategy(std::string_view id) {
     std::unique_ptr<Strategy> strategy = factory();
     if (strategy->id() == as_id(id)) return strategy;
   }
+  if (as_id(id) == kGivenPlan) return make<GivenPlan>();
   throw InputError(unknown_name("strategy", id, strategy_ids()));
 }
 

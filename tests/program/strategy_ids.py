@@ -8,5 +8,6 @@ from processes import ROOT
 
 _HEADERS = {path.stem: path.read_text() for path in (ROOT / "bench/strategies").glob("*.hpp")}
 
-BUILT = {name for name, text in _HEADERS.items() if ": public Strategy" in text}
+# A given plan is no rule and needs a file: test_own_plan.py has it.
+BUILT = {name for name, text in _HEADERS.items() if ": public Strategy" in text} - {"given_plan"}
 REPLAYABLE = {name for name in BUILT if "do_replayable" not in _HEADERS[name]}
