@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from mergewise_report import metrics
 from mergewise_report.results import Case
-from mergewise_report.units import DASH, duration, join_words, number, percent, plural, size
+from mergewise_report.units import DASH, duration, join_words, longer_by, number, percent, plural, size
 
 DENSE = "none"
 ALONE = "wfbp"  # layer-wise: every tensor by itself
@@ -134,7 +134,7 @@ def lead(field):
     text = f"Least median: {text}, {doubt}" if doubt else f"Fastest: {text}"
     dense = [c for c in others if c.compressor == DENSE]
     if best.compressor != DENSE and not _doubt(best, dense):
-        longer = metrics.ratio(dense[0].summary.median_ns - time, time)
+        longer = longer_by(dense[0].summary.median_ns, time)
         text += f"; the best with dense gradients takes {percent(longer)} longer"
     return text + ".", _merging(field)
 
@@ -175,7 +175,7 @@ def merging_gain(cases):
     layer_wise, merged = alone(cases), merged_best(cases)
     if layer_wise is None or merged is None:
         return None
-    return layer_wise.summary.median_ns / merged.summary.median_ns - 1
+    return longer_by(layer_wise.summary.median_ns, merged.summary.median_ns)
 
 
 def _worded(name):

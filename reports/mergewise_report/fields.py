@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from statistics import median
 
 from mergewise_report.metrics import BOUND, SAME, differs, display_names, facts, ratio
-from mergewise_report.units import NBSP, plural
+from mergewise_report.units import NBSP, longer_by, plural
 
 LAYERWISE = "wfbp"
 # Neither of them merges: one sends each tensor alone, the other cuts tensors up.
@@ -155,7 +155,13 @@ def gain_of_merging(one, cell):
     """Layer-wise / best merging - 1: by how much longer it takes not to merge; None if unknown."""
     merging = [t for n, t in cell.times.items() if one.strategies[n] not in NOT_MERGING]
     base = layerwise(one, cell)
-    return None if base is None or not merging else ratio(base - min(merging), min(merging))
+    return None if base is None or not merging else _gain(base, min(merging))
+
+
+def _gain(without: float, with_it: float) -> float | None:
+    """None where either time is nothing beside the other, since a loss is said the other way round."""
+    gain = longer_by(without, with_it)
+    return None if gain == -1 else gain
 
 
 def gap_of_best(cell):
@@ -175,7 +181,8 @@ def gain_of_compressing(one, network, ranks):
     if dense is None or not best:
         return None
     compressor = min(best, key=best.get)
-    return ratio(dense - best[compressor], best[compressor]), compressor
+    gain = _gain(dense, best[compressor])
+    return None if gain is None else (gain, compressor)
 
 
 @dataclass(frozen=True)
@@ -217,20 +224,21 @@ def _standing(one, name, cells):
         time = cell.times.get(name)
         if time is None:
             continue
-        behind.append(Extreme(time / judged.best_ns - 1, place))
+        if judged.best_ns:
+            behind.append(Extreme(time / judged.best_ns - 1, place))
         if name in judged.leaders:
             alone += len(judged.leaders) == 1
             shared += len(judged.leaders) > 1
             if len(judged.leaders) == 1 and judged.lead is not None:
                 leads.append(Extreme(judged.lead, place))
         base = layerwise(one, cell)
-        if base is not None and differs(time, base):
+        if base and time and differs(time, base):
             by = Extreme(max(base, time) / min(base, time) - 1, place)
             (losses if time > base else gains).append(by)
     largest = _largest(behind)
     return Standing(
         name=name,
-        cells=len(behind),
+        cells=sum(name in cell.times for _, cell, _ in cells),
         alone=alone,
         shared=shared,
         largest_lead=_largest(leads),

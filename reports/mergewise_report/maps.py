@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from mergewise_report import fields
 from mergewise_report.figures.canvas import SERIES
-from mergewise_report.units import duration, join_words, number, percent
+from mergewise_report.units import DASH, duration, join_words, number, percent
 
 _GAINS = (0.10, 0.30, 1.00)  # where the shades of a gain change
 _LETTERS = 3  # more leaders than these are counted
@@ -111,6 +111,8 @@ def behind(one, compressor, name):
         best, place = min(cell.times.values()), one.place(network, ranks)
         if not fields.differs(cell.times[name], best):
             return Square("=", "", "same", f"{place}: {name} leads or shares the lead")
+        if not best:
+            return Square(DASH, "", "same", f"{place}: the fastest takes no time")
         by = cell.times[name] / best - 1
         title = f"{place}: {name} takes {percent(by)} longer than the fastest"
         return Square(amount(by), "", f"far{_shade(by)}", title)
@@ -165,9 +167,9 @@ def amount(share):
 
 def _said(one, network, ranks, cell, judged):
     lead = f"{join_words(judged.leaders)} {duration(judged.best_ns)}"
-    if judged.runner_up:
+    if judged.lead is not None:
         lead += f", next {judged.runner_up} +{percent(judged.lead)}"
     base = fields.layerwise(one, cell)
-    if base is not None and fields.differs(base, judged.best_ns):
+    if base is not None and judged.best_ns and fields.differs(base, judged.best_ns):
         lead += f", layer by layer +{percent(base / judged.best_ns - 1)}"
     return f"{one.place(network, ranks)}: {lead}"

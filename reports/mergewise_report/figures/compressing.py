@@ -3,7 +3,7 @@
 
 from mergewise_report import compression, metrics
 from mergewise_report.figures import canvas, footer
-from mergewise_report.units import duration, in_unit, percent, time_unit
+from mergewise_report.units import duration, in_unit, longer_by, percent, time_unit
 
 _THICK, _STEP, _GAP = 10, 12, 14
 _NAME = 16  # above the bars of a narrow figure
@@ -62,7 +62,7 @@ def draw(field, size):
             value = in_unit(_time(bar), unit, 3) + "\u00a0" + unit[0]
             canvas.beside(ax, at, value, "right", offset=6, size=10)
             if not size.narrow and _time(bar) > fastest:
-                behind = percent(_time(bar) / fastest - 1, signed=True)
+                behind = percent(longer_by(_time(bar), fastest), signed=True)
                 canvas.beside(ax, at, behind, "right", "muted", offset=88, size=10)
         y += height
     footer.explain(figure, [c.compressor for c in clusters], names)

@@ -53,6 +53,8 @@ def points(chart, found):
 
 
 def drawable(chart):
+    if not any(ns for curve in chart.curves for _, ns in curve.points):
+        return None
     return chart if any(len(points(chart, c.points)) > 1 for c in chart.curves) else None
 
 
@@ -138,7 +140,7 @@ def _value_axis(ax, chart):
         ax.set_yticks(ticks, [percent(t) if t else "0" for t in ticks])
         return
     unit = time_unit(max(values))
-    if max(values) > _SPREAD * min(values):
+    if max(values) > _SPREAD * min(values) > 0:
         ax.set_yscale("log")
         ax.yaxis.set_minor_locator(NullLocator())
         ticks = log_ticks(min(values), max(values))
