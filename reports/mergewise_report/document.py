@@ -6,8 +6,11 @@ import math
 import re
 from pathlib import Path
 
+from mergewise_report import limits
+
 # What neither XML nor a page can show: control characters and lone surrogates.
 _UNPRINTABLE = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
+_REMEDY = "correct it or make the file again"
 
 
 class ResultError(Exception):
@@ -115,7 +118,7 @@ class Node:
         return [(k, Node(v, f"{self.path}.{k}", self.file)) for k, v in self.value.items()]
 
     def number(self):
-        """A finite number, or None for null."""
+        """A number within reason, or None for null."""
         if self.value is None:
             return None
         if isinstance(self.value, bool) or not isinstance(self.value, (int, float)):
@@ -125,8 +128,24 @@ class Node:
         except OverflowError:
             finite = False
         if not finite:
-            self.fail("is too large a number")
+            self.fail(f"is too large a number; {_REMEDY}")
+        if expected := limits.expectation(self.path, self.value):
+            self.fail(f"is {self.value:g}, expected {expected}; {_REMEDY}")
         return self.value
+
+    def as_given(self) -> dict:
+        """An object of any form, whose numbers are small enough to be shown; null counts as empty."""
+        members = self.members()
+        left = [node for _, node in members]
+        while left:
+            node = left.pop()
+            if isinstance(node.value, dict):
+                left += [member for _, member in node.members()]
+            elif isinstance(node.value, list):
+                left += node.items()
+            elif isinstance(node.value, (int, float)) and abs(node.value) > limits.LARGEST_OF_ANY_KIND:
+                node.fail(f"is too large a number, expected at most {limits.LARGEST_OF_ANY_KIND:g}; {_REMEDY}")
+        return {key: node.value for key, node in members}
 
     def whole(self):
         """A whole number, or None for null."""

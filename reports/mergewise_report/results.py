@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass, replace
 
-from mergewise_report import document, gpu, wire
+from mergewise_report import document, gpu, limits, wire
 from mergewise_report.document import Node
 from mergewise_report.options import differences
 
@@ -191,9 +191,9 @@ def result_from(root: Node):
         seed=root["seed"].whole(),
         simulated=root["simulated"].flag(),
         complete=root["complete"].flag(),
-        environment={k: v.value for k, v in root["environment"].members()},
-        config={k: v.value for k, v in root["config"].members()},
-        profiles={k: v.value for k, v in root["profiles"].members()},
+        environment=root["environment"].as_given(),
+        config=root["config"].as_given(),
+        profiles=root["profiles"].as_given(),
         calibrations=tuple(_calibration(n) for n in root["calibrations"].items()),
         order=tuple(n.text() for n in root["order"].items()),
         cases=_told_apart([_case(n) for n in root["cases"].items()]),
@@ -215,7 +215,7 @@ def _case(node):
     return Case(
         workload=_workload(node["workload"]),
         strategy=node["strategy"].required_text(),
-        options={k: v.value for k, v in node["options"].members()},
+        options=node["options"].as_given(),
         compressor=node["compressor"].text("none") or "none",
         ranks=node["ranks"].whole(),
         status=status.value,
@@ -283,7 +283,7 @@ def _workload(node):
 
 def _wholes(node):
     """A list of whole numbers and nulls. Large plans are most of a large file: no Node for each."""
-    if isinstance(node.value, list) and all(type(v) is int for v in node.value):
+    if isinstance(node.value, list) and all(type(v) is int and 0 <= v <= limits.LARGEST for v in node.value):
         return tuple(node.value)
     return tuple(n.whole() for n in node.items())
 

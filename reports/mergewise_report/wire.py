@@ -41,7 +41,7 @@ def compression(node):
     error = node["error"]
     return Compression(
         id=node["id"].required_text(),
-        options={k: v.value for k, v in node["options"].members()},
+        options=node["options"].as_given(),
         error=None if error.is_null() else error["whole"].number(),
         worst_error=None if error.is_null() else error["worst_tensor"].number(),
         **{name: node[name].whole() for name in wholes},

@@ -42,7 +42,7 @@ def draw(calibration, size):
     ax = canvas.axes(figure, 62, _TOP, size.width - 78, _PLOT)
     xs = [p.bytes for p in points]
     times = [v for p in points for v in (p.ns, p.low_ns, p.high_ns) if v and v > 0]
-    times += [v for v in (line_at(calibration.fit, x) for x in xs) if v]
+    times += [v for v in (line_at(calibration.fit, x) for x in xs) if v and v > 0]
     _log_axis(ax, "x", xs, size_text, not size.narrow)
     _log_axis(ax, "y", times, duration)
     _cost(ax, calibration, points)
