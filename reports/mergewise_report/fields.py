@@ -254,9 +254,9 @@ def _largest(extremes):
     return max(extremes, key=lambda e: e.value, default=None)
 
 
-def letters(names):
+def letters(names, reserved=None):
     """One letter or digit for each name, the same all over a page: the first of its own left."""
-    taken = {}
+    taken = {letter: name for name, letter in (reserved or {}).items()}
     for name in names:
         wanted = [c for c in name.upper() if c.isascii() and c.isalnum()]
         free = [c for c in wanted + list("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789") if c not in taken]

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from mergewise_report import fields, maps, simulation_words, units
 from mergewise_report.figures import canvas, scaling
+from mergewise_report.marks import of as marks_of
 
 # Beyond these a page would be too heavy to open; the page says what it left out.
 MOST_NETWORKS_WITH_CURVES = 3
@@ -62,9 +63,7 @@ class SimulationView:
 
 def view(result, ident, errors=None):
     found = fields.fields(result)
-    names = dict.fromkeys(name for one in found for name in one.strategies)
-    letters = fields.letters(names)
-    marks = {name: (letters[name], index) for index, name in enumerate(names)}
+    marks = marks_of(name for one in found for name in one.strategies)
     left = MOST_CHARTS
     views = []
     for index, one in enumerate(found):

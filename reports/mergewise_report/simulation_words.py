@@ -4,6 +4,7 @@
 from dataclasses import dataclass
 
 from mergewise_report import fields
+from mergewise_report.figures.canvas import SERIES
 from mergewise_report.prediction_error import FEWEST_FOR_QUANTILES
 from mergewise_report.units import DASH, join_words, number, percent, plural, shorten
 
@@ -257,7 +258,7 @@ def standings(one, compressor, marks):
     return [
         StandingRow(
             letter=marks[s.name][0],
-            colour=marks[s.name][1],
+            colour=marks[s.name][1] % SERIES,
             name=s.name,
             alone=f"{s.alone:,}",
             shared=f"{s.shared:,}",

@@ -24,9 +24,9 @@ from mergewise_report.figures.names import fitted
 # Every colour is drawn as a placeholder that becomes var(--NAME) of report.css.
 INKS = (
     "ink muted grid panel compute compute-2 forward tax transfer transfer-2 wait "
-    "pack pack-2 update idle other exposed mark band bad predicted s0 s1 s2 s3 s4 s5 s6 s7 s8 s9"
+    "pack pack-2 update idle other exposed mark band bad predicted s0 s1 s2 s3 s4 s5 s6 s7 s8 s9 s10 s11"
 ).split()
-SERIES = 10  # colours that tell strategies apart
+SERIES = 12  # colours that tell strategies apart
 _PLACEHOLDER = re.compile(r"#fe01([0-9a-f]{2})")
 _SETTINGS = {
     "svg.fonttype": "none",

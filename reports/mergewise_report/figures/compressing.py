@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Bars of the median iteration, grouped by compressor: layer-wise beside each merging."""
 
-from mergewise_report import compression, metrics
+from mergewise_report import compression, marks, metrics
 from mergewise_report.figures import canvas, footer
 from mergewise_report.units import duration, in_unit, longer_by, percent, time_unit
 
@@ -14,11 +14,17 @@ def drawable(field):
 
 
 def legend(field):
-    return [(colour_of(name, field), _label(name)) for name in field.strategies]
+    return [(colour_of(name, field), _tag(name, field) + _label(name)) for name in field.strategies]
 
 
 def colour_of(strategy, field):
-    return f"s{field.strategies.index(strategy) % canvas.SERIES}"
+    return f"s{marks.of(field.strategies)[strategy][1] % canvas.SERIES}"
+
+
+def _tag(name: str, field: compression.Field) -> str:
+    """Variants of a strategy share its colour, so their bars carry their letters."""
+    letter = marks.of(field.strategies)[name][0]
+    return f"{letter}: " if len(letter) > 1 else ""
 
 
 def _label(name):
@@ -42,7 +48,7 @@ def draw(field, size):
     largest = axis_end(field) * 1.005
     unit = time_unit(min(_time(bar) for cluster in clusters for bar in cluster.bars))
     margin, names = canvas.gutter([c.compressor for c in clusters], 28)
-    left, right, top = (2, 64, 4) if size.narrow else (margin, 150, 4)
+    left, right, top = (2, 84, 4) if size.narrow else (margin, 150, 4)
     above = _NAME if size.narrow else 0
     heights = [above + _STEP * len(cluster.bars) + _GAP for cluster in clusters]
     figure, ax = canvas.row_axes(
@@ -60,7 +66,7 @@ def draw(field, size):
             at = y + _GAP / 2 + above + _STEP * (index + 0.5)
             _bar(ax, bar, at, colour_of(bar.strategy, field), unit)
             value = in_unit(_time(bar), unit, 3) + "\u00a0" + unit[0]
-            canvas.beside(ax, at, value, "right", offset=6, size=10)
+            canvas.beside(ax, at, _tag(bar.strategy, field) + value, "right", offset=6, size=10)
             if not size.narrow and _time(bar) > fastest:
                 behind = percent(longer_by(_time(bar), fastest), signed=True)
                 canvas.beside(ax, at, behind, "right", "muted", offset=88, size=10)

@@ -59,7 +59,7 @@ def drawable(chart):
 
 
 def draw(chart, size):
-    left, right = (46, 84) if size.narrow else (56, 128)
+    left, right = (46, 100) if size.narrow else (56, 128)
     figure = Figure(figsize=(size.width / 72, HEIGHT / 72), dpi=72)
     plot = HEIGHT - _TOP - _BOTTOM
     ax = canvas.axes(figure, left, _TOP, size.width - left - right, plot)
@@ -110,7 +110,7 @@ def _ranks_axis(ax, chart, size):
     ax.xaxis.set_minor_locator(NullLocator())
     ax.set_xlim(ranks[0], ranks[-1])
     shown, last = [], -math.inf
-    apart = math.log2(ranks[-1] / ranks[0]) * 34 / (size.width - (120 if size.narrow else 180))
+    apart = math.log2(ranks[-1] / ranks[0]) * 34 / (size.width - (136 if size.narrow else 180))
     for count in ranks:
         if math.log2(count) - last >= apart:
             shown.append(count)

@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The letter and the colour of each strategy, the same in all reports."""
+
+import zlib
+from collections.abc import Iterable
+
+from mergewise_report.fields import letters
+from mergewise_report.figures.canvas import SERIES
+
+# The position is the colour in report.css, so a new strategy goes to the end.
+LETTERS = {
+    "wfbp": "W", "single": "S", "ddp": "D", "horovod": "H", "mg_wfbp": "M", "mergecomp": "C",
+    "dear": "E", "bytescheduler": "B", "tuned": "T", "optimal": "O", "omgs": "G", "plan": "P",
+}
+
+
+def of(names: Iterable[str]) -> dict[str, tuple[str, int]]:
+    """(letter, colour) by display name.
+
+    Variants of a strategy are numbered, D1 and D2. Their colours are SERIES apart: the same hue, with other dashes.
+    """
+    variants: dict[str, list[str]] = {}
+    for name in sorted(set(names)):
+        variants.setdefault(name.partition(" ")[0], []).append(name)
+    letter_of = letters([strategy for strategy in variants if strategy not in LETTERS], LETTERS)
+    return {
+        name: (letter_of[strategy] + (str(index + 1) if len(own) > 1 else ""), _colour(strategy) + SERIES * index)
+        for strategy, own in variants.items()
+        for index, name in enumerate(own)
+    }
+
+
+def _colour(strategy: str) -> int:
+    return list(LETTERS).index(strategy) if strategy in LETTERS else zlib.crc32(strategy.encode()) % SERIES
