@@ -244,3 +244,10 @@ def test_ticks_of_a_logarithmic_axis_enclose_the_values_and_are_few(low, high):
 def test_ticks_of_a_linear_axis_enclose_the_values_and_are_few(low, high):
     ticks = scaling.linear_ticks(low, high)
     assert ticks[0] <= low and ticks[-1] >= high and 2 <= len(ticks) <= 8
+
+
+def test_even_steps_of_efficiency_have_even_labels():
+    curve = scaling.Curve("wfbp", "W", 0, ((2, 100), (4, 112)), ())
+    figure = scaling.draw(scaling.Chart("efficiency", (curve,), (), {2: 100, 4: 100}), canvas.HALF)
+    said = [label.get_text().split()[0] for label in figure.axes[0].get_yticklabels()]
+    assert said == ["87.5", "90", "92.5", "95", "97.5", "100"]

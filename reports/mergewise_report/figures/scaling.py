@@ -137,7 +137,7 @@ def _value_axis(ax, chart):
     if chart.kind == "efficiency":
         ticks = linear_ticks(min(0.95, *values), max(1.0, *values))
         ax.set_ylim(ticks[0], ticks[-1])
-        ax.set_yticks(ticks, [percent(t) if t else "0" for t in ticks])
+        ax.set_yticks(ticks, [f"{100 * t:,g}\u00a0%" if t else "0" for t in ticks])
         return
     unit = time_unit(max(values))
     if max(values) > _SPREAD * min(values) > 0:
