@@ -34,7 +34,8 @@ def _refuse_constant(name):
 def read(path: str | Path) -> "Node":
     """The document in a file. Throws ResultError when it is unreadable or not JSON."""
     try:
-        text = Path(path).read_text(encoding="utf-8")
+        content = Path(path).read_bytes()
+        text = content.decode(json.detect_encoding(content))
     except OSError as error:
         raise ResultError(f"{path}: cannot be read: {error.strerror or error}") from None
     except UnicodeDecodeError:

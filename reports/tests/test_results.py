@@ -140,3 +140,10 @@ def test_a_file_that_is_not_utf8_is_refused(tmp_path):
 def test_characters_that_no_page_can_show_are_replaced(read, document):
     document["name"] = "a\x00b\x1b\ud800c"
     assert read(document).name == "a\ufffdb\ufffd\ufffdc"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_file_as_windows_saves_it_is_read(tmp_path, document, encoding):
+    file = tmp_path / "result.json"
+    file.write_text(json.dumps({**document, "name": "Größe"}, ensure_ascii=False), encoding)
+    assert load(file).name == "Größe"
