@@ -37,7 +37,7 @@ def main(arguments=None):
         metavar="RESULT",
         help="measured results whose errors of prediction the curves of simulated ones carry over",
     )
-    html.add_argument("-o", "--output", required=True, metavar="FILE", help="the page to write")
+    html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="the page to write")
     options = parser.parse_args(arguments)
     try:
         return _html(options)

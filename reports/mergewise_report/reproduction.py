@@ -61,7 +61,7 @@ def main(arguments: list[str] | None = None) -> int:
         description="One HTML page of papers' claims beside what Mergewise gets.",
     )
     parser.add_argument("results", metavar="REPRODUCTION", help="the file of `mergewise reproduce --out`")
-    parser.add_argument("-o", "--output", required=True, metavar="FILE", help="the page to write")
+    parser.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="the page to write")
     options = parser.parse_args(arguments)
     try:
         papers = load(options.results)

@@ -134,3 +134,14 @@ def test_the_page_never_replaces_the_reproduction(tmp_path):
     file.write_text(json.dumps(SAMPLE))
     assert reproduction.main([str(file), "-o", str(file)]) == 2
     assert json.loads(file.read_text()) == SAMPLE
+
+
+@pytest.mark.parametrize("main", [reproduction.main, lambda rest: cli.main(["html", *rest])])
+def test_out_and_output_mean_one_thing(tmp_path, capsys, main):
+    file = tmp_path / "reproduce.json"
+    file.write_text(json.dumps(SAMPLE))
+    for flag in ("--out", "--output"):
+        assert main([str(file), flag, str(tmp_path / flag)]) == 0 and (tmp_path / flag).exists()
+    with pytest.raises(SystemExit):
+        main(["--help"])
+    assert "--out FILE" in capsys.readouterr().out
