@@ -10,6 +10,8 @@ from mergewise_report.document import Node, ResultError, read
 from mergewise_report.outputs import refuse_input, write_atomically
 from mergewise_report.results import load, result_from
 
+_FORMS = {"csv": "cases.csv and samples.csv", "svg": "every figure as SVG", "pdf": "every figure as PDF"}
+
 
 def main(arguments=None):
     if conflict := installation.conflict():
@@ -30,22 +32,56 @@ def main(arguments=None):
         metavar="RESULT",
         help="result.json of `mergewise run`, `simulate` or `recommend`, or the file of `reproduce --out`",
     )
-    html.add_argument(
+    _add_measured(html)
+    html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="the page to write")
+    _add_export(commands)
+    options = parser.parse_args(arguments)
+    try:
+        return _export(options) if options.command == "export" else _html(options)
+    except ResultError as error:
+        print(f"mergewise-report: {error}", file=sys.stderr)
+        return 2
+    except KeyboardInterrupt:
+        return 130
+
+
+def _add_measured(command: argparse.ArgumentParser) -> None:
+    command.add_argument(
         "--measured",
         nargs="+",
         default=[],
         metavar="RESULT",
         help="measured results whose errors of prediction the curves of simulated ones carry over",
     )
-    html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="the page to write")
-    options = parser.parse_args(arguments)
-    try:
-        return _html(options)
-    except ResultError as error:
-        print(f"mergewise-report: {error}", file=sys.stderr)
-        return 2
-    except KeyboardInterrupt:
-        return 130
+
+
+def _add_export(commands: argparse._SubParsersAction) -> None:
+    export = commands.add_parser(
+        "export",
+        help="tables and figures as files, for papers",
+        description="Writes tables and stand-alone figures into a folder; all three forms unless some are named.",
+    )
+    export.add_argument(
+        "results", nargs="+", metavar="RESULT", help="result.json of `mergewise run`, `simulate` or `recommend`"
+    )
+    for form, what in _FORMS.items():
+        export.add_argument(f"--{form}", action="store_true", help=what)
+    _add_measured(export)
+    export.add_argument(
+        "-o", "--output", "--out", metavar="FOLDER", help="where to write (default: export, beside the first result)"
+    )
+
+
+def _export(options: argparse.Namespace) -> int:
+    results = [load(path) for path in options.results]
+    errors = _errors(results, options.measured)
+    forms = [form for form in _FORMS if getattr(options, form)] or list(_FORMS)
+    folder = Path(options.output or Path(options.results[0]).parent / "export")
+    from mergewise_report.export.folder import write  # It needs matplotlib, which errors should not wait for.
+
+    names = write(results, forms, folder, [*options.results, *options.measured], errors)
+    print(f"Export: {folder} ({len(names)} {'file' if len(names) == 1 else 'files'})")
+    return 0
 
 
 def _html(options):

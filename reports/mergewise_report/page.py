@@ -16,7 +16,9 @@ from mergewise_report.figures import (
     samples,
     timeline,
 )
+from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
+from mergewise_report.results import Result
 
 # Beyond these a page would be too heavy to open; the page says what it left out.
 MOST_ROWS_IN_A_FIGURE = 12
@@ -33,7 +35,7 @@ _FIGURES = {
 
 @dataclass
 class Figure:
-    renditions: list  # (wide | narrow, svg)
+    renditions: canvas.Drawing  # (wide | narrow, svg)
     legend: list  # (colour, label)
     is_cut: bool  # a bar goes on beyond the axis
 
@@ -108,6 +110,11 @@ def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
     )
 
 
+def run_view(result: Result, ident: str, errors: Errors | None = None) -> RunView:
+    """What a page shows of the result, with figures for all of its sections."""
+    return _run(result, ident, len(result.cases), errors)
+
+
 def _run(whole, ident, left, errors):
     timed = untimed.timed_part(whole)
     result = overlap.unswept(timed)
@@ -143,14 +150,14 @@ def _sweeps(result, ident):
     for index, sweep in enumerate(overlap.sweeps(result)):
         own = f"{ident}o{index + 1}"
         drawn = overlap_tax.drawable(sweep) and index < MOST_SECTIONS_WITH_FIGURES
-        yield own, sweep, canvas.renditions(overlap_tax, sweep, f"{own}-bars", canvas.WIDE) if drawn else None
+        yield own, sweep, canvas.Drawing(overlap_tax, sweep, f"{own}-bars", canvas.WIDE) if drawn else None
 
 
 def _compression(one, ident):
     figure = None
     if compressing.drawable(one):
         figure = Figure(
-            renditions=canvas.renditions(compressing, one, f"{ident}-bars", canvas.WIDE),
+            renditions=canvas.Drawing(compressing, one, f"{ident}-bars", canvas.WIDE),
             legend=compressing.legend(one),
             is_cut=compressing.is_cut(one),
         )
@@ -196,7 +203,7 @@ def _figure(name, section, ident):
     if not rows:
         return None
     return Figure(
-        renditions=canvas.renditions(module, rows, f"{ident}-{name}", size),
+        renditions=canvas.Drawing(module, rows, f"{ident}-{name}", size),
         legend=module.legend(rows) if hasattr(module, "legend") else [],
         is_cut=hasattr(module, "is_cut") and module.is_cut(rows),
     )
@@ -221,7 +228,7 @@ def _calibrations(result, ident):
         calibration = same[0]
         figure = None
         if fit.drawable(calibration) and index < MOST_SECTIONS_WITH_FIGURES:
-            figure = canvas.renditions(fit, calibration, f"{ident}-fit{index + 1}", canvas.HALF)
+            figure = canvas.Drawing(fit, calibration, f"{ident}-fit{index + 1}", canvas.HALF)
         profiles = [c.profile or units.DASH for c in same]
         views.append((profiles, calibration, tables.fit_facts(calibration), figure))
     return views

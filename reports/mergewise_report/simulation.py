@@ -137,7 +137,7 @@ def _chart(one, compressor, network, marks, errors, ident):
     for kind, heading in (("time", "Time of an iteration"), ("efficiency", "Scaling efficiency")):
         chart = scaling.drawable(scaling.Chart(kind, tuple(curves[:MOST_CURVES]), bound, alone))
         if chart:
-            drawn = canvas.renditions(scaling, chart, f"{ident}-{kind}", canvas.HALF)
+            drawn = canvas.Drawing(scaling, chart, f"{ident}-{kind}", canvas.HALF)
             figures.append((heading, drawn))
     if not figures:
         return []

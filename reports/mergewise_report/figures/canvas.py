@@ -7,8 +7,12 @@ Figures are drawn at 72 dpi, so one point is one CSS pixel, and all text stays t
 import io
 import re
 import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
+from types import ModuleType
 from xml.etree import ElementTree
 
 import matplotlib
@@ -28,6 +32,7 @@ INKS = (
 ).split()
 SERIES = 12  # colours that tell strategies apart
 _PLACEHOLDER = re.compile(r"#fe01([0-9a-f]{2})")
+_PALETTE: ContextVar[dict[str, str] | None] = ContextVar("palette", default=None)
 _SETTINGS = {
     "svg.fonttype": "none",
     "svg.hashsalt": "mergewise",
@@ -78,7 +83,19 @@ def axis_end(times):
 
 
 def ink(name):
-    return f"#fe01{INKS.index(name):02x}"
+    palette = _PALETTE.get()
+    return palette[name] if palette else f"#fe01{INKS.index(name):02x}"
+
+
+@contextmanager
+def coloured(palette: dict[str, str]) -> Iterator[None]:
+    """Within it, figures are drawn in these colours instead of the page's placeholders."""
+    token = _PALETTE.set(palette)
+    try:
+        with matplotlib.rc_context(_SETTINGS):
+            yield
+    finally:
+        _PALETTE.reset(token)
 
 
 def series(index):
@@ -228,6 +245,19 @@ def renditions(module, data, ident, wide):
         (name, render(partial(module.draw, data, size), f"{ident}-{name}", label))
         for name, size in (("wide", wide), ("narrow", NARROW))
     ]
+
+
+@dataclass(frozen=True)
+class Drawing:
+    """A figure that is not drawn yet: a page iterates over its renditions, an export draws it its own way."""
+
+    module: ModuleType
+    data: object
+    ident: str
+    wide: Size
+
+    def __iter__(self) -> Iterator[tuple[str, Markup]]:
+        return iter(renditions(self.module, self.data, self.ident, self.wide))
 
 
 def _tidy(text, ident, label):

@@ -28,6 +28,24 @@ def notes(figure: Figure, texts: Sequence[str]) -> None:
         ax.text(2, index, line, size=11, va="center", color=canvas.ink("muted"))
 
 
+def legend(figure: Figure, entries: Sequence[tuple[str, str]]) -> None:
+    """A swatch and a label for each (colour, label), in as many lines as they take."""
+    if not entries:
+        return
+    places: list[tuple[float, int]] = []
+    x, line = 2.0, 0
+    for _, label in entries:
+        width = 30 + _LETTER * len(label)
+        if places and x + width > figure.bbox.width:
+            x, line = 2.0, line + 1
+        places.append((x, line))
+        x += width
+    ax = _strip(figure, line + 1)
+    for (x, line), (colour, label) in zip(places, entries, strict=True):
+        canvas.boxes(ax, [(x, x + 14, line - 0.36, line + 0.3)], colour)
+        ax.text(x + 19, line, label, size=11, va="center", color=canvas.ink("ink"))
+
+
 def _strip(figure: Figure, lines: int) -> Axes:
     """New axes below all others, whose x counts pixels and whose y counts lines."""
     width, old = figure.bbox.size

@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The figures of a page, each with what it needs to stand alone: what it is of, its legend, and how to read it."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from mergewise_report.figures import canvas, squares
+from mergewise_report.maps import Map
+from mergewise_report.page import Figure, RunView, SectionView
+from mergewise_report.results import Calibration
+from mergewise_report.simulation import FieldView, SimulationView
+
+Legend = Sequence[tuple[str, str]]
+
+# The keys are the last word of a drawing's id.
+_READINGS = {
+    "bars": "Median iteration; whiskers: the interval of the median, from 5 samples on.",
+    "timeline": "One iteration; shades alternate from merge group to group.",
+    "prediction": "Predicted / median − 1; shaded: within 10 %.",
+    "labels": "Where the time of an iteration goes.",
+    "samples": "Deviation from the median; grey: warm-up; shaded: its interval; triangles: beyond the axis.",
+    "time": "Time of an iteration; dotted black: the optimum.",
+    "efficiency": "Scaling efficiency; dotted black: the optimum.",
+    "winners": "Who leads, and by how many per cent; pale: several within 1 %; =: all of them.",
+    "merging": "Per cent that layer by layer takes longer than the best merging; =: less than 1 %.",
+    "gaps": "Per cent that the winner is above the optimum; =: less than 1 %.",
+    "behind": "Per cent that it takes longer than the fastest; =: less than 1 %.",
+    "compressing": "Per cent that the best dense case takes longer than the best compressed one; =: less than 1 %.",
+}
+
+
+@dataclass(frozen=True)
+class Plate:
+    drawing: canvas.Drawing
+    title: str
+    legend: Legend = ()
+    remark: str = ""
+
+    @property
+    def caption(self) -> str:
+        reading = _READINGS.get(self.drawing.ident.rpartition("-")[2], "")
+        return " ".join(f"{self.title}. {reading} {self.remark}".split())
+
+
+def plates(run: RunView) -> list[Plate]:
+    """Each carries the titles of the page's banners, so that no simulated time passes for a measured one."""
+    cautions = " ".join(banner.title for banner in run.banners)
+    return [replace(plate, remark=f"{plate.remark} {cautions}") for plate in _of_run(run)]
+
+
+def _of_run(run: RunView) -> Iterator[Plate]:
+    for view in run.sections:
+        yield from _of_section(view)
+    for view in run.compression:
+        if view.figure:
+            yield _of_figure(view.figure, f"Compression: {view.field.title}")
+    for _, sweep, drawing in run.sweeps:
+        if drawing:
+            yield Plate(drawing, f"What overlap costs: {sweep.title}")
+    for profiles, calibration, _, drawing in run.calibrations:
+        if drawing:
+            yield _of_calibration(calibration, drawing, profiles)
+    if isinstance(run.simulation, SimulationView):
+        for view in run.simulation.fields:
+            yield from _curves(view)
+            yield from _maps(view)
+
+
+def _of_section(view: SectionView) -> Iterator[Plate]:
+    remark = f"{view.left_out} more strategies are left out." if view.left_out else ""
+    return (_of_figure(figure, view.section.title, remark) for figure in view.figures.values() if figure)
+
+
+def _of_figure(figure: Figure, title: str, remark: str = "") -> Plate:
+    cut = " Bars with a break go on beyond the axis." if figure.is_cut else ""
+    return Plate(figure.renditions, title, figure.legend, remark + cut)
+
+
+def _of_calibration(calibration: Calibration, drawing: canvas.Drawing, profiles: list[str]) -> Plate:
+    legend = [("mark", "measured"), ("predicted", "fitted line")] if calibration.fit else []
+    return Plate(drawing, _joined(calibration.collective, calibration.variant, profiles[0]), legend)
+
+
+def _curves(view: FieldView) -> Iterator[Plate]:
+    for chart in view.charts:
+        remark = "Shaded: the errors of prediction of measured cases." if chart.banded else ""
+        if chart.left_out:
+            remark += f" {chart.left_out} more strategies are left out."
+        for _, drawing in chart.figures:
+            yield Plate(drawing, _joined(view.field.title, chart.title), remark=remark)
+
+
+def _maps(view: FieldView) -> Iterator[Plate]:
+    where = _joined(view.field.title, view.field.where)
+    for index, maps in enumerate(view.maps, 1):
+        ident, title = f"{view.ident}m{index}", _joined(where, maps.title)
+        legend = [(squares.colour_of(kind), f"{letter}: {name}") for letter, kind, name in maps.legend]
+        yield from _map(maps.winners, f"{ident}-winners", title, legend)
+        yield from _map(maps.merging, f"{ident}-merging", title)
+        yield from _map(maps.gaps, f"{ident}-gaps", title)
+        for number, (name, one) in enumerate(maps.behind, 1):
+            yield from _map(one, f"{ident}s{number}-behind", _joined(name, title))
+    yield from _map(view.compressing, f"{view.ident}-compressing", where)
+
+
+def _map(one: object, ident: str, title: str, legend: Legend = ()) -> Iterator[Plate]:
+    if isinstance(one, Map):
+        yield Plate(canvas.Drawing(squares, one, ident, canvas.HALF), title, legend)
+
+
+def _joined(*parts: str) -> str:
+    return ", ".join(filter(None, parts))

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tidy CSV: a row for each case, or for each sample. A cell is empty where the page shows no number."""
+
+import csv
+import io
+import json
+import re
+from collections.abc import Iterable, Iterator, Sequence
+
+from mergewise_report import metrics, untimed
+from mergewise_report.results import Case, Result
+
+Row = dict[str, object]
+
+_IDENTITY = (
+    "file", "run", "case", "workload", "batch", "accelerator", "cluster", "network_gbps", "ranks", "compressor",
+    "strategy", "label", "options", "sweep", "simulated", "status", "flags",
+)
+_OF_A_CASE = (
+    "reason", "verified", "groups", "gradient_bytes", "sent_bytes", "dense_sent_bytes", "samples", "median_ns",
+    "low_ns", "high_ns", "confidence_fraction", "mean_ns", "min_ns", "p95_ns", "p99_ns", "compute_alone_ns",
+    "communication_cost_ns", "tax_ns", "hidden_fraction", "predicted_ns", "optimal_ns", "gap_fraction",
+    "prediction_error_fraction",
+)
+# A spreadsheet takes these for a formula, a number or a date.
+_NO_TEXT = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
+
+
+def cases(results: Sequence[Result]) -> str:
+    rows = (identity | _facts(case) | _predicted(case) | _measured(case) for identity, case in _identified(results))
+    return _sheet((*_IDENTITY, *_OF_A_CASE), rows)
+
+
+def samples(results: Sequence[Result]) -> str:
+    rows = (
+        identity | {"sample": index, "iteration_ns": ns}
+        for identity, case in _identified(results) if metrics.is_timed(case)
+        for index, ns in enumerate(case.samples_ns)
+    )
+    return _sheet((*_IDENTITY, "sample", "iteration_ns"), rows)
+
+
+def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
+    for result in results:
+        for index, case in enumerate(result.cases):
+            yield {
+                "file": result.file, "run": result.name, "case": index, "simulated": result.simulated,
+                "workload": case.workload.name, "batch": case.workload.batch, "label": case.name,
+                "network_gbps": case.link.gbps if case.link else case.gbps, "flags": " ".join(case.flags),
+                "options": json.dumps(case.options, ensure_ascii=False),
+                **_take(case, "accelerator", "cluster", "ranks", "compressor", "strategy", "sweep", "status"),
+            }, case
+
+
+def _facts(case: Case) -> Row:
+    return {
+        "groups": len(case.plan.groups) if case.plan else None,
+        "gradient_bytes": case.workload.bytes,
+        **_take(case, "reason", "verified"),
+        **_take(case.compression, "sent_bytes", "dense_sent_bytes"),
+    }
+
+
+def _predicted(case: Case) -> Row:
+    if untimed.is_untimed(case):
+        return {}
+    return {"gap_fraction": case.gap, **_take(case, "predicted_ns", "optimal_ns", "compute_alone_ns")}
+
+
+def _measured(case: Case) -> Row:
+    summary = case.summary
+    if summary is None or not metrics.is_timed(case):
+        return {}
+    interval = {"confidence_fraction": summary.confidence, **_take(summary, "low_ns", "high_ns")}
+    return {
+        "samples": summary.count,
+        "hidden_fraction": metrics.hidden_share(case),
+        "prediction_error_fraction": case.prediction_error,
+        **_take(summary, "median_ns", "mean_ns", "min_ns", "p95_ns", "p99_ns"),
+        **_take(case, "communication_cost_ns", "tax_ns"),
+        **(interval if metrics.has_interval(summary) else {}),
+    }
+
+
+def _take(record: object, *names: str) -> Row:
+    return {} if record is None else {name: getattr(record, name) for name in names}
+
+
+def _sheet(columns: Sequence[str], rows: Iterable[Row]) -> str:
+    text = io.StringIO()
+    writer = csv.DictWriter(text, columns)
+    writer.writeheader()
+    writer.writerows({column: _cell(value) for column, value in row.items()} for row in rows)
+    return text.getvalue()
+
+
+def _cell(value: object) -> object:
+    if not isinstance(value, str):
+        return value
+    # Where the comma is the decimal mark, a spreadsheet begins a new cell after each semicolon.
+    text = re.sub(r"(?<=[;\t\r\n])(?=[=+\-@])", "'", value)
+    return "'" + text if _NO_TEXT.match(text) else text

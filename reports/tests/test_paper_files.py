@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`mergewise-report export`: tables and figures that stand alone."""
+
+import csv
+import json
+from xml.etree import ElementTree
+
+import pytest
+import sample_results
+import sample_simulation
+from mergewise_report import cli, page
+from mergewise_report.export.plates import plates
+from mergewise_report.export.printing import printed
+from mergewise_report.figures import canvas
+
+
+@pytest.fixture
+def export(tmp_path):
+    def run(document, *flags):
+        (tmp_path / "result.json").write_text(json.dumps(document))
+        assert cli.main(["export", str(tmp_path / "result.json"), *flags]) == 0
+        return tmp_path / "export"
+
+    return run
+
+
+@pytest.fixture
+def one_figure(document):
+    case = document["cases"][1]
+    case.update(spans=[], predicted_spans=[], breakdown=None, prediction_error=None, samples_ns=[])
+    return {**document, "cases": [case], "calibrations": []}
+
+
+def rows(file):
+    with file.open(newline="", encoding="utf-8") as text:
+        return list(csv.DictReader(text))
+
+
+def test_sheets_have_the_numbers_that_the_page_shows(export, document):
+    whole, few, failed, pretended, _ = document["cases"]
+    few["summary"]["count"], failed["status"], pretended["flags"] = 4, "failed", ["pretended"]
+    folder = export(document, "--csv")
+    cases, samples = rows(folder / "cases.csv"), rows(folder / "samples.csv")
+    assert float(cases[0]["median_ns"]) == whole["summary"]["median_ns"]
+    assert [row["case"] for row in cases if row["median_ns"]] == ["0", "1", "4"]
+    assert [row["case"] for row in cases if row["low_ns"]] == ["0", "4"]
+    assert {row["case"] for row in samples} == {"0", "1", "4"}
+    assert [float(row["iteration_ns"]) for row in samples if row["case"] == "0"] == whole["samples_ns"]
+
+
+@pytest.mark.parametrize(("name", "cell"), [
+    ("=1+1", "'=1+1"), (" @a", "' @a"), ("007", "'007"), ("a;=1", "a;'=1"), ('a,"b"\nß', 'a,"b"\nß')])
+def test_text_stays_text_and_numbers_stay_numbers(export, one_figure, name, cell):
+    one_figure["cases"][0]["tax_ns"] = -5
+    (row,) = rows(export({**one_figure, "name": name}, "--csv") / "cases.csv")
+    assert (row["run"], row["tax_ns"]) == (cell, "-5")
+
+
+def test_a_figure_stands_alone_within_the_folder(export, one_figure, capsys):
+    one_figure["cases"][0]["workload"]["name"] = "../../$<b>$ 网" + 300 * "x"
+    pdf, svg = sorted(export(one_figure, "--svg", "--pdf").iterdir())
+    said = " ".join(ElementTree.parse(svg).getroot().itertext())
+    assert "communication not hidden" in said and "../../$<b>$ 网" in said and "Emulated" in said
+    assert b"var(" not in svg.read_bytes() and b"#fe01" not in svg.read_bytes()
+    assert b"/FontFile2" in pdf.read_bytes() and b"/Type3" not in pdf.read_bytes()
+    assert f"{pdf}: shows boxes" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("make", [sample_results.compressed, sample_results.nccl_sweep, sample_simulation.compressed])
+def test_every_figure_of_the_page_has_a_file(read, monkeypatch, make):
+    monkeypatch.setattr(canvas, "renditions", lambda *_: [])  # Figures need not be drawn to be counted.
+    result = read(make())
+    idents = {plate.drawing.ident for plate in plates(page.run_view(result, "r1"))}
+    assert len(idents) == page.build([result]).count("<figure>")
+
+
+def test_a_map_has_its_legend_and_the_same_bytes_each_time(read):
+    found = plates(page.run_view(read(sample_simulation.small()), "r1"))
+    winners = next(plate for plate in found if plate.drawing.ident.endswith("winners"))
+    content, _ = printed(winners, "svg")
+    assert b"W: wfbp" in content and b"Simulated." in content and content == printed(winners, "svg")[0]
+
+
+@pytest.mark.parametrize("out", [".", "samples.csv"])
+def test_no_file_replaces_an_input(tmp_path, one_figure, capsys, out):
+    file = tmp_path / "samples.csv"
+    file.write_text(json.dumps(one_figure))
+    assert cli.main(["export", str(file), "--out", str(tmp_path / out)]) == 2
+    assert "is the file to read" in capsys.readouterr().err
+    assert list(tmp_path.iterdir()) == [file] and json.loads(file.read_text()) == one_figure
