@@ -4,12 +4,14 @@
 import json
 import math
 import re
+from functools import partial
 from pathlib import Path
 
 from mergewise_report import limits
 
 # What neither XML nor a page can show: control characters and lone surrogates.
 _UNPRINTABLE = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
+_STRING_OR_CONSTANT = re.compile(r'"(?:[^"\\]|\\.)*"|NaN|-?Infinity')
 _REMEDY = "correct it or make the file again"
 
 
@@ -27,8 +29,10 @@ def _clean(value):
     return value
 
 
-def _refuse_constant(name):
-    raise ValueError(f"it contains {name}, which JSON does not have; use null")
+def _refuse_constant(text, name):
+    # The parser does not say where it is: at the first constant outside a string.
+    place = next(found.start() for found in _STRING_OR_CONSTANT.finditer(text) if found[0] == name)
+    raise json.JSONDecodeError(f"it contains {name}, which JSON does not have; use null", text, place)
 
 
 def read(path: str | Path) -> "Node":
@@ -46,7 +50,7 @@ def read(path: str | Path) -> "Node":
 def parse(text, file):
     """The document in `text` as a Node. Throws ResultError when it is not JSON."""
     try:
-        return Node(_clean(json.loads(text, parse_constant=_refuse_constant)), "", file)
+        return Node(_clean(json.loads(text, parse_constant=partial(_refuse_constant, text))), "", file)
     except RecursionError:
         raise ResultError(f"{file}: is nested too deeply to be a result") from None
     except json.JSONDecodeError as error:

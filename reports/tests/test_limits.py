@@ -8,7 +8,7 @@ import mutations
 import pytest
 import sample_results
 import sample_simulation
-from mergewise_report.document import ResultError
+from mergewise_report.document import ResultError, parse
 from test_reproduction import SAMPLE
 
 
@@ -40,3 +40,9 @@ def test_differences_seeds_and_rounding_errors_are_within_reason(read, document)
     document["cases"][0].update(gap=-1e-16, tax_ns=-5e6, communication_cost_ns=-1e6, options={"cap_bytes": 2**63 - 1})
     document["cases"][0]["breakdown"].update(observer_ns=-1e6, hidden_ns=-1e-9, labels_ns={"idle": -1e-9})
     assert read(document).seed == 2**64 - 1
+
+
+@pytest.mark.parametrize("constant", ["NaN", "-Infinity"])
+def test_what_is_no_number_is_placed(constant):
+    with pytest.raises(ResultError, match=f"result.json:2:6: .* contains {constant},"):
+        parse(f'{{"name": "NaN",\n"a": {constant}}}', "result.json")
