@@ -148,6 +148,8 @@ def section(cases, simulated):
         title += ", " + first.cluster
     if first.ranks is not None:
         title += ", " + plural(first.ranks, "rank")
+    if simulated and first.gbps:
+        title += f" at {first.gbps:g}\u00a0Gb/s"
     if first.compressor != "none":
         title += ", " + first.compressor
     names = display_names(cases)

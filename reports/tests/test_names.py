@@ -54,3 +54,8 @@ def test_a_variant_keeps_its_name_where_the_other_was_skipped(read):
     result = read(document)
     assert set(fields.fields(result)[0].strategies) == {"plan (file wfbp)", "plan (file single)"}
     assert simulation_words.skipped(result)[0][1] == "plan (file wfbp)"
+
+
+def test_rankings_of_one_cluster_at_two_bandwidths_have_two_titles(read):
+    document = sample_simulation.make_simulation(places=(("lab", 1.0), ("lab", 10.0)), ranks=(2,), strategies=("ddp",))
+    assert len({section.title for section in metrics.sections(read(document))}) == 2
