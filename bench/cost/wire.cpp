@@ -62,4 +62,17 @@ Bytes WireFormat::compressed_bytes(Bytes dense, std::int64_t tensors, Bytes vect
                       std::min(rest, std::max<Bytes>(1, wanted)), kept, spec_});
 }
 
+double bus_factor(Collective collective, int ranks) {
+  const double others = ranks - 1;
+  switch (collective) {
+    case Collective::kAllReduce:
+      return 2 * others / ranks;
+    case Collective::kReduceScatter:
+      return others / ranks;
+    case Collective::kAllGather:
+      return others;
+  }
+  return 0;
+}
+
 }  // namespace mergewise

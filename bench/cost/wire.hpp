@@ -55,4 +55,9 @@ class WireFormat {
   int messages_;
 };
 
+/// Bytes that the busiest link of the best algorithm carries for each byte of the collective's
+/// argument: 2 (P-1)/P of an all-reduce, (P-1)/P of a reduce-scatter, P-1 of an all-gather, whose
+/// argument is what one rank contributes.
+[[nodiscard]] double bus_factor(Collective collective, int ranks);
+
 }  // namespace mergewise

@@ -44,19 +44,6 @@ std::string faster_than_link(const char* what, double bus, double link) {
 
 }  // namespace
 
-double bus_factor(Collective collective, int ranks) {
-  const double others = ranks - 1;
-  switch (collective) {
-    case Collective::kAllReduce:
-      return 2 * others / ranks;
-    case Collective::kReduceScatter:
-      return others / ranks;
-    case Collective::kAllGather:
-      return others;
-  }
-  return 0;
-}
-
 std::optional<double> bus_gbps(Collective collective, int ranks, double ns_per_byte) {
   if (ns_per_byte <= 0) return std::nullopt;
   return bus_factor(collective, ranks) * 8 / ns_per_byte;

@@ -14,11 +14,6 @@
 
 namespace mergewise {
 
-/// Bytes that the busiest link of the best algorithm carries for each byte of the collective's
-/// argument: 2 (P-1)/P of an all-reduce, (P-1)/P of a reduce-scatter, P-1 of an all-gather, whose
-/// argument is what one rank contributes.
-[[nodiscard]] double bus_factor(Collective collective, int ranks);
-
 /// What a slope in ns per byte of the argument implies for that link, in Gbit/s (1e9); nothing for
 /// a slope of 0.
 [[nodiscard]] std::optional<double> bus_gbps(Collective collective, int ranks, double ns_per_byte);

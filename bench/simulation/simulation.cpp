@@ -133,6 +133,16 @@ void require_published(const CaseRecord& record, const Set& set, const TimeModel
   }
 }
 
+// Whether a rank passes on more bytes than an all-reduce of the dense gradients would make it.
+bool sends_more(const MergePlan& plan, const TimeModel& model, int ranks) {
+  if (model.wire().dense()) return false;
+  Bytes messages = 0;
+  for (const Group& group : plan.groups) messages += model.wire_bytes(group.begin, group.end);
+  return bus_factor(model.collective(), ranks) * static_cast<double>(messages) >
+         bus_factor(Collective::kAllReduce, ranks) *
+             static_cast<double>(model.bytes(0, model.tensor_count()));
+}
+
 void plan(CaseRecord& record, const Set& set, const TimeModel& model, Optima& optima,
           bool compact) {
   record.optimal_ns = optima.of(record.options);
@@ -144,6 +154,7 @@ void plan(CaseRecord& record, const Set& set, const TimeModel& model, Optima& op
     record.options = std::move(planned.options);
     record.predicted = std::move(planned.timeline);
     record.predicted_ns = record.predicted.iteration_ns;
+    if (sends_more(planned.plan, model, set.ranks)) record.flags.emplace_back("sends_more");
     if (compact) {
       record.predicted.spans = {};
       return;

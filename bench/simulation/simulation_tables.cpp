@@ -37,6 +37,10 @@ double times_as_long(Nanoseconds time, Nanoseconds least) {
   return time == least ? 1 : time / least;
 }
 
+bool is_wasteful(const CaseRecord& record) {
+  return std::count(record.flags.begin(), record.flags.end(), "sends_more") > 0;
+}
+
 bool same_workload(const CaseRecord& a, const CaseRecord& b) {
   return a.workload == b.workload && a.batch == b.batch && a.accelerator == b.accelerator &&
          a.compressor == b.compressor;
@@ -97,7 +101,7 @@ std::vector<std::string> row_of(const CaseRecord& record, const std::string& lab
             : "-",
       percent(time / least - 1),
       record.optimal_ns && *record.optimal_ns > 0 ? percent(time / *record.optimal_ns - 1) : "-",
-      ""};
+      is_wasteful(record) ? "sends more than none" : ""};
 }
 
 const CaseRecord* find(Cases set, const std::string& strategy) {
@@ -211,12 +215,15 @@ std::string workloads_table(const std::vector<Cases>& sets) {
                       rows, 2);
 }
 
-std::string skipped_text(const std::vector<CaseRecord>& cases) {
+std::string remarks_text(const std::vector<CaseRecord>& cases) {
   std::map<std::string, std::size_t> reasons;
   for (const CaseRecord& record : cases) {
     if (!record.predicted_ns) ++reasons[record.reason];
   }
   std::string text;
+  if (const auto count = std::count_if(cases.begin(), cases.end(), is_wasteful); count > 0) {
+    text += fmt::format("in {} the compressor sends more than none\n", counted(count, "case"));
+  }
   for (const auto& [reason, count] : reasons) {
     text += fmt::format("skipped {} case{}: {}\n", count, count == 1 ? "" : "s", reason);
   }
@@ -253,7 +260,7 @@ std::string simulated_summary(const std::vector<CaseRecord>& cases) {
       "equal.\n\n{}\n{}"
       "\n{}",
       cases.size(), sets.front().size(), sets.size(), kSame * 100, strategies_table(sets),
-      workloads_table(sets), skipped_text(cases));
+      workloads_table(sets), remarks_text(cases));
 }
 
 }  // namespace mergewise

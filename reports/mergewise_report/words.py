@@ -13,6 +13,7 @@ FLAGS = {
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",
     "few_samples": "few samples",
+    "sends_more": "sends more than no compression",
 }
 ACTIVITIES = {
     "compute": "compute",
@@ -253,7 +254,10 @@ def banners(result):
 
 def _excess_banners(result: Result) -> list[Banner]:
     found: dict[str, list[tuple[float, int]]] = {}
+    simulated: dict[str, int] = {}
     for case in result.cases:
+        if "sends_more" in case.flags:
+            simulated[case.compressor] = min(case.ranks or 1, simulated.get(case.compressor, case.ranks or 1))
         if more := compression.excess(case):
             found.setdefault(case.compressor, []).append((more, case.ranks or 1))
     return [
@@ -263,6 +267,9 @@ def _excess_banners(result: Result) -> list[Banner]:
             f"With {plural(ranks, 'rank')}, each passes on up to {percent(more)} more bytes than with dense gradients.",
         )
         for compressor, (more, ranks) in zip(found, map(max, found.values()))
+    ] + [
+        Banner("caution", f"{compressor} sends more than no compression.", f"It does from {plural(ranks, 'rank')} on.")
+        for compressor, ranks in simulated.items()
     ]
 
 
