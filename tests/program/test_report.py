@@ -67,7 +67,8 @@ def test_simulated_compression_that_sends_more_says_so(program, tmp_path):
     line = "{model: linear, a_ns: 1, b_ns_per_byte: 1}"
     more = f"{{compressor_costs: {{topk: {{compress: {line}, decompress: {line}}}}}, "
     (tmp_path / "a.yaml").write_text(more + (tmp_path / "a.yaml").read_text()[1:])
-    done = program.run("simulate", "a", "--compressor", "topk,density=0.6", "topk,density=0.4", MERGEWISE_REPORT="")
+    done = program.run("simulate", "a", "--compressor", "topk,density=0.6", "--compressor", "topk,density=0.4",
+                       MERGEWISE_REPORT="")
     assert done.stdout.count("sends more than none") == 1
     page = (tmp_path / "out/a/report.html").read_text()
     assert "0.6 sends more than no compression" in page and "0.4 sends more" not in page
