@@ -82,7 +82,8 @@ LoadedWorkload load_network(RunConfig& config, const RecommendArguments& argumen
 
 void write_advice(const Result& result, const Recommendation& found,
                   const RecommendationFiles& files) {
-  for (const auto& [key, profile] : result.profiles) {
+  keep_under_their_time({files.plan, files.profile});  // A training may depend on them.
+  for (auto [key, profile] : result.profiles) {
     write_file(files.profile, to_json(profile).dump(2) + "\n");
   }
   if (found.advised) {

@@ -44,6 +44,15 @@ nlohmann::json config_in(const fs::path& file) {
   return document.contains("config") ? document["config"] : nlohmann::json();
 }
 
+// PyTorch's profiler is often told to write a trace.json too.
+bool is_anothers_trace(const fs::path& file) {
+  const std::string ours = R"({"displayTimeUnit":"ms","traceEvents":[)";
+  std::string head(ours.size(), ' ');
+  if (!fs::is_regular_file(file)) return false;
+  std::ifstream(file).read(head.data(), std::ssize(head));
+  return head != ours;
+}
+
 }  // namespace
 
 bool holds_findings(const std::vector<CaseRecord>& cases) {
@@ -113,7 +122,8 @@ void ResultFolder::step_aside() {
 }
 
 void ResultFolder::keep_older(const Result& result) {
-  same_config_ = config_in(file("result")) == result.config;
+  same_config_ = config_in(file("result")) == result.config &&
+                 (result.simulated || !is_anothers_trace(file("trace")));
   std::vector<fs::path> files{file("result"), report_file(file("result"))};
   if (!result.simulated) files.push_back(file("trace"));
   kept_ = keep_under_their_time(files);
@@ -129,6 +139,9 @@ void ResultFolder::save(const Result& result) {
   try {
     if (replaces) keep_older(result);
     write_result(file("result"), result);
+    // Files of our names that belong to no result are somebody else's.
+    if (!saved_ && !replaces)
+      keep_under_their_time({report_file(file("result")), result.simulated ? "" : file("trace")});
   } catch (const BackendError&) {
     if (replaces) drop(kept_);
     throw;

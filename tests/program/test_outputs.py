@@ -110,3 +110,12 @@ def test_a_reproduction_spares_the_published_files(program, tmp_path):
     (tmp_path / "traces/times.json").write_text("{}")
     done = program.run("reproduce", "omgs", "--reference", tmp_path, "--out", tmp_path / "traces/times.json")
     assert done.returncode == 2 and "is the file to read" in done.stderr
+
+
+def test_a_profilers_trace_and_an_older_plan_are_kept(program, make_config, tmp_path):
+    make_config()
+    for older in ("alone", "beside a result"):
+        for stem in ("trace", "plan"):
+            (tmp_path / f"{stem}.json").write_text(older)
+        program.run("recommend", "--file", tmp_path / "small.model.yaml", "--ranks", 2, "--out", tmp_path)
+        assert [file.read_text() for file in tmp_path.glob("*-*.json")].count(older) == 2
