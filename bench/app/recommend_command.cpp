@@ -84,6 +84,7 @@ void write_advice(const Result& result, const Recommendation& found,
                   const RecommendationFiles& files) {
   keep_under_their_time({files.plan, files.profile});  // A training may depend on them.
   for (auto [key, profile] : result.profiles) {
+    profile.batch = result.cases.front().batch;
     write_file(files.profile, to_json(profile).dump(2) + "\n");
   }
   if (found.advised) {

@@ -96,7 +96,7 @@ void set_compressor(Profile& profile, const std::string& id, const Options& opti
 bool operator==(const Profile& a, const Profile& b) {
   const auto fields = [](const Profile& p) {
     return std::tie(p.name, p.forward_ns, p.tensors, p.all_reduce, p.all_gather, p.reduce_scatter,
-                    p.compressors, p.compressor, p.density, p.compressor_options, p.ranks,
+                    p.compressors, p.compressor, p.density, p.compressor_options, p.ranks, p.batch,
                     p.grad_dtype, p.accumulation, p.options, p.pack, p.unpack, p.update);
   };
   return fields(a) == fields(b);
@@ -131,6 +131,7 @@ json to_json(const Profile& profile) {
   // fp32 is what a reader assumes; naming it would also ask for whole elements of 4 bytes.
   if (profile.grad_dtype != DType::kFloat32) out["grad_dtype"] = name_of(profile.grad_dtype);
   if (profile.accumulation != 1) out["accumulation"] = profile.accumulation;
+  if (profile.batch) out["batch"] = *profile.batch;
   if (profile.ranks) out["ranks"] = *profile.ranks;
   json& tensors = out["tensors"] = json::array();
   for (const ProfileTensor& tensor : profile.tensors) tensors.push_back(tensor_json(tensor));

@@ -70,6 +70,7 @@ struct Profile {
   double density = 0.001;      ///< of a compressor that has one
   Options compressor_options;  ///< its others, as given: those of compressor_options(compressor)
   std::optional<int> ranks;
+  std::optional<std::int64_t> batch{};  ///< that the layer times are of; it only labels results
   DType grad_dtype = DType::kFloat32;
   int accumulation = 1;  ///< micro-batches an iteration, all but the last without communication
   Options options;       ///< for the strategy; those it does not know are noted and ignored

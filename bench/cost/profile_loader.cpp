@@ -256,6 +256,7 @@ void note_unknown_keys(const Node& root, Profile& profile) {
                            "density",
                            "compressor_options",
                            "ranks",
+                           "batch",
                            "grad_dtype",
                            "accumulation",
                            "options",
@@ -304,6 +305,12 @@ Profile profile_from(const Node& root) {
   read_compression(root, profile);
   if (const auto node = root.find("ranks")) {
     profile.ranks = static_cast<int>(node->as_integer(1, kMostRanks));
+  }
+  // Older profiles may have any remark under this key, which was then ignored.
+  if (const auto node = root.find("batch"); node && node->is_scalar()) {
+    const OptionValue value = parse_value(node->text());
+    if (const auto* batch = std::get_if<std::int64_t>(&value); batch != nullptr && *batch > 0)
+      profile.batch = *batch;
   }
   if (const auto node = root.find("grad_dtype")) profile.grad_dtype = read_dtype(*node);
   if (const auto node = root.find("accumulation")) {

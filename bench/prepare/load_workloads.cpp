@@ -2,6 +2,7 @@
 #include "bench/prepare/load_workloads.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/data_folder.hpp"
@@ -25,6 +26,7 @@ LoadedWorkload from_profile(const std::filesystem::path& file) {
   loaded.accumulation = profile.accumulation;
   Workload& workload = loaded.workload;
   workload.name = profile.name;
+  workload.batch = profile.batch.value_or(1);
   workload.times_from = "profile " + file.filename().string();
   workload.forward_ns = profile.forward_ns;
   for (std::size_t i = 0; i < profile.tensors.size(); ++i) {
@@ -183,6 +185,13 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, bool compressors_n
 
 std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload& loaded) {
   std::vector<std::string> notes = loaded.cases.value_or(ProfileCases{}).notes;
+  for (const int started : config.ranks) {
+    const int ranks = config.link && config.link->ranks > 0 ? config.link->ranks : started;
+    if (!loaded.costs.all_reduce || loaded.profile.ranks.value_or(ranks) == ranks) continue;
+    notes.push_back(fmt::format(
+        "its costs are those of {}, so plans and predictions for {} are off: calibrate on as many",
+        counted(*loaded.profile.ranks, "rank"), ranks));
+  }
   if (loaded.profile.update != CostModel()) {
     notes.emplace_back("`update` counts in plans and predictions, but no update is replayed");
   }

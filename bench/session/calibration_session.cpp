@@ -280,6 +280,7 @@ void CalibrationSession::write(bool complete) {
   if (!older_) older_ = keep_under_their_time({request_.out, record_file(request_.out)});
   if (workload_ && !record_.untimed && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
+    profile.batch = workload_->batch;
     if (request_.copies_in_profile) profile.pack = profile.unpack = copies_;
     for (const ChoiceConfig& choice : request_.compressors) {
       const auto found = group_.compressors.find(label_of(choice));

@@ -91,6 +91,7 @@ SimulatedWorkload from_workload(const Workload& workload, std::string accelerato
 SimulatedWorkload from_profile(const std::filesystem::path& file, bool own_costs) {
   SimulatedWorkload simulated;
   simulated.profile = load_profile(file);
+  simulated.batch = simulated.profile.batch.value_or(1);
   simulated.times_from = "profile " + file.filename().string();
   if (own_costs && !simulated.profile.ranks) {
     throw InputError(fmt::format(

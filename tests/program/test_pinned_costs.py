@@ -18,3 +18,5 @@ def test_the_printed_command_makes_a_profile_that_pins_the_costs(program, make_c
     said = program.run("run", make_config(strategies=["optimal"], workloads=[{"profile": "profile.json"}])).stdout
     assert "pinned by the profile" in said and "calibrate" not in said
     assert result_of(tmp_path / "out/small")["calibrations"] == []
+    assert "small, batch 2," in said
+    assert "costs are those of 2 ranks" in program.run("run", config, "--ranks", 1).stderr
