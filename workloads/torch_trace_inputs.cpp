@@ -136,6 +136,8 @@ class InputFinder {
  private:
   /// Linear layers see a batch of sequences as one row for each token.
   [[nodiscard]] bool begins_with_batch(const TraceShape& shape) const {
+    // Attention turns a batch of sequences round, so that most gradients begin with their length.
+    if (shape.size() == 3 && shape == goes_in_first_ && shape[1] == usual_) return true;
     return shape.size() > 1 &&
            (shape.front() == batch_ || shape.front() == usual_ ||
             element_count({shape.begin(), shape.end() - 1}) == static_cast<double>(usual_));

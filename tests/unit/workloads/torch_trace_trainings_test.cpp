@@ -137,6 +137,15 @@ TEST_F(TorchTraceTrainings, AnInputThatNeedsAGradientIsNoParameterUnlessItIsUpda
   EXPECT_THAT(told(), HasSubstr("2 tensors, batch 4"));
 }
 
+TEST_F(TorchTraceTrainings, ASequencesLengthIsNotTakenForTheBatch) {
+  trace_.forward("aten::transpose", 0, 2, 4, "[[3, 4, 8]]");
+  linear(5, 5, "[[4, 3, 8], [2, 8]]");
+  linear_backward(20, 5);
+  trace_.node("TransposeBackward0", 31, 1, 4, 1, "[[4, 3, 8]]");
+  trace_.gradient(33, 1, "[3, 4, 8]");
+  EXPECT_THAT(told(), HasSubstr("say it: --batch N"));
+}
+
 TEST_F(TorchTraceTrainings, WhatMayBeAWeightOrAnInputIsKeptAndNamed) {
   trace_.forward("aten::matmul", 0, 10, 5, "[[4, 4], [4, 8]]");
   trace_.node("MmBackward0", 20, 5, 5);
