@@ -78,6 +78,9 @@ std::string unknown_command(const CLI::App& app, std::span<const char* const> wo
     if (below->get_name() == words[0]) return unknown_command(*below, words.subspan(1));
     names.push_back(below->get_name());
   }
+  if (const std::string word = words[0]; !names.empty() && (word == "report" || word == "export")) {
+    return "'" + word + "' is a command of its own: write mergewise-" + word;
+  }
   return names.empty() ? "" : unknown_name("subcommand", words[0], names);
 }
 
