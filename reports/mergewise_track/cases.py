@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What all kinds of files are read into: one reading for each case and launch."""
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+Fields = dict[str, str]
+
+# The fields of a case that are no options of its strategy, and how its name writes them.
+PARTS = {"name": "{}", "strategy": "{}", "workload": " on {}", "batch": ", batch {}", "compressor": ", {}",
+         "accelerator": ", {}", "cluster": ", {}", "gbps": " at {} Gbit/s", "sweep": ", {}", "file": " ({})",
+         "ranks": ", {} ranks"}
+_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff\ufffe\uffff]")
+
+
+@dataclass(frozen=True)
+class Reading:
+    fields: Fields  # What was measured.
+    value: float | None  # The launch's median, above 0; None where `problem` says why there is none.
+    unit: str = "ns"  # A unit that ends in "/s" is a rate, of which more is better.
+    machine: Fields = field(default_factory=dict)  # Sides that differ here are not comparable.
+    software: Fields = field(default_factory=dict)  # Differences here stand beside the verdict.
+    problem: str = ""
+    runs: tuple[float, ...] = ()  # Where the value is the median of several processes, as with hyperfine.
+
+    @property
+    def failed(self) -> bool:
+        """A wrong result in one launch is not made good by others, as a launch that was cut short is."""
+        return self.problem.startswith("failed")
+
+
+def printable(text: str) -> str:
+    """Someone's text as one line that terminals, XML and SQLite take."""
+    return _UNPRINTABLE.sub(lambda found: ascii(found[0])[1:-1], text)
+
+
+def name_of(fields: Fields) -> str:
+    options = "".join(f" {key}={value}" for key, value in sorted(fields.items()) if key not in PARTS)
+    parts = [form.format(fields[key]) for key, form in PARTS.items() if key in fields]
+    return printable(parts[0] + options + "".join(parts[1:])).replace(", 1 ranks", ", 1 rank")
+
+
+def without_ranks(name: str) -> str:
+    """Ranks tell the cases of one result apart, but also belong to the machine."""
+    return re.sub(r", \d+ ranks?$", "", name)
+
+
+def known(values: Mapping[str, object]) -> Fields:
+    return {key: str(value) for key, value in values.items() if value not in (None, "")}
+
+
+def direction(unit: str) -> int:
+    """1 where a larger value is slower, -1 where it is faster."""
+    return -1 if unit.endswith("/s") else 1
+
+
+def joined(all_fields: Iterable[Fields]) -> Fields:
+    """Each key with all the values that it has."""
+    values: dict[str, set[str]] = {}
+    for key, value in {item for fields in all_fields for item in fields.items()}:
+        values.setdefault(key, set()).add(value)
+    return {printable(key): printable(" and ".join(sorted(values[key]))) for key in sorted(values)}
+
+
+def changes(old: Fields, new: Fields) -> list[str]:
+    return [f"{key}: {old.get(key, 'none')} -> {new.get(key, 'none')}"
+            for key in sorted(old | new) if old.get(key) != new.get(key)]

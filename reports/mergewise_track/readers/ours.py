@@ -1,0 +1,201 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Results of `run` and records of `calibrate`. Only the keys named here are decoded, which keeps large files quick."""
+
+import re
+from statistics import median
+from typing import Any
+
+import msgspec
+from mergewise_report.units import NBSP, binary_size
+from msgspec import Struct
+
+from mergewise_track.cases import Fields, Reading, known, name_of
+
+RESULT = "mergewise/result/1"
+CALIBRATION = "mergewise/calibration/1"
+
+
+class Environment(Struct):
+    mergewise: dict[str, Any] | None = None
+    host: dict[str, Any] | None = None
+    processor: dict[str, Any] | None = None
+    gpu: dict[str, Any] | None = None
+    settings: dict[str, Any] | None = None
+
+
+class Workload(Struct):
+    name: str
+    batch: int | None = None
+
+
+class Link(Struct):
+    a_us: float
+    gbps: float
+    ranks: int | None = None
+
+
+class Summary(Struct):
+    median_ns: float
+
+
+class Case(Struct):
+    workload: Workload
+    strategy: str
+    ranks: int
+    status: str
+    reason: str | None = None
+    options: dict[str, int | float | str] = {}
+    compressor: str = "none"
+    accelerator: str | None = None
+    cluster: str | None = None
+    gbps: float | None = None
+    sweep: str | None = None
+    communicator: str | None = None
+    link: Link | None = None
+    flags: list[str] = []
+    samples_ns: list[float] = []
+    summary: Summary | None = None
+
+
+class Config(Struct):
+    strategies: list[str | dict[str, dict[str, Any]]] = []
+    compute: dict[str, Any] = {}
+    buffers: str | None = None
+    accumulation: int | None = None
+
+
+class Result(Struct):
+    schema: str
+    cases: list[Case]
+    simulated: bool = False
+    environment: Environment = msgspec.field(default_factory=Environment)
+    config: Config = msgspec.field(default_factory=Config)
+
+
+class Point(Struct):
+    bytes: int
+    ns: float
+
+
+class Calibration(Struct):
+    collective: str
+    variant: str
+    points: list[Point]
+
+
+class Record(Struct):
+    ranks: int
+    environment: Environment
+    calibrations: list[Calibration]
+    communicator: str | None = None
+    link: Link | None = None
+
+
+def clean_result(content: bytes) -> Result | None:
+    """None for anything but a sound result. The slower way through from_document() says what is wrong."""
+    try:
+        result = msgspec.json.decode(content, type=Result)
+    except (msgspec.DecodeError, UnicodeDecodeError):
+        return None
+    return result if result.schema == RESULT else None
+
+
+def has_schema(document: dict[str, object], schema: str) -> bool:
+    """Throws ValueError for another version of it."""
+    given = str(document.get("schema"))
+    if given != schema and given.rpartition("/")[0] == schema.rpartition("/")[0]:
+        raise ValueError(f"its schema is {given}, expected {schema}: read it with the Mergewise that wrote it")
+    return given == schema
+
+
+def from_document(document: dict[str, object]) -> list[Reading] | None:
+    if has_schema(document, RESULT):
+        return readings(msgspec.convert(document, Result))
+    return _points(msgspec.convert(document, Record)) if has_schema(document, CALIBRATION) else None
+
+
+def _fields(case: Case, config: Config) -> Fields:
+    # Only the options that the config names count, so that a release with a new option still finds its cases.
+    given = [entry[case.strategy] for entry in config.strategies if isinstance(entry, dict) and case.strategy in entry]
+    fitting = [options for options in given if options.items() <= case.options.items()]
+    named: dict[str, Any] = max(fitting, key=len, default={})
+    return known({**named, "file": case.options.get("file"), "strategy": case.strategy,
+                  "workload": case.workload.name, "batch": case.workload.batch, "ranks": case.ranks,
+                  "compressor": None if case.compressor == "none" else case.compressor, "sweep": case.sweep,
+                  "accelerator": case.accelerator, "cluster": case.cluster, "gbps": case.gbps and f"{case.gbps:g}"})
+
+
+def fields_of(cases: list[Case], config: Config) -> list[Fields]:
+    """What tells each case from all others of its result."""
+    found = [_fields(case, config) for case in cases]
+    namesakes: dict[str, list[int]] = {}
+    for index, fields in enumerate(found):
+        namesakes.setdefault(name_of(fields), []).append(index)
+    for indices in namesakes.values():
+        shared = set.intersection(*(set(cases[index].options.items()) for index in indices))
+        for index in indices:
+            found[index] |= known(dict(cases[index].options.items() - shared))
+    return found
+
+
+def gpu_model(name: object) -> str:
+    """Drivers differ in whether the name begins with the maker's."""
+    return str(name or "").strip().removeprefix("NVIDIA ")
+
+
+def _machine(environment: Environment, ranks: int, link: Link | None, communicator: str | None) -> Fields:
+    network = "loopback" if " on 127." in (communicator or "") else "real"
+    if link:
+        network = f"emulated {link.a_us:g} us {link.gbps:g} Gbit/s"
+        network += f" for {link.ranks}" if link.ranks not in (None, ranks) else ""
+    return known({"processor": (environment.processor or {}).get("model"), "ranks": ranks, "network": network,
+                  "gpu": gpu_model((environment.gpu or {}).get("name"))})
+
+
+def _software(environment: Environment, communicator: str | None) -> Fields:
+    build, host, gpu = environment.mergewise or {}, environment.host or {}, environment.gpu or {}
+    nccl = re.search(r"NCCL (\d[\d.]*)", communicator or "")
+    return known({**(environment.settings or {}), "SLURM_JOB_ID": None, "host": host.get("name"),
+                  "kernel": host.get("kernel"), "libc": host.get("libc"), "driver": gpu.get("driver"),
+                  "NCCL": nccl and nccl[1], "mergewise": build.get("version"), "compiler": build.get("compiler"),
+                  "build": build.get("build_type"), "revision": str(build.get("git_revision") or "")[:10]})
+
+
+def _measured(case: Case) -> tuple[float | None, str]:
+    if case.status != "ok":
+        return None, f"{case.status}: {case.reason}"
+    if untimed := {"pretended", "shared_gpu"}.intersection(case.flags):
+        return None, f"its times are no speeds ({min(untimed)})"
+    if case.samples_ns:
+        return median(case.samples_ns), ""
+    return (case.summary.median_ns, "") if case.summary else (None, "it has no samples")
+
+
+def readings(result: Result) -> list[Reading]:
+    if result.simulated:
+        raise ValueError("this is a simulation, expected a measurement: give it to `mergewise compare --exact`")
+    config, found = result.config, []
+    settings = known({**config.compute, "buffers": config.buffers, "accumulation": config.accumulation})
+    software = {text: _software(result.environment, text) | settings
+                for text in {case.communicator for case in result.cases}}
+    for case, fields in zip(result.cases, fields_of(result.cases, config), strict=True):
+        value, problem = _measured(case)
+        machine = _machine(result.environment, case.ranks, case.link, case.communicator)
+        options = known({f"{case.strategy}'s {key}": held for key, held in case.options.items() if key not in fields})
+        found.append(Reading(fields, value, "ns", machine, software[case.communicator] | options, problem))
+    return found
+
+
+def size_text(count: int) -> str:
+    """Exact, since it names a case: 1 MiB, 1048580 B."""
+    text = str(binary_size(count)).replace(NBSP, " ")
+    return text if text.endswith("iB") else f"{count} B"
+
+
+def _points(record: Record) -> list[Reading]:
+    machine = _machine(record.environment, record.ranks, record.link, record.communicator)
+    software = _software(record.environment, record.communicator)
+    # The sizes between the powers of two are there for the fit, and would only repeat their neighbours' verdicts.
+    return [Reading({"name": f"{one.collective} of {size_text(point.bytes)}, {one.variant}",
+                     "ranks": str(record.ranks)}, point.ns, "ns", machine, software)
+            for one in record.calibrations for point in one.points if point.bytes.bit_count() == 1]
