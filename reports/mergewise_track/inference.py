@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whether launches differ: a t test on logarithms, with variances shrunk towards a common prior, and Holm's rule."""
+
+import math
+from dataclasses import dataclass
+from statistics import fmean, median
+
+import numpy as np
+from numpy.typing import NDArray
+from scipy import special
+
+Array = NDArray[np.float64]
+
+LEAST_LAUNCHES = 3
+FALSE_ALARMS = 0.05
+MOST_LAUNCHES = 200  # Nobody would wait for more.
+_LEAST_SPREAD = 1e-3  # Equal values come from coarse clocks, not from a machine without noise.
+_LEAST_STRAY = 0.15
+_MOST_PRIOR_DEGREES = 10  # So that a noisy case among many quiet ones keeps much of its own variance.
+
+
+@dataclass(frozen=True)
+class Finding:
+    """All but the last are in logarithms of ratios, where above 0 is slower."""
+
+    verdict: str
+    change: float
+    low: float  # Of the 95 % interval.
+    high: float
+    threshold: float
+    more_launches: int | None = None  # On each side, to settle an unclear case; None where no sane number would.
+
+
+def moderated(variances: Array, degrees: Array) -> tuple[Array, Array]:
+    """Spreads and their degrees of freedom, by Smyth, "Linear models and empirical Bayes methods" (2004), 6.2."""
+    variances = np.maximum(variances, _LEAST_SPREAD**2)
+    if len(variances) < 3:
+        return np.sqrt(variances), degrees
+    logs = np.log(variances) - special.digamma(degrees / 2) + np.log(degrees / 2)
+    excess = np.var(logs, ddof=1) - np.mean(special.polygamma(1, degrees / 2))
+    # The prior cannot know more than the other cases do.
+    halves = np.geomspace(min(_MOST_PRIOR_DEGREES, degrees.sum() - degrees.max()) / 2, 0.05, 60)
+    half = np.interp(excess, special.polygamma(1, halves), halves)
+    prior = np.exp(np.mean(logs) + special.digamma(half) - np.log(half))
+    return np.sqrt((2 * half * prior + degrees * variances) / (2 * half + degrees)), degrees + 2 * half
+
+
+def holm(chances: Array, alpha: float) -> NDArray[np.bool_]:
+    """Which p-values are significant, when the chance of any error among them may be alpha."""
+    order = np.argsort(chances)
+    significant = np.empty(len(chances), dtype=bool)
+    significant[order] = np.logical_and.accumulate(chances[order] <= alpha / np.arange(len(chances), 0, -1))
+    return significant
+
+
+def bounds(threshold: float, spread: float) -> tuple[float, float]:
+    """The least change that counts, and the widest interval that is `same`.
+
+    Noise raises both, but the second to twice the threshold at most: else a machine that can show nothing would pass.
+    """
+    asked = math.log1p(threshold)
+    raised = max(asked, 2 * spread)
+    return raised, min(raised, 2 * asked) if asked else raised
+
+
+def verdict_of(change: float, interval: tuple[float, float], significant: bool, limits: tuple[float, float]) -> str:
+    counts, same = limits
+    if significant and abs(change) >= counts - 1e-12:
+        return "slower" if change > 0 else "faster"
+    return "same" if -same <= interval[0] and interval[1] <= same else "unclear"
+
+
+def _launches_to_settle(change: float, spread: float, limits: tuple[float, float], alpha: float) -> float:
+    """If change and spread stay as they are."""
+    room, chance = (abs(change), alpha) if abs(change) >= limits[0] else (limits[1] - abs(change), 0.05)
+    if room <= 0:
+        return math.inf
+    normal = float(special.ndtri(1 - chance / 2))
+    return 2 * (normal * spread / room) ** 2 + normal**2 / 4  # Guenther's correction for a t test (1981).
+
+
+def without_strays(old: list[float], new: list[float]) -> tuple[list[float], list[float]]:
+    """Without launches that lie very far from their side's median, as a cold first one does, unless they are many.
+
+    One of them would raise the spread, and with it the threshold, above any real change.
+    """
+    distances = [np.abs(np.subtract(side, median(side))).tolist() for side in (old, new)]
+    limit = max(_LEAST_STRAY, 12 * median(distances[0] + distances[1]))  # That is 8 sigma of normal noise.
+    sides = []
+    for side, away in zip((old, new), distances, strict=True):
+        kept = [value for value, distance in zip(side, away, strict=True) if distance <= limit]
+        sides.append(kept if 4 * len(kept) >= 3 * len(side) else side)
+    return sides[0], sides[1]
+
+
+def _squares(values: list[float]) -> float:
+    middle = fmean(values)
+    return sum((value - middle) ** 2 for value in values)
+
+
+def judge(cases: list[tuple[list[float], list[float]]], threshold: float, alpha: float) -> list[Finding]:
+    """Each case is the logarithms of its old and its new launches, at least LEAST_LAUNCHES of each."""
+    own_degrees = np.array([len(old) + len(new) - 2.0 for old, new in cases])
+    squares = np.array([_squares(old) + _squares(new) for old, new in cases])
+    spreads, degrees = moderated(squares / own_degrees, own_degrees)
+    errors = spreads * np.sqrt([1 / len(old) + 1 / len(new) for old, new in cases])
+    shifts = np.array([fmean(new) - fmean(old) for old, new in cases])
+    significant = holm(2 * special.stdtr(degrees, -np.abs(shifts) / errors), alpha)
+    margins = special.stdtrit(degrees, 0.975) * errors
+    findings = []
+    for (old, new), spread, shift, margin, sure in zip(cases, spreads.tolist(), shifts.tolist(), margins.tolist(),
+                                                       significant, strict=True):
+        change, limits = median(new) - median(old), bounds(threshold, spread)
+        interval = min(shift - margin, change), max(shift + margin, change)
+        verdict, more = verdict_of(change, interval, sure and change * shift > 0, limits), None
+        if verdict == "unclear":
+            needed = _launches_to_settle(change, spread, limits, alpha / len(cases))
+            more = max(1, math.ceil(needed) - min(len(old), len(new))) if needed <= MOST_LAUNCHES else None
+        findings.append(Finding(verdict, change, *interval, limits[0], more))
+    return findings
