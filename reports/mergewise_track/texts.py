@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A comparison as text: for the terminal, and as Markdown, JUnit, JSON and GitHub's annotations."""
+
+import json
+import re
+from dataclasses import asdict
+from xml.etree import ElementTree
+
+from mergewise_report import units
+
+from mergewise_track.cases import printable
+from mergewise_track.verdicts import Comparison, Row
+
+_HEAD = ["verdict", "case", "base", "new", "new/base", "95 % interval", "what to do"]
+_MOST_MARKDOWN_ROWS = 500  # GitHub drops a job summary of more than 1 MiB.
+_MOST_ANNOTATIONS = 10  # It shows no more for a step.
+
+
+def value_text(value: float | None, unit: str) -> str:
+    if value is None:
+        return "-"
+    if unit == "ns":
+        return str(units.duration(value, 4)).replace(units.NBSP, " ").replace("µ", "u")
+    prefix, size = next((pair for pair in (("G", 1e9), ("M", 1e6), ("k", 1e3)) if value >= pair[1]), ("", 1))
+    return f"{units.number(value / size, 4)} {prefix}{unit}"
+
+
+def cells(row: Row) -> list[str]:
+    return [row.verdict, row.name, value_text(row.base, row.unit), value_text(row.new, row.unit),
+            f"{row.ratio:.3f}" if row.ratio else "-", f"{row.low:.3f} to {row.high:.3f}" if row.low else "-",
+            row.advice]
+
+
+def sentence(row: Row) -> str:
+    _, name, base, new, ratio, interval, advice = cells(row)
+    figures = f"{row.verdict}, {base} -> {new}, ratio {ratio} ({interval})" if row.low else row.verdict
+    return f"{name}: {advice}" if row.verdict == "differs" else f"{name}: {figures}; {advice}".removesuffix("; ")
+
+
+def context(comparison: Comparison) -> list[str]:
+    """The lines between the verdict and the rows."""
+    how = "exactly" if comparison.threshold is None else f"with a threshold of {100 * comparison.threshold:g} %"
+    lines = [printable(f"Base: {comparison.base}. New: {comparison.new}. Compared {how}.")]
+    return lines + [f"Changed: {'; '.join(comparison.changed)}"] * bool(comparison.changed)
+
+
+def table(rows: list[list[str]]) -> str:
+    widths = [min(80, max(map(len, column))) for column in zip(*rows, strict=True)]
+    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+
+
+def _shown(comparison: Comparison) -> list[list[str]]:
+    """The head and the rows of the table. Exactly equal cases have nothing to show."""
+    if comparison.threshold is not None:
+        return [_HEAD, *map(cells, comparison.rows)]
+    rows = [[row.verdict, f"{row.name}: {row.advice}"] for row in comparison.rows if row.verdict != "same"]
+    return rows and [["verdict", "case"], *rows]
+
+
+def terminal(comparison: Comparison) -> str:
+    return "\n".join([comparison.headline, *context(comparison), "", table(_shown(comparison))]).rstrip() + "\n"
+
+
+def _plain(text: str) -> str:
+    """Markdown shows it as it is. An underscore inside a word means nothing there."""
+    text = re.sub(r"[\\`*\[\]|~$@#]|(?<![^\W_])_|_(?![^\W_])|:(?=//)", r"\\\g<0>", text)
+    return text.replace("&", "&amp;").replace("<", "&lt;")
+
+
+def markdown(comparison: Comparison) -> str:
+    rows = _shown(comparison)
+    lines = ["| " + " | ".join(map(_plain, row)) + " |" for row in rows[:_MOST_MARKDOWN_ROWS + 1]]
+    if len(rows) > len(lines):
+        lines.append(f"\n{len(rows) - len(lines)} more cases are left out here.")
+    if rows:
+        lines.insert(1, "| --- " * len(rows[0]) + "|")
+    head = [f"**{_plain(comparison.headline)}**", *map(_plain, context(comparison))]
+    return "\n\n".join([*head, "\n".join(lines)]) + "\n"
+
+
+def junit(comparison: Comparison) -> str:
+    root = ElementTree.Element("testsuites")
+    suite = ElementTree.SubElement(root, "testsuite", name="mergewise")
+    for row in comparison.rows:
+        case = ElementTree.SubElement(suite, "testcase", classname="mergewise", name=row.name)
+        if row.verdict in ("same", "faster"):
+            ElementTree.SubElement(case, "system-out").text = sentence(row)
+        else:
+            kind = "failure" if row.fails else "skipped"
+            ElementTree.SubElement(case, kind, message=sentence(row)).text = "\n".join([sentence(row), *row.changed])
+    if comparison.exit_code == 3:  # A suite of skipped tests would be green.
+        case = ElementTree.SubElement(suite, "testcase", classname="mergewise", name="something was decided")
+        ElementTree.SubElement(case, "error", message=comparison.headline)
+    for count, tag in (("tests", "testcase"), ("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
+        suite.set(count, str(len(list(suite.iter(tag)))))
+    ElementTree.indent(root)
+    return '<?xml version="1.0" encoding="UTF-8"?>\n' + ElementTree.tostring(root, encoding="unicode") + "\n"
+
+
+def as_json(comparison: Comparison) -> str:
+    return json.dumps({"schema": "mergewise/comparison/1", "text": comparison.headline, "base": comparison.base,
+                       "new": comparison.new, "exit_code": comparison.exit_code, "threshold": comparison.threshold,
+                       "counts": comparison.counts, "changed": comparison.changed,
+                       "cases": [asdict(row) for row in comparison.rows]}, indent=1) + "\n"
+
+
+def annotations(comparison: Comparison) -> str:
+    errors = [sentence(row) for row in comparison.rows if row.fails]
+    errors += [comparison.headline] * (comparison.exit_code == 3)
+    gains = [sentence(row) for row in comparison.rows if row.verdict == "faster"]
+    return "".join(f"::{kind} title=Mergewise::{text.replace('%', '%25')}\n"
+                   for kind, texts in (("error", errors), ("notice", gains)) for text in texts[:_MOST_ANNOTATIONS])
