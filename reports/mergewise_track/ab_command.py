@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs two commands in random pairs, 5 to 12 times each, and says which cases the new one made slower."""
+
+import argparse
+import random
+import re
+import shlex
+import signal
+import sys
+import time
+from contextlib import suppress
+from datetime import timedelta
+from pathlib import Path
+from statistics import fmean
+
+from mergewise_track import ab_folder, launching, looks, publishing
+from mergewise_track.ab_folder import SIDES, State
+from mergewise_track.cases import Reading
+from mergewise_track.compare import as_one, by_case, compare
+from mergewise_track.errors import BadInput, NotMeasured
+from mergewise_track.readers.files import read_side
+from mergewise_track.verdicts import Comparison, Row
+
+_SECONDS = {"ms": 1e-3, "": 1, "s": 1, "m": 60, "h": 3600}
+
+
+def _duration(text: str) -> float:
+    found = re.fullmatch(r"(\d{1,9}(?:\.\d+)?) ?(ms|s|m|h|)", text)
+    if not found or not float(found[1]):
+        raise argparse.ArgumentTypeError(f"'{text}' is not a duration, expected one such as 90s, 10m or 2h")
+    return float(found[1]) * _SECONDS[found[2]]
+
+
+def declare(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--base", metavar="COMMAND", help="the old side, run by sh -c; {out} in it becomes an empty "
+                        "folder for its results, and without {out} its standard output is read")
+    parser.add_argument("--new", metavar="COMMAND", help="the new side")
+    parser.add_argument("-o", "--out", "--output", type=Path, default=Path("out/ab"), metavar="FOLDER",
+                        help="where every launch's files are kept (default: out/ab)")
+    parser.add_argument("--resume", action="store_true", help="go on with the launches in that folder")
+    parser.add_argument("--timeout", type=_duration, default="6h", help="for one launch (default: 6h)")
+    parser.add_argument("--seed", type=int, help="of the order (default: a new one)")
+    publishing.add_pairing(parser)
+    publishing.add_outputs(parser)
+    parser.set_defaults(threshold=None)  # So that --resume can tell whether one was given.
+
+
+def _state(options: argparse.Namespace, commands: dict[str, str], resumes: bool) -> State:
+    if resumes:
+        state = ab_folder.load(options.out)
+        if not commands.items() <= state.commands.items():
+            raise BadInput(f"the launches in {options.out} are of other commands: leave --resume out to begin anew")
+    else:
+        state = ab_folder.begin(options.out, commands, random.getrandbits(32) if options.seed is None else options.seed)
+    state.match = options.match or state.match
+    state.threshold = state.threshold if options.threshold is None else options.threshold
+    ab_folder.save(options.out, state)
+    return state
+
+
+class _Session:
+    def __init__(self, options: argparse.Namespace, state: State) -> None:
+        self.options, self.state = options, state
+        self.readings: dict[str, list[Reading]] = {side: [] for side in SIDES}
+        self.read = 0  # How many launches they hold.
+
+    def look(self, pairs: int, alpha: float) -> list[Row]:
+        for index in range(self.read, 2 * pairs):
+            side = self.state.order[index]
+            folder = self.options.out / side / f"{index // 2 + 1:02}"
+            if index < len(self.state.seconds):
+                found = read_side(folder, self.options.machine)
+            else:
+                self._announce(index, pairs)
+                found = self._measure(side, folder)
+            self.readings[side] += map(as_one, by_case(found).values())
+            if index == 1:
+                self._rows(alpha)  # A --match that pairs nothing is refused now, not after an hour.
+        self.read = 2 * pairs
+        return self._rows(alpha)
+
+    def _rows(self, alpha: float) -> list[Row]:
+        return compare(self.readings["base"], self.readings["new"], self.state.threshold, self.state.match, alpha)
+
+    def _announce(self, index: int, pairs: int) -> None:
+        line = f"pair {index // 2 + 1} of {pairs}, {self.state.order[index]}"
+        line += ", confirming what looks slower" if pairs == looks.CONFIRMED else ""
+        if self.state.seconds:
+            left, most = (timedelta(seconds=round((2 * count - index) * fmean(self.state.seconds)))
+                          for count in (pairs, looks.CONFIRMED))
+            line += f": {left} left" + (f", at most {most}" if most > left else "")
+        with suppress(OSError):  # A closed pipe does not stop the measuring.
+            print(line, file=sys.stderr, flush=True)
+
+    def _measure(self, side: str, folder: Path) -> list[Reading]:
+        command, name, out = self.state.commands[side], f"{side}-{folder.name}", self.options.out
+        stderr = out / "logs" / f"{name}.stderr"
+        stdout = stderr.with_suffix(".stdout") if "{out}" in command else folder / "stdout.txt"
+        if folder.exists():  # It is of a launch during which this program was killed.
+            ab_folder.set_aside([folder, stdout, stderr], out / "unfinished", f"{name}-")
+        folder.mkdir(parents=True)
+        stderr.parent.mkdir(exist_ok=True)
+        begin = time.monotonic()
+        try:
+            failure = launching.launch(command, folder, stdout, stderr, self.options.timeout)
+            found = [] if failure else read_side(folder, self.options.machine)
+        except (BadInput, NotMeasured) as error:
+            failure = f"left no result ({error})"
+        except KeyboardInterrupt:
+            failure = "was stopped by a signal"
+        if failure:
+            for log in filter(Path.exists, (stdout, stderr)):
+                launching.show_last_lines(log)
+            kept = ab_folder.set_aside([folder, stdout, stderr], out / "unfinished", f"{name}-")
+            raise NotMeasured(f"the {side} command `{command}` {failure}; its files are in {kept}, and `mergewise ab "
+                              f"--resume --out {shlex.quote(str(out))}` goes on after the launches that are done")
+        self.state.seconds.append(time.monotonic() - begin)
+        ab_folder.save(out, self.state)
+        return found
+
+
+def run(options: argparse.Namespace) -> int:
+    commands = {side: getattr(options, side) for side in SIDES if getattr(options, side)}
+    resumes = options.resume and (options.out / "ab.json").exists()
+    if len(commands) < 2 and not resumes:
+        raise BadInput(f"expected --base COMMAND and --new COMMAND, or --resume with launches in {options.out}")
+    publishing.check_outputs(options, [options.out / "ab.json", *options.out.glob("*/[0-9][0-9]/**/*")])
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
+    with ab_folder.claimed(options.out):
+        state = _state(options, commands, resumes)
+        rows = looks.decide(_Session(options, state).look)
+    comparison = Comparison(str(options.out / "base"), str(options.out / "new"), rows, state.threshold)
+    return publishing.publish(comparison, options)

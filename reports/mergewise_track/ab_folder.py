@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The folder of an `ab`: base/NN and new/NN for each launch, logs/, unfinished/, and ab.json with order and state."""
+
+import fcntl
+import os
+import random
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import msgspec
+from mergewise_report.outputs import write_atomically
+from msgspec import Struct
+
+from mergewise_track import looks
+from mergewise_track.errors import BadInput
+
+SIDES = ("base", "new")
+_OWN = (*SIDES, "logs", "unfinished", "ab.json")
+
+
+class State(Struct, tag_field="schema", tag="mergewise/ab/1"):
+    commands: dict[str, str]
+    seed: int
+    order: list[str]  # The side of every launch that may be needed, two for each pair.
+    threshold: float = 0.05
+    match: list[str] = []
+    seconds: list[float] = []  # Of the launches that are done.
+
+
+@contextmanager
+def claimed(folder: Path) -> Iterator[None]:
+    folder.mkdir(parents=True, exist_ok=True)
+    lock = os.open(folder, os.O_RDONLY)
+    try:
+        with suppress(OSError):  # Some cluster file systems have no locks.
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                raise BadInput(f"another `mergewise ab` is using {folder}: choose another --out") from None
+        yield
+    finally:
+        os.close(lock)
+
+
+def set_aside(paths: list[Path], folder: Path, prefix: str) -> Path:
+    """Moves those that exist into a new folder below `folder`."""
+    folder.mkdir(exist_ok=True)
+    place = Path(tempfile.mkdtemp(prefix=prefix, dir=folder))
+    place.chmod(folder.stat().st_mode)
+    for path in filter(Path.exists, paths):
+        path.rename(place / path.name)
+    return place
+
+
+def begin(folder: Path, commands: dict[str, str], seed: int) -> State:
+    taken = [folder / name for name in _OWN if (folder / name).exists()]
+    if folder / "ab.json" in taken:
+        older = set_aside(taken, folder, time.strftime("older-%Y%m%dT%H%M%SZ-", time.gmtime()))
+        print(f"mergewise: note: the earlier launches are kept in {older}", file=sys.stderr)
+    elif taken:
+        raise BadInput(f"{taken[0]} exists and is not of an earlier `mergewise ab`: choose another --out")
+    draws = random.Random(seed)
+    # Of two pairs each side begins one, so that going first cannot favour a side by bad luck.
+    order = [side for _ in range(0, looks.CONFIRMED, 2) for pair in draws.sample([SIDES, SIDES[::-1]], 2)
+             for side in pair]
+    return State(commands, seed, order)
+
+
+def load(folder: Path) -> State:
+    try:
+        return msgspec.json.decode((folder / "ab.json").read_bytes(), type=State)
+    except msgspec.DecodeError as error:
+        raise BadInput(f"{folder / 'ab.json'}: {error}; begin again without --resume") from None
+
+
+def save(folder: Path, state: State) -> None:
+    write_atomically(folder / "ab.json", msgspec.json.format(msgspec.json.encode(state)))
