@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The verdicts on a history's newest entry."""
+
+import math
+from bisect import bisect_right
+from collections import Counter
+from dataclasses import dataclass, field
+
+import numpy as np
+
+from mergewise_track.cases import Fields, changes, direction, joined, printable, without_ranks
+from mergewise_track.compare import GAIN_ADVICE
+from mergewise_track.history import levels
+from mergewise_track.history.records import History, Series
+from mergewise_track.verdicts import Row
+
+_CAUSES = {"step": "a step at {}", "drift": "a slow drift that began near {}", "relapse": "a gain was lost again at {}"}
+
+
+@dataclass
+class Line:
+    """A series over the entries, which are counted as History.labels has them."""
+
+    series: Series
+    name: str  # With its machine, where the case has several.
+    entries: list[int] = field(default_factory=list)
+    values: list[float] = field(default_factory=list)
+    problems: dict[int, str] = field(default_factory=dict)
+    borders: list[int] = field(default_factory=list)  # The entries at which it changed.
+
+    def at(self, anchor: int) -> int:
+        """The index of its last value until the anchor; of its first, if it began later."""
+        return max(0, bisect_right(self.entries, anchor) - 1)
+
+    def has(self, entry: int) -> bool:
+        return entry in self.problems or entry in self.entries
+
+
+def lines_of(history: History) -> list[Line]:
+    namesakes = Counter(series.name for series in history.series)
+    lines = []
+    for series in history.series:
+        machine = ", ".join(value for key, value in series.machine if key != "ranks")
+        lines.append(Line(series, printable(series.name + f" [{machine}]" * (namesakes[series.name] > 1))))
+    for entry, additions in enumerate(history.entries.values()):
+        for index, value in (item for addition in additions for item in addition.values.items()):
+            if isinstance(value, str):
+                lines[index].problems[entry] = printable(value)
+            else:
+                lines[index].entries.append(entry)
+                lines[index].values.append(value)
+    return lines
+
+
+def software_of(history: History) -> list[Fields]:
+    """For each entry."""
+    return [joined(addition.software for addition in additions) for additions in history.entries.values()]
+
+
+class _Check:
+    def __init__(self, history: History, lines: list[Line]) -> None:
+        self.labels, self.software = history.labels, software_of(history)
+        self.newest = len(self.labels) - 1
+        self.anchor = self.labels.index(history.anchor) if history.anchor in self.labels else 0
+        self.kin: dict[str, list[Line]] = {}
+        for line in lines:
+            self.kin.setdefault(without_ranks(line.series.name), []).append(line)
+
+    def _succeeds(self, new: Line, old: Line) -> bool:
+        """Whether the newest entry has the old line's case on another machine, rather than beside it."""
+        return new.has(self.newest) and bool(old.entries) and not new.has(old.entries[-1])
+
+    def absent(self, line: Line) -> Row | None:
+        """None for a case that ended before the anchor, or ran on another machine this time."""
+        expected = bool(line.entries) and line.entries[-1] >= self.anchor
+        if problem := line.problems.get(self.newest):
+            return Row(line.name, "missing", problem, expected, line.series.unit)
+        if not expected or any(self._succeeds(other, line) for other in self.kin[without_ranks(line.series.name)]):
+            return None
+        advice = f"last measured at {self.labels[line.entries[-1]]}: measure it again, or move the anchor"
+        return Row(line.name, "missing", advice, True, line.series.unit, base=line.values[-1])
+
+    def moved(self, line: Line) -> Row | None:
+        """Where the anchor knows the case only from another machine."""
+        for other in self.kin[without_ranks(line.series.name)]:
+            if line.entries[0] > self.anchor and self.anchor in other.entries and self._succeeds(line, other):
+                differing = changes(dict(other.series.machine), dict(line.series.machine))
+                advice = printable("; ".join([*differing, "move the anchor to accept this machine"]))
+                return Row(line.name, "not comparable", advice, unit=line.series.unit, new=line.values[-1])
+        return None
+
+    def young(self, line: Line) -> Row:
+        advice = f"it has {len(line.entries)} of the {levels.LEAST_ENTRIES} entries that tell its noise"
+        base, new = line.values[line.at(self.anchor)], line.values[-1]
+        return Row(line.name, "unclear", advice, unit=line.series.unit, base=base, new=new, ratio=new / base)
+
+    def judged(self, line: Line, trend: levels.Trend) -> Row:
+        row = Row(line.name, "", unit=line.series.unit, base=math.exp(direction(line.series.unit) * trend.reference))
+        row.take(trend.finding)
+        row.new = math.exp(direction(row.unit) * (trend.reference + trend.finding.change))
+        row.changed = changes(self.software[self.anchor], self.software[-1])
+        if trend.began is not None:
+            before, at = line.entries[trend.began - 1:trend.began + 1]
+            row.began = self.labels[at]
+            beside = changes(self.software[before], self.software[at]) if trend.kind != "drift" else []
+            row.advice = _CAUSES[trend.kind].format(row.began) + f" ({'; '.join(beside)})" * bool(beside)
+            row.advice += ": mend it, or accept it by moving the anchor" if row.fails else f": {GAIN_ADVICE}"
+        elif row.verdict == "unclear":
+            row.advice = "the newest entry alone is off: the next one settles it" if trend.kind else (
+                "too noisy, or too near the threshold: more entries may settle it")
+        return row
+
+
+def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
+    """A row for each case that the newest entry has or should have; and all lines, with their borders."""
+    lines = lines_of(history)
+    judge = _Check(history, lines)
+    rows, ripe = [], []
+    for line in lines:
+        if line.entries[-1:] != [judge.newest]:
+            rows.append(judge.absent(line))
+        elif len(line.entries) < levels.LEAST_ENTRIES:
+            rows.append(judge.moved(line) or judge.young(line))
+        else:
+            ripe.append(line)
+    series = [(direction(line.series.unit) * np.log(line.values), line.at(judge.anchor)) for line in ripe]
+    for line, trend in zip(ripe, levels.trends(series, threshold), strict=True):
+        borders = trend.borders
+        if trend.kind == "drift" and trend.began:  # Its levels are only the stairs that approximate it.
+            borders = [border for border in borders if border < trend.began] + [trend.began]
+        line.borders = [line.entries[border] for border in borders]
+        row = judge.judged(line, trend)
+        rows.append(row if row.fails else judge.moved(line) or row)
+    return [row for row in rows if row], lines
