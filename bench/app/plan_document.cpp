@@ -14,6 +14,13 @@ nlohmann::json plan_document(const PlannedCase& planned, const Profile& profile)
   for (const ProfileTensor& tensor : profile.tensors) json["tensors"].push_back(tensor.name);
   // A trace's names are not the model's, so that training finds such tensors by their shapes.
   for (const ProfileTensor& tensor : profile.tensors) json["shapes"].push_back(tensor.shape);
+  json["workload"] = profile.name;
+  std::size_t next = 0;
+  for (const std::size_t end : planned.plan.ends()) {
+    Bytes bytes = 0;
+    for (; next < end; ++next) bytes += profile.tensors[next].bytes;
+    json["group_bytes"].push_back(bytes);
+  }
   json["options"] = nlohmann::json::object();
   for (const auto& [name, value] : planned.options.values()) {
     std::visit([&, &key = name](const auto& held) { json["options"][key] = held; }, value);

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares what has no noise, and says the difference as a person would."""
+
+from collections.abc import Iterator
+
+from mergewise_track.cases import known, name_of, printable
+from mergewise_track.matching import match
+from mergewise_track.readers.facts import Facts
+from mergewise_track.verdicts import Row
+
+_MOST_BORDERS = 3  # That are named; the others are counted.
+
+
+def _borders(old: Facts, new: Facts) -> list[str]:
+    names = old.tensors or new.tensors
+
+    def after(end: int) -> str:
+        return f"after `{names[end - 1]}`" if 0 < end <= len(names) else f"after tensor {end}"
+
+    gone, come = sorted(set(old.ends) - set(new.ends)), sorted(set(new.ends) - set(old.ends))
+    if len(gone) == len(come):
+        return [f"the border {after(was)} moved by {abs(now - was)} tensor{'s' * (abs(now - was) > 1)}, to {after(now)}"
+                for was, now in zip(gone, come, strict=True)]
+    return [f"the border {after(end)} is {what}" for ends, what in ((gone, "gone"), (come, "new")) for end in ends]
+
+
+def _plan_differences(old: Facts, new: Facts) -> Iterator[str]:
+    if old.ends[-1] != new.ends[-1]:
+        yield f"it has {new.ends[-1]} tensors instead of {old.ends[-1]}"
+    elif old.ends != new.ends:
+        borders = _borders(old, new) or ["its groups have another order"]
+        yield from borders[:_MOST_BORDERS]
+        if len(borders) > _MOST_BORDERS:
+            yield f"{len(borders)} borders differ in all"
+    else:
+        sizes = enumerate(zip(old.group_bytes, new.group_bytes, strict=False))
+        yield from [f"group {at} has {now:,} bytes instead of {was:,}" for at, (was, now) in sizes if was != now][:1]
+        names = zip(old.tensors, new.tensors, strict=False)
+        yield from [f"`{now}` stands where `{was}` stood" for was, now in names if was != now][:1]
+        if old.sending != new.sending:
+            yield "the same groups are sent by other collectives, or at other times"
+
+
+def _differences(old: Facts, new: Facts) -> Iterator[str]:
+    if old.ends and new.ends:
+        yield from _plan_differences(old, new)
+    for what, was in old.numbers.items():
+        now, unit = new.numbers.get(what), " ns" * what.endswith("time")
+        if now is None:
+            yield f"the {what} is not known any more"
+        elif not abs(now - was) < 0.5:
+            yield f"the {what} went from {was:,.0f} to {now:,.0f}{unit} ({now - was:+,.0f})"
+
+
+def _row(name: str, old: Facts, new: Facts) -> Row:
+    if old.problem or new.problem:
+        why = f"on the new side, {new.problem}" if new.problem else f"on the old side, {old.problem}"
+        return Row(name, "missing", printable(why), fails=not old.problem)
+    if old.unpinned or new.unpinned or old.costs != new.costs:
+        return Row(name, "not comparable", old.unpinned or new.unpinned or "the costs differ: give both one profile")
+    said = printable("; ".join(_differences(old, new)))
+    return Row(name_of(new.fields | known({"workload": new.workload})), "differs" if said else "same", said, bool(said),
+               base=old.numbers.get("predicted time"), new=new.numbers.get("predicted time"))
+
+
+def compare(base: list[Facts], new: list[Facts], rules: list[str]) -> list[Row]:
+    match(rules, [(case.fields, {}) for case in base], [(case.fields, {}) for case in new])
+    cases: dict[str, tuple[list[Facts], list[Facts]]] = {}
+    for index, side in enumerate((base, new)):
+        for case in side:
+            if case.fields:
+                cases.setdefault(name_of(case.fields), ([], []))[index].append(case)
+    rows = []
+    for name, (olds, news) in cases.items():
+        if not olds or not news:
+            why = "the new side lacks it" if olds else "only the new side has it"
+            rows.append(Row(name, "missing", why, fails=any(not old.problem for old in olds)))
+            continue
+        # Where several files hold the case, they pair in their order, and the worst pair speaks.
+        pairs = [_row(name, olds[at % len(olds)], news[at % len(news)]) for at in range(max(len(olds), len(news)))]
+        rows.append(max(pairs, key=lambda row: (row.fails, row.verdict != "same")))
+    return rows

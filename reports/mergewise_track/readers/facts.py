@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What has no noise in a plan or a result, and the small file that keeps just that."""
+
+import hashlib
+import json
+from pathlib import Path
+from typing import Any
+
+import msgspec
+from msgspec import Struct
+
+from mergewise_track.cases import Fields, known
+from mergewise_track.readers import files, ours
+
+FACTS = "mergewise/facts/1"
+
+
+class Facts(Struct, omit_defaults=True):
+    fields: Fields
+    workload: str = ""  # Of a plan. It is only shown, since older plans lack it and must still pair.
+    problem: str = ""  # Why there is no plan.
+    unpinned: str = ""  # Why the next run's plan may differ.
+    costs: str = ""  # Of a run: a digest of its profile.
+    ends: list[int] = []  # These are empty where the file does not tell.
+    group_bytes: list[int] = []
+    tensors: list[str] = []
+    sending: str = ""  # The collective, or a digest of when and how each message is sent.
+    numbers: dict[str, float] = {}  # By what people call them; the name of a time ends in "time".
+
+
+class Plan(Struct):
+    groups: list[int]
+    strategy: str = "plan"
+    workload: str = ""
+    group_bytes: list[int] | None = None
+    collective: str = ""
+    sends: list[dict[str, Any]] = []
+    chunking: dict[str, int] | None = None
+    tensors: list[str] = []
+    iteration_ns: float | None = None
+    compute_ns: float | None = None
+    comm_busy_ns: float | None = None
+    exposed_ns: float | None = None
+    optimal_iteration_ns: float | None = None
+
+
+class Compression(Struct):
+    planned_bytes: int
+
+
+class Case(ours.Case):
+    plan: Plan | None = None
+    profile: str | None = None
+    predicted_ns: float | None = None
+    optimal_ns: float | None = None
+    compression: Compression | None = None
+    probes: list[Any] = []
+
+
+class Result(Struct):
+    cases: list[Case]
+    simulated: bool
+    config: ours.Config
+    profiles: dict[str, dict[str, Any]] = {}
+    calibrations: list[dict[str, Any]] = []
+
+
+class Tensor(Struct):
+    name: str
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:16]
+
+
+def _numbers(values: dict[str, float | None]) -> dict[str, float]:
+    return {name: round(value, 2) for name, value in values.items() if value is not None}
+
+
+def _of_plan(fields: Fields, plan: Plan) -> Facts:
+    # Releases count to the nanosecond, like all times here.
+    sends = json.loads(json.dumps(plan.sends), parse_float=lambda text: round(float(text)))
+    numbers = _numbers({"number of messages": len(sends or plan.groups), "predicted time": plan.iteration_ns,
+                        "compute time": plan.compute_ns, "communication time": plan.comm_busy_ns,
+                        "exposed time": plan.exposed_ns, "optimal time": plan.optimal_iteration_ns,
+                        **(plan.chunking or {})})
+    return Facts(fields, ends=plan.groups, group_bytes=plan.group_bytes or [], tensors=plan.tensors,
+                 sending=_digest(sends) if sends else plan.collective, numbers=numbers)
+
+
+def _of_result(result: Result) -> list[Facts]:
+    names = {key: [tensor.name for tensor in msgspec.convert(profile.get("tensors", []), list[Tensor])]
+             for key, profile in result.profiles.items()}
+    calibrated = {str(calibration.get("profile")) for calibration in result.calibrations}
+    found = []
+    for case, fields in zip(result.cases, ours.fields_of(list(result.cases), result.config), strict=True):
+        facts = _of_plan(fields, case.plan) if case.plan else Facts(fields)
+        facts.tensors = names.get(case.profile or "", [])
+        sent = case.compression.planned_bytes if case.compression else None
+        facts.numbers |= _numbers({"predicted time": case.predicted_ns, "optimal time": case.optimal_ns,
+                                   "number of compressed bytes": sent})
+        if case.status in ("failed", "skipped") or not facts.numbers:
+            facts.problem = f"{case.status}: {case.reason}"
+        if not result.simulated:
+            facts.costs = _digest(result.profiles.get(case.profile or ""))
+            if case.profile in calibrated:
+                facts.unpinned = "a run calibrated its own costs: pin them with `workloads: [{profile: FILE}]`"
+            elif case.probes:
+                facts.unpinned = "it searches for its plan by measuring: compare simulations of it"
+        found.append(facts)
+    return found
+
+
+def read_side(side: Path, inputs: list[Path]) -> list[Facts]:
+    def read(content: bytes, file: Path) -> list[Facts] | None:
+        document = files.document_in(content.decode(errors="replace"))
+        if ours.has_schema(document, ours.RESULT):
+            return _of_result(msgspec.convert(document, Result))
+        if ours.has_schema(document, "mergewise/plan/1"):
+            plan = msgspec.convert(document, Plan)
+            # A plan does not say all that it was made from, so in a folder its path tells it from others.
+            place = None if file == side else file.relative_to(side)
+            facts = _of_plan(known({"strategy": plan.strategy, "file": place}), plan)
+            facts.workload = plan.workload
+            return [facts]
+        return msgspec.convert(document.get("cases"), list[Facts]) if ours.has_schema(document, FACTS) else None
+
+    return files.read_all(side, read, "a file of `mergewise plan`, `simulate` or `run`", inputs)
+
+
+def as_file(cases: list[Facts]) -> str:
+    """A line for each case, which keeps its history in git readable. The other side brings the tensors' names."""
+    lines = (msgspec.json.encode(msgspec.structs.replace(case, tensors=[])).decode() for case in cases)
+    return f'{{"schema": "{FACTS}", "cases": [\n' + ",\n".join(lines) + "\n]}\n"
