@@ -26,6 +26,7 @@ mergewise_library(app
     reproduce_command.cpp
     run_command.cpp
     simulate_command.cpp
+    tracking_commands.cpp
   DEPENDS mergewise::papers mergewise::session mergewise::simulation
   PRIVATE fmt::fmt CLI11::CLI11)
 mergewise_untimed(mergewise_app)

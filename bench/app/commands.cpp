@@ -108,11 +108,12 @@ void print_notes(const std::vector<std::string>& notes) {
 }
 
 int run_program(int argc, const char* const* argv) {
+  Action action = tracking_action({argv + 1, argv + argc});
+  if (action) return static_cast<int>(run_action(action));
   CLI::App app{kDescription, "mergewise"};
   app.footer(kFooter);
   app.set_version_flag("--version", MERGEWISE_VERSION);
   app.require_subcommand(1);
-  Action action;
   add_list_command(app, action);
   add_describe_command(app, action);
   add_import_command(app, action);
@@ -122,6 +123,7 @@ int run_program(int argc, const char* const* argv) {
   add_recommend_command(app, action);
   add_reproduce_command(app, action);
   add_simulate_command(app, action);
+  add_tracking_commands(app);
   read_as_typed(app);
   try {
     app.parse(argc, argv);

@@ -29,6 +29,11 @@ void add_recommend_command(CLI::App& app, Action& action);
 void add_reproduce_command(CLI::App& app, Action& action);
 void add_simulate_command(CLI::App& app, Action& action);
 
+/// These are only listed in the help, since their arguments are not parsed here.
+void add_tracking_commands(CLI::App& app);
+/// Passes the arguments on unchanged where the first names one of them; else it is empty.
+[[nodiscard]] Action tracking_action(const std::vector<std::string>& arguments);
+
 /// `--format table|json`, the same for every command.
 void add_format_option(CLI::App& command, std::string& format);
 

@@ -23,16 +23,20 @@ void add_report_option(CLI::App& command, bool& wanted) {
       "Leave report.html out, as MERGEWISE_REPORT=off does");
 }
 
-void leave_report(const std::filesystem::path& result, const std::string& format) {
+std::vector<std::filesystem::path> report_command_folders() {
   // The wheel's launcher, which lies beside mergewise-report, gives the program its own path as
   // name.
   std::vector<std::filesystem::path> folders{
       std::filesystem::path(program_invocation_name).parent_path(), program_file().parent_path()};
   if (!source_folder().empty()) folders.push_back(source_folder() / ".venv/bin");
   std::erase(folders, "");
+  return folders;
+}
+
+void leave_report(const std::filesystem::path& result, const std::string& format) {
   std::fflush(stdout);
   try {
-    make_report(result, folders, stop_requested);
+    make_report(result, report_command_folders(), stop_requested);
   } catch (const std::exception& error) {
     print_notes({std::string("no report: ") + error.what()});
     return;

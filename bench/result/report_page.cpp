@@ -28,11 +28,23 @@ std::string find_report_command(const std::vector<std::filesystem::path>& folder
   return kReportCommand;
 }
 
-// Its standard output is dropped, since ours may be JSON.
-pid_t start_report(std::vector<std::string> words) {
+std::vector<char*> as_arguments(std::vector<std::string>& words) {
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
+  return arguments;
+}
+
+std::string not_started(const std::string& command, int error) {
+  return fmt::format(
+      "{} cannot be started ({}): install it with `pip install BUNDLE/*.whl` or `pip "
+      "install CLONE/reports`, and put it on PATH",
+      command, std::strerror(error));
+}
+
+// Its standard output is dropped, since ours may be JSON.
+pid_t start_report(std::vector<std::string> words) {
+  const std::vector<char*> arguments = as_arguments(words);
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
@@ -41,10 +53,7 @@ pid_t start_report(std::vector<std::string> words) {
       posix_spawnp(&child, arguments[0], &actions, nullptr, arguments.data(), environ);
   posix_spawn_file_actions_destroy(&actions);
   if (error == 0) return child;
-  throw BackendError(
-      fmt::format("{} cannot be started ({}): install it with `pip install BUNDLE/*.whl` or `pip "
-                  "install CLONE/reports`, and put it on PATH",
-                  words[0], std::strerror(error)));
+  throw BackendError(not_started(words[0], error));
 }
 
 bool ends_well(pid_t child, const std::function<bool()>& stop) {
@@ -77,6 +86,13 @@ void make_report(const std::filesystem::path& result,
     return;
   throw BackendError(fmt::format("`{} html` failed or was stopped: try it by hand on {}", command,
                                  result.string()));
+}
+
+void become_report_command(std::vector<std::string> arguments,
+                           const std::vector<std::filesystem::path>& folders) {
+  arguments.insert(arguments.begin(), find_report_command(folders));
+  ::execvp(arguments[0].c_str(), as_arguments(arguments).data());
+  throw UnsupportedError(not_started(arguments[0], errno));
 }
 
 }  // namespace mergewise

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 #include <functional>
+#include <string>
 #include <vector>
 
 namespace mergewise {
@@ -17,5 +18,9 @@ namespace mergewise {
 void make_report(const std::filesystem::path& result,
                  const std::vector<std::filesystem::path>& folders,
                  const std::function<bool()>& stop);
+
+/// Replaces this process by that mergewise-report. Throws UnsupportedError where there is none.
+[[noreturn]] void become_report_command(std::vector<std::string> arguments,
+                                        const std::vector<std::filesystem::path>& folders);
 
 }  // namespace mergewise

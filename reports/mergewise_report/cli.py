@@ -9,6 +9,7 @@ from mergewise_report import installation
 from mergewise_report.document import Node, ResultError, read
 from mergewise_report.outputs import refuse_input, write_atomically
 from mergewise_report.results import load, result_from
+from mergewise_track import cli as tracking
 
 _FORMS = {"csv": "cases.csv and samples.csv", "svg": "every figure as SVG", "pdf": "every figure as PDF"}
 
@@ -16,8 +17,12 @@ _FORMS = {"csv": "cases.csv and samples.csv", "svg": "every figure as SVG", "pdf
 def main(arguments=None):
     if conflict := installation.conflict():
         print(f"mergewise-report: {conflict}", file=sys.stderr)
+    arguments = sys.argv[1:] if arguments is None else list(arguments)
+    if arguments and arguments[0] in tracking.COMMANDS:
+        return tracking.main(arguments)
     parser = argparse.ArgumentParser(
-        prog="mergewise-report", description="Reports from Mergewise result files."
+        prog="mergewise-report", description="Reports from Mergewise result files.",
+        epilog="It also runs compare, ab and history, as `mergewise` does: see docs/tracking.md.",
     )
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     html = commands.add_parser(

@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The command line, as the program `mergewise` passes it on. Only here do errors become exit codes."""
+
+import argparse
+import importlib
+import io
+import sys
+import traceback
+
+from mergewise_report.document import ResultError
+
+from mergewise_track.cases import printable
+from mergewise_track.errors import BadInput, NotMeasured
+
+COMMANDS = ("compare", "ab", "history")
+_EXIT_CODES = ("Exit codes: 0 fine; 1 a case is slower, differs or went missing; 2 bad input or usage; 3 nothing was "
+               "measured or decided. See docs/tracking.md.")
+
+
+def _end(message: object, code: int) -> int:
+    print(f"mergewise: {printable(str(message))}", file=sys.stderr)
+    return code
+
+
+def main(arguments: list[str]) -> int:
+    """The first argument is one of COMMANDS."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")
+    try:
+        command = importlib.import_module(f"mergewise_track.{arguments[0]}_command")
+        parser = argparse.ArgumentParser(f"mergewise {arguments[0]}", description=command.__doc__, epilog=_EXIT_CODES)
+        command.declare(parser)
+        return int(command.run(parser.parse_args(arguments[1:])))
+    except (BadInput, ResultError) as error:
+        return _end(error, 2)
+    except OSError as error:
+        return _end(f"{error.filename or 'a file'} cannot be used: {error.strerror}", 2)
+    except NotMeasured as error:
+        return _end(error, 3)
+    except KeyboardInterrupt:
+        return _end("stopped by a signal", 3)
+    except Exception:  # Python would end with 1, which here means a regression.
+        traceback.print_exc()
+        return _end("this is a fault of Mergewise or of its installation: please report it", 3)

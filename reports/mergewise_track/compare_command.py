@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Says which cases got slower from BASE to NEW. Each is a result, or a folder in which every result is a launch."""
+
+import argparse
+from pathlib import Path
+
+from mergewise_track import exact, publishing
+from mergewise_track.compare import compare
+from mergewise_track.errors import BadInput
+from mergewise_track.readers import facts
+from mergewise_track.readers.files import MEASUREMENTS, read_side
+from mergewise_track.verdicts import Comparison
+
+
+def declare(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("base", type=Path, metavar="BASE", help=f"the old side: {MEASUREMENTS}")
+    parser.add_argument("new", type=Path, metavar="NEW", help="the new side")
+    parser.add_argument("--exact", action="store_true",
+                        help="compare what has no noise: the plans and predictions of `plan` and `simulate`")
+    parser.add_argument("--save", metavar="FILE", help="with --exact: write NEW as a small file that serves as a BASE")
+    publishing.add_pairing(parser)
+    publishing.add_outputs(parser)
+
+
+def run(options: argparse.Namespace) -> int:
+    if options.exact:
+        return _run_exact(options)
+    if options.save:
+        raise BadInput("--save goes with --exact; `mergewise history add` keeps measurements")
+    inputs: list[Path] = []
+    base, new = (read_side(side, options.machine, inputs) for side in (options.base, options.new))
+    publishing.check_outputs(options, inputs)
+    rows = compare(base, new, options.threshold, options.match)
+    return publishing.publish(Comparison(str(options.base), str(options.new), rows, options.threshold), options)
+
+
+def _run_exact(options: argparse.Namespace) -> int:
+    inputs: list[Path] = []
+    new = facts.read_side(options.new, inputs)
+    # The first base is made by --save, while BASE is still absent.
+    base = facts.read_side(options.base, inputs) if options.base.exists() or not options.save else []
+    publishing.check_outputs(options, inputs)
+    if options.save:
+        publishing.check_output(options.save, inputs)
+        publishing.write(options.save, facts.as_file(new))
+    rows = exact.compare(base, new, options.match)
+    return publishing.publish(Comparison(str(options.base), str(options.new), rows, None), options)
