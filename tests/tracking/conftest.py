@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Calls the commands in this process, in an empty folder."""
+
+import json
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / folder) for folder in ("reports", "tests/tracking", "tests/support")]
+
+from mergewise_report.cli import main  # noqa: E402
+
+
+@dataclass
+class Done:
+    code: int
+    out: str
+    err: str
+
+    @property
+    def cases(self):
+        return {case["name"]: case for case in json.loads(self.out)["cases"]}
+
+    @property
+    def verdicts(self):
+        return {name: case["verdict"] for name, case in self.cases.items()}
+
+
+@pytest.fixture(autouse=True)
+def empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("GITHUB_ACTIONS", "GITHUB_STEP_SUMMARY", "MERGEWISE_HISTORY"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "reports"))
+    monkeypatch.setenv("MERGEWISE_REPORT", "off")
+    monkeypatch.setenv("PATH", str(ROOT / "build/release/bin"), prepend=":")
+
+
+@pytest.fixture
+def mergewise(capsys):
+    def call(words, *more):
+        done = Done(main([*words.split(), *map(str, more)]), *capsys.readouterr())
+        assert "Traceback" not in done.err
+        return done
+
+    return call

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Small files in the forms of the programs that are read. `factor` makes them take so many times as long."""
+
+import json
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def name(strategy):
+    return f"{strategy} on net, batch 8, 4 ranks"
+
+
+def result(factors, environment=None, **keys):
+    """A case for each strategy of `factors`; `keys` are those of every case."""
+    cases = [{"workload": {"name": "net", "batch": 8}, "strategy": strategy, "ranks": 4, "status": "ok",
+              "samples_ns": [1e6 * factor] * 3, **keys} for strategy, factor in factors.items()]
+    return json.dumps({"schema": "mergewise/result/1", "cases": cases, "environment": environment or {}}, indent=1)
+
+
+def side(folder, make, launches=5, spread=0.01):
+    """`make` gets each launch's own factor."""
+    Path(folder).mkdir(exist_ok=True)
+    for launch in range(launches):
+        Path(folder, str(launch)).write_text(make(1 + spread * (0, 1, -1, 0.5, -0.5)[launch % 5]))
+
+
+def results(folder, factors, launches=5, spread=0.01, **keys):
+    side(folder, lambda noise: result({key: noise * factors[key] for key in factors}, **keys), launches, spread)
+
+
+def google(factor=1, unit="us"):
+    time = 5e3 * factor / {"us": 1e3, "ms": 1e6}.get(unit, 1)
+    run = {"name": "copy", "run_name": "copy", "real_time": time, "time_unit": unit, "bytes_per_second": 2e9 / factor}
+    return json.dumps({"context": {"num_cpus": 2, "json_schema_version": 1}, "benchmarks": [
+        run, run | {"name": "copy_cv", "aggregate_name": "cv", "real_time": float("nan")}]}, indent=1)
+
+
+def hyperfine(factor=1, command="sort"):
+    return json.dumps({"results": [{"command": command, "times": [factor * time for time in (1, 1.01, 0.99, 1)]}]})
+
+
+def nccl_table(factor=1, unit="us"):
+    def row(size, time):
+        time *= factor / {"ms": 1e3}.get(unit, 1)
+        return f"{size:12} {size // 4:12} float sum -1" + f" {time:9.5f} 0.01 0.01 0" * 2 + "\n"
+
+    return ("# nThread 1 nGpus 2 minBytes 0\n"
+            + "".join(f"#  Rank  {rank} Group  0 Pid 7 on n01 device  {rank} [0x07] A100\n" for rank in (0, 1))
+            + "# size count type redop root" + " time algbw busbw #wrong" * 2
+            + "\n# (B) (elements)" + f" ({unit}) (GB/s) (GB/s)" * 2 + "\n"
+            + row(0, 0.1) + row(1024, 10) + row(1 << 20, 100)
+            + "# Out of bounds values : 0 OK\n# Avg bus bandwidth    : 1\n")
+
+
+def nccl_json(factor=1):
+    return json.dumps({
+        "version": 1, "args": ["build/all_reduce_perf"], "env": ["TOKEN=secret"], "nccl_version": 22809,
+        "config": {"ngpus": 2, "devices": [{"hostname": "n01", "device_info": "A100"}]},
+        "results": [{"size": size, "count": size // 4, "type": "float", "redop": "sum", "root": "    -1",
+                     **dict.fromkeys(("out_of_place", "in_place"), {"time": factor * time, "nwrong": 0})}
+                    for size, time in ((1024, 10), (1 << 20, 100))]})

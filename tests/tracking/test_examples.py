@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The jobs of docs/tracking.md, with their commands as they stand there, on a tiny network."""
+
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+from samples import ROOT
+
+GITHUB, GITLAB, JENKINS, SLURM = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs/tracking.md").read_text(), re.DOTALL)
+
+
+def write_config(folder, forward_ms):
+    Path(folder).mkdir(exist_ok=True)
+    Path(folder, "net.yaml").write_text(f"{{schema: mergewise/model/1, name: net, forward_ms: {forward_ms}, "
+                                        "tensors: [{name: t, bytes: 4, backward_ms: 0}]}")
+    Path(folder, "bench.yaml").write_text(
+        "{name: bench, workloads: [{file: net.yaml}], strategies: [single], iterations: {block: 1, max: 5}}")
+
+
+def run(lines):
+    return subprocess.run(["sh", "-ec", "\n".join(lines)], capture_output=True, text=True, timeout=300, check=False)
+
+
+def test_the_pull_requests_job_comes_to_a_verdict():
+    write_config("base", 2)
+    write_config("new", 1)
+    done = run(re.findall(r"- run: (.*)", GITHUB))
+    assert "single on net" in done.stdout and "single on net" in Path("ab.html").read_text(), done.stderr
+
+
+@pytest.mark.parametrize(("job", "commands"), [(GITLAB, r"    - (.*)"), (JENKINS, r"sh '(.*)'"), (SLURM, r".+")],
+                         ids=["gitlab", "jenkins", "slurm"])
+def test_a_historys_job_adds_and_checks(tmp_path, monkeypatch, job, commands):
+    """No Slurm runs here: a function stands for srun, and starts two ranks."""
+    write_config(".", 1)
+    for variable in ("CI_JOB_ID", "CI_COMMIT_SHORT_SHA", "ANCHOR", "BUILD_NUMBER", "GIT_COMMIT", "SLURM_JOB_ID"):
+        monkeypatch.setenv(variable, "7")
+    monkeypatch.setenv("HOME", str(tmp_path))
+    srun = 'srun() { shift; RANK=1 WORLD_SIZE=2 "$@" --interface lo & RANK=0 WORLD_SIZE=2 "$@" --interface lo; wait; }'
+    done = run([srun, *re.findall(commands, job)])
+    assert done.returncode == 3 and "1 of the 8 entries" in done.stdout, done.stderr
+    assert all(Path(file).exists() for file in re.findall(r"[\w-]+\.(?:html|xml|db)", job))

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Other programs' files: units, direction, versions and damage."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+from mergewise_track.readers.files import read_side
+from samples import google, hyperfine, nccl_json, nccl_table, result, side
+
+FORMS = [google, hyperfine, nccl_table, nccl_json, lambda factor=1: result({"ddp": factor})]
+
+
+def values_of(text, encoding="utf-8"):
+    Path("file").write_text(text, encoding)
+    return {(str(one.fields), one.unit): one.value and round(one.value, -1) for one in read_side(Path("file"))}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_more_time_and_less_bandwidth_are_slower(mergewise, form):
+    side("a", form)
+    side("b", lambda noise: form(1.25 * noise))
+    for case in mergewise("compare a b --format json").cases.values():
+        assert (case["verdict"], round(case["ratio"], 3)) == ("slower", 1.25 if case["unit"] == "ns" else 0.8)
+
+
+@pytest.mark.parametrize(("texts", "values"), [
+    ([google(), google(unit="ms")], [5e3, 2e9]), ([hyperfine()], [1e9]),
+    ([nccl_table(), nccl_table(unit="ms"), nccl_json(),
+      nccl_table().replace(" root", "").replace(" -1", "").replace("#wrong", "error").replace("1 0\n", "1 2e-07\n"),
+      nccl_table().replace("sum -1", "sum -1n01:7:7 [0] NCCL INFO Launch mode Parallel\n"),
+      nccl_table().replace("sum -1", "sum -1n01:7:7 [0] NCCL INFO a\n").replace("n01", "3f2a"),
+      nccl_table().replace("\n", "\n2026-01-01T10:00:00.1Z n01: \x1b[0m"), nccl_table().replace("# ", ""),
+      nccl_table().replace("\n", "\n[1,0]<stdout>:")], [1e4, 1e4, 10485760000, 10485760000])])
+def test_units_and_versions_give_the_same_cases(texts, values):
+    assert list(values_of(texts[0]).values()) == values
+    for text in texts:
+        assert values_of(text) == values_of(texts[0])
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_a_file_is_read_as_windows_or_a_log_keeps_it(form):
+    assert values_of(f"A title\n{form()}\nDone\n".replace("\n", "\r\n"), "utf-16") == values_of(form())
+
+
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize("part", [0.1, 0.5, 0.8, 0.95])
+def test_a_truncated_launch_is_refused_in_one_sentence(mergewise, form, part):
+    side("a", form)
+    Path("a/1").write_text(form()[:int(part * len(form()))])
+    done = mergewise("compare a a")
+    assert done.code == 2 and done.err.count("\n") == 1 and "a/1" in done.err and "cut off" in done.err
+
+
+@pytest.mark.parametrize(("text", "code", "said"), [
+    ('{"benchmarks": []}', 3, "no case"), ('{"results": []}', 3, "no case"), (result({}), 3, "no case"),
+    ('{"nccl_version": 1, "results": []}', 3, "no case"), ("# nThread 1 nGpus 1\n# Avg bus bandwidth", 3, "no case"),
+    ("hello", 2, "no known kind"), (google(unit="weeks"), 2, "weeks"), (nccl_table(unit="weeks"), 2, "line 6"),
+    (google().replace('version": 1', 'version": 2'), 2, "version is 2"), (hyperfine(-1), 2, "measured value"),
+    (result({}).replace("/1", "/2"), 2, "result/2"), (result({"a": 1}, ranks="x"), 2, "cases[0].ranks"),
+    ('{"results": [{"command": "a", "measurements": []}]}', 2, "hyperfine 1"),
+    (nccl_json().replace('"time"', '"other"'), 2, "nccl-tests 2"), (google() + "\n" + google(), 2, "2 results")],
+    ids=lambda value: str(value)[:12])
+def test_a_file_that_cannot_be_judged_says_why(mergewise, text, code, said):
+    Path("file").write_text(text)
+    done = mergewise("compare file file")
+    assert done.code == code and said in done.err and done.err.count("\n") == 1
+
+
+@pytest.mark.parametrize("text", [
+    nccl_table().replace("0.01 0.01 0", "0.01 0.01 3"), hyperfine().replace('"times', '"exit_codes": [1], "times'),
+    google().replace('"run_name"', '"error_occurred": true, "run_name"')], ids=["nccl", "hyperfine", "google"])
+def test_a_benchmark_that_went_wrong_has_no_value(text):
+    assert set(values_of(text).values()) == {None}
+
+
+def test_the_runs_of_one_hyperfine_file_are_launches(mergewise):
+    Path("a").write_text(hyperfine(1, "old/sort"))
+    Path("b").write_text(hyperfine(2, "new/sort"))
+    assert "1 slower" in mergewise("compare a b --match name=old:new").out
+
+
+def test_the_environment_in_nccls_json_is_not_passed_on():
+    Path("file").write_text(nccl_json())
+    assert read_side(Path("file"))[0].software == {"NCCL": "2.28.9", "host": "n01"}
+
+
+@pytest.mark.parametrize(("command", "case"), [
+    ("micro_planners --benchmark_filter=spans/161 --benchmark_min_time=0.001 --benchmark_out=f", "timeline_spans/161"),
+    ("mergewise calibrate --ranks 2 --largest 1KiB --collectives all_reduce --variants isolated",
+     "all_reduce of 1 KiB, isolated")])
+def test_real_programs_write_what_is_read(command, case):
+    subprocess.run(command.split(), check=True)
+    assert case in [one.fields["name"] for one in read_side(Path())]
+
+
+@pytest.mark.parametrize(("file", "collective"), [("AllReduce_0.log", "all_reduce"), ("all-gather", "all_gather")])
+def test_an_older_table_takes_its_collective_from_its_files_name(file, collective):
+    Path(file).write_text(nccl_table())
+    assert read_side(Path(file))[0].fields["name"].startswith(f"{collective} of")
