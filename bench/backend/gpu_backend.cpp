@@ -78,6 +78,7 @@ class GpuBackend final : public Backend {
     const Gpu& gpu = device_->gpu();
     environment["gpu"] = {{"name", gpu.name},
                           {"uuid", gpu.uuid},
+                          {"driver", gpu_driver()},
                           {"memory_bytes", gpu.memory},
                           {"multiprocessors", gpu.multiprocessors}};
     if (learns_choices_) environment["settings"].erase(kNcclProfilerVariable);  // nobody set it

@@ -35,6 +35,7 @@ def test_the_help_says_that_infiniband_ignores_the_interface(machine):
 def test_the_override_of_tf32_is_recorded(machine):
     machine.run(NVIDIA_TF32_OVERRIDE="0", NVIDIA_API_KEY="secret")
     assert machine.result()["environment"]["settings"]["NVIDIA_TF32_OVERRIDE"] == "0"
+    assert "CUDA 1" in machine.result()["environment"]["gpu"]["driver"]
     assert "secret" not in json.dumps(machine.result())
 
 

@@ -85,4 +85,7 @@ class StreamFailure {
 };
 [[nodiscard]] std::shared_ptr<StreamFailure> failure_of(Stream& stream);
 
+/// "580.65.06 for CUDA 13.0", or as much of it as this machine tells.
+[[nodiscard]] std::string gpu_driver();
+
 }  // namespace mergewise

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <cstddef>
+#include <fstream>
 
 namespace mergewise {
 namespace {
@@ -55,6 +56,16 @@ GpuList list_gpus() {
                          why_too_old(number, facts)});
   }
   return list;
+}
+
+std::string gpu_driver() {
+  std::string release;
+  // CUDA does not tell the driver's release, but its kernel module does.
+  std::ifstream("/sys/module/nvidia/version") >> release;
+  int version = 0;
+  if (cudaDriverGetVersion(&version) != cudaSuccess) return release;
+  return fmt::format("{}{}CUDA {}.{}", release, release.empty() ? "" : " for ", version / 1000,
+                     version % 1000 / 10);
 }
 
 }  // namespace mergewise
