@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Our own gate: holds the plans and predictions of the release build against tests/golden/exact, to the nanosecond.
+# Usage: ci/exact.sh [FOLDER]     (FOLDER gets today's files, for ci/accept.sh)
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+mergewise=${MERGEWISE_PROGRAM:-build/release/bin/mergewise}
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+ids() { "$mergewise" list "$1" | awk -v form="$2" 'NR > 1 {printf form, $2}'; }
+cat >"$scratch/plans.yaml" <<END
+name: plans
+workloads: [$(ids models '{model: %s, batch: 16}, ')]
+strategies: [$(ids strategies '%s, ')]
+clusters: [ethernet_25g]
+ranks: [16]
+END
+
+worst=0
+for config in configs/simulate.yaml "$scratch/plans.yaml"; do
+  name=$(basename "$config" .yaml)
+  golden=tests/golden/exact/$name.json today=${1:-$scratch}/$name.json status=0
+  "$mergewise" simulate "$config" --no-report --out "$scratch/$name" >/dev/null
+  "$mergewise" compare --exact "$golden" "$scratch/$name" --save "$today" || status=$?
+  # A new network or strategy is no difference, but nothing would hold it until it is accepted.
+  if [ "$status" -eq 0 ] && [ "$(wc -l <"$golden")" -ne "$(wc -l <"$today")" ]; then status=1; fi
+  worst=$((status > worst ? status : worst))
+done
+if [ "$worst" -eq 1 ] && [ $# -eq 0 ]; then echo "exact: if this is meant, run ci/accept.sh and commit its files"; fi
+exit "$worst"
