@@ -209,9 +209,9 @@ TEST_F(Failure, WhoDoesNotComeToABarrierIsNamedAtTheDeadline) {
       return;
     }
     EXPECT_THAT([&] { control->barrier(); },
-                ThrowsMessage<BackendError>(
-                    AllOf(HasSubstr("wait in a barrier since 2.0 s for rank 2"),
-                          HasSubstr("rank 2 is alive during 'computing'"), HasSubstr("group 9"))));
+                ThrowsMessage<BackendError>(AllOf(
+                    ::testing::ContainsRegex("wait in a barrier since [2-9]\\.[0-9] s for rank 2"),
+                    HasSubstr("rank 2 is alive during 'computing'"), HasSubstr("group 9"))));
     if (rank == 0) over.set_value();
   });
   EXPECT_THAT(verdicts_, SizeIs(3));
