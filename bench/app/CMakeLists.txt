@@ -8,7 +8,6 @@ mergewise_library(app
     describe.cpp
     describe_command.cpp
     explanation.cpp
-    export_horovod.cpp
     import_command.cpp
     launcher.cpp
     launches.cpp
@@ -27,7 +26,7 @@ mergewise_library(app
     run_command.cpp
     simulate_command.cpp
     tracking_commands.cpp
-  DEPENDS mergewise::papers mergewise::session mergewise::simulation
+  DEPENDS mergewise::frameworks mergewise::papers mergewise::session mergewise::simulation
   PRIVATE fmt::fmt CLI11::CLI11)
 mergewise_untimed(mergewise_app)
 

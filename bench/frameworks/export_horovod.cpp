@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Names instead of indices, and Horovod's two settings for fusion.
-#include "bench/app/export_horovod.hpp"
+#include "bench/frameworks/export_horovod.hpp"
 
 #include "bench/core/error.hpp"
 
