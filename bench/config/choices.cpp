@@ -33,6 +33,13 @@ std::string one_of(const Node& node, std::string_view kind,
   return text;
 }
 
+std::string list_text(const Node& node) {
+  if (node.is_scalar()) return node.text();
+  std::vector<std::string> entries;
+  for (const Node& entry : node.as_list()) entries.push_back(entry.text());
+  return join(entries, ",");
+}
+
 Options read_options(const Node& node, const std::string& owner,
                      const std::vector<OptionSpec>& specs) {
   Options options;
@@ -40,17 +47,23 @@ Options read_options(const Node& node, const std::string& owner,
     const std::string name = as_id(key.text());
     if (options.contains(name))
       key.fail(fmt::format("{}: option '{}' is given twice; keep one", owner, name));
-    const bool known = std::any_of(specs.begin(), specs.end(),
-                                   [&](const OptionSpec& spec) { return spec.name == name; });
-    if (known && !value.is_scalar()) {
+    const auto spec = std::find_if(specs.begin(), specs.end(),
+                                   [&](const OptionSpec& one) { return one.name == name; });
+    const bool known = spec != specs.end();
+    const bool is_list = known && spec->kind == OptionKind::kSizes;
+    if (known && !is_list && !value.is_scalar()) {
       value.fail(fmt::format("{}: option '{}' needs a single value", owner, name));
     }
     Options given;
-    given.set(name, known ? option_value(value) : OptionValue());
+    if (is_list) {
+      given.set(name, list_text(value));
+    } else {
+      given.set(name, known ? option_value(value) : OptionValue());
+    }
     try {
       const OptionValue checked = resolve(specs, given).values().at(name);
       const bool has_unit =
-          may_have_unit(value.text()) && !std::holds_alternative<std::string>(checked);
+          !std::holds_alternative<std::string>(checked) && may_have_unit(value.text());
       options.set(name, has_unit ? value.text() : checked);
     } catch (const InputError& error) {
       (known ? value : key).fail(owner + ": " + error.what());

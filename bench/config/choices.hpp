@@ -38,4 +38,7 @@ namespace mergewise {
                                               const std::filesystem::path& folder,
                                               std::string_view kind);
 
+/// An option that is a list, as the text that a command line would give; a single value as it is.
+[[nodiscard]] std::string list_text(const Node& node);
+
 }  // namespace mergewise

@@ -76,6 +76,18 @@ ChoiceConfig read_choice(const Node& node, const std::string& kind, const Specs&
   return {id, read_options(value, fmt::format("{} '{}'", kind, id), known.at(id))};
 }
 
+/// Complete options. One that follows another differs from any number that is written out, so that
+/// a config may set both beside each other.
+Options to_tell_apart(const std::vector<OptionSpec>& specs, const Options& given) {
+  Options options = resolve(specs, given);
+  for (const OptionSpec& spec : specs) {
+    if (spec.follows.empty()) continue;
+    if (given.contains(spec.name) && !given.is_word(spec.name, "auto")) continue;
+    options.set(spec.name, "auto: " + to_string(options.values().at(spec.name)));
+  }
+  return options;
+}
+
 }  // namespace
 
 int small_integer(const Node& node, std::int64_t minimum, std::int64_t maximum) {
@@ -129,12 +141,12 @@ std::vector<ChoiceConfig> read_choices(const Node& node, const std::string& kind
                                        const Specs& known, const std::filesystem::path& plans) {
   const std::vector<Node>& list = filled_list(node, kind);
   std::vector<ChoiceConfig> choices;
-  std::vector<ChoiceConfig> complete;  // {ddp: {cap_bytes: 26214400}} is ddp once more
+  std::vector<ChoiceConfig> complete;  // {dear: {cap_bytes: 26214400}} is dear once more
   for (const Node& entry : list) {
     const auto given = plans.empty() ? std::nullopt : read_given_plan(entry, plans);
     choices.push_back(given ? *given : read_choice(entry, kind, known));
     ChoiceConfig resolved = choices.back();
-    if (!given) resolved.options = resolve(known.at(resolved.id), resolved.options);
+    if (!given) resolved.options = to_tell_apart(known.at(resolved.id), resolved.options);
     refuse_repeated(complete, resolved, list, kind);
     complete.push_back(std::move(resolved));
   }

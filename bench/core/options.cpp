@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/quantity.hpp"
+#include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -76,6 +77,11 @@ OptionValue in_own_unit(const std::string& name, const OptionValue& value) {
 
 OptionValue checked_value(const OptionSpec& spec, const OptionValue& given) {
   if (spec.kind == OptionKind::kText) return to_string(given);
+  if (spec.kind == OptionKind::kSizes) {
+    const std::string text = to_string(given);
+    if (is_choice(spec, as_id(text))) return as_id(text);
+    return size_list_text(parse_size_list(text, fmt::format("option '{}'", spec.name)));
+  }
   OptionValue value = in_own_unit(spec.name, given);
   if (const auto* word = std::get_if<std::string>(&value)) {
     if (!is_choice(spec, as_id(*word))) reject(spec, value);
@@ -107,6 +113,12 @@ Options resolve(std::span<const OptionSpec> specs, const Options& given) {
                                      : unknown_name("option", name, names));
     }
     resolved.set(name, checked_value(*spec, value));
+  }
+  for (const OptionSpec& spec : specs) {
+    if (spec.follows.empty()) continue;
+    if (given.contains(spec.name) && !resolved.is_word(spec.name, "auto")) continue;
+    resolved.set(spec.name, given.contains(spec.follows) ? resolved.values().at(spec.follows)
+                                                         : spec.default_value);
   }
   return resolved;
 }

@@ -16,7 +16,8 @@ namespace mergewise {
 
 using OptionValue = std::variant<std::int64_t, double, std::string>;
 
-enum class OptionKind { kInteger, kNumber, kWord, kText };
+/// kSizes is a list (size_list.hpp), held as its text.
+enum class OptionKind { kInteger, kNumber, kWord, kText, kSizes };
 
 /// What an option is called, what it may be, and what it is when nobody says.
 struct OptionSpec {
@@ -28,6 +29,8 @@ struct OptionSpec {
   double maximum = 9.0e18;    ///< of a number, inclusive
   std::vector<std::string>
       choices;  ///< of a word; for a number: words accepted beside it, e.g. "auto" or "all"
+  /// Another option, whose value this one takes where that is given and this is absent or "auto".
+  std::string follows{};
 };
 
 /// Values by option name. A plain map: what was given, or after resolve() the full set.

@@ -2,17 +2,39 @@
 #include "bench/prepare/unit_notes.hpp"
 
 #include "bench/core/median.hpp"
+#include "bench/core/size_list.hpp"
+#include "bench/core/text.hpp"
 #include "bench/prepare/data_folder.hpp"
 #include "workloads/workload.hpp"
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace mergewise {
+namespace {
+
+/// Nobody means buckets of a GiB or more that each hold all gradients.
+bool looks_like_bytes(const std::string& caps, const std::vector<ProfileTensor>& tensors) {
+  if (as_id(caps) == "none") return false;
+  const std::vector<Bytes> sizes = parse_size_list(caps, "option 'caps'");
+  Bytes total = 0;
+  for (const ProfileTensor& tensor : tensors) total += tensor.bytes;
+  return *std::min_element(sizes.begin(), sizes.end()) > std::max(total, 1023 * kMebibyte);
+}
+
+}  // namespace
 
 std::vector<std::string> cap_notes(const ChoiceConfig& strategy,
                                    const std::vector<ProfileTensor>& tensors) {
   std::vector<std::string> notes;
   for (const auto& [name, typed] : strategy.options.values()) {
+    if (name == "caps" && looks_like_bytes(to_string(typed), tensors)) {
+      notes.push_back(fmt::format(
+          "caps of {} count MiB, as PyTorch's do, and each of these holds all gradients: write a "
+          "unit if you meant bytes, as in 4096B",
+          strategy.id));
+    }
     if (!name.ends_with("cap_bytes") && name != "fusion_bytes") continue;
     const OptionValue value = in_own_unit(name, typed);
     if (std::holds_alternative<std::string>(value)) continue;

@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/strategies/ddp.hpp"
 
+#include "bench/core/size_list.hpp"
+
+#include <algorithm>
+
 namespace mergewise {
 namespace {
 
-constexpr Bytes kDefaultCap = Bytes{25} << 20;
-constexpr Bytes kDefaultFirstCap = Bytes{1} << 20;
-
-/// PyTorch starts with a small bucket unless its user has chosen a cap.
-Bytes first_cap(const Options& options) {
-  if (!options.is_word("first_cap_bytes", "auto")) return options.integer("first_cap_bytes");
-  const Bytes cap = options.integer("cap_bytes");
-  return cap == kDefaultCap ? kDefaultFirstCap : cap;
+std::string name_of_cap(const Options& options, std::size_t index) {
+  if (!options.is_word("caps", "none")) return "entry " + std::to_string(index + 1) + " of caps";
+  return index == 0 ? "first_cap_bytes" : "cap_bytes";
 }
 
 }  // namespace
+
+std::vector<Bytes> ddp_caps(const Options& complete) {
+  if (!complete.is_word("caps", "none")) return parse_size_list(complete.word("caps"), "caps");
+  return {complete.integer("first_cap_bytes"), complete.integer("cap_bytes")};
+}
 
 Decision detail::by_cap(std::size_t border, Bytes bucket, Bytes cap, const std::string& cap_name) {
   const bool merged = bucket < cap;
@@ -29,36 +33,54 @@ Decision detail::by_cap(std::size_t border, Bytes bucket, Bytes cap, const std::
 }
 
 std::vector<OptionSpec> Ddp::do_options() const {
-  return {{.name = "cap_bytes",
-           .kind = OptionKind::kInteger,
-           .summary = "a bucket is closed once it has this many bytes",
-           .default_value = kDefaultCap,
-           .choices = {}},
-          {.name = "first_cap_bytes",
-           .kind = OptionKind::kInteger,
-           .summary = "the first bucket's cap; auto: 1 MiB with the default cap_bytes, else "
-                      "cap_bytes; older PyTorch: always 1048576",
-           .default_value = std::string("auto"),
-           .choices = {"auto"}}};
+  return {
+      {.name = "cap_bytes",
+       .kind = OptionKind::kInteger,
+       .summary = "a bucket is closed once it has this many bytes",
+       .default_value = 25 * kMebibyte,
+       .choices = {}},
+      {.name = "first_cap_bytes",
+       .kind = OptionKind::kInteger,
+       .summary = "the first bucket's cap; where only cap_bytes is given, or with auto, that "
+                  "holds instead; older PyTorch: always 1048576",
+       .default_value = kMebibyte,
+       .choices = {"auto"},
+       .follows = "cap_bytes"},
+      {.name = "caps",
+       .kind = OptionKind::kSizes,
+       .summary = "a cap for each bucket in MiB, as bucket_cap_mb_list: 1,4.5,25; the last "
+                  "repeats; beats the other two",
+       .default_value = std::string("none"),
+       .choices = {"none"}},
+      {.name = kFindUnused,
+       .kind = OptionKind::kWord,
+       .summary = "true: buckets are filled from the first layer on, whose tensors are ready last",
+       .default_value = std::string("false"),
+       .choices = {"false", "true"}}};
 }
 
 MergePlan Ddp::do_plan(const Task& task) const {
   const TimeModel& model = task.model;
   const std::size_t count = model.tensor_count();
-  const Bytes later_cap = task.options.integer("cap_bytes");
+  const std::vector<Bytes> caps = ddp_caps(task.options);
+  const bool from_the_end = task.options.is_word(kFindUnused, "true");
   std::vector<std::size_t> ends;
-  Bytes cap = first_cap(task.options);
   Bytes bucket = 0;
-  for (std::size_t next = 1; next < count; ++next) {
-    bucket += model.bytes(next - 1);
+  for (std::size_t taken = 1; taken < count; ++taken) {
+    const std::size_t border = from_the_end ? count - taken : taken;
+    const std::size_t cap = std::min(ends.size(), caps.size() - 1);
+    bucket += model.bytes(from_the_end ? border : border - 1);
     if (task.decisions != nullptr) {
       task.decisions->push_back(
-          detail::by_cap(next, bucket, cap, ends.empty() ? "first_cap_bytes" : "cap_bytes"));
+          detail::by_cap(border, bucket, caps[cap], name_of_cap(task.options, cap)));
     }
-    if (bucket < cap) continue;
-    ends.push_back(next);
-    cap = later_cap;
+    if (bucket < caps[cap]) continue;
+    ends.push_back(border);
     bucket = 0;
+  }
+  if (from_the_end) {
+    std::reverse(ends.begin(), ends.end());
+    if (task.decisions != nullptr) std::reverse(task.decisions->begin(), task.decisions->end());
   }
   ends.push_back(count);
   return plan_from_ends(id(), ends, model.collective());

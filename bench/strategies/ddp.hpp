@@ -10,9 +10,17 @@
 
 namespace mergewise {
 
+/// With this option DDP never learns the ready order. It fills its buckets from the first
+/// registered parameter on, for which the strategy takes the model's last tensor.
+inline constexpr const char* kFindUnused = "find_unused_parameters";
+
+/// The caps that complete options of `ddp` give its buckets, in the order in which these are
+/// filled. There is at least one, and the last holds for all further buckets.
+[[nodiscard]] std::vector<Bytes> ddp_caps(const Options& complete);
+
 /// Li et al., VLDB 2020 (arXiv 2006.15704); caps as in PyTorch's reducer. Options:
-/// cap_bytes, first_cap_bytes (a small first bucket starts the network early). Sizes are dense
-/// bytes. O(L).
+/// cap_bytes, first_cap_bytes (a small first bucket starts the network early), or caps, one for
+/// each bucket; find_unused_parameters. Sizes are dense bytes. O(L).
 class Ddp final : public Strategy {
  private:
   [[nodiscard]] std::string do_id() const override { return "ddp"; }

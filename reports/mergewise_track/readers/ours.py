@@ -117,7 +117,9 @@ def from_document(document: dict[str, object]) -> list[Reading] | None:
 def _fields(case: Case, config: Config) -> Fields:
     # Only the options that the config names count, so that a release with a new option still finds its cases.
     given = [entry[case.strategy] for entry in config.strategies if isinstance(entry, dict) and case.strategy in entry]
-    fitting = [options for options in given if options.items() <= case.options.items()]
+    # A result has the number that "auto" came to.
+    fitting = [options for options in given
+               if all(value in ("auto", case.options.get(name)) for name, value in options.items())]
     named: dict[str, Any] = max(fitting, key=len, default={})
     return known({**named, "file": case.options.get("file"), "strategy": case.strategy,
                   "workload": case.workload.name, "batch": case.workload.batch, "ranks": case.ranks,

@@ -40,8 +40,37 @@ TEST(Ddp, DefaultsStartWithOneMebibyte) {
   EXPECT_THAT(ends({kMiB, 24 * kMiB, kMiB, 4}, {}), ElementsAre(1, 3, 4));
 }
 
-TEST(Ddp, DefaultCapWrittenOutIsStillTheDefault) {
-  EXPECT_THAT(ends({kMiB, 24 * kMiB, kMiB, 4}, caps(25 * kMiB)), ElementsAre(1, 3, 4));
+TEST(Ddp, AnyCapThatIsGivenEndsTheSmallFirstBucket) {
+  Options given = caps(25 * kMiB);
+  EXPECT_THAT(ends({kMiB, 24 * kMiB, kMiB, 4}, given), ElementsAre(2, 4));
+  given.set("first_cap_bytes", std::string("auto"));
+  EXPECT_THAT(ends({kMiB, 24 * kMiB, kMiB, 4}, given), ElementsAre(2, 4));
+  given.erase("cap_bytes");
+  EXPECT_THAT(ends({kMiB, 24 * kMiB, kMiB, 4}, given), ElementsAre(1, 3, 4));
+}
+
+TEST(Ddp, CompleteOptionsGiveTheSamePlanAgain) {
+  for (const Options& given : {Options(), caps(25 * kMiB)}) {
+    EXPECT_EQ(ends({kMiB, 24 * kMiB, kMiB, 4}, resolve(Ddp().options(), given)),
+              ends({kMiB, 24 * kMiB, kMiB, 4}, given));
+  }
+}
+
+TEST(Ddp, AListGivesEachBucketItsCapAndRepeatsTheLast) {
+  Options listed = caps(1);
+  listed.set("caps", std::string("[1, 3, 2]"));
+  EXPECT_THAT(ends(std::vector<Bytes>(9, kMiB), listed), ElementsAre(1, 4, 6, 8, 9));
+}
+
+TEST(Ddp, WithUnusedParametersTheListBeginsAtTheFirstLayer) {
+  const Options listed({{"caps", OptionValue("1,3,2")}, {kFindUnused, OptionValue("true")}});
+  EXPECT_THAT(ends(std::vector<Bytes>(9, kMiB), listed), ElementsAre(1, 3, 5, 8, 9));
+  const TimeModel model(test::profile_of({{kMiB, 1}, {kMiB, 1}, {kMiB, 1}}, LinearCost{1, 1}));
+  const Decisions decisions = Ddp().explain(model, listed).second;
+  ASSERT_EQ(decisions.size(), 2U);
+  EXPECT_EQ(decisions[0].border, 1U);
+  EXPECT_EQ(decisions[0].right, "entry 2 of caps");
+  EXPECT_FALSE(decisions[1].merged);
 }
 
 TEST(Ddp, AnotherCapHoldsForTheFirstBucketToo) {
