@@ -29,7 +29,7 @@ std::string layer_of(const std::string& tensor) {
 
 WorkloadTensor tensor_from(const Node& node) {
   node.allow_keys({"name", "shape", "bytes", "backward_ns", "backward_us", "backward_ms",
-                   "forward_ns", "forward_us", "forward_ms", "layer"});
+                   "forward_ns", "forward_us", "forward_ms", "layer", "registered"});
   WorkloadTensor tensor;
   tensor.name = detail::name_from(node.at("name"));
   const auto layer = node.find("layer");
@@ -51,6 +51,7 @@ WorkloadTensor tensor_from(const Node& node) {
   }
   tensor.bytes = 4 * TensorSpec{tensor.name, tensor.shape}.elements();
   tensor.backward_ns = detail::time_from(node, "backward");
+  if (const auto place = node.find("registered")) tensor.registered = place->as_integer(0);
   return tensor;
 }
 

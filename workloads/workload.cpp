@@ -114,6 +114,7 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
     tensor.name = model.tensors[index].name;
     tensor.layer = *owner[index];
     tensor.shape = model.tensors[index].shape;
+    tensor.registered = static_cast<std::int64_t>(index);
     tensor.bytes = 4 * model.tensors[index].elements();
     for (const std::size_t layer : workload.backward_layers[ready]) {
       tensor.forward_ns += scale.factor * times.forward[layer];

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -64,6 +65,8 @@ struct WorkloadTensor {
   Bytes bytes = 0;
   Nanoseconds forward_ns = 0;   ///< forward work of the layers whose backward work it carries
   Nanoseconds backward_ns = 0;  ///< backward work that ends with this tensor ready
+  /// Its place in the order in which the model defines its parameters, where that is known.
+  std::optional<std::int64_t> registered{};
 };
 
 /// Where layer times come from.

@@ -21,6 +21,8 @@ json tensor_json(const ProfileTensor& tensor) {
   if (tensor.forward_ns) out["forward_ns"] = *tensor.forward_ns;
   if (!tensor.layer.empty()) out["layer"] = tensor.layer;
   if (!tensor.shape.empty()) out["shape"] = tensor.shape;
+  if (tensor.registered) out["registered"] = *tensor.registered;
+  if (!tensor.dtype.empty()) out["dtype"] = tensor.dtype;
   return out;
 }
 

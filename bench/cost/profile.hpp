@@ -34,6 +34,9 @@ struct ProfileTensor {
   std::optional<Nanoseconds> forward_ns;
   std::string layer;                ///< "" when unknown
   std::vector<std::int64_t> shape;  ///< [] when unknown
+  /// Its place in the order in which the model defines its parameters; only the order counts.
+  std::optional<std::int64_t> registered{};
+  std::string dtype{};  ///< any name, where it is not grad_dtype: DDP's buckets never mix two
   friend bool operator==(const ProfileTensor&, const ProfileTensor&) = default;
 };
 

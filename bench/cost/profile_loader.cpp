@@ -104,6 +104,10 @@ CollectiveCost read_collective(const Node& node) {
 Options read_strategy_options(const Node& node) {
   Options options;
   for (const auto& [name, value] : node.as_map()) {
+    if (name.text() == "caps") {
+      options.set(name.text(), list_text(value));
+      continue;
+    }
     if (!value.is_scalar()) {
       value.fail(fmt::format("option '{}' is not a number or a word", name.as_string()));
     }
@@ -126,7 +130,8 @@ std::vector<std::int64_t> read_shape(const Node& node) {
 
 // One pass over the entries, since a profile may have millions of tensors.
 ProfileTensor read_tensor(const Node& node) {
-  static const Words kKeys{"name", "bytes", "backward_ns", "forward_ns", "layer", "shape"};
+  static const Words kKeys{"name",  "bytes", "backward_ns", "forward_ns",
+                           "layer", "shape", "registered",  "dtype"};
   ProfileTensor tensor;
   int required = 0;
   for (const auto& [key, value] : node.as_map()) {
@@ -146,6 +151,10 @@ ProfileTensor read_tensor(const Node& node) {
       tensor.layer = value.as_string();
     } else if (name == "shape") {
       tensor.shape = read_shape(value);
+    } else if (name == "registered") {
+      tensor.registered = value.as_integer(0);
+    } else if (name == "dtype") {
+      tensor.dtype = as_id(value.as_string());
     } else {
       node.allow_keys(kKeys);
     }
@@ -198,7 +207,7 @@ void check_elements(const Node& root, const Profile& profile) {
   const Bytes element = stated ? size_of(profile.grad_dtype) : 2;
   for (std::size_t i = 0; i < profile.tensors.size(); ++i) {
     const ProfileTensor& tensor = profile.tensors[i];
-    if (tensor.bytes % element == 0) continue;
+    if (tensor.bytes % element == 0 || !tensor.dtype.empty()) continue;
     root.at("tensors").as_list()[i].at("bytes").fail(fmt::format(
         "tensor '{}' has {} bytes, expected a multiple of {}{}", tensor.name, tensor.bytes, element,
         stated ? fmt::format(" (elements of {})", name_of(profile.grad_dtype)) : ""));

@@ -38,7 +38,7 @@ LoadedWorkload from_profile(const std::filesystem::path& file) {
           file.string(), tensor.name, tensor.bytes));
     }
     workload.tensors.push_back({tensor.name, tensor.layer, tensor.shape, tensor.bytes,
-                                times.forward(i), tensor.backward_ns});
+                                times.forward(i), tensor.backward_ns, tensor.registered});
   }
   loaded.profile = std::move(profile);
   loaded.profile.tensors = std::vector<ProfileTensor>();

@@ -11,7 +11,7 @@ Profile times_of(const Workload& workload) {
   profile.forward_ns = workload.forward_ns;
   for (const WorkloadTensor& tensor : workload.tensors) {
     profile.tensors.push_back({tensor.name, tensor.bytes, tensor.backward_ns, tensor.forward_ns,
-                               tensor.layer, tensor.shape});
+                               tensor.layer, tensor.shape, tensor.registered});
   }
   return profile;
 }

@@ -171,7 +171,8 @@ def _measure(options, name, input_watch):
     parameters = dict(model.named_parameters())
     warnings = list(_warnings(times, passes, parameters, sparse_names(model), value.item()))
     source = _source(torch, device, len(passes))
-    shapes = {tensor: tuple(parameters[tensor].shape) for tensor in times.order}
+    trained = set(times.order)
+    shapes = {tensor: tuple(parameters[tensor].shape) for tensor in parameters if tensor in trained}
     text = to_yaml(name, options.batch, source, times, shapes)
     return text, lambda output: summary(name, options.batch, source, times, passes, shapes, warnings, output)
 

@@ -17,7 +17,8 @@ def check_name(name: str, what: str) -> None:
 
 
 def to_yaml(name, batch, source, times, shapes):
-    """`shapes`: the shape of every tensor in times.order."""
+    """`shapes`: the shape of every tensor in times.order, in the order in which the model defines them."""
+    registered = {tensor: place for place, tensor in enumerate(shapes)}
     lines = [
         "schema: mergewise/model/1",
         f"name: {scalar(name)}",
@@ -33,7 +34,7 @@ def to_yaml(name, batch, source, times, shapes):
         forward = "" if times.forward is None else f", forward_ns: {times.forward[index]}"
         lines.append(
             f"  - {{name: {scalar(tensor)}, shape: [{shape}], layer: {scalar(layer)}, "
-            f"backward_ns: {times.backward[index]}{forward}}}"
+            f"backward_ns: {times.backward[index]}{forward}, registered: {registered[tensor]}}}"
         )
     return "\n".join(lines) + "\n"
 
