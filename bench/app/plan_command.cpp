@@ -6,7 +6,9 @@
 #include "bench/app/plan_document.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/table.hpp"
+#include "bench/core/text.hpp"
 #include "bench/cost/profile.hpp"
+#include "bench/frameworks/export_ddp.hpp"
 #include "bench/frameworks/export_horovod.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/plan_file.hpp"
@@ -14,6 +16,7 @@
 #include "bench/prepare/profile_cases.hpp"
 #include "bench/result/output.hpp"
 #include "bench/result/result.hpp"
+#include "bench/strategies/ddp.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <CLI/CLI.hpp>
@@ -34,6 +37,7 @@ struct PlanArguments {
   std::string output;
   std::string export_for;
   bool explain = false;
+  bool find_unused = false;
 };
 
 /// How long each group is sent, its parts and phases' pieces together.
@@ -76,7 +80,7 @@ void print_table(const PlannedCase& planned, const TimeModel& model, const Profi
 }
 
 void print(const PlanArguments& arguments, const PlannedCase& planned, const TimeModel& model,
-           const Profile& profile) {
+           const Profile& profile, const nlohmann::json& exported) {
   nlohmann::json document = plan_document(planned, profile);
   Decisions decisions;
   if (arguments.explain && !planned.options.contains("file")) {
@@ -84,8 +88,8 @@ void print(const PlanArguments& arguments, const PlannedCase& planned, const Tim
     document["decisions"] = explanation_json(decisions, profile);
   }
   if (!arguments.output.empty()) write_file(arguments.output, document.dump(2) + "\n");
-  if (!arguments.export_for.empty()) {
-    fmt::print("{}\n", horovod_document(planned.plan, profile).dump(2));
+  if (!exported.is_null()) {
+    fmt::print("{}\n", exported.dump(2));
   } else if (arguments.format == "json") {
     fmt::print("{}\n", document.dump(2));
   } else {
@@ -103,6 +107,30 @@ std::vector<ChoiceConfig> named_compressor(const std::vector<std::string>& given
   return {parse_compressor(given.front())};
 }
 
+/// Whether the groups must be what DDP builds, which may take the tensors in another order.
+bool plans_buckets(const PlanArguments& arguments, const Profile& profile, const Options& options) {
+  if (arguments.export_for == "horovod") {
+    if (!arguments.find_unused) return false;
+    throw InputError("--find-unused-parameters is an argument of DDP: leave it out for Horovod");
+  }
+  if (arguments.export_for == "ddp" || arguments.find_unused) return true;
+  return as_id(arguments.strategy) == kToday &&
+         TimeModel(profile).collective() == Collective::kAllReduce &&
+         (options.contains(kFindUnused) || has_several_types(profile));
+}
+
+void print_buckets(const PlanArguments& arguments, const Profile& profile, const Options& options) {
+  if (arguments.explain && has_several_types(profile)) {
+    throw InputError(
+        "--explain tells of borders in one row of tensors, but DDP fills a row for each of this "
+        "profile's types: leave it out");
+  }
+  const DdpPlan plan = plan_for_ddp(profile, arguments.strategy, options, arguments.find_unused);
+  print_notes(plan.notes);
+  print(arguments, plan.planned, TimeModel(plan.profile), plan.profile,
+        arguments.export_for.empty() ? nlohmann::json() : ddp_document(plan));
+}
+
 ExitCode plan(const PlanArguments& arguments) {
   check_not_input(arguments.output, "--output", {arguments.profile});
   check_output_file(arguments.output, "--output");
@@ -116,12 +144,18 @@ ExitCode plan(const PlanArguments& arguments) {
   const ProfileCases cases =
       cases_of(profile, {{arguments.strategy, options}}, named_compressor(arguments.compressor));
   set_compressor(profile, cases.compressors[0].id, cases.compressors[0].options);
+  if (plans_buckets(arguments, profile, cases.strategies[0].options)) {
+    print_notes(cases.notes);
+    print_buckets(arguments, profile, cases.strategies[0].options);
+    return ExitCode::kOk;
+  }
   const TimeModel model(profile);
   Optima optima(model);
   const PlannedCase planned =
       plan_case(arguments.strategy, cases.strategies[0].options, model, optima);
   print_notes(cases.notes);
-  print(arguments, planned, model, profile);
+  print(arguments, planned, model, profile,
+        arguments.export_for.empty() ? nlohmann::json() : horovod_document(planned.plan, profile));
   return ExitCode::kOk;
 }
 
@@ -149,8 +183,12 @@ void add_plan_command(CLI::App& app, Action& action) {
                       "Also write the plan as JSON to this file, for mergewise_torch");
   command
       ->add_option("--export", arguments->export_for,
-                   "Print the groups in another program's form instead of the plan")
-      ->check(CLI::IsMember({"horovod"}));
+                   "Print the groups in another program's form instead of the plan; ddp: as "
+                   "PyTorch's bucket_cap_mb_list")
+      ->check(CLI::IsMember({"ddp", "horovod"}));
+  command->add_flag("--find-unused-parameters", arguments->find_unused,
+                    "Plan for a DDP with this argument, which takes the tensors in reverse order "
+                    "of registration");
   command->callback([&action, arguments] { action = [arguments] { return plan(*arguments); }; });
 }
 

@@ -9,6 +9,7 @@
 #include "bench/app/rank_options.hpp"
 #include "bench/app/recommendation.hpp"
 #include "bench/app/report_option.hpp"
+#include "bench/frameworks/export_ddp.hpp"
 #include "bench/prepare/unit_notes.hpp"
 #include "bench/result/output.hpp"
 #include "bench/session/ranking.hpp"
@@ -98,9 +99,11 @@ void write_advice(const Result& result, const Recommendation& found,
 ExitCode conclude(const ResultBook& book, const RunConfig& config, const SessionOptions& options) {
   const Result result = book.snapshot();
   const RecommendationFiles files{book.file("plan"), book.file("profile"), book.file("result")};
-  const Recommendation found =
-      recommend(result.cases, static_cast<std::size_t>(config.iterations.block), config.seed,
-                options.local_launch);
+  Recommendation found = recommend(result.cases, static_cast<std::size_t>(config.iterations.block),
+                                   config.seed, options.local_launch);
+  if (found.advised) {
+    found.caps = caps_for_ddp(found.advised->plan, result.profiles.at(found.advised->profile));
+  }
   try {
     book.check_saved();
     if (holds_findings(result.cases) || !std::filesystem::exists(files.profile)) {

@@ -50,6 +50,9 @@ struct Recommendation {
   std::optional<CaseRecord> today;  ///< measured, with the plan of ddp, under whichever strategy
   std::optional<Difference> saved_against_today;  ///< by `advised`
   std::vector<std::string> flags;  ///< that forbid to trust the numbers for a cluster
+  /// The caps that give DDP the advised plan; empty until the caller, who has the profile, sets
+  /// them.
+  std::vector<Bytes> caps;
 };
 
 /// The cases are those of one set: one workload, number of ranks and compressor. `block` and `seed`

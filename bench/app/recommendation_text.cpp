@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A recommendation in words, and as JSON.
 #include "bench/app/recommendation.hpp"
+#include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/planning.hpp"
 #include "bench/result/json_values.hpp"
@@ -163,8 +164,13 @@ std::string use_text(const Recommendation& found, const RecommendationFiles& fil
     text += fmt::format(": {} does more than all-reduce groups when they are ready",
                         found.measured[0].strategy);
   }
+  if (!found.caps.empty()) {
+    text += fmt::format(
+        "\n- PyTorch 2.11 or later: DistributedDataParallel(model, bucket_cap_mb_list=[{}])",
+        size_list_text(found.caps));
+  }
   return text + fmt::format(
-                    "\n- PyTorch: give it to load_plan() of mergewise_torch (docs/torch.md)\n"
+                    "\n- any PyTorch: give it to load_plan() of mergewise_torch (docs/torch.md)\n"
                     "- Horovod: mergewise plan --profile {} --strategy {} --export horovod\n",
                     shell_word(files.profile), advised.strategy);
 }
@@ -238,6 +244,7 @@ nlohmann::json recommendation_json(const Recommendation& recommendation,
                       {"saved", difference_json(recommendation.saved)},
                       {"saved_against_ddp", difference_json(recommendation.saved_against_today)},
                       {"advised", nullptr},
+                      {"bucket_cap_mb_list", nullptr},
                       {"needs_more_time", recommendation.missed.has_value()},
                       {"runner_up_slower", difference_json(recommendation.runner_up_slower)},
                       {"fastest", nullptr},
@@ -256,6 +263,7 @@ nlohmann::json recommendation_json(const Recommendation& recommendation,
   if (recommendation.advised) {
     json["advised"] = recommendation.advised->strategy;
     json["plan"] = files.plan.string();
+    json["bucket_cap_mb_list"] = in_mebibytes(recommendation.caps);
   }
   if (measured.size() > 1) json["runner_up"] = measured[1].strategy;
   for (const auto* part : {&measured, &recommendation.failed, &recommendation.left_out}) {

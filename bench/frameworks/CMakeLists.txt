@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(frameworks
-  SOURCES export_horovod.cpp
+  SOURCES common_caps.cpp ddp_reducer.cpp export_ddp.cpp export_horovod.cpp
   DEPENDS mergewise::prepare
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_frameworks)

@@ -12,7 +12,7 @@
 namespace mergewise {
 namespace {
 
-Profile profile_of(const std::vector<Bytes>& sizes) {
+Profile sized_profile(const std::vector<Bytes>& sizes) {
   Profile profile;
   for (std::size_t i = 0; i < sizes.size(); ++i) {
     profile.tensors.push_back({"t" + std::to_string(i), sizes[i], 1e3, std::nullopt, "", {}});
@@ -21,7 +21,7 @@ Profile profile_of(const std::vector<Bytes>& sizes) {
 }
 
 TEST(ExportHorovod, GroupsAreNamesInTheOrderInWhichTheyAreReady) {
-  const auto json = horovod_document(plan_from_ends("optimal", {1, 3}), profile_of({4, 8, 12}));
+  const auto json = horovod_document(plan_from_ends("optimal", {1, 3}), sized_profile({4, 8, 12}));
   EXPECT_EQ(json["schema"], "mergewise/horovod/1");
   EXPECT_EQ(json["strategy"], "optimal");
   EXPECT_EQ(json["groups"], (std::vector<std::vector<std::string>>{{"t0"}, {"t1", "t2"}}));
@@ -29,14 +29,14 @@ TEST(ExportHorovod, GroupsAreNamesInTheOrderInWhichTheyAreReady) {
 
 TEST(ExportHorovod, NoGroupIsFusedWithAnotherAndEachFitsWhole) {
   const auto json =
-      horovod_document(plan_from_ends("optimal", {1, 3, 4}), profile_of({20, 17, 4, 0}));
+      horovod_document(plan_from_ends("optimal", {1, 3, 4}), sized_profile({20, 17, 4, 0}));
   EXPECT_EQ(json["environment"]["HOROVOD_DISABLE_GROUP_FUSION"], "1");
   // 17 and 4 bytes, each rounded up to a multiple of 16: more than the 32 of the first group.
   EXPECT_EQ(json["environment"]["HOROVOD_FUSION_THRESHOLD"], "48");
 }
 
 TEST(ExportHorovod, PlansThatHorovodCannotFollowAreRefused) {
-  const Profile profile = profile_of({4, 8});
+  const Profile profile = sized_profile({4, 8});
   MergePlan timed = plan_from_ends("horovod", {1, 2});
   timed.groups[1].release = NotBefore{1e6};
   MergePlan scattered = plan_from_ends("dear", {2}, Collective::kReduceScatter);
