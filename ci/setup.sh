@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs what is missing on Debian or Ubuntu, and the report's Python environment in .venv.
-# Usage: ci/setup.sh [--tests]     (--tests: also what the tests and checks need, a browser among them)
+# Usage: ci/setup.sh [--tests]     (--tests: also what the tests and checks need, a browser and PyTorch among them)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -113,6 +113,24 @@ install_reports() {
   echo "$hash" >"$stamp"
 }
 
+# A PyTorch whose DDP takes a list of buckets, beside the distribution's older one: conda-forge's build for CPUs where
+# micromamba is installed, else PyTorch's own wheels for CPUs.
+install_new_torch() {
+  local folder=$PWD/.venv-torch
+  if [ -n "${MERGEWISE_NEW_TORCH_PYTHON:-}" ] || [ "$(cat "$folder/stamp" 2>/dev/null)" = "$folder" ]; then return; fi
+  say "installing PyTorch 2.11 or later into .venv-torch (1.3 GB)"
+  rm -rf "$folder"
+  if command -v micromamba >/dev/null; then
+    micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge \
+      'pytorch-cpu>=2.11' 'torchvision=*=cpu*' numpy >/dev/null
+  else
+    /usr/bin/python3 -m venv "$folder"
+    "$folder/bin/python" -m pip --quiet --disable-pip-version-check install \
+      --index-url https://download.pytorch.org/whl/cpu 'torch>=2.11' torchvision numpy
+  fi
+  echo "$folder" >"$folder/stamp"
+}
+
 has_browser() {
   local name
   for name in .venv/bin/chromium chromium google-chrome; do
@@ -143,6 +161,7 @@ fi
 if [ "$tests" = yes ]; then
   install_reports '[test]'
   install_browser
+  install_new_torch
 elif ! [ -e '.venv/reports[test].stamp' ]; then
   install_reports ''
 else

@@ -10,6 +10,8 @@ import pytest
 
 # The distribution's, which python3-torchvision is for.
 TORCH_PYTHON = os.environ.get("MERGEWISE_TORCH_PYTHON", "/usr/bin/python3")
+# One with PyTorch 2.11 or later, which ci/setup.sh --tests makes.
+NEW_TORCH_PYTHON = os.environ.get("MERGEWISE_NEW_TORCH_PYTHON", str(Path(__file__).parents[2] / ".venv-torch/bin/python"))
 
 
 def skip_or_fail(reason: str) -> NoReturn:
