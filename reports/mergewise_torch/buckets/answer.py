@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From the trial to the caps that are returned, and the paragraph that says why."""
+
+from collections import Counter
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from mergewise_torch.buckets.gain import gain_of
+from mergewise_torch.buckets.job import TAKES_LIST, Arguments
+from mergewise_torch.buckets.planner import ALWAYS_SMALL_FIRST
+from mergewise_torch.buckets.trial import Contender
+
+WORTH = 0.01  # A smaller gain is no reason to change anything.
+
+
+@dataclass(frozen=True)
+class Answer:
+    caps: Arguments  # empty: what the user has stays
+    text: str
+    settled: bool  # False where more time might have given another answer
+    contenders: list[dict[str, Any]]  # for those who want to check
+
+
+def answer_of(contenders: list[Contender], own_caps: bool) -> Answer:
+    today, *rivals = contenders
+    record = [asdict(contender) for contender in contenders]
+    name, yours = ("Your buckets", "your setting") if own_caps else ("DDP's default", "your default")
+    same = {"bucket_cap_mb": 25} if ALWAYS_SMALL_FIRST and not own_caps else {}
+    best_of = "the best there is" if TAKES_LIST else "the best that this PyTorch takes"
+    leave = f"{yours} is within 1 % of {best_of}: leave it."
+    gains = [(gain_of(today.step_ns, rival.step_ns, len(rivals)), rival) for rival in rivals
+             if rival.built != today.built]
+    if not gains:
+        return Answer(same, f"{name} {_ms(gain_of(today.step_ns, today.step_ns).before)}; {leave}", True, record)
+    proven = [(gain, rival) for gain, rival in gains if gain.low > 0 and gain.part >= WORTH]
+    gain, rival = max(proven or gains, key=lambda pair: pair[0].part)
+    count = f"{len(rival.built)} buckets" if len(rival.built) > 1 else "one bucket"
+    interval = f"{100 * gain.low:.1f} to {100 * gain.high:.1f} %"
+    if proven:
+        these = "these" if len(rival.built) > 1 else "this"
+        text = (f"{name} {_ms(gain.before)}, {these} {count} {_ms(gain.after)} ({100 * gain.part:.1f} % faster, "
+                f"{interval}): {_as_typed(rival.buckets.caps)}.")
+        if Counter(rival.buckets.sizes) - Counter(rival.built):
+            text += " DDP built other buckets of it than were planned; these are the ones that were measured."
+        return Answer(rival.buckets.caps, text, True, record)
+    text = f"{name} {_ms(gain.before)}, the best other plan ({count}) {_ms(gain.after)} (a gain of {interval}); "
+    promised = 1 - min(other.buckets.predicted_ns for other in rivals) / today.buckets.predicted_ns
+    if promised < WORTH or all(other.high < WORTH for other, _ in gains):
+        return Answer(same, text + leave, True, record)
+    return Answer(same, text + "that cannot be told from noise: leave it, or try a larger budget.", False, record)
+
+
+def _ms(nanoseconds: float) -> str:
+    return f"{nanoseconds / 1e6:.{0 if nanoseconds >= 1e8 else 1 if nanoseconds >= 1e7 else 2}f} ms"
+
+
+def _as_typed(caps: Arguments) -> str:
+    # All digits are shown, since a cap that is rounded up closes its bucket a tensor later.
+    return ", ".join(f"{name}={value}" for name, value in caps.items())

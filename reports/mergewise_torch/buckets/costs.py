@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What an all-reduce costs on the job's own process group, by its size."""
+
+import statistics
+import time
+from collections import Counter
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from mergewise_torch.buckets.job import Job
+from mergewise_torch.buckets.ranks import Ranks
+
+Points = list[tuple[int, float]]  # bytes and nanoseconds
+
+SMALLEST = 4 << 10
+LARGEST = 256 << 20  # Beyond it only the bandwidth counts, which the planner takes from the last two sizes.
+MOST_PASSES = 9
+
+
+def bytes_of(parameter: Any) -> int:
+    return int(parameter.numel() * parameter.element_size())
+
+
+def all_reduce_costs(job: Job, ranks: Ranks, seconds: float) -> dict[str, Points]:
+    """The variants of a profile: `isolated`, and `back_to_back`, with several in flight as under DDP.
+
+    Takes about so many seconds, and at least one pass over all sizes.
+    """
+    by_type: Counter[Any] = Counter()
+    for parameter in job.parameters.values():
+        by_type[parameter.dtype] += bytes_of(parameter)
+    dtype = by_type.most_common(1)[0][0]
+    # A train of four buckets of a quarter each moves as much as one step does.
+    largest = min(max(sum(by_type.values()) // 4, 4 * SMALLEST), LARGEST) // 16 * 16
+    sizes = sorted({max(largest // 4**power // 16 * 16, SMALLEST) for power in range(10)})
+    buffer = torch.zeros(4 * largest, dtype=torch.uint8, device=ranks.device)
+
+    def train(size: int, count: int) -> float:
+        parts = [buffer[part * size:(part + 1) * size].view(dtype) for part in range(count)]
+        ranks.largest([0])
+        start = time.perf_counter_ns()
+        for work in [dist.all_reduce(part, group=ranks.group, async_op=True) for part in parts]:
+            work.wait()
+        job.clock.settle()
+        return (time.perf_counter_ns() - start) / count
+
+    begin = time.monotonic()
+    train(largest, 1)  # The first large message sets up buffers and connections.
+    passes: list[list[float]] = []
+    while len(passes) < MOST_PASSES:
+        *times, spent = ranks.largest([*(train(size, count) for count in (1, 4) for size in sizes),
+                                       time.monotonic() - begin])
+        passes.append(times)
+        if spent * (1 + 1 / len(passes)) > seconds:
+            break
+    medians = [statistics.median(times) for times in zip(*passes, strict=True)]
+    return {"isolated": _rising(sizes, medians[:len(sizes)]), "back_to_back": _rising(sizes, medians[len(sizes):])}
+
+
+def _rising(sizes: list[int], times: list[float]) -> Points:
+    """A disturbance only ever adds time, so a size that took longer than a larger one gets the time of that."""
+    return [(size, min(times[index:])) for index, size in enumerate(sizes)]

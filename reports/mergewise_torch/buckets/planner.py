@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes a profile of what was measured, and asks the program `mergewise` for the buckets that are worth a trial."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import torch
+
+from mergewise_torch.buckets.costs import Points, bytes_of
+from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.buckets.job import SIGNATURE, TAKES_LIST, Arguments, Job
+from mergewise_torch.buckets.probe import Readiness
+
+Profile = dict[str, Any]
+
+MIB = 1 << 20
+DTYPES = {torch.float32: "fp32", torch.float16: "fp16", torch.bfloat16: "bf16"}
+# Before the default became None, the first bucket had 1 MiB whatever the user's cap was.
+ALWAYS_SMALL_FIRST = SIGNATURE["bucket_cap_mb"].default is not None
+
+
+@dataclass(frozen=True)
+class Buckets:
+    caps: Arguments  # for DDP; empty for what the user has today
+    sizes: list[int]  # bytes of each bucket that is to come of them
+    predicted_ns: float
+
+
+def find_program() -> str:
+    """MERGEWISE_PROGRAM; else that of the same installation or checkout as this file; else the one on PATH."""
+    named = os.environ.get("MERGEWISE_PROGRAM")
+    modules = Path(__file__).resolve().parents[2]
+    places: list[str | Path] = [named] if named else [
+        modules / "mergewise/bin/mergewise", modules.parent / "build/release/bin/mergewise",
+        Path(sys.executable).with_name("mergewise"), "mergewise"]
+    for place in places:
+        if found := shutil.which(place):
+            return found
+    where = f"at MERGEWISE_PROGRAM={named}" if named else "in this environment or on PATH"
+    raise BucketError(f"find_buckets plans with the program mergewise, which the first rank does not find {where}: "
+                      "install it with `pip install CLONE`, or name it in MERGEWISE_PROGRAM")
+
+
+def profile_of(job: Job, readiness: Readiness, costs: dict[str, Points], ranks: int) -> Profile:
+    registered = {name: place for place, name in enumerate(job.parameters)}
+    latest = forward = min((time for time in readiness.ready.values() if time > 0), default=0.0)
+    # With unused parameters the planner sorts by `registered`, and needs each tensor's own time for that.
+    order = sorted(readiness.ready, key=lambda name: readiness.ready[name]) if job.finds_unused else readiness.ready
+    tensors = []
+    for name in order:
+        parameter = job.parameters[name]
+        dtype = DTYPES.get(parameter.dtype, str(parameter.dtype))
+        tensors.append({"name": name, "bytes": bytes_of(parameter), "shape": list(parameter.shape),
+                        "backward_ns": max(readiness.ready[name] - latest, 0.0), "registered": registered[name],
+                        # DDP keeps devices apart as it does types.
+                        "dtype": dtype if len(job.devices) == 1 else f"{dtype} on {parameter.device}"})
+        latest = max(latest, readiness.ready[name])
+    total = max(sum(bytes_of(job.parameters[name]) for name in order), 1)
+    types = {str(tensor["dtype"]) for tensor in tensors}
+    return {
+        "schema": "mergewise/profile/1", "name": type(job.module).__name__, "ranks": ranks, "forward_ns": forward,
+        **({"grad_dtype": min(types)} if len(types) == 1 and types <= set(DTYPES.values()) else {}),
+        "tensors": tensors,
+        "all_reduce": {"variants": {name: {"model": "measured", "points": points} for name, points in costs.items()}},
+        # After the last gradient DDP copies its buckets back, each one as soon as it has arrived.
+        "unpack": {"model": "linear", "a_ns": 0, "b_ns_per_byte": max(readiness.end - latest, 0.0) / total}}
+
+
+def candidates(program: str, job: Job, profile: Profile) -> list[Buckets]:
+    """What the user has today, and then other buckets, the most promising first. No two are the same."""
+    with tempfile.TemporaryDirectory() as folder:
+        planner = _Planner(program, Path(folder) / "profile.json", job.finds_unused)
+        today = planner.predict(profile, job.arguments)
+        if TAKES_LIST:
+            # How far all-reduces in flight overlap each other is the least certain of what was measured. So the second
+            # plan assumes that they do not, and has fewer buckets.
+            alone = {**profile, "all_reduce": profile["all_reduce"]["variants"]["isolated"]}
+            others = [planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(costs, strategy)})
+                      for costs, strategy in ((profile, "optimal"), (alone, "optimal"), (profile, "tuned"))]
+        else:
+            total = sum(today.sizes)
+            caps = [float(f"{2 ** (half / 2):.2g}") for half in range(-12, 36) if 2 ** (half / 2 - 1) * MIB < total]
+            others = [planner.predict(profile, {"bucket_cap_mb": cap}) for cap in reversed(caps)]
+            others.sort(key=lambda buckets: buckets.predicted_ns)
+    found = [Buckets({}, today.sizes, today.predicted_ns)]
+    for buckets in others:
+        if all(buckets.sizes != other.sizes for other in found):
+            found.append(buckets)
+    return found
+
+
+class _Planner:
+    def __init__(self, program: str, file: Path, finds_unused: bool) -> None:
+        self._file = file
+        self._command = [program, "plan", "--profile", str(file), "--export", "ddp",
+                         *(["--find-unused-parameters"] if finds_unused else [])]
+
+    def best_list(self, profile: Profile, strategy: str) -> list[float]:
+        try:
+            return list(self._plan(profile, strategy)["bucket_cap_mb_list"])
+        except BucketError:
+            # The cost of copying makes the exact search one that gives up on thousands of tensors.
+            plain = {key: value for key, value in profile.items() if key != "unpack"}
+            return list(self._plan(plain, strategy)["bucket_cap_mb_list"])
+
+    def predict(self, profile: Profile, caps: Arguments) -> Buckets:
+        options: dict[str, object] = {}
+        if caps.get("bucket_cap_mb_list"):
+            options["caps"] = list(caps["bucket_cap_mb_list"])
+        elif caps.get("bucket_cap_mb") is not None:
+            options["cap_bytes"] = int(caps["bucket_cap_mb"] * MIB)
+            options["first_cap_bytes"] = MIB if ALWAYS_SMALL_FIRST else "auto"
+        plan = self._plan({**profile, "options": options}, "ddp")
+        return Buckets(caps, plan["bucket_bytes"], plan["iteration_ns"])
+
+    def _plan(self, profile: Profile, strategy: str) -> dict[str, Any]:
+        self._file.write_text(json.dumps(profile), encoding="utf-8")
+        done = subprocess.run([*self._command, "--strategy", strategy], capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise BucketError(f"find_buckets: {self._command[0]} could not plan ({done.stderr.strip()}); expected the "
+                              "program of the same release as mergewise_torch")
+        plan: dict[str, Any] = json.loads(done.stdout)
+        return plan

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real steps of real DDPs with different buckets, in turns."""
+
+import contextlib
+import math
+import random
+import time
+from dataclasses import dataclass, field
+from typing import Any
+
+from mergewise_torch.buckets.gain import LEAST_ROUNDS, gain_of
+from mergewise_torch.buckets.job import Job
+from mergewise_torch.buckets.planner import Buckets
+from mergewise_torch.buckets.ranks import Ranks
+
+# Each holds a copy of the gradients while it is tried. Two are as much as Adam's state, which is made later.
+MOST_RIVALS = 2
+LEAST_BLOCK_NS = 2e8
+LEAST_STEPS = 15  # With those before the trial they make 20.
+# The trial ends before its time once all intervals are this narrow, after so many rounds.
+NARROW = 0.005
+ROUNDS_FOR_NARROW = 10
+
+
+@dataclass
+class Contender:
+    buckets: Buckets
+    step_ns: list[float] = field(default_factory=list)  # the mean of each round's block, on the slowest rank
+    built: list[int] = field(default_factory=list)  # the bytes of DDP's buckets, by its own logging data
+
+
+def trial(job: Job, ranks: Ranks, candidates: list[Buckets], end: float) -> list[Contender]:
+    """Runs until about `end` of time.monotonic(). The first of `candidates`, today's, is also the first returned."""
+    step_ns = max(candidates[0].predicted_ns, 1e4)
+    block = math.ceil(LEAST_BLOCK_NS / step_ns)
+    # DDP rebuilds its buckets in its second step, with a static graph in its third.
+    warm_up = 3 if job.static else 2
+    left_ns = -ranks.largest([time.monotonic() - end])[0] * 1e9
+    has_time = left_ns > (1 + MOST_RIVALS) * (warm_up + LEAST_ROUNDS * block) * step_ns
+    contenders = [Contender(buckets) for buckets in candidates[:1 + (MOST_RIVALS if has_time else 1)]]
+    if job.compiled:
+        block *= 4  # Each block has to compile first.
+    with contextlib.ExitStack() as stack:
+        ddps = []
+        for contender in contenders:
+            ddps.append(stack.enter_context(job.ddp(job.arguments_with(contender.buckets.caps))))
+            _run(job, ddps[-1], warm_up)
+        turns = list(zip(contenders, ddps, strict=True))
+        order = random.Random(0)
+        goes_on = True
+        while goes_on:
+            began = time.monotonic()
+            order.shuffle(turns)
+            for contender, ddp in turns:
+                contender.step_ns.append(_timed_block(job, ranks, ddp, block))
+            overdue = ranks.largest([2 * time.monotonic() - began - end])[0] > 0
+            goes_on = _needs_more(contenders, block) or not (overdue or _is_settled(contenders))
+        for contender, ddp in turns:
+            contender.built = built_buckets(ddp)
+    return contenders
+
+
+def built_buckets(ddp: Any) -> list[int]:
+    logged = ddp._get_ddp_logging_data()
+    return [int(size) for size in str(logged.get("rebuilt_bucket_sizes") or logged["bucket_sizes"]).split(",")]
+
+
+def _needs_more(contenders: list[Contender], block: int) -> bool:
+    rounds = len(contenders[0].step_ns)
+    return rounds < LEAST_ROUNDS or len(contenders) * (2 + rounds * block) < LEAST_STEPS
+
+
+def _is_settled(contenders: list[Contender]) -> bool:
+    today, *rivals = contenders
+    gains = (gain_of(today.step_ns, rival.step_ns, len(rivals)) for rival in rivals)
+    return not rivals or (len(today.step_ns) >= ROUNDS_FOR_NARROW and all(g.high - g.low < NARROW for g in gains))
+
+
+def _run(job: Job, ddp: Any, steps: int) -> None:
+    for _ in range(steps):
+        job.step(ddp)
+        job.clear_gradients()
+    job.clock.settle()
+
+
+def _timed_block(job: Job, ranks: Ranks, ddp: Any, steps: int) -> float:
+    if job.finds_unused:
+        job.zero_gradients()
+    if job.compiled:
+        job.forget_compiled()
+        _run(job, ddp, 1)
+    ranks.largest([0])
+    start = time.perf_counter_ns()
+    _run(job, ddp, steps)
+    return ranks.largest([(time.perf_counter_ns() - start) / steps])[0]

@@ -1,0 +1,270 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One rank of a training that calls find_buckets: runs scenarios, and prints what came out as JSON.
+
+    train_buckets.py RANK SIZE FOLDER SCENARIO...
+"""
+
+import contextlib
+import io
+import json
+import os
+import random
+import subprocess
+import sys
+import tempfile
+import traceback
+from datetime import timedelta
+from functools import partial
+from pathlib import Path
+from unittest import mock
+
+import numpy
+import torch
+import torch.distributed as dist
+from bucket_models import Chain, Gpt, Odd, build, layers, resnet18
+from mergewise_torch import BucketError, find_buckets
+from mergewise_torch.buckets import ranks, trial
+from mergewise_torch.buckets.planner import find_program
+from torch.nn.parallel import DistributedDataParallel
+
+RANK, SIZE, FOLDER = int(sys.argv[1]), int(sys.argv[2]), Path(sys.argv[3])
+EACH_ALONE = 1e-6  # As the user's own cap of a small model, so that other buckets are there to be tried.
+
+
+def search(model, step, handicap=1000, **arguments):
+    """Calls find_buckets with real steps, but multiplies the times of today's buckets, so that no clock decides."""
+    calls, first = [], []
+    real_run, real_block = trial._run, trial._timed_block
+
+    def run(job, ddp, steps):
+        first.append(first[0] if first else id(ddp))
+        real_run(job, ddp, steps)
+
+    def block(job, group, ddp, steps):
+        assert real_block(job, group, ddp, steps) > 0
+        return 1e6 * (handicap if id(ddp) == first[0] else 1)
+
+    def counted(m):
+        calls.append(1)
+        step(m)
+
+    with mock.patch.multiple(trial, _run=run, _timed_block=block, LEAST_BLOCK_NS=1), \
+            contextlib.redirect_stdout(io.StringIO()) as said:
+        found = find_buckets(model, counted, **{"budget": 0, **arguments})
+    return {"found": found, "steps": len(calls), "said": said.getvalue()}
+
+
+def kept():
+    files = Path(os.environ["MERGEWISE_CACHE"]).glob("buckets-" + 16 * "?" + ".json")
+    dist.barrier()
+    return json.loads(next(files).read_text())["answer"]
+
+
+def state_of(model):
+    tensors = [*model.state_dict().values(), *(p.grad for p in model.parameters()), torch.get_rng_state()]
+    return ([None if tensor is None else tensor.detach().numpy().tobytes() for tensor in tensors],
+            [id(p.grad) for p in model.parameters()], random.getstate(), numpy.random.get_state()[1].tobytes())
+
+
+def trained(model, step, arguments):
+    """What five steps add to the weights, and DDP's buckets."""
+    ddp = DistributedDataParallel(model, **arguments)
+    optimizer = torch.optim.SGD(model.parameters(), lr=1e-3)
+    start = torch.nn.utils.parameters_to_vector(model.parameters()).detach()
+    for _ in range(5):
+        optimizer.zero_grad(set_to_none=True)
+        step(ddp)
+        optimizer.step()
+    return torch.nn.utils.parameters_to_vector(model.parameters()).detach().double() - start, trial.built_buckets(ddp)
+
+
+def whole(factory, **arguments):
+    model, step = build(factory)
+    step(model)
+    before = state_of(model)
+    outcome = search(model, lambda m: (numpy.random.random(), step(m)), **arguments)
+    outcome["unchanged"] = state_of(model) == before
+    outcome["contenders"] = kept()["contenders"]
+    weights, outcome["built"] = trained(model, step, outcome["found"])
+    outcome["moved"] = float(weights.abs().max())
+    usual = {name: value for name, value in arguments.items() if name != "bucket_cap_mb"}
+    for name, given in (("by_hand", json.loads(json.dumps(outcome["found"]))), ("default", usual)):
+        model, step = build(factory)
+        step(model)
+        outcome[name] = float((trained(model, step, given)[0] - weights).abs().max())
+    return outcome
+
+
+def planned(model, step, **arguments):
+    return {**search(model, step, **{"bucket_cap_mb": EACH_ALONE, **arguments}), "contenders": kept()["contenders"]}
+
+
+def accumulation():
+    model, step = build(layers)
+
+    def twice(m):
+        with m.no_sync():
+            step(m)
+        step(m)
+
+    return planned(model, twice, gradient_as_bucket_view=True)
+
+
+def static_graph():
+    model, step = build(layers)
+    model[0].unused = torch.nn.Linear(3, 3)
+    return planned(model, step, static_graph=True)
+
+
+def typed(*dtypes):
+    model = Chain([3000, 10, 500, 4000, 20, 700], [dtypes[i % len(dtypes)] for i in range(6)], [1, 0, 2, 5, 4, 3])
+    return planned(model, build(layers)[1])
+
+
+def sparse():
+    model = torch.nn.Sequential(torch.nn.Embedding(50, 64, sparse=True), *layers())
+    return planned(model, lambda m: m(torch.tensor([1, 2])).sum().backward())
+
+
+def given_ddp():
+    model, step = build(Odd)
+    ddp = DistributedDataParallel(model, find_unused_parameters=True)
+    outcome = planned(ddp, step)
+    with mock.patch("random.random", return_value=1):
+        step(ddp)
+    return {**outcome, "trains": model.last.weight.grad is not None}
+
+
+def compiled():
+    model, step = Chain([3000, 10, 500], 3 * [torch.float32], [0, 1, 2]), build(layers)[1]
+    graphs = []
+
+    def backend(graph, _):
+        graphs.append(graph)
+        return graph.forward
+
+    # torch.compile asserts a cap of 1 MiB or more, also of the lists that are found for this small model.
+    outcome = search(torch.compile(DistributedDataParallel(model), backend=backend), step,
+                     bucket_cap_mb_list=[EACH_ALONE] * 3 + [1])
+    return {**outcome, "contenders": kept()["contenders"], "graphs": len(graphs)}
+
+
+def left_alone():
+    return search(*build(Gpt), handicap=0.5)
+
+
+def remembered():
+    model, step = build(layers)
+    again = partial(search, step=step, bucket_cap_mb=EACH_ALONE)
+    outcome = {"first": again(model), "second": again(model), "other_shapes": again(model[:3])}
+    if RANK == 0:
+        for file in Path(os.environ["MERGEWISE_CACHE"]).iterdir():
+            file.write_text(file.read_text()[:100])
+    outcome["damaged"] = again(model)
+    with mock.patch.dict(os.environ, MERGEWISE_CACHE=f"{__file__}/folder"):
+        outcome["nowhere"] = again(model)
+    return outcome
+
+
+def random_plans():
+    """For drawn models, the buckets that `plan --export ddp` promises and those that DDP builds of its list."""
+    draw = random.Random(1)
+    pairs = []
+    for case in range(12):
+        count, unused = draw.randint(5, 30), case % 2 == 1
+        dtypes = draw.choices([torch.float32, torch.float16, torch.float64][:1 + case % 3], k=count)
+        sizes = [draw.randint(1, 10 ** draw.randint(1, 5)) for _ in dtypes]
+        model = Chain(sizes, dtypes, draw.sample(range(count), count))
+        profile = {"schema": "mergewise/profile/1", "name": "drawn", "forward_ns": 0,
+                   "all_reduce": {"model": "linear", "a_ns": 1e4, "b_ns_per_byte": 1},
+                   "tensors": [{"name": str(i), "bytes": model.weights[i].nbytes, "backward_ns": draw.randint(0, 60000),
+                                "registered": i, "dtype": str(dtypes[i])} for i in reversed(model.order)]}
+        with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+            json.dump(profile, file)
+            file.flush()
+            plan = json.loads(subprocess.run(
+                [find_program(), "plan", "--profile", file.name, "--strategy", "optimal", "--export", "ddp",
+                 *["--find-unused-parameters"][:unused]], capture_output=True, check=True).stdout)
+        arguments = {name: plan[name] for name in ("bucket_cap_mb_list", "find_unused_parameters")}
+        pairs.append({"planned": plan["bucket_bytes"], "in_order": unused or len(set(dtypes)) == 1,
+                      "built": trained(model, build(layers)[1], arguments)[1]})
+    return pairs
+
+
+def refusal(model, step, **arguments):
+    before = state_of(model)
+    try:
+        search(model, step, **arguments)
+    except BucketError as error:
+        return str(error) if state_of(model) == before else "the state has changed"
+    return "no error"
+
+
+def refusals():
+    """All of these leave the process group whole, or the next one would fail."""
+    model, step = build(layers)
+
+    def never_in_sync(m):
+        with m.no_sync():
+            step(m)
+
+    told = {
+        "no backward": refusal(model, lambda m: m(torch.ones(64))),
+        "bare model": refusal(model, lambda m: step(model)),
+        "no_sync": refusal(model, never_in_sync),
+        "one rank": refusal(model, lambda m: step(m) if RANK == 0 else 1 / 0),
+        "unused": refusal(*build(Odd)),
+        "other model": refusal(model[:2 + RANK], step),
+        "argument": refusal(model, step, find_unused=True),
+        "budget": refusal(model, step, budget="60s"),
+    }
+    with mock.patch.dict(os.environ, MERGEWISE_PROGRAM="/nowhere/mergewise"):
+        told["no program"] = refusal(model, step)
+    return told
+
+
+def fails_later():
+    """The others are inside an all-reduce. This one comes last, since it ends the process group."""
+    model, step = build(layers)
+    calls = []
+
+    def failing(m):
+        calls.append(1)
+        if RANK == 1 and len(calls) == 12:
+            raise MemoryError("out of memory")
+        step(m)
+
+    with mock.patch.object(ranks, "GRACE", 1):
+        told = refusal(model, failing, bucket_cap_mb=EACH_ALONE)
+    # No rank may get its error only because another one's process ended.
+    store = dist.distributed_c10d._get_default_store()
+    store.set(f"told{RANK}", "")
+    store.wait([f"told{rank}" for rank in range(SIZE)], timedelta(seconds=60))
+    return told
+
+
+SCENARIOS = {
+    "resnet18": partial(whole, resnet18), "gpt": partial(whole, Gpt),
+    "odd": partial(whole, Odd, find_unused_parameters=True, bucket_cap_mb=EACH_ALONE),
+    "fp16": partial(typed, torch.float16), "bf16": partial(typed, torch.bfloat16),
+    "mixed": partial(typed, torch.bfloat16, torch.float32),
+    **{action.__name__: action for action in (accumulation, static_graph, sparse, given_ddp, compiled, left_alone,
+                                              remembered, random_plans, refusals, fails_later)}}
+
+
+def main():
+    dist.init_process_group("gloo", init_method=f"file://{FOLDER}/store", rank=RANK, world_size=SIZE,
+                            timeout=timedelta(seconds=120))
+    found = {"takes_list": hasattr(DistributedDataParallel(layers()), "bucket_bytes_cap_list")}
+    for name in sys.argv[4:]:
+        os.environ["MERGEWISE_CACHE"] = str(FOLDER / name)
+        try:
+            found[name] = SCENARIOS[name]()
+        except Exception:
+            found[name] = {"failed": traceback.format_exc()}
+            break  # The other ranks may wait until their time-out.
+    print(json.dumps(found))
+
+
+if __name__ == "__main__":
+    main()
