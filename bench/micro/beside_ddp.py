@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One host of ci/beside_ddp.sh: real DDP with its default and with find_buckets' list, and our replay of both.
+
+Usage: beside_ddp.py TRACE SLOWDOWN FOLDER, under a launcher. TRACE has a network's published layer times:
+{forward_us, layers: [{parameters, backward_us}]}, in forward order. The first rank writes FOLDER/row.md.
+"""
+
+import argparse
+import json
+import os
+import statistics
+import subprocess
+import time
+from pathlib import Path
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from mergewise_torch import find_buckets
+from mergewise_torch.buckets.gain import gain_of
+from mergewise_torch.buckets.planner import find_program
+from mergewise_torch.buckets.trial import built_buckets
+from torch.nn.parallel import DistributedDataParallel
+
+SIDES = ("default", "found")
+
+
+class Accelerator:
+    """Takes the time of work without using a processor. Its deadlines add up, so that late wake-ups do not."""
+
+    def __init__(self) -> None:
+        self._busy_until = 0.0
+
+    def begin(self) -> None:
+        self._busy_until = time.monotonic()
+
+    def work(self, seconds: float) -> None:
+        self._busy_until += seconds
+        time.sleep(max(self._busy_until - time.monotonic(), 0))
+
+
+class TimedLayer(torch.autograd.Function):  # type: ignore[misc]
+    @staticmethod
+    def forward(context: Any, signal: Any, weight: Any, accelerator: Accelerator, seconds: float) -> Any:
+        context.layer = (weight.shape, accelerator, seconds)
+        return signal.clone()
+
+    @staticmethod
+    def backward(context: Any, gradient: Any) -> tuple[Any, ...]:
+        shape, accelerator, seconds = context.layer
+        of_weight = torch.ones(shape)
+        accelerator.work(seconds)
+        return gradient, of_weight, None, None
+
+
+class TimedNetwork(torch.nn.Module):  # type: ignore[misc]
+    def __init__(self, trace: dict[str, Any], slowdown: float) -> None:
+        super().__init__()
+        self.weights = torch.nn.ParameterList(torch.zeros(layer["parameters"]) for layer in trace["layers"])
+        self.forward_seconds = slowdown * trace["forward_us"] / 1e6
+        self.backward_seconds = [slowdown * layer["backward_us"] / 1e6 for layer in trace["layers"]]
+        self.accelerator = Accelerator()
+
+    def forward(self, signal: Any) -> Any:
+        self.accelerator.begin()
+        for weight, seconds in zip(self.weights, self.backward_seconds, strict=True):
+            signal = TimedLayer.apply(signal, weight, self.accelerator, seconds)
+        self.accelerator.work(self.forward_seconds)
+        return signal
+
+
+def step(model: Any) -> None:
+    model(torch.zeros(1)).sum().backward()
+
+
+def timed_step(ddp: Any) -> float:
+    """Nanoseconds on the slowest rank."""
+    ddp.zero_grad(set_to_none=True)
+    dist.barrier()
+    start = time.perf_counter_ns()
+    step(ddp)
+    taken = torch.tensor([time.perf_counter_ns() - start], dtype=torch.float64)
+    dist.all_reduce(taken, dist.ReduceOp.MAX)
+    return float(taken)
+
+
+def write_config(folder: Path, network: TimedNetwork, buckets: list[list[int]], steps: int) -> None:
+    tensors = [{"name": f"layer{index}", "shape": [len(weight)], "backward_ms": 1e3 * seconds}
+               for index, (weight, seconds) in enumerate(zip(network.weights, network.backward_seconds, strict=True))]
+    (folder / "model.yaml").write_text(json.dumps({
+        "schema": "mergewise/model/1", "name": "traced", "forward_ms": 1e3 * network.forward_seconds,
+        "tensors": tensors[::-1]}))
+    lists = dict.fromkeys(tuple(size / 2**20 for size in sizes) for sizes in buckets)
+    (folder / "replay.yaml").write_text(json.dumps({
+        "name": "replay", "workloads": [{"file": "model.yaml"}], "ranks": [dist.get_world_size()],
+        "strategies": [{"ddp": {"caps": caps}} for caps in lists], "buffers": "copy",
+        "iterations": {"block": 2, "max": steps, "target": 1e-9}}))
+
+
+def replay(folder: Path, launch: int) -> list[dict[str, Any]]:
+    """The cases of one launch of the program on the same hosts; on the first rank only."""
+    out = folder / f"replay{launch}"
+    dist.barrier()
+    subprocess.run([find_program(), "run", str(folder / "replay.yaml"), "--interface", os.environ["GLOO_SOCKET_IFNAME"],
+                    "--out", str(out), "--no-report"], stdout=subprocess.DEVNULL, check=True,
+                   env={**os.environ, "MASTER_PORT": str(int(os.environ["MASTER_PORT"]) + 1 + launch)})
+    return json.loads((out / "result.json").read_text())["cases"] if dist.get_rank() == 0 else []
+
+
+def row_of(real: list[list[float]], replayed: list[list[dict[str, Any]]], folder: Path) -> dict[str, Any]:
+    gain = gain_of(real[0], real[1])
+    kept = next(file for file in folder.glob("buckets-*.json") if not file.name.endswith(".profile.json"))
+    answer = json.loads(kept.read_text())["answer"]
+    planned = [contender["buckets"] for contender in answer["contenders"]]
+    chosen = next(buckets for buckets in planned if buckets["caps"] == answer["caps"])
+    row: dict[str, Any] = {"ratio": [1 - gain.part, 1 - gain.high, 1 - gain.low], "buckets": len(chosen["sizes"])}
+    for side, index, real_ns, buckets in (("default", 0, gain.before, planned[0]), ("found", -1, gain.after, chosen)):
+        cases = [launch[index] for launch in replayed]
+        row[side] = {"real_ns": real_ns, "predicted_ns": buckets["predicted_ns"],
+                     "replayed_ns": statistics.median(time for case in cases for time in case["samples_ns"])}
+    return row
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("trace", type=Path)
+    parser.add_argument("slowdown", type=float)
+    parser.add_argument("folder", type=Path)
+    parser.add_argument("--budget", type=float, default=60, help="seconds for find_buckets")
+    parser.add_argument("--turns", type=int, default=2, help="how often real steps and the replay alternate")
+    parser.add_argument("--steps", type=int, default=10, help="of each side in a turn")
+    options = parser.parse_args()
+    os.environ["MERGEWISE_CACHE"] = str(options.folder)
+    torch.set_num_threads(1)
+    dist.init_process_group("gloo")
+    trace = json.loads(options.trace.read_text())
+    networks = [TimedNetwork(trace, options.slowdown) for _ in SIDES]
+    ddps = [DistributedDataParallel(networks[0]),
+            DistributedDataParallel(networks[1], **find_buckets(networks[1], step, options.budget))]
+    for ddp in 3 * ddps:
+        timed_step(ddp)
+    if dist.get_rank() == 0:
+        write_config(options.folder, networks[0], [built_buckets(ddp) for ddp in ddps], options.steps)
+    real: list[list[float]] = [[], []]
+    replayed = []
+    for turn in range(options.turns):
+        for pair in range(options.steps):
+            for side in (pair % 2, 1 - pair % 2):
+                real[side].append(timed_step(ddps[side]))
+        replayed.append(replay(options.folder, turn))
+    if dist.get_rank() == 0:
+        row = table_row(row_of(real, replayed, options.folder), options.slowdown)
+        (options.folder / "row.md").write_text(row + "\n")
+    dist.barrier()
+    dist.destroy_process_group()
+
+
+def table_row(row: dict[str, Any], slowdown: float) -> str:
+    def both(key: str) -> str:
+        return ", ".join(f"{row[side][key] / 1e6:.0f} ({100 * (row[side][key] / row[side]['real_ns'] - 1):+.0f} %)"
+                         for side in SIDES)
+
+    real = " | ".join(f"{row[side]['real_ns'] / 1e6:.0f}" for side in SIDES)
+    return (f"| {dist.get_world_size()} | x {slowdown:g} | {real} | {row['buckets']} | "
+            "{:.2f} ({:.2f} to {:.2f})".format(*row["ratio"]) + f" | {both('predicted_ns')} | {both('replayed_ns')} |")
+
+
+if __name__ == "__main__":
+    main()

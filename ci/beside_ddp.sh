@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Real DDP with its default and with the list of find_buckets, and our replay of both, in turns on emulated hosts with
+# links of 1 Gbit/s. Prints the table of docs/torch.md. Needs root, ci/setup.sh --tests and ci/build.sh; about 15 minutes.
+#
+# Usage: ci/beside_ddp.sh [TRACE [OPTION...]]
+#
+# TRACE has a network's layer times (default: traces/googlenet_k80.json of the published measurements, see
+# docs/reproduction.md). OPTIONs are those of bench/micro/beside_ddp.py. HOSTS (4 8) and SLOWDOWNS (1 3) make the rows.
+# Each row's files stay in OUT (out/beside_ddp), in a folder of this run.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/.." && pwd)
+
+die() { echo "beside_ddp: $*" >&2; exit 2; }
+
+trace=${1:-${MERGEWISE_REFERENCE:-$root/../shared/reference}/traces/googlenet_k80.json}
+python=${MERGEWISE_NEW_TORCH_PYTHON:-$root/.venv-torch/bin/python}
+[ -f "$trace" ] || die "there is no trace $trace: name one, or the published measurements in MERGEWISE_REFERENCE"
+[ -x "$python" ] || die "there is no $python with PyTorch 2.11 or later: run ci/setup.sh --tests"
+mkdir -p "${OUT:=$root/out/beside_ddp}"
+run=$(mktemp -d "$OUT/$(date -u +%Y%m%dT%H%M%SZ).XXX")
+
+echo '| hosts | compute | default, ms | found, ms | buckets | found / default | predicted, ms | replayed, ms |'
+echo '| ---: | --- | ---: | ---: | ---: | --- | --- | --- |'
+for hosts in ${HOSTS:-4 8}; do
+  for slowdown in ${SLOWDOWNS:-1 3}; do
+    folder=$run/$hosts-hosts-x$slowdown
+    mkdir "$folder"
+    # With more ranks than processors, Gloo's threads spin less in the scheduler's batch class (see test.sh).
+    if ! GLOO_SOCKET_IFNAME=eth0 OMP_NUM_THREADS=1 PYTHONPATH=$root/reports chrt --batch 0 \
+      "$root/ci/cluster.sh" "$hosts" 1gbit -- "$python" "$root/bench/micro/beside_ddp.py" "$trace" "$slowdown" "$folder" \
+      "${@:2}" >"$folder/log" 2>&1; then
+      tail -n 20 "$folder/log" >&2
+      echo "beside_ddp: the run on $hosts hosts failed; all that it said is in $folder/log" >&2
+      exit 3
+    fi
+    cat "$folder/row.md"
+  done
+done
