@@ -56,10 +56,16 @@ class Communicator {
   }
   /// In place: afterwards this rank's shard of `data` (shard_of) holds the sum over all ranks of
   /// that range; the rest of `data` is undefined. Else as all_reduce.
-  virtual void reduce_scatter(float* data, std::size_t count, Stream& stream) = 0;
+  virtual void reduce_scatter(std::byte* data, std::size_t count, DType dtype, Stream& stream) = 0;
+  void reduce_scatter(float* data, std::size_t count, Stream& stream) {
+    reduce_scatter(reinterpret_cast<std::byte*>(data), count, DType::kFloat32, stream);
+  }
   /// In place: every rank gives its shard of `data`; afterwards all ranks have all shards. Else as
   /// all_reduce.
-  virtual void all_gather(float* data, std::size_t count, Stream& stream) = 0;
+  virtual void all_gather(std::byte* data, std::size_t count, DType dtype, Stream& stream) = 0;
+  void all_gather(float* data, std::size_t count, Stream& stream) {
+    all_gather(reinterpret_cast<std::byte*>(data), count, DType::kFloat32, stream);
+  }
   /// Every rank gives `bytes` bytes, as many on all ranks; afterwards `received` has all of them in
   /// the order of ranks. The two do not overlap. Else as all_reduce.
   virtual void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received,

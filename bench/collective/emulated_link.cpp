@@ -35,19 +35,19 @@ class HostEmulatedLink : public EmulatedLink {
   [[nodiscard]] int size() const override { return inner_.size(); }
 
   void all_reduce(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
-    const Bytes bytes = static_cast<Bytes>(count) * size_of(dtype);
+    const Bytes bytes = bytes_of(count, dtype);
     emulate(bytes, stream, link_.all_reduce(bytes, size()),
             [&] { inner_.all_reduce(data, count, dtype, stream); });
   }
-  void reduce_scatter(float* data, std::size_t count, Stream& stream) override {
-    const Bytes bytes = bytes_of(count);
+  void reduce_scatter(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
+    const Bytes bytes = bytes_of(count, dtype);
     emulate(bytes, stream, link_.reduce_scatter(bytes, size()),
-            [&] { inner_.reduce_scatter(data, count, stream); });
+            [&] { inner_.reduce_scatter(data, count, dtype, stream); });
   }
-  void all_gather(float* data, std::size_t count, Stream& stream) override {
-    emulate(bytes_of(count), stream,
-            link_.all_gather(bytes_of(shard_of(count, 0, size()).count), size()),
-            [&] { inner_.all_gather(data, count, stream); });
+  void all_gather(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
+    emulate(bytes_of(count, dtype), stream,
+            link_.all_gather(bytes_of(shard_of(count, 0, size()).count, dtype), size()),
+            [&] { inner_.all_gather(data, count, dtype, stream); });
   }
   void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received,
                   Stream& stream) override {
@@ -71,7 +71,9 @@ class HostEmulatedLink : public EmulatedLink {
   }
 
  private:
-  static Bytes bytes_of(std::size_t count) { return static_cast<Bytes>(count * sizeof(float)); }
+  static Bytes bytes_of(std::size_t count, DType dtype) {
+    return static_cast<Bytes>(count) * size_of(dtype);
+  }
 
   std::int64_t arrive(Stream& stream) {
     const std::int64_t sequence = next_++;

@@ -32,16 +32,16 @@ class SoloLink : public EmulatedLink {
   [[nodiscard]] int shards() const override { return ranks_; }
 
   void all_reduce(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
-    const Bytes size = static_cast<Bytes>(count) * size_of(dtype);
+    const Bytes size = bytes_of(count, dtype);
     emulate(&LinkModel::all_reduce, size, data, size, stream);
   }
-  void reduce_scatter(float* data, std::size_t count, Stream& stream) override {
-    const Bytes size = bytes_of(count);
-    emulate(&LinkModel::reduce_scatter, size, reinterpret_cast<std::byte*>(data), size, stream);
+  void reduce_scatter(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
+    const Bytes size = bytes_of(count, dtype);
+    emulate(&LinkModel::reduce_scatter, size, data, size, stream);
   }
-  void all_gather(float* data, std::size_t count, Stream& stream) override {
-    emulate(&LinkModel::all_gather, bytes_of(shard_of(count, 0, ranks_).count),
-            reinterpret_cast<std::byte*>(data), bytes_of(count), stream);
+  void all_gather(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
+    emulate(&LinkModel::all_gather, bytes_of(shard_of(count, 0, ranks_).count, dtype), data,
+            bytes_of(count, dtype), stream);
   }
   void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received,
                   Stream& stream) override {
@@ -71,7 +71,9 @@ class SoloLink : public EmulatedLink {
  private:
   using Time = Nanoseconds (LinkModel::*)(Bytes bytes, int ranks) const;
 
-  static Bytes bytes_of(std::size_t count) { return static_cast<Bytes>(count * sizeof(float)); }
+  static Bytes bytes_of(std::size_t count, DType dtype) {
+    return static_cast<Bytes>(count) * size_of(dtype);
+  }
 
   // `size` bytes of data, which as a collective of `bytes` are sent in this time.
   void emulate(Time time, Bytes bytes, std::byte* data, Bytes size, Stream& stream) {

@@ -28,13 +28,14 @@ class GlooCommunicator : public Communicator {
     if (count == 0) return;
     as_host(stream).enqueue([this, data, count, dtype] { ring_.all_reduce(data, count, dtype); });
   }
-  void reduce_scatter(float* data, std::size_t count, Stream& stream) override {
+  void reduce_scatter(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
     if (count == 0) return;
-    as_host(stream).enqueue([this, data, count] { ring_.reduce_scatter(data, count); });
+    as_host(stream).enqueue(
+        [this, data, count, dtype] { ring_.reduce_scatter(data, count, dtype); });
   }
-  void all_gather(float* data, std::size_t count, Stream& stream) override {
+  void all_gather(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
     if (count == 0) return;
-    as_host(stream).enqueue([this, data, count] { ring_.all_gather(data, count); });
+    as_host(stream).enqueue([this, data, count, dtype] { ring_.all_gather(data, count, dtype); });
   }
   void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received,
                   Stream& stream) override {

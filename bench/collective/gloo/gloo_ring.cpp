@@ -86,19 +86,23 @@ gloo::AllreduceOptions::Func sum_of(DType dtype) {
   return static_cast<void (*)(void*, const void*, const void*, std::size_t)>(&gloo::sum<float>);
 }
 
+const char* elements_name(DType dtype) {
+  return dtype == DType::kFloat32 ? "floats" : name_of(dtype);
+}
+
 // What a reduce-scatter's rank sends and receives, segment by segment.
 class RingPlan {
  public:
-  static constexpr std::size_t kMostFloats = std::size_t{1} << 18;  // of a segment
+  static constexpr std::size_t kMostBytes = std::size_t{1} << 20;  // of a segment
 
-  RingPlan(int rank, int ranks, std::size_t count)
+  RingPlan(int rank, int ranks, std::size_t count, std::size_t element_bytes)
       : rank_(rank),
         ranks_(ranks),
         count_(count),
-        segment_(std::min(kMostFloats, shard_of(count, 0, ranks).count)),
+        segment_(std::min(kMostBytes / element_bytes, shard_of(count, 0, ranks).count)),
         segments_((shard_of(count, 0, ranks).count + segment_ - 1) / segment_) {}
 
-  [[nodiscard]] std::size_t segment() const { return segment_; }    // floats of a full one
+  [[nodiscard]] std::size_t segment() const { return segment_; }    // elements of a full one
   [[nodiscard]] std::size_t segments() const { return segments_; }  // of a full shard
   [[nodiscard]] std::size_t items() const {
     return static_cast<std::size_t>(ranks_ - 1) * segments_;
@@ -177,7 +181,7 @@ void GlooRing::run(const char* name, std::size_t count, const char* of_what,
 }
 
 void GlooRing::all_reduce(std::byte* data, std::size_t count, DType dtype) {
-  run("all-reduce", count, dtype == DType::kFloat32 ? "floats" : name_of(dtype), [&] {
+  run("all-reduce", count, elements_name(dtype), [&] {
     gloo::AllreduceOptions options(context_);
     options.setAlgorithm(gloo::AllreduceOptions::Algorithm::RING);
     if (dtype == DType::kFloat32) {
@@ -190,13 +194,13 @@ void GlooRing::all_reduce(std::byte* data, std::size_t count, DType dtype) {
   });
 }
 
-void GlooRing::all_gather(float* data, std::size_t count) {
+void GlooRing::all_gather(std::byte* data, std::size_t count, DType dtype) {
+  const auto each = static_cast<std::size_t>(size_of(dtype));
   for (int rank = 0; rank < ranks_; ++rank) {
     const Shard shard = shard_of(count, rank, ranks_);
-    blocks_[static_cast<std::size_t>(rank)] = {shard.begin * sizeof(float),
-                                               shard.count * sizeof(float)};
+    blocks_[static_cast<std::size_t>(rank)] = {shard.begin * each, shard.count * each};
   }
-  run("all-gather", count, "floats", [&] { circulate(reinterpret_cast<std::byte*>(data)); });
+  run("all-gather", count, elements_name(dtype), [&] { circulate(data); });
 }
 
 void GlooRing::all_gather(const std::byte* mine, std::size_t bytes, std::byte* received) {
@@ -261,40 +265,44 @@ void GlooRing::circulate(std::byte* data) const {
   for (int step = 1; step < ranks_; ++step) buffer->waitSend();
 }
 
-void GlooRing::reduce_scatter(float* data, std::size_t count) {
-  run("reduce-scatter", count, "floats", [&] { run_reduce_scatter(data, count); });
+void GlooRing::reduce_scatter(std::byte* data, std::size_t count, DType dtype) {
+  run("reduce-scatter", count, elements_name(dtype),
+      [&] { run_reduce_scatter(data, count, dtype); });
 }
 
 // P - 1 steps: in step k a rank sends shard rank - k - 1 to the right, and receives shard
 // rank - k - 2 from the left, to which it adds its own values. The last one received is its own,
 // which has then passed all others. Shards travel in segments, numbered through all steps: one can
 // be sent as soon as that of the step before was added, so that transfers and sums overlap.
-void GlooRing::run_reduce_scatter(float* data, std::size_t count) {
-  const RingPlan plan(rank_, ranks_, count);
-  if (arriving_.size() < 2 * plan.segment()) arriving_.resize(2 * plan.segment());
+void GlooRing::run_reduce_scatter(std::byte* data, std::size_t count, DType dtype) {
+  const auto each = static_cast<std::size_t>(size_of(dtype));
+  const RingPlan plan(rank_, ranks_, count, each);
+  const std::size_t segment_bytes = plan.segment() * each;
+  if (arriving_.size() < 2 * segment_bytes) arriving_.resize(2 * segment_bytes);
+  const auto add = sum_of(dtype);
   const int left = (rank_ + ranks_ - 1) % ranks_;
   const int right = (rank_ + 1) % ranks_;
   const std::uint64_t slot = gloo::Slot::build(kReduceScatterSlotPrefix, 0);
-  const auto outgoing = context_->createUnboundBuffer(data, count * sizeof(float));
+  const auto outgoing = context_->createUnboundBuffer(data, count * each);
   std::unique_ptr<gloo::transport::UnboundBuffer> incoming[2];
   for (std::size_t i : {0, 1}) {
-    incoming[i] = context_->createUnboundBuffer(arriving_.data() + i * plan.segment(),
-                                                plan.segment() * sizeof(float));
+    incoming[i] =
+        context_->createUnboundBuffer(arriving_.data() + i * segment_bytes, segment_bytes);
   }
   const auto send = [&](std::size_t item) {
     const Shard part = plan.sent(item);
-    outgoing->send(right, slot, part.begin * sizeof(float), part.count * sizeof(float));
+    outgoing->send(right, slot, part.begin * each, part.count * each);
   };
   const auto receive = [&](std::size_t item) {
-    incoming[item % 2]->recv(left, slot, 0, plan.received(item).count * sizeof(float));
+    incoming[item % 2]->recv(left, slot, 0, plan.received(item).count * each);
   };
   for (std::size_t item = 0; item < std::min<std::size_t>(2, plan.items()); ++item) receive(item);
   for (std::size_t item = 0; item < plan.segments(); ++item) send(item);
   for (std::size_t item = 0; item < plan.items(); ++item) {
     incoming[item % 2]->waitRecv();
     const Shard part = plan.received(item);
-    float* own = data + part.begin;
-    gloo::sum<float>(own, own, arriving_.data() + (item % 2) * plan.segment(), part.count);
+    std::byte* const own = data + part.begin * each;
+    add(own, own, arriving_.data() + (item % 2) * segment_bytes, part.count);
     if (item + 2 < plan.items()) receive(item + 2);
     if (item + plan.segments() < plan.items()) send(item + plan.segments());
   }

@@ -40,10 +40,10 @@ class GlooRing {
   /// As Communicator::reduce_scatter. Ours, of Gloo's point-to-point messages: Gloo's function
   /// style has none, and its ReduceScatterHalvingDoubling loses messages or gives wrong sums unless
   /// the ranks are a power of two (measured with 3, 5, 6 and 7).
-  void reduce_scatter(float* data, std::size_t count);
+  void reduce_scatter(std::byte* data, std::size_t count, DType dtype);
   /// As Communicator has them. Ours, of Gloo's point-to-point messages: only those need no scratch
   /// and may differ in size.
-  void all_gather(float* data, std::size_t count);
+  void all_gather(std::byte* data, std::size_t count, DType dtype);
   void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received);
   void all_gather_counted(const std::byte* mine, std::uint64_t bytes, std::size_t capacity,
                           std::byte* received, std::uint64_t* received_bytes);
@@ -60,7 +60,7 @@ class GlooRing {
 
   void run(const char* name, std::size_t count, const char* of_what,
            const std::function<void()>& collective) const;
-  void run_reduce_scatter(float* data, std::size_t count);
+  void run_reduce_scatter(std::byte* data, std::size_t count, DType dtype);
   void exchange_sizes(std::uint64_t* bytes) const;
   void circulate(std::byte* data) const;
 
@@ -69,8 +69,8 @@ class GlooRing {
   Nanoseconds deadline_ns_;
   std::string transport_ = "no peers";
   std::shared_ptr<gloo::Context> context_;
-  std::vector<float> arriving_;  // two segments of a reduce-scatter
-  std::vector<Block> blocks_;    // by rank, of an all-gather
+  std::vector<std::byte> arriving_;  // two segments of a reduce-scatter
+  std::vector<Block> blocks_;        // by rank, of an all-gather
 };
 
 }  // namespace mergewise

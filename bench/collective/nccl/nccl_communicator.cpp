@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/collective/nccl/nccl_communicator.hpp"
 
+#include "bench/collective/nccl/nccl_type.hpp"
 #include "bench/collective/nccl/registered_buffer.hpp"
 #include "bench/collective/nccl/uneven_shards.hpp"
 #include "bench/collective/nccl/watched_comm.hpp"
@@ -17,18 +18,6 @@
 
 namespace mergewise {
 namespace {
-
-ncclDataType_t type_of(DType dtype) {
-  switch (dtype) {
-    case DType::kFloat16:
-      return ncclFloat16;
-    case DType::kBfloat16:
-      return ncclBfloat16;
-    case DType::kFloat32:
-      break;
-  }
-  return ncclFloat32;
-}
 
 // Each rank's, by rank.
 std::vector<std::string> exchange(ControlPlane& control, const std::string& scope, int ranks,
@@ -108,8 +97,8 @@ class NcclCommunicator : public Communicator {
       return ncclAllReduce(data, data, count, type_of(dtype), ncclSum, comm, queue);
     });
   }
-  void reduce_scatter(float* data, std::size_t count, Stream& stream) override;
-  void all_gather(float* data, std::size_t count, Stream& stream) override;
+  void reduce_scatter(std::byte* data, std::size_t count, DType dtype, Stream& stream) override;
+  void all_gather(std::byte* data, std::size_t count, DType dtype, Stream& stream) override;
   void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received,
                   Stream& stream) override {
     if (bytes == 0) return;
@@ -146,12 +135,11 @@ class NcclCommunicator : public Communicator {
     group_.push_back(std::move(call));
     group_stream_ = &stream;
   }
-  /// Where blocks of so many floats of each rank lie: `data` itself if its shards are equal, else
+  /// Where blocks of `each` bytes of each rank lie: `data` itself if its shards are equal, else
   /// memory with room for them, or null where shards are not padded.
-  float* blocks_of(float* data, std::size_t count, std::size_t each);
-  void copy(const float* from, float* to, std::size_t count, Stream& stream) {
-    device_.copy(stream, reinterpret_cast<const std::byte*>(from), reinterpret_cast<std::byte*>(to),
-                 static_cast<Bytes>(count * sizeof(float)));
+  std::byte* blocks_of(std::byte* data, std::size_t bytes, std::size_t each);
+  void copy(const std::byte* from, std::byte* to, std::size_t bytes, Stream& stream) {
+    device_.copy(stream, from, to, static_cast<Bytes>(bytes));
   }
 
   CudaDevice& device_;
@@ -185,53 +173,56 @@ std::string NcclCommunicator::description() const {
   return text + (padded ? ", uneven shards padded" : ", uneven shards by a call for each rank");
 }
 
-float* NcclCommunicator::blocks_of(float* data, std::size_t count, std::size_t each) {
+std::byte* NcclCommunicator::blocks_of(std::byte* data, std::size_t bytes, std::size_t each) {
   const std::size_t room = each * static_cast<std::size_t>(ranks_);
-  if (room == count) return data;
+  if (room == bytes) return data;
   // The copies to and from there would not be in the order of what a group launches at its end.
   if (options_.uneven_shards != UnevenShards::kPadded || grouping_) return nullptr;
-  const auto bytes = static_cast<Bytes>(room * sizeof(float));
-  if (padded_.empty() || padded_.back()->size() < bytes) {
-    padded_.push_back(allocate(device_, 2 * bytes));
+  const auto needed = static_cast<Bytes>(room);
+  if (padded_.empty() || padded_.back()->size() < needed) {
+    padded_.push_back(allocate(device_, 2 * needed));
   }
-  return reinterpret_cast<float*>(padded_.back()->data());
+  return padded_.back()->data();
 }
 
-void NcclCommunicator::reduce_scatter(float* data, std::size_t count, Stream& stream) {
+void NcclCommunicator::reduce_scatter(std::byte* data, std::size_t count, DType dtype,
+                                      Stream& stream) {
   if (count == 0) return;
-  const NcclTask task{"reduce-scatter", count, "fp32"};
+  const NcclTask task{"reduce-scatter", count, name_of(dtype)};
+  const auto element = static_cast<std::size_t>(size_of(dtype));
   const Shard own = shard_of(count, rank_, ranks_);
   const std::size_t each = shard_of(count, 0, ranks_).count;
-  if (float* const blocks = blocks_of(data, count, each)) {
-    float* const mine = blocks + each * static_cast<std::size_t>(rank_);
-    if (blocks != data) copy(data, blocks, count, stream);
+  if (std::byte* const blocks = blocks_of(data, count * element, each * element)) {
+    std::byte* const mine = blocks + each * element * static_cast<std::size_t>(rank_);
+    if (blocks != data) copy(data, blocks, count * element, stream);
     run(task, stream, [=](ncclComm_t comm, cudaStream_t queue) {
-      return ncclReduceScatter(blocks, mine, each, ncclFloat32, ncclSum, comm, queue);
+      return ncclReduceScatter(blocks, mine, each, type_of(dtype), ncclSum, comm, queue);
     });
-    if (blocks != data) copy(mine, data + own.begin, own.count, stream);
+    if (blocks != data) copy(mine, data + own.begin * element, own.count * element, stream);
     return;
   }
   run(task, stream, [=, ranks = ranks_](ncclComm_t comm, cudaStream_t queue) {
-    return reduce_to_shards(data, count, ranks, comm, queue);
+    return reduce_to_shards(data, count, dtype, ranks, comm, queue);
   });
 }
 
-void NcclCommunicator::all_gather(float* data, std::size_t count, Stream& stream) {
+void NcclCommunicator::all_gather(std::byte* data, std::size_t count, DType dtype, Stream& stream) {
   if (count == 0) return;
-  const NcclTask task{"all-gather", count, "fp32"};
+  const NcclTask task{"all-gather", count, name_of(dtype)};
+  const auto element = static_cast<std::size_t>(size_of(dtype));
   const Shard own = shard_of(count, rank_, ranks_);
   const std::size_t each = shard_of(count, 0, ranks_).count;
-  if (float* const blocks = blocks_of(data, count, each)) {
-    float* const mine = blocks + each * static_cast<std::size_t>(rank_);
-    if (blocks != data) copy(data + own.begin, mine, own.count, stream);
+  if (std::byte* const blocks = blocks_of(data, count * element, each * element)) {
+    std::byte* const mine = blocks + each * element * static_cast<std::size_t>(rank_);
+    if (blocks != data) copy(data + own.begin * element, mine, own.count * element, stream);
     run(task, stream, [=](ncclComm_t comm, cudaStream_t queue) {
-      return ncclAllGather(mine, blocks, each, ncclFloat32, comm, queue);
+      return ncclAllGather(mine, blocks, each, type_of(dtype), comm, queue);
     });
-    if (blocks != data) copy(blocks, data, count, stream);
+    if (blocks != data) copy(blocks, data, count * element, stream);
     return;
   }
   run(task, stream, [=, rank = rank_, ranks = ranks_](ncclComm_t comm, cudaStream_t queue) {
-    return gather_shards(data, count, rank, ranks, comm, queue);
+    return gather_shards(data, count, dtype, rank, ranks, comm, queue);
   });
 }
 

@@ -2,6 +2,7 @@
 #include "bench/collective/nccl/uneven_shards.hpp"
 
 #include "bench/collective/communicator.hpp"
+#include "bench/collective/nccl/nccl_type.hpp"
 
 #include <cuda_runtime_api.h>
 
@@ -15,12 +16,14 @@ bool has_empty(std::size_t count, int ranks) {
 }
 
 template <typename Call>
-ncclResult_t for_each_shard(float* data, std::size_t count, int ranks, const Call& call) {
+ncclResult_t for_each_shard(std::byte* data, std::size_t count, DType dtype, int ranks,
+                            const Call& call) {
   return grouped([&] {
     ncclResult_t result = ncclSuccess;
     for (int rank = 0; rank < ranks && result == ncclSuccess; ++rank) {
       const Shard shard = shard_of(count, rank, ranks);
-      result = call(data + shard.begin, shard.count, rank);
+      result =
+          call(data + shard.begin * static_cast<std::size_t>(size_of(dtype)), shard.count, rank);
     }
     return result;
   });
@@ -28,31 +31,37 @@ ncclResult_t for_each_shard(float* data, std::size_t count, int ranks, const Cal
 
 }  // namespace
 
-ncclResult_t reduce_to_shards(float* data, std::size_t count, int ranks, ncclComm_t comm,
-                              cudaStream_t stream) {
+ncclResult_t reduce_to_shards(std::byte* data, std::size_t count, DType dtype, int ranks,
+                              ncclComm_t comm, cudaStream_t stream) {
   if (has_empty(count, ranks)) {
-    return ncclAllReduce(data, data, count, ncclFloat32, ncclSum, comm, stream);
+    return ncclAllReduce(data, data, count, type_of(dtype), ncclSum, comm, stream);
   }
-  return for_each_shard(data, count, ranks, [&](float* shard, std::size_t size, int root) {
-    return ncclReduce(shard, shard, size, ncclFloat32, ncclSum, root, comm, stream);
-  });
+  return for_each_shard(
+      data, count, dtype, ranks, [&](std::byte* shard, std::size_t size, int root) {
+        return ncclReduce(shard, shard, size, type_of(dtype), ncclSum, root, comm, stream);
+      });
 }
 
-ncclResult_t gather_shards(float* data, std::size_t count, int rank, int ranks, ncclComm_t comm,
-                           cudaStream_t stream) {
+ncclResult_t gather_shards(std::byte* data, std::size_t count, DType dtype, int rank, int ranks,
+                           ncclComm_t comm, cudaStream_t stream) {
   if (has_empty(count, ranks)) {
     // Each element's bits are added to the zeros of all ranks but one.
     const Shard own = shard_of(count, rank, ranks);
+    const auto element = static_cast<std::size_t>(size_of(dtype));
     const std::size_t end = own.begin + own.count;
     const bool cleared =
-        cudaMemsetAsync(data, 0, own.begin * sizeof(float), stream) == cudaSuccess &&
-        cudaMemsetAsync(data + end, 0, (count - end) * sizeof(float), stream) == cudaSuccess;
+        cudaMemsetAsync(data, 0, own.begin * element, stream) == cudaSuccess &&
+        cudaMemsetAsync(data + end * element, 0, (count - end) * element, stream) == cudaSuccess;
     if (!cleared) return ncclUnhandledCudaError;
+    // NCCL has no integers of 16 bits.
+    if (dtype != DType::kFloat32)
+      return ncclAllReduce(data, data, count * element, ncclUint8, ncclSum, comm, stream);
     return ncclAllReduce(data, data, count, ncclInt32, ncclSum, comm, stream);
   }
-  return for_each_shard(data, count, ranks, [&](float* shard, std::size_t size, int root) {
-    return ncclBroadcast(shard, shard, size, ncclFloat32, root, comm, stream);
-  });
+  return for_each_shard(
+      data, count, dtype, ranks, [&](std::byte* shard, std::size_t size, int root) {
+        return ncclBroadcast(shard, shard, size, type_of(dtype), root, comm, stream);
+      });
 }
 
 }  // namespace mergewise

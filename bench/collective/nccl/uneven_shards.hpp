@@ -3,6 +3,8 @@
 // call for each rank, launched as one.
 #pragma once
 
+#include "bench/core/dtype.hpp"
+
 #include <nccl.h>
 
 #include <cstddef>
@@ -19,9 +21,9 @@ ncclResult_t grouped(const Calls& calls) {
 }
 
 /// As Communicator::reduce_scatter and all_gather, count > 0.
-ncclResult_t reduce_to_shards(float* data, std::size_t count, int ranks, ncclComm_t comm,
-                              cudaStream_t stream);
-ncclResult_t gather_shards(float* data, std::size_t count, int rank, int ranks, ncclComm_t comm,
-                           cudaStream_t stream);
+ncclResult_t reduce_to_shards(std::byte* data, std::size_t count, DType dtype, int ranks,
+                              ncclComm_t comm, cudaStream_t stream);
+ncclResult_t gather_shards(std::byte* data, std::size_t count, DType dtype, int rank, int ranks,
+                           ncclComm_t comm, cudaStream_t stream);
 
 }  // namespace mergewise

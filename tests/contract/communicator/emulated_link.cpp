@@ -21,11 +21,11 @@ class LinkOverGloo : public Communicator {
   void all_reduce(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
     link_->all_reduce(data, count, dtype, stream);
   }
-  void reduce_scatter(float* data, std::size_t count, Stream& stream) override {
-    link_->reduce_scatter(data, count, stream);
+  void reduce_scatter(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
+    link_->reduce_scatter(data, count, dtype, stream);
   }
-  void all_gather(float* data, std::size_t count, Stream& stream) override {
-    link_->all_gather(data, count, stream);
+  void all_gather(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
+    link_->all_gather(data, count, dtype, stream);
   }
   void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received,
                   Stream& stream) override {

@@ -102,6 +102,35 @@ struct Counted {
   std::vector<std::uint64_t> sizes;
 };
 
+TEST_P(CommunicatorContract, ScattersAndGathersHalves) {
+  run_members(GetParam(), [](Member& member) {
+    const int ranks = member.communicator.size();
+    const auto value = [](int rank, std::size_t i) {
+      return static_cast<int>((i + static_cast<std::size_t>(rank * rank)) % 3);
+    };
+    for (const DType dtype : {DType::kFloat16, DType::kBfloat16}) {
+      // With two ranks the shards of the last travel in two segments.
+      for (const std::size_t count : {1U, 2U, 3U, 5U, 60U, 1'100'003U}) {
+        std::vector<std::uint16_t> data(count + 2, 0x1234);
+        for (std::size_t i = 0; i < count; ++i) {
+          data[i + 1] = half_of(dtype, value(member.communicator.rank(), i));
+        }
+        auto* const begin = reinterpret_cast<std::byte*>(&data[1]);
+        member.communicator.reduce_scatter(begin, count, dtype, member.stream);
+        member.communicator.all_gather(begin, count, dtype, member.stream);
+        member.stream.synchronize();
+        for (std::size_t i = 0; i < count; ++i) {
+          int sum = 0;
+          for (int rank = 0; rank < ranks; ++rank) sum += value(rank, i);
+          ASSERT_EQ(data[i + 1], half_of(dtype, sum)) << "element " << i << " of " << count;
+        }
+        EXPECT_EQ(data.front(), 0x1234) << "the element before the range was touched";
+        EXPECT_EQ(data.back(), 0x1234) << "the element behind the range was touched";
+      }
+    }
+  });
+}
+
 TEST_P(CommunicatorContract, SumsHalves) {
   run_members(GetParam(), [](Member& member) {
     const int ranks = member.communicator.size();

@@ -17,7 +17,7 @@ void add_each(std::byte* sum, const std::byte* values, std::size_t count) {
     T both[2];
     std::memcpy(&both[0], sum + i * sizeof(T), sizeof(T));
     std::memcpy(&both[1], values + i * sizeof(T), sizeof(T));
-    both[0] += both[1];
+    both[0] = static_cast<T>(both[0] + both[1]);
     std::memcpy(sum + i * sizeof(T), &both[0], sizeof(T));
   }
 }
@@ -25,6 +25,7 @@ void add_each(std::byte* sum, const std::byte* values, std::size_t count) {
 void add(ncclDataType_t type, std::byte* sum, const std::byte* values, std::size_t count) {
   if (type == ncclFloat32) return add_each<float>(sum, values, count);
   if (type == ncclInt32) return add_each<std::uint32_t>(sum, values, count);
+  if (type == ncclUint8) return add_each<std::uint8_t>(sum, values, count);
   auto* halves = reinterpret_cast<std::uint16_t*>(sum);
   add_halves(type == ncclFloat16 ? DType::kFloat16 : DType::kBfloat16, halves, halves,
              reinterpret_cast<const std::uint16_t*>(values), count);

@@ -53,8 +53,8 @@ class Rendezvousing : public Communicator {
   [[nodiscard]] int rank() const override { return control_.rank(); }
   [[nodiscard]] int size() const override { return control_.size(); }
   void all_reduce(std::byte*, std::size_t, DType, Stream& stream) override { meet(stream); }
-  void reduce_scatter(float*, std::size_t, Stream& stream) override { meet(stream); }
-  void all_gather(float*, std::size_t, Stream& stream) override { meet(stream); }
+  void reduce_scatter(std::byte*, std::size_t, DType, Stream& stream) override { meet(stream); }
+  void all_gather(std::byte*, std::size_t, DType, Stream& stream) override { meet(stream); }
   void all_gather(const std::byte*, std::size_t, std::byte*, Stream& stream) override {
     meet(stream);
   }

@@ -19,6 +19,8 @@
 
 namespace mergewise {
 
+inline float* as_floats(std::byte* bytes) { return reinterpret_cast<float*>(bytes); }
+
 /// What ran, in the order in which it ran. Thread-safe.
 class Log {
  public:
@@ -86,8 +88,9 @@ class PretendedRanks : public Communicator {
       reduce(reinterpret_cast<float*>(bytes), count);
     });
   }
-  void reduce_scatter(float* data, std::size_t count, Stream& stream) override {
+  void reduce_scatter(std::byte* bytes, std::size_t count, DType, Stream& stream) override {
     if (count == 0) return;
+    float* const data = as_floats(bytes);
     as_host(stream).enqueue([this, data, count] {
       note('s', count);
       const std::size_t own = shard_of(count, 0, ranks_).count;
@@ -95,8 +98,9 @@ class PretendedRanks : public Communicator {
       for (std::size_t i = own; i < count && gradients != nullptr; ++i) data[i] = -1;
     });
   }
-  void all_gather(float* data, std::size_t count, Stream& stream) override {
+  void all_gather(std::byte* bytes, std::size_t count, DType, Stream& stream) override {
     if (count == 0) return;
+    float* const data = as_floats(bytes);
     as_host(stream).enqueue([this, data, count] {
       note('g', count);
       const std::size_t own = shard_of(count, 0, ranks_).count;

@@ -306,7 +306,7 @@ TEST(Replayer, BothStreamsAreIdleWhenACollectiveFailed) {
    public:
     Failing() : PretendedRanks(3, nullptr, kElements) {}
     using PretendedRanks::all_gather;
-    void all_gather(float*, std::size_t, Stream& stream) override {
+    void all_gather(std::byte*, std::size_t, DType, Stream& stream) override {
       as_host(stream).enqueue([] { throw std::runtime_error("rank 1 is gone"); });
     }
   };

@@ -59,8 +59,12 @@ class ThreadRank : public Communicator {
       std::copy_n(sum_.data(), bytes, data);
     });
   }
-  void reduce_scatter(float*, std::size_t, Stream&) override { throw UnsupportedError("unused"); }
-  void all_gather(float*, std::size_t, Stream&) override { throw UnsupportedError("unused"); }
+  void reduce_scatter(std::byte*, std::size_t, DType, Stream&) override {
+    throw UnsupportedError("unused");
+  }
+  void all_gather(std::byte*, std::size_t, DType, Stream&) override {
+    throw UnsupportedError("unused");
+  }
   void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received,
                   Stream& stream) override {
     if (bytes == 0) return;
