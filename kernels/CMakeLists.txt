@@ -5,7 +5,7 @@ mergewise_library(kernels
     compute/gemm_plan.cpp compute/layer_timing.cpp compute/load_work.cpp compute/planned_compute.cpp
     compute/openblas.cpp compute/timed_compute.cpp
     compress/compressor.cpp compress/host_compressor.cpp compress/host_stream_compressor.cpp
-    primitives/group_layout.cpp
+    compress/widening.cpp primitives/group_layout.cpp
     primitives/host/host_tools.cpp primitives/host/isa.cpp primitives/host/team.cpp primitives/host/top_k.cpp
   DEPENDS mergewise::device mergewise::workloads
   PRIVATE fmt::fmt ${CMAKE_DL_LIBS})
@@ -49,7 +49,7 @@ endforeach()
 
 # Lambdas that run on the device; sums rounded as on the host (no fused multiply-add), so that messages have its bits.
 mergewise_cuda_library(kernels_cuda
-  SOURCES compress/cuda_compressor.cu compress/cuda_stream_compressor.cpp
+  SOURCES compress/cuda_compressor.cu compress/cuda_stream_compressor.cpp compress/cuda_widening.cu
   DEPENDS mergewise::kernels mergewise::device_cuda)
 if(mergewise_cuda)
   target_compile_options(mergewise_kernels_cuda PRIVATE

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/device/cuda/cuda_call.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
+#include "kernels/compress/cuda_widening.hpp"
 #include "kernels/compress/host_compressor.hpp"
 
 #include <utility>
@@ -19,6 +20,9 @@ class CudaStreamCompressor final : public StreamCompressor {
   void compress(MessageBuffers& group, const CompressStep& step, MessageFacts& facts,
                 Stream& stream) override {
     work_on(stream, [&](Compressor& compressor) {
+      if (group.halves) {
+        enqueue_widening(group.halves->dtype, group.halves->gradient, group.mean, queue_);
+      }
       compressor.compress(group.layout, step, group.gradient, group.memory, group.message,
                           group.scratch, facts);
     });
@@ -28,6 +32,9 @@ class CudaStreamCompressor final : public StreamCompressor {
   void decompress(MessageBuffers& group, const CompressStep& step, Stream& stream) override {
     work_on(stream, [&](Compressor& compressor) {
       compressor.decompress(group.layout, step, group.received, group.received_bytes, group.mean);
+      if (group.halves) {
+        enqueue_narrowing(group.halves->dtype, group.mean, group.halves->mean, queue_);
+      }
     });
   }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/device/host/host_device.hpp"
 #include "kernels/compress/host_compressor.hpp"
+#include "kernels/compress/widening.hpp"
 
 #include <utility>
 
@@ -18,6 +19,7 @@ class HostStreamCompressor final : public StreamCompressor {
                 Stream& stream) override {
     as_host(stream).enqueue([this, &group, step, &facts] {
       group.arrived = false;
+      if (group.halves) widen(group.halves->dtype, group.halves->gradient, group.mean);
       compressor_->compress(group.layout, step, group.gradient, group.memory, group.message,
                             group.scratch, facts);
     });
@@ -33,6 +35,7 @@ class HostStreamCompressor final : public StreamCompressor {
       // The communication stream says why.
       if (!group.arrived) return;
       compressor_->decompress(group.layout, step, group.received, group.received_bytes, group.mean);
+      if (group.halves) narrow(group.halves->dtype, group.mean, group.halves->mean);
     });
   }
 

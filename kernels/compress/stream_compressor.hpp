@@ -7,9 +7,17 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 
 namespace mergewise {
+
+/// Where a group's gradient comes from and its mean goes to, if their elements have 16 bits.
+struct HalfBuffers {
+  DType dtype;
+  const std::uint16_t* gradient;
+  std::uint16_t* mean;
+};
 
 /// A group, and where all that its messages are made of lies: in the device's memory, in the sizes
 /// that Compressor asks for. It stays as it is while streams use it.
@@ -23,6 +31,21 @@ struct MessageBuffers {
   std::span<std::uint64_t> received_bytes{};  ///< of each rank's message, where they vary
   std::span<float> mean{};
   bool arrived = false;  ///< StreamCompressor::arrive() had its turn; the compressor's own
+  /// With these, `gradient` and `mean` are the same floats, which hold something only during a
+  /// call: compress() widens the gradient into them, decompress() rounds the mean from them.
+  std::optional<HalfBuffers> halves{};
+
+  /// Sets `gradient`, `mean` and `halves` for the layout's elements of this type. Of 16 bits they
+  /// need as many floats in `wide`, which all groups of one stream may share.
+  void place(DType dtype, const std::byte* from, std::byte* to, std::byte* wide) {
+    const bool half = dtype != DType::kFloat32;
+    gradient = {reinterpret_cast<const float*>(half ? wide : from), layout.elements()};
+    mean = {reinterpret_cast<float*>(half ? wide : to), layout.elements()};
+    halves.reset();
+    if (half)
+      halves = HalfBuffers{dtype, reinterpret_cast<const std::uint16_t*>(from),
+                           reinterpret_cast<std::uint16_t*>(to)};
+  }
 };
 
 /// Calls return at once; the work runs on the stream, in its order, and what fails there fails the
