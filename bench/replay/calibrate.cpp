@@ -20,12 +20,12 @@ Bytes bytes_for_each(Collective collective, const Communicator& communicator) {
   return collective == Collective::kAllGather ? communicator.shards() : 1;
 }
 
-detail::Operation operation_of(Collective collective, Communicator& communicator, float* data,
-                               Stream& stream) {
-  return [collective, &communicator, data, &stream](Bytes bytes) {
+detail::Operation operation_of(Collective collective, Communicator& communicator, std::byte* data,
+                               DType dtype, Stream& stream) {
+  return [collective, &communicator, data, dtype, &stream](Bytes bytes) {
     const auto count =
-        static_cast<std::size_t>(bytes / kElement * bytes_for_each(collective, communicator));
-    enqueue(collective, communicator, data + detail::elements_off(bytes), count, stream);
+        static_cast<std::size_t>(bytes / size_of(dtype) * bytes_for_each(collective, communicator));
+    enqueue(collective, communicator, data + detail::bytes_off(bytes, dtype), count, dtype, stream);
   };
 }
 
@@ -76,7 +76,7 @@ MeasuredCosts calibrate_collective(ControlPlane& control, Device* device,
       *device, largest * bytes_for_each(collective, *communicator) + kElement);
   const auto stream = device->create_stream(StreamRole::kCommunication);
   const auto operation =
-      operation_of(collective, *communicator, reinterpret_cast<float*>(buffer->data()), *stream);
+      operation_of(collective, *communicator, buffer->data(), settings.dtype, *stream);
   return detail::Calibrator(control, settings, *device, *stream, operation).run();
 }
 
@@ -89,8 +89,8 @@ MeasuredCosts calibrate_copy(ControlPlane& control, Device* device, CalibrationS
   const auto to = device->allocate(largest);
   const auto stream = device->create_stream(StreamRole::kCompute);
   const detail::Operation operation = [&](Bytes bytes) {
-    const auto off = static_cast<std::ptrdiff_t>(detail::elements_off(bytes)) * kElement;
-    device->copy(*stream, from->data() + off, to->data(), bytes);
+    device->copy(*stream, from->data() + detail::bytes_off(bytes, settings.dtype), to->data(),
+                 bytes);
   };
   return detail::Calibrator(control, settings, *device, *stream, operation).run();
 }

@@ -28,8 +28,9 @@ enum class CostVariant {
 [[nodiscard]] CostVariant cost_variant_from(const std::string& name);
 
 struct CalibrationSettings {
-  /// Ascending, multiples of 4, > 0. Of an all-gather: what one rank contributes.
+  /// Ascending, whole elements, > 0. Of an all-gather: what one rank contributes.
   std::vector<Bytes> sizes;
+  DType dtype = DType::kFloat32;  ///< of the gradients that are sent, compressed or copied
   std::vector<CostVariant> variants{CostVariant::kBackToBack};
   int rounds = 3;  ///< sizes and variants are interleaved in every round, in a new random order
   Nanoseconds time_per_point_ns = 3e8;  ///< per round: how often a size is repeated follows from it
@@ -53,7 +54,7 @@ struct CalibrationSettings {
 
 /// Powers of two from 4 bytes to `largest` (rounded down to a multiple of 4) and `largest` itself;
 /// beside them, up to a quarter of it, 3 * 4^k and 4 bytes more from 52 bytes on: odd sizes, which
-/// are measured in memory that is 4 bytes off any alignment, as merged gradients may be.
+/// are measured in memory that is an element off any alignment, as merged gradients may be.
 [[nodiscard]] std::vector<Bytes> dense_calibration_sizes(Bytes largest);
 
 struct MeasuredVariant {

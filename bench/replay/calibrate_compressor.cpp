@@ -21,8 +21,6 @@ constexpr Bytes kFloatBytes = static_cast<Bytes>(sizeof(float));
 // Each rank's gradient is the same sequence from another place on: what they select differs.
 constexpr std::size_t kShift = 1021;
 
-std::size_t elements_of(Bytes bytes) { return static_cast<std::size_t>(bytes / kFloatBytes); }
-
 /// A group of one size; `received` once all ranks' messages of it have arrived.
 struct Sized {
   MessageBuffers buffers;
@@ -34,13 +32,14 @@ struct Sized {
 class CompressorLoad {
  public:
   CompressorLoad(Device& device, Stream& stream, StreamCompressor& compressor, int rank, int ranks,
-                 const std::vector<Bytes>& sizes)
+                 const std::vector<Bytes>& sizes, DType dtype)
       : device_(device),
         stream_(stream),
         compressor_(compressor),
         format_(compressor.format()),
         rank_(rank),
-        ranks_(ranks) {
+        ranks_(ranks),
+        dtype_(dtype) {
     std::size_t most = 0;
     std::size_t message = 0;
     std::size_t scratch = 0;
@@ -50,13 +49,14 @@ class CompressorLoad {
       message = std::max<std::size_t>(message, format_.message_bytes(layout));
       scratch = std::max<std::size_t>(scratch, format_.scratch_bytes(layout));
     }
-    gradients_ = floats(most + 1 + static_cast<std::size_t>(ranks) * kShift);
-    const auto all = of(*gradients_, 0, elements_of(gradients_->size()));
-    DeviceFloats(device).fill(
-        all.data(), all.size(),
-        [](std::span<float> piece, std::size_t first) { fill_normal(piece, 1 + first); });
+    const std::size_t all = most + 1 + static_cast<std::size_t>(ranks) * kShift;
+    gradients_ = device.allocate(static_cast<Bytes>(all) * size_of(dtype));
+    DeviceFloats(device, dtype)
+        .fill(gradients_->data(), all,
+              [](std::span<float> piece, std::size_t first) { fill_normal(piece, 1 + first); });
     memory_ = floats(format_.memory_floats() * (most + 1));
-    mean_ = floats(most + 1);
+    mean_ = device.allocate(static_cast<Bytes>(most + 1) * size_of(dtype));
+    if (dtype != DType::kFloat32) wide_ = floats(most);
     message_ = device.allocate(static_cast<Bytes>(message));
     scratch_ = device.allocate(static_cast<Bytes>(scratch));
     facts_ = device.allocate(static_cast<Bytes>(sizeof(MessageFacts)));
@@ -78,6 +78,9 @@ class CompressorLoad {
   // Behind any warm-up.
   static constexpr std::uint32_t kLater = 1'000'000'000;
 
+  [[nodiscard]] std::size_t elements_of(Bytes bytes) const {
+    return static_cast<std::size_t>(bytes / size_of(dtype_));
+  }
   [[nodiscard]] std::unique_ptr<Buffer> floats(std::size_t count) const {
     return device_.allocate(static_cast<Bytes>(count) * kFloatBytes);
   }
@@ -91,9 +94,13 @@ class CompressorLoad {
     return {iteration, static_cast<std::uint16_t>(rank), static_cast<std::uint32_t>(ranks_)};
   }
   [[nodiscard]] MessageFacts& facts() { return *reinterpret_cast<MessageFacts*>(facts_->data()); }
-  [[nodiscard]] std::span<const float> gradient_of(int rank, Bytes bytes) {
-    return of(*gradients_, detail::elements_off(bytes) + static_cast<std::size_t>(rank) * kShift,
-              elements_of(bytes));
+  void use_gradient_of(int rank, MessageBuffers& buffers) {
+    const Bytes element = size_of(dtype_);
+    const Bytes off =
+        detail::bytes_off(static_cast<Bytes>(buffers.layout.elements()) * element, dtype_);
+    const Bytes shift = rank * static_cast<Bytes>(kShift) * element;
+    buffers.place(dtype_, gradients_->data() + off + shift, mean_->data() + off,
+                  wide_ ? wide_->data() : nullptr);
   }
 
   void add(Bytes bytes) {
@@ -101,11 +108,10 @@ class CompressorLoad {
     const std::size_t elements = elements_of(bytes);
     const std::size_t floats_each = format_.memory_floats();
     MessageBuffers buffers{GroupLayout(0, {elements})};
-    buffers.gradient = gradient_of(rank_, bytes);
+    use_gradient_of(rank_, buffers);
     buffers.memory = of(*memory_, floats_each * off, floats_each * elements);
     buffers.message = bytes_of(*message_).first(format_.message_bytes(buffers.layout));
     buffers.scratch = bytes_of(*scratch_);
-    buffers.mean = of(*mean_, off, elements);
     sizes_.emplace(bytes, Sized{std::move(buffers)});
   }
 
@@ -120,11 +126,11 @@ class CompressorLoad {
       buffers.received_bytes = {reinterpret_cast<std::uint64_t*>(sized.received_bytes->data()),
                                 ranks};
     }
-    const Bytes bytes = static_cast<Bytes>(buffers.gradient.size()) * kFloatBytes;
     for (std::size_t rank = 0; rank < ranks; ++rank) {
       stream_.synchronize();
-      DeviceFloats(device_).clear(of(*memory_, 0, 0).data(), elements_of(memory_->size()));
-      buffers.gradient = gradient_of(static_cast<int>(rank), bytes);
+      DeviceFloats(device_).clear(memory_->data(),
+                                  static_cast<std::size_t>(memory_->size() / kFloatBytes));
+      use_gradient_of(static_cast<int>(rank), buffers);
       compressor_.compress(buffers, step(static_cast<int>(rank), kLater), facts(), stream_);
       receive_message(buffers, rank);
     }
@@ -150,10 +156,12 @@ class CompressorLoad {
   const Compressor& format_;
   int rank_;
   int ranks_;
+  DType dtype_;
   std::map<Bytes, Sized> sizes_;
   std::unique_ptr<Buffer> gradients_;
   std::unique_ptr<Buffer> memory_;
   std::unique_ptr<Buffer> mean_;
+  std::unique_ptr<Buffer> wide_;  // only for 16-bit gradients
   std::unique_ptr<Buffer> message_;
   std::unique_ptr<Buffer> scratch_;
   std::unique_ptr<Buffer> facts_;
@@ -176,7 +184,8 @@ CompressorCosts calibrate_compressor(ControlPlane& control, Device* device,
   }
   MERGEWISE_CHECK(compressor != nullptr && ranks > 0, "there is something to calibrate");
   const auto stream = device->create_stream(StreamRole::kCompute);
-  CompressorLoad load(*device, *stream, *compressor, control.rank(), ranks, settings.sizes);
+  CompressorLoad load(*device, *stream, *compressor, control.rank(), ranks, settings.sizes,
+                      settings.dtype);
   const detail::Operation compress = [&](Bytes bytes) { load.compress(bytes); };
   const detail::Operation decompress = [&](Bytes bytes) { load.decompress(bytes); };
   costs.compress = detail::Calibrator(control, settings, *device, *stream, compress).run();

@@ -15,6 +15,9 @@ namespace mergewise::detail {
 
 /// Merged gradients begin at any element: sizes that are no multiple of 8 bytes do here, too.
 [[nodiscard]] inline std::size_t elements_off(Bytes bytes) { return bytes % 8 != 0 ? 1 : 0; }
+[[nodiscard]] inline Bytes bytes_off(Bytes bytes, DType dtype) {
+  return static_cast<Bytes>(elements_off(bytes)) * size_of(dtype);
+}
 
 /// Enqueues one operation of this many bytes.
 using Operation = std::function<void(Bytes bytes)>;

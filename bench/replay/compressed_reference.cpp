@@ -5,6 +5,7 @@
 #include "bench/replay/gradients.hpp"
 #include "bench/replay/local_collective.hpp"
 #include "kernels/compress/host_compressor.hpp"
+#include "kernels/compress/widening.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -19,8 +20,12 @@ int precision_of(DType dtype) { return dtype == DType::kFloat16 ? 11 : 8; }
 }  // namespace
 
 CompressedReference::CompressedReference(const CompressorSpec& spec, std::uint32_t iteration,
-                                         int rank, int ranks)
-    : compressor_(make_host_compressor(spec)), iteration_(iteration), rank_(rank), ranks_(ranks) {}
+                                         int rank, int ranks, DType dtype)
+    : compressor_(make_host_compressor(spec)),
+      iteration_(iteration),
+      rank_(rank),
+      ranks_(ranks),
+      dtype_(dtype) {}
 
 CompressedReference::Expected CompressedReference::of(
     const GroupLayout& layout, std::size_t begin, const std::vector<std::size_t>& tensor_elements) {
@@ -45,6 +50,7 @@ CompressedReference::Expected CompressedReference::of(
   const CompressStep step{iteration_, static_cast<std::uint16_t>(rank_),
                           static_cast<std::uint32_t>(ranks_)};
   compressor_->decompress(layout, step, received_, received_bytes_, mean_);
+  round_to(dtype_, mean_);
   return {mean_, own_memory_, tolerance()};
 }
 

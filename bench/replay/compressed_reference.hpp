@@ -18,8 +18,10 @@ namespace mergewise {
 /// time.
 class CompressedReference {
  public:
-  /// A compressor of its own of the same spec, on the host.
-  CompressedReference(const CompressorSpec& spec, std::uint32_t iteration, int rank, int ranks);
+  /// A compressor of its own of the same spec, on the host. Means are rounded to `dtype`, that of
+  /// the gradients.
+  CompressedReference(const CompressorSpec& spec, std::uint32_t iteration, int rank, int ranks,
+                      DType dtype);
 
   struct Expected {
     std::span<const float> mean;
@@ -41,6 +43,7 @@ class CompressedReference {
   std::uint32_t iteration_;
   int rank_;
   int ranks_;
+  DType dtype_;
   std::vector<float> gradient_;
   std::vector<float> memory_;
   std::vector<float> own_memory_;

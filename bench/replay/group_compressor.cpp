@@ -22,11 +22,13 @@ std::span<std::byte> part_of(Buffer& buffer, std::size_t begin, std::size_t byte
 }  // namespace
 
 GroupCompressor::GroupCompressor(Device& device, Communicator& communicator,
-                                 Compression compression, const std::vector<std::size_t>& offsets)
+                                 Compression compression, const std::vector<std::size_t>& offsets,
+                                 DType dtype)
     : device_(device),
       communicator_(communicator),
       compression_(std::move(compression)),
-      offsets_(offsets) {
+      offsets_(offsets),
+      dtype_(dtype) {
   MERGEWISE_CHECK(compression_.compressor != nullptr, "there is a compressor");
   MERGEWISE_CHECK(
       compression_.vectors.empty() || compression_.vectors.size() + 1 == offsets_.size(),
@@ -45,6 +47,7 @@ std::unique_ptr<PlanMessages> GroupCompressor::prepare(const MergePlan& plan) {
   std::size_t messages = 0;
   std::size_t received = 0;
   std::size_t scratch = 0;
+  std::size_t largest = 0;
   for (const Group& group : plan.groups) {
     std::vector<std::size_t> elements;
     for (std::size_t tensor = group.begin; tensor < group.end; ++tensor) {
@@ -66,11 +69,13 @@ std::unique_ptr<PlanMessages> GroupCompressor::prepare(const MergePlan& plan) {
     messages += aligned(message.bytes);
     if (!format().summed_as()) received += aligned(ranks * message.bytes);
     scratch = std::max<std::size_t>(scratch, format().scratch_bytes(layout));
+    largest = std::max<std::size_t>(largest, layout.elements());
     result->groups.push_back(std::move(message));
   }
   grow(messages_, messages);
   grow(received_, received);
   grow(scratch_, scratch);
+  if (dtype_ != DType::kFloat32) grow(wide_, largest * sizeof(float));
   if (format().varies()) {
     grow(received_bytes_, plan.groups.size() * ranks * sizeof(std::uint64_t));
   }
@@ -84,16 +89,16 @@ void GroupCompressor::grow(std::unique_ptr<Buffer>& buffer, std::size_t bytes) {
   buffer = device_.allocate(static_cast<Bytes>(aligned(bytes + bytes / 16)));
 }
 
-void GroupCompressor::begin_block(PlanMessages& plan, int iterations, const float* gradients,
-                                  float* means) {
+void GroupCompressor::begin_block(PlanMessages& plan, int iterations, const std::byte* gradients,
+                                  std::byte* means) {
   const std::size_t floats = format().memory_floats();
   const auto ranks = static_cast<std::size_t>(communicator_.size());
   for (std::size_t i = 0; i < plan.groups.size(); ++i) {
     GroupMessage& group = plan.groups[i];
     MessageBuffers& buffers = group.buffers;
     const std::size_t elements = buffers.layout.elements();
-    buffers.gradient = {gradients + group.offset, elements};
-    buffers.mean = {means + group.offset, elements};
+    const Bytes offset = static_cast<Bytes>(group.offset) * size_of(dtype_);
+    buffers.place(dtype_, gradients + offset, means + offset, wide_ ? wide_->data() : nullptr);
     buffers.memory = memory().subspan(group.offset * floats, elements * floats);
     buffers.message = part_of(*messages_, group.message_at, group.bytes);
     buffers.scratch = part_of(*scratch_, 0, static_cast<std::size_t>(scratch_->size()));

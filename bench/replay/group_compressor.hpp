@@ -46,7 +46,7 @@ class GroupCompressor {
  public:
   /// `offsets`: of each tensor's first element, and the number of all elements at the end.
   GroupCompressor(Device& device, Communicator& communicator, Compression compression,
-                  const std::vector<std::size_t>& offsets);
+                  const std::vector<std::size_t>& offsets, DType dtype);
 
   /// What the messages are.
   [[nodiscard]] const Compressor& format() const { return compression_.compressor->format(); }
@@ -57,7 +57,8 @@ class GroupCompressor {
   /// While the streams are idle: gradients come from the one and their means go to the other flat
   /// buffer in ready order, which may be the same. Allocates only where no block had so many
   /// iterations and groups.
-  void begin_block(PlanMessages& plan, int iterations, const float* gradients, float* means);
+  void begin_block(PlanMessages& plan, int iterations, const std::byte* gradients,
+                   std::byte* means);
   /// Each enqueues a step of a group's way, and allocates nothing.
   void compress(PlanMessages& plan, std::size_t group, Stream& compute);
   void communicate(PlanMessages& plan, std::size_t group, Stream& communication);
@@ -82,6 +83,7 @@ class GroupCompressor {
   Communicator& communicator_;
   Compression compression_;
   std::vector<std::size_t> offsets_;
+  DType dtype_;  // of gradients and means
   std::uint32_t iteration_ = 0;
   std::uint32_t block_began_ = 0;  // with this iteration
   std::unique_ptr<Buffer> memory_;
@@ -89,6 +91,7 @@ class GroupCompressor {
   std::unique_ptr<Buffer> received_;  // of the gathered ones: sums arrive in the message's place
   std::unique_ptr<Buffer> received_bytes_;  // by group and rank, where they vary
   std::unique_ptr<Buffer> scratch_;
+  std::unique_ptr<Buffer> wide_;  // a group of 16-bit gradients as floats
   // Of the block's messages, by iteration and group, so that the host need not look in between.
   std::unique_ptr<Buffer> facts_;
   std::vector<MessageFacts> counted_;  // their copy on the host

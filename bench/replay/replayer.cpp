@@ -13,43 +13,43 @@
 namespace mergewise {
 namespace {
 
-constexpr Bytes kElementBytes = 4;
-
-std::vector<std::size_t> element_offsets(const std::vector<Bytes>& tensor_bytes) {
+std::vector<std::size_t> element_offsets(const std::vector<Bytes>& tensor_bytes, DType dtype) {
   std::vector<std::size_t> offsets{0};
   offsets.reserve(tensor_bytes.size() + 1);
   for (const Bytes bytes : tensor_bytes) {
-    MERGEWISE_CHECK(bytes >= 0 && bytes % kElementBytes == 0, "gradients are whole fp32 elements");
-    offsets.push_back(offsets.back() + static_cast<std::size_t>(bytes / kElementBytes));
+    MERGEWISE_CHECK(bytes >= 0 && bytes % size_of(dtype) == 0, "gradients are whole elements");
+    offsets.push_back(offsets.back() + static_cast<std::size_t>(bytes / size_of(dtype)));
   }
   return offsets;
 }
 
 }  // namespace
 
-void enqueue(Collective collective, Communicator& communicator, float* data, std::size_t count,
-             Stream& stream) {
+void enqueue(Collective collective, Communicator& communicator, std::byte* data, std::size_t count,
+             DType dtype, Stream& stream) {
   switch (collective) {
     case Collective::kAllReduce:
-      return communicator.all_reduce(data, count, stream);
+      return communicator.all_reduce(data, count, dtype, stream);
     case Collective::kReduceScatter:
-      return communicator.reduce_scatter(data, count, stream);
+      return communicator.reduce_scatter(data, count, dtype, stream);
     case Collective::kAllGather:
-      return communicator.all_gather(data, count, stream);
+      return communicator.all_gather(data, count, dtype, stream);
   }
 }
 
 Replayer::Replayer(Device& device, Communicator& communicator, Compute& compute,
                    const std::vector<Bytes>& tensor_bytes, Buffers buffers, GroupHook on_group,
-                   Iteration iteration, Compression compression)
+                   Iteration iteration, Compression compression, DType dtype)
     : device_(device),
       communicator_(communicator),
       compute_(compute),
       buffers_(buffers),
+      dtype_(dtype),
       on_group_(std::move(on_group)),
       iteration_(std::move(iteration)),
-      offsets_(element_offsets(tensor_bytes)),
-      floats_(device),
+      offsets_(element_offsets(tensor_bytes, dtype)),
+      floats_(device, dtype),
+      memory_floats_(device),
       start_(device.create_event()),
       captured_backward_start_(device.create_event(EventUse::kHold)),
       compute_stream_(device.create_stream(StreamRole::kCompute)),
@@ -61,27 +61,25 @@ Replayer::Replayer(Device& device, Communicator& communicator, Compute& compute,
   for (const std::size_t step : iteration_.forward_step) {
     MERGEWISE_CHECK(step < compute.forward_steps(), "a tensor is used by a step that is not there");
   }
-  const Bytes bytes = static_cast<Bytes>(offsets_.back()) * kElementBytes;
+  const Bytes bytes = bytes_of(offsets_.back());
   gradient_buffer_ = communicator.allocate(device, bytes);
   if (buffers_ == Buffers::kCopy) merge_buffer_ = communicator.allocate(device, bytes);
   if (compression.compressor == nullptr) return;
   mean_buffer_ = device.allocate(bytes);
-  compressor_ =
-      std::make_unique<GroupCompressor>(device, communicator, std::move(compression), offsets_);
+  compressor_ = std::make_unique<GroupCompressor>(device, communicator, std::move(compression),
+                                                  offsets_, dtype);
   reset_gradients();
 }
 
 Replayer::~Replayer() = default;
 
-float* Replayer::gradients() { return reinterpret_cast<float*>(gradient_buffer_->data()); }
+std::byte* Replayer::gradients() { return gradient_buffer_->data(); }
 
-float* Replayer::send_buffer() {
-  return buffers_ == Buffers::kCopy ? reinterpret_cast<float*>(merge_buffer_->data()) : gradients();
+std::byte* Replayer::send_buffer() {
+  return buffers_ == Buffers::kCopy ? merge_buffer_->data() : gradients();
 }
 
-float* Replayer::results() {
-  return mean_buffer_ ? reinterpret_cast<float*>(mean_buffer_->data()) : gradients();
-}
+std::byte* Replayer::results() { return mean_buffer_ ? mean_buffer_->data() : gradients(); }
 
 std::span<float> Replayer::memory() {
   return compressor_ ? compressor_->memory() : std::span<float>();
@@ -122,20 +120,20 @@ PreparedPlan Replayer::prepare_compute_alone() const {
 
 void Replayer::copy_tensors(const PreparedPlan::PreparedGroup& group, Buffer& from, Buffer& to) {
   for (std::size_t tensor = group.planned.begin; tensor < group.planned.end; ++tensor) {
-    const Bytes offset = static_cast<Bytes>(offsets_[tensor]) * kElementBytes;
-    const Bytes size = static_cast<Bytes>(offsets_[tensor + 1]) * kElementBytes - offset;
+    const Bytes offset = bytes_of(offsets_[tensor]);
+    const Bytes size = bytes_of(offsets_[tensor + 1]) - offset;
     if (size > 0) device_.copy(*compute_stream_, from.data() + offset, to.data() + offset, size);
   }
 }
 
 // Until the range ends, the stream works on this group.
 Range Replayer::show(Stream& stream, const Pass& pass, RangeKind kind, std::size_t group) {
-  const Bytes bytes = static_cast<Bytes>(pass.plan.groups[group].count) * kElementBytes;
+  const Bytes bytes = bytes_of(pass.plan.groups[group].count);
   return ranges_.open(stream, {kind, pass.plan.strategy, group, bytes});
 }
 
 void Replayer::enqueue_backward(const Pass& pass, std::size_t tensor) {
-  const Bytes bytes = static_cast<Bytes>(offsets_[tensor + 1] - offsets_[tensor]) * kElementBytes;
+  const Bytes bytes = bytes_of(offsets_[tensor + 1] - offsets_[tensor]);
   const Range range =
       ranges_.open(*compute_stream_, {RangeKind::kLayer, pass.plan.strategy, tensor, bytes});
   compute_.backward(*compute_stream_, tensor);
@@ -219,13 +217,13 @@ void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
   } else if (buffers_ == Buffers::kApart) {
     communicator_.group_begin();
     for (std::size_t tensor = group.planned.begin; tensor < group.planned.end; ++tensor) {
-      enqueue(group.planned.collective, communicator_, gradients() + offsets_[tensor],
-              offsets_[tensor + 1] - offsets_[tensor], communication);
+      enqueue(group.planned.collective, communicator_, gradients() + bytes_of(offsets_[tensor]),
+              offsets_[tensor + 1] - offsets_[tensor], dtype_, communication);
     }
     communicator_.group_end();
   } else {
-    enqueue(group.planned.collective, communicator_, send_buffer() + group.offset, group.count,
-            communication);
+    enqueue(group.planned.collective, communicator_, send_buffer() + bytes_of(group.offset),
+            group.count, dtype_, communication);
   }
   close(pass, Activity::kTransfer, index);
   communication.record(*group.done);

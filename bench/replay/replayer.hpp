@@ -23,10 +23,10 @@
 
 namespace mergewise {
 
-/// Enqueues the collective, as Communicator has it: in place on `count` floats, of an all-gather
+/// Enqueues the collective, as Communicator has it: in place on `count` elements, of an all-gather
 /// those of all ranks.
-void enqueue(Collective collective, Communicator& communicator, float* data, std::size_t count,
-             Stream& stream);
+void enqueue(Collective collective, Communicator& communicator, std::byte* data, std::size_t count,
+             DType dtype, Stream& stream);
 
 /// Where a group's gradients lie when they are sent.
 enum class Buffers {
@@ -81,12 +81,12 @@ class Replayer {
   /// next. May be empty.
   using GroupHook = std::function<void(Stream& communication, std::int64_t group)>;
 
-  /// `tensor_bytes` in ready order, fp32 (multiples of 4). The references must outlive this object.
+  /// `tensor_bytes` in ready order, whole elements of `dtype`. The references outlive this object.
   /// With a compressor, a group is compressed behind its packing and decompressed before its
   /// unpacking; what ranks keep of their gradients stays from plan to plan until one is verified.
   Replayer(Device& device, Communicator& communicator, Compute& compute,
            const std::vector<Bytes>& tensor_bytes, Buffers buffers, GroupHook on_group,
-           Iteration iteration = {}, Compression compression = {});
+           Iteration iteration = {}, Compression compression = {}, DType dtype = DType::kFloat32);
   ~Replayer();
   Replayer(const Replayer&) = delete;
   Replayer& operator=(const Replayer&) = delete;
@@ -139,14 +139,14 @@ class Replayer {
 
   /// Elements of all gradients.
   [[nodiscard]] std::size_t elements() const { return offsets_.back(); }
-  [[nodiscard]] float* gradients();
+  [[nodiscard]] std::byte* gradients();
   /// Where an iteration leaves what the optimizer would take: with a compressor the means, which
   /// are not written over the gradients; else the sums, which are.
-  [[nodiscard]] float* results();
+  [[nodiscard]] std::byte* results();
   /// What this rank's compressor keeps, as GroupCompressor::memory(); empty without one.
   [[nodiscard]] std::span<float> memory();
   /// Where the collectives read and write: the gradients, or with kCopy the merge buffer.
-  [[nodiscard]] float* send_buffer();
+  [[nodiscard]] std::byte* send_buffer();
 
  private:
   // An iteration that is being enqueued.
@@ -176,13 +176,18 @@ class Replayer {
   void fill_known_gradients(const PreparedPlan& plan);
   void check_sums(const PreparedPlan& plan);
   void check_means(const PreparedPlan& plan, std::uint32_t iteration);
-  void compare(const PreparedPlan& plan, std::size_t group, const char* what, const float* found,
-               std::span<const float> expected, float tolerance, std::size_t floats);
+  void compare(const PreparedPlan& plan, std::size_t group, const char* what, DeviceFloats& reader,
+               const void* found, std::span<const float> expected, float tolerance,
+               std::size_t floats);
+  [[nodiscard]] Bytes bytes_of(std::size_t count) const {
+    return static_cast<Bytes>(count) * size_of(dtype_);
+  }
 
   Device& device_;
   Communicator& communicator_;
   Compute& compute_;
   Buffers buffers_;
+  DType dtype_;
   GroupHook on_group_;
   Iteration iteration_;
   Ranges ranges_;
@@ -193,7 +198,8 @@ class Replayer {
   // one before had left of them.
   std::unique_ptr<Buffer> mean_buffer_;
   std::unique_ptr<GroupCompressor> compressor_;
-  DeviceFloats floats_;
+  DeviceFloats floats_;         // of gradients and results
+  DeviceFloats memory_floats_;  // of what a compressor keeps, which is always fp32
   // Before the streams, which run what is queued, records too, when they are destroyed.
   std::unique_ptr<Event> start_;
   std::unique_ptr<Event> captured_backward_start_;  // of all graphs, which run one after the other

@@ -3,7 +3,7 @@ mergewise_test(unit_replay
   SOURCES
     account_test.cpp calibrate_compressor_test.cpp calibrate_test.cpp
     compressed_replay_test.cpp compute_load_test.cpp contest_test.cpp far_device_test.cpp gradients_test.cpp
-    lockstep_test.cpp race_test.cpp replayer_test.cpp spans_test.cpp
+    half_gradients_test.cpp lockstep_test.cpp race_test.cpp replayer_test.cpp spans_test.cpp
   DEPENDS allocation_counter mergewise::replay
   LABELS unit)
 add_subdirectory(cuda)

@@ -143,6 +143,26 @@ TEST(Calibrate, OddSizesAreMeasuredOffAnyAlignment) {
   for (const std::size_t bytes : {48U, 64U, 4096U}) EXPECT_EQ(communicator.off[bytes], 0U);
 }
 
+TEST(Calibrate, ASizeIsSoManyBytesOfTheGradientsType) {
+  class Asked : public PretendedRanks {
+   public:
+    Asked() : PretendedRanks(2, nullptr, {}) {}
+    void all_reduce(std::byte*, std::size_t count, DType dtype, Stream&) override {
+      calls.emplace(count, dtype);
+    }
+    std::set<std::pair<std::size_t, DType>> calls;
+  };
+  const auto control = alone();
+  const auto device = make_host_device();
+  Asked communicator;
+  CalibrationSettings settings = quick({6, 64});
+  settings.dtype = DType::kBfloat16;
+  (void)calibrate_collective(*control, device.get(), &communicator, Collective::kAllReduce,
+                             settings);
+  EXPECT_THAT(communicator.calls, ElementsAre(testing::Pair(3U, DType::kBfloat16),
+                                              testing::Pair(32U, DType::kBfloat16)));
+}
+
 TEST(Calibrate, MeasuresEveryVariantThatIsAskedFor) {
   CalibrationSettings settings = quick({8, 64});
   settings.variants = {CostVariant::kIsolated, CostVariant::kBackToBack,

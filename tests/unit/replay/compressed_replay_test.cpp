@@ -39,9 +39,10 @@ const std::vector<std::vector<std::size_t>> kPlans{{1, 2, 3, 4, 5, 6, 7}, {7}, {
 
 std::size_t elements() { return std::accumulate(kTensors.begin(), kTensors.end(), std::size_t{0}); }
 
-std::vector<Bytes> tensor_bytes() {
+std::vector<Bytes> tensor_bytes(DType dtype = DType::kFloat32) {
   std::vector<Bytes> bytes;
-  for (const std::size_t count : kTensors) bytes.push_back(static_cast<Bytes>(count * 4));
+  for (const std::size_t count : kTensors)
+    bytes.push_back(static_cast<Bytes>(count) * size_of(dtype));
   return bytes;
 }
 
@@ -91,13 +92,14 @@ std::vector<Case> cases() {
 /// A rank's replayer with all it needs.
 struct CompressedRig {
   CompressedRig(Meeting& meeting, int rank, const CompressorSpec& spec,
-                Buffers buffers = Buffers::kSlice, std::unique_ptr<Device> on = make_host_device())
+                Buffers buffers = Buffers::kSlice, std::unique_ptr<Device> on = make_host_device(),
+                DType dtype = DType::kFloat32)
       : device(std::move(on)),
         communicator(meeting, rank),
         compressor(make_host_stream_compressor(spec)) {
-    replayer = std::make_unique<Replayer>(*device, communicator, compute, tensor_bytes(), buffers,
-                                          Replayer::GroupHook(), Iteration{},
-                                          Compression{compressor.get(), kVectors});
+    replayer = std::make_unique<Replayer>(*device, communicator, compute, tensor_bytes(dtype),
+                                          buffers, Replayer::GroupHook(), Iteration{},
+                                          Compression{compressor.get(), kVectors}, dtype);
   }
   [[nodiscard]] PreparedPlan prepare(const std::vector<std::size_t>& ends) const {
     return replayer->prepare(plan_for(compressor->format(), ends));
@@ -142,6 +144,22 @@ TEST_P(CompressedReplay, EveryMergingGivesWhatTheReferenceSays) {
       }
     });
   }
+}
+
+TEST_P(CompressedReplay, GradientsOf16BitsGiveTheRoundedMeanOfTheReference) {
+  if (GetParam().spec.id == "fp16" || GetParam().spec.id == "bf16") return;  // no run has these
+  on_ranks(3, [](Meeting& meeting, int rank) {
+    for (const DType dtype : {DType::kFloat16, DType::kBfloat16}) {
+      for (const Buffers buffers : {Buffers::kSlice, Buffers::kCopy}) {
+        const CompressedRig rig(meeting, rank, GetParam().spec, buffers,
+                                std::make_unique<FarDevice>(), dtype);
+        for (const auto& ends : kPlans) {
+          auto plan = rig.prepare(ends);
+          EXPECT_NO_THROW(rig.replayer->verify(plan));
+        }
+      }
+    }
+  });
 }
 
 TEST_P(CompressedReplay, WhatArrivesGarbledIsFoundAndTheCompressorNamed) {
@@ -274,14 +292,15 @@ TEST_P(ResidualReplay, WhatWasNotSentStaysWhenThePlanChanges) {
       std::vector<Stamp> stamps;
       for (int i = 0; i < kIterations; ++i) {
         rig.replayer->run(plan, 1, stamps);
-        for (std::size_t e = 0; e < sent.size(); ++e) sent[e] += rig.replayer->results()[e];
+        for (std::size_t e = 0; e < sent.size(); ++e)
+          sent[e] += as_floats(rig.replayer->results())[e];
       }
     }
     const std::scoped_lock lock(mutex);
     for (std::size_t e = 0; e < sums.size(); ++e) {
       sums[e] += sent[e] / kRanks + rig.replayer->memory()[e] / kRanks;
-      expected[e] +=
-          static_cast<double>(kPlans.size()) * kIterations * rig.replayer->gradients()[e] / kRanks;
+      expected[e] += static_cast<double>(kPlans.size()) * kIterations *
+                     as_floats(rig.replayer->gradients())[e] / kRanks;
     }
   });
   // Gradients are about 0.01; bf16 keeps 8 bits of a mean that is summed in it.
@@ -351,11 +370,12 @@ TEST(CompressedReplays, GradientsStayAndMeansGoToAPlaceOfTheirOwn) {
     Meeting meeting(1);
     const CompressedRig rig(meeting, 0, kHalves, buffers);
     auto plan = rig.prepare(kPlans[0]);
-    std::fill_n(rig.replayer->gradients(), elements(), 0.1F);
+    std::fill_n(as_floats(rig.replayer->gradients()), elements(), 0.1F);
     std::vector<Stamp> stamps;
     rig.replayer->run(plan, 2, stamps);
-    EXPECT_EQ(rig.replayer->gradients()[elements() - 1], 0.1F);
-    EXPECT_EQ(rig.replayer->results()[elements() - 1], 0.0999755859375F) << "the nearest half";
+    EXPECT_EQ(as_floats(rig.replayer->gradients())[elements() - 1], 0.1F);
+    EXPECT_EQ(as_floats(rig.replayer->results())[elements() - 1], 0.0999755859375F)
+        << "the nearest half";
   }
 }
 
@@ -365,9 +385,9 @@ TEST(CompressedReplays, CountWhatWasSentAndWhatWasNoNumber) {
   auto plan = rig.prepare({3, 7});
   rig.replayer->verify(plan);
   EXPECT_EQ(plan.messages->totals.iterations, 0) << "verifying does not count";
-  rig.replayer->gradients()[3] = std::numeric_limits<float>::quiet_NaN();
-  rig.replayer->gradients()[4] = std::numeric_limits<float>::infinity();
-  rig.replayer->gradients()[5] = -std::numeric_limits<float>::infinity();
+  as_floats(rig.replayer->gradients())[3] = std::numeric_limits<float>::quiet_NaN();
+  as_floats(rig.replayer->gradients())[4] = std::numeric_limits<float>::infinity();
+  as_floats(rig.replayer->gradients())[5] = -std::numeric_limits<float>::infinity();
   std::vector<Stamp> stamps;
   rig.replayer->run(plan, 5, stamps);
   const MessageTotals& totals = plan.messages->totals;

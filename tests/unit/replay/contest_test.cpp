@@ -18,7 +18,7 @@ struct ContestRig {
   ContestRig() {
     replayer = std::make_unique<Replayer>(*device, communicator, compute, std::vector<Bytes>{8, 4},
                                           Buffers::kSlice, Replayer::GroupHook());
-    communicator.gradients = replayer->send_buffer();
+    communicator.gradients = as_floats(replayer->send_buffer());
     contestants = {{"a", plan_from_ends("a", {2}), 1},
                    {"b", plan_from_ends("b", {1, 2}), 2},
                    {"c", plan_from_ends("c", {2}), 3}};

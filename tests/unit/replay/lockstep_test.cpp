@@ -23,7 +23,7 @@ Pace pace_of(int rank) { return rank == 0 ? Pace{5, 1, 0} : Pace{5 + rank, 0, 1}
 
 // Two tensors on a rank whose collectives wait for nobody: ranks that differ are seen, not hung.
 struct Rank {
-  Rank() { communicator.gradients = replayer.send_buffer(); }
+  Rank() { communicator.gradients = as_floats(replayer.send_buffer()); }
   std::unique_ptr<Device> device = make_host_device();
   LoggingCompute compute{nullptr};
   PretendedRanks communicator{2, nullptr, {2, 1}};

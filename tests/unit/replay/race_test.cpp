@@ -22,7 +22,7 @@ struct Track {
     replayer =
         std::make_unique<Replayer>(*device, communicator, compute, std::vector<Bytes>{8, 4, 4},
                                    Buffers::kSlice, Replayer::GroupHook());
-    communicator.gradients = replayer->send_buffer();
+    communicator.gradients = as_floats(replayer->send_buffer());
     settings.pace.block = 2;
   }
   Race make() {

@@ -113,7 +113,7 @@ TEST_P(ReplayerBuffers, EveryMergingGivesTheExactSums) {
   const std::vector<std::vector<std::size_t>> plans{{5}, {1, 2, 3, 4, 5}, {2, 5}, {3, 4, 5}};
   for (const auto& ends : plans) {
     auto plan = rig.replayer->prepare(plan_from_ends("test", ends));
-    rig.communicator.gradients = rig.replayer->send_buffer();
+    rig.communicator.gradients = as_floats(rig.replayer->send_buffer());
     EXPECT_NO_THROW(rig.replayer->verify(plan));
   }
   for (const bool prefetch_all : {false, true}) {
@@ -124,7 +124,7 @@ TEST_P(ReplayerBuffers, EveryMergingGivesTheExactSums) {
 
 TEST_P(ReplayerBuffers, ALostElementIsNamed) {
   Rig rig(GetParam());
-  rig.communicator.gradients = rig.replayer->send_buffer();
+  rig.communicator.gradients = as_floats(rig.replayer->send_buffer());
   rig.communicator.loses_last = true;
   auto plan = rig.replayer->prepare(plan_from_ends("broken", {2, 5}));
   try {
