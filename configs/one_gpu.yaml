@@ -9,7 +9,7 @@ strategies: [wfbp, single, ddp, mg_wfbp, optimal]
 device: cuda
 collective: nccl
 
-# precision of the matrix products: fp32, tf32 or bf16. Gradients stay fp32; `compressors: [bf16]` sends them as bf16.
+# precision of the matrix products: fp32, tf32 or bf16. The type of the gradients is another key, `grad_dtype`.
 # priority of their stream: normal, or high as communication's.
 compute: {mode: gemm, precision: tf32, priority: normal}
 

@@ -110,6 +110,15 @@ void note_idle_device(const PassSeries& series, std::vector<std::string>& notes)
 
 }  // namespace
 
+DType grad_dtype_of(const TraceEvents& events, const TracePass& pass) {
+  std::set<std::string> types;
+  for (const TraceOp* gradient : pass.gradients) types.insert(events.names[gradient->type]);
+  types.erase("");
+  if (types.size() != 1) return DType::kFloat32;
+  if (types.contains("c10::BFloat16")) return DType::kBfloat16;
+  return types.contains("c10::Half") ? DType::kFloat16 : DType::kFloat32;
+}
+
 void note_recording(const TraceEvents& events, const TracePass& pass,
                     std::vector<std::string>& notes) {
   note_wrappers(events, pass, notes);
@@ -128,7 +137,7 @@ void note_recording(const TraceEvents& events, const TracePass& pass,
     const std::string& type = events.names[gradient->type];
     if (!type.empty() && type != "float") others.insert(type);
   }
-  if (!others.empty()) {
+  if (!others.empty() && grad_dtype_of(events, pass) == DType::kFloat32) {
     notes.push_back(fmt::format("gradients of type {} are replayed as fp32, 4 bytes an element",
                                 fmt::join(others, ", ")));
   }

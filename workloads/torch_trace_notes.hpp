@@ -2,12 +2,16 @@
 // Private to workloads: what a user should know before trusting a trace's model.
 #pragma once
 
+#include "bench/core/dtype.hpp"
 #include "workloads/torch_trace_passes.hpp"
 
 #include <string>
 #include <vector>
 
 namespace mergewise::detail {
+
+/// That of all gradients of the pass where they have one of 16 bits; else fp32.
+[[nodiscard]] DType grad_dtype_of(const TraceEvents& events, const TracePass& pass);
 
 /// About the file, the model's wrappers, communication and types.
 void note_recording(const TraceEvents& events, const TracePass& pass,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads a user's own model: a list of tensors with backward times.
 #include "bench/config/file_kind.hpp"
+#include "bench/config/grad_dtype.hpp"
 #include "bench/config/node.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
@@ -27,7 +28,7 @@ std::string layer_of(const std::string& tensor) {
   return dot == std::string::npos || dot == 0 ? tensor : tensor.substr(0, dot);
 }
 
-WorkloadTensor tensor_from(const Node& node) {
+WorkloadTensor tensor_from(const Node& node, DType dtype) {
   node.allow_keys({"name", "shape", "bytes", "backward_ns", "backward_us", "backward_ms",
                    "forward_ns", "forward_us", "forward_ms", "layer", "registered"});
   WorkloadTensor tensor;
@@ -39,17 +40,18 @@ WorkloadTensor tensor_from(const Node& node) {
   if (shape.has_value() == bytes.has_value()) {
     node.fail("tensor '" + tensor.name + "' needs either shape or bytes, expected exactly one");
   }
+  const Bytes element = size_of(dtype);
   if (shape) {
     tensor.shape = detail::shape_from(*shape);
   } else {
-    const Bytes size = bytes->as_integer(0, 4 * detail::kMaxElements);
-    if (size % 4 != 0) {
-      bytes->fail("'" + bytes->text() +
-                  "' bytes are no multiple of 4, expected whole fp32 elements");
+    const Bytes size = bytes->as_integer(0, element * detail::kMaxElements);
+    if (size % element != 0) {
+      bytes->fail(fmt::format("'{}' bytes are no multiple of {}, expected whole {} elements",
+                              bytes->text(), element, name_of(dtype)));
     }
-    tensor.shape = {size / 4};
+    tensor.shape = {size / element};
   }
-  tensor.bytes = 4 * TensorSpec{tensor.name, tensor.shape}.elements();
+  tensor.bytes = element * TensorSpec{tensor.name, tensor.shape}.elements();
   tensor.backward_ns = detail::time_from(node, "backward");
   if (const auto place = node.find("registered")) tensor.registered = place->as_integer(0);
   return tensor;
@@ -113,7 +115,7 @@ TimesKind times_kind_from(const Node& node) {
 void read_head(const Node& root, const std::filesystem::path& file, Workload& workload) {
   refuse_other_kind(root, "model");
   root.allow_keys({"schema", "name", "batch", "times", "source", "forward_ns", "forward_us",
-                   "forward_ms", "tensors", "input_shape", "layers"});
+                   "forward_ms", "tensors", "input_shape", "layers", "grad_dtype"});
   const Node schema = root.at("schema");
   if (schema.as_string() != kSchema) {
     schema.fail("'" + schema.as_string() + "' is no known schema, expected " + kSchema);
@@ -125,6 +127,7 @@ void read_head(const Node& root, const std::filesystem::path& file, Workload& wo
   if (const auto times = root.find("times")) {
     workload.times = times_kind_from(*times);
   }
+  if (const auto dtype = root.find("grad_dtype")) workload.grad_dtype = read_grad_dtype(*dtype);
   const auto source = root.find("source");
   workload.times_from = source ? detail::name_from(*source) : "file " + file.string();
 }
@@ -133,7 +136,7 @@ void read_tensors(const std::vector<Node>& nodes, Workload& workload) {
   std::map<std::string, std::string> seen;  // name -> where
   Bytes total = 0;
   for (const Node& node : nodes) {
-    WorkloadTensor tensor = tensor_from(node);
+    WorkloadTensor tensor = tensor_from(node, workload.grad_dtype);
     const auto [earlier, is_new] = seen.emplace(tensor.name, node.where());
     if (!is_new) {
       node.at("name").fail("'" + tensor.name + "' is a tensor already (" + earlier->second +

@@ -79,6 +79,13 @@ const char* name_of(TimesKind kind) {
   return "given";
 }
 
+void set_grad_dtype(Workload& workload, DType dtype) {
+  for (WorkloadTensor& tensor : workload.tensors) {
+    tensor.bytes = tensor.bytes / size_of(workload.grad_dtype) * size_of(dtype);
+  }
+  workload.grad_dtype = dtype;
+}
+
 Nanoseconds Workload::backward_ns() const {
   Nanoseconds sum = 0;
   for (const WorkloadTensor& tensor : tensors) {

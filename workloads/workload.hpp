@@ -2,6 +2,7 @@
 // A workload: a network with a batch size and layer times, ready to be planned and replayed.
 #pragma once
 
+#include "bench/core/dtype.hpp"
 #include "bench/core/units.hpp"
 #include "workloads/layer_work.hpp"
 #include "workloads/model.hpp"
@@ -57,7 +58,7 @@ struct Accelerator {
                                            const std::filesystem::path& folder);
 [[nodiscard]] std::vector<std::string> accelerator_ids(const std::filesystem::path& folder);
 
-/// A gradient tensor of a workload; fp32.
+/// A gradient tensor of a workload; its bytes are of the workload's `grad_dtype`.
 struct WorkloadTensor {
   std::string name;
   std::string layer;
@@ -91,8 +92,12 @@ struct Workload {
   /// ... and for each tensor, in ready order, the layers whose backward work ends with it ready, in
   /// backward order.
   std::vector<std::vector<std::size_t>> backward_layers;
+  DType grad_dtype = DType::kFloat32;             ///< the layers' real work does not depend on it
   [[nodiscard]] Nanoseconds backward_ns() const;  ///< of the whole backward pass
 };
+
+/// The same gradients as elements of this type: bytes change, times do not.
+void set_grad_dtype(Workload& workload, DType dtype);
 
 /// Layer times by a roofline: time = overhead + max(flops / achieved flops, bytes / achieved
 /// bandwidth), each as its kind of layer achieves, all multiplied by one factor where a training of
@@ -121,7 +126,7 @@ struct UserModel {
 
 /// A user's own model: YAML (or JSON) with the keys
 ///   schema: mergewise/model/1, name, batch (1), times (measured | modelled), source (a text: who
-///   measured what), forward_ns | forward_us | forward_ms,
+///   measured what), forward_ns | forward_us | forward_ms, grad_dtype (fp32),
 ///   tensors, in ready order: [{name, shape | bytes, backward_ns | _us | _ms, forward_ns | ..,
 ///     layer}]; without `layer` the name up to its last dot. Without forward times of the tensors,
 ///     which all or none must have, the whole is divided among them as the backward time is.

@@ -63,12 +63,12 @@ Bytes parse_bytes(const std::string& text) {
 std::optional<Workload> load_network(const ModelOptions& network) {
   const auto config = workload_of(network);
   if (!config) return std::nullopt;
-  return load_workload(*config, network.accelerator.empty() ? "v100" : network.accelerator)
-      .workload;
+  const std::string accelerator = network.accelerator.empty() ? "v100" : network.accelerator;
+  return load_workload(*config, accelerator, network.grad_dtype).workload;
 }
 
 // A profile has one cost for each id.
-std::vector<ChoiceConfig> compressors_of(const std::vector<std::string>& texts) {
+std::vector<ChoiceConfig> compressors_of(const std::vector<std::string>& texts, DType dtype) {
   std::vector<ChoiceConfig> compressors = parse_compressors(texts);
   std::set<std::string> ids;
   for (const ChoiceConfig& compressor : compressors) {
@@ -81,7 +81,7 @@ std::vector<ChoiceConfig> compressors_of(const std::vector<std::string>& texts) 
                     "given with several options; calibrate them into profiles of their own",
                     compressor.id));
   }
-  return compressors;
+  return compressors_for(dtype, compressors, names_all(texts), "--compressor");
 }
 
 CalibrationRequest request_of(const CalibrateArguments& arguments) {
@@ -97,7 +97,9 @@ CalibrationRequest request_of(const CalibrateArguments& arguments) {
   for (const std::string& name : arguments.variants) {
     request.variants.push_back(cost_variant_from(name));
   }
-  request.compressors = compressors_of(arguments.compressors);
+  request.grad_dtype = arguments.network.grad_dtype.value_or(DType::kFloat32);
+  if (request.workload) request.grad_dtype = request.workload->grad_dtype;
+  request.compressors = compressors_of(arguments.compressors, request.grad_dtype);
   request.device = arguments.device;
   request.link = parse_link(arguments.link);
   request.largest = parse_bytes(arguments.largest);

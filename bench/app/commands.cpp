@@ -52,9 +52,9 @@ ExitCode run_action(const Action& action) {
 
 // Words count in any case. CLI11 reads integers as C does, where a padded 032 is octal.
 void read_as_typed(CLI::App& command) {
-  const std::set<std::string> words{"KIND",       "paper",     "--format",
-                                    "--device",   "--buffers", "--collectives",
-                                    "--variants", "--nvtx",    "--export"};
+  const std::set<std::string> words{"KIND",      "paper",         "--format",   "--device",
+                                    "--buffers", "--collectives", "--variants", "--nvtx",
+                                    "--export",  "--grad-dtype"};
   for (CLI::Option* option : command.get_options()) {
     if (words.contains(option->get_name()))
       option->transform([](const std::string& word) { return as_id(word); });

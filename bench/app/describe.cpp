@@ -105,9 +105,11 @@ std::string describe_table(const UserModel& user_model) {
     text += fmt::format("input {}, {} layers, {:.3f} GMAC, ", shape_text(model.input_shape),
                         model.layers.size(), static_cast<double>(model.total_macs()) / 1e9);
   }
-  text +=
-      fmt::format("{} tensors, {} parameters ({})\n", model.tensors.size(),
-                  model.total_parameters(), human_bytes(kFloatBytes * model.total_parameters()));
+  const DType dtype = workload.grad_dtype;
+  std::string size = human_bytes(size_of(dtype) * model.total_parameters());
+  if (dtype != DType::kFloat32) size += fmt::format(" of {} gradients", name_of(dtype));
+  text += fmt::format("{} tensors, {} parameters ({})\n", model.tensors.size(),
+                      model.total_parameters(), size);
   text += model.layers.empty()
               ? "Tensors are in the order in which their gradients become ready.\n\n"
               : "Shapes, MACs and bytes are those of one sample; convolutions and linear layers "
@@ -139,6 +141,7 @@ std::string describe_json(const UserModel& user_model) {
   const nlohmann::json document = {{"name", model.name},
                                    {"input_shape", model.input_shape},
                                    {"batch", workload.batch},
+                                   {"grad_dtype", name_of(workload.grad_dtype)},
                                    {"times", name_of(workload.times)},
                                    {"times_from", workload.times_from},
                                    {"forward_ns", workload.forward_ns},

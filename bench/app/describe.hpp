@@ -12,7 +12,7 @@ namespace mergewise {
 /// its tensors with their times.
 [[nodiscard]] std::string describe_table(const UserModel& user_model);
 
-/// For programs: {name, input_shape, batch, times, times_from, forward_ns, backward_ns,
+/// For programs: {name, input_shape, batch, grad_dtype, times, times_from, forward_ns, backward_ns,
 /// total_parameters, total_macs, total_activation_bytes, tensors (definition order), ready_order,
 /// layers (forward order)}. Shapes, MACs and bytes are those of one sample, times those of the
 /// batch.

@@ -3,6 +3,7 @@
 #include "bench/app/commands.hpp"
 #include "bench/app/describe.hpp"
 #include "bench/app/measure_layers.hpp"
+#include "bench/app/model_options.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/data_folder.hpp"
@@ -24,6 +25,7 @@ struct DescribeArguments {
   std::string accelerator = "v100";
   std::string format = "table";
   bool measure = false;
+  std::optional<DType> grad_dtype;
 };
 
 bool is_file(const std::string& model) {
@@ -43,7 +45,8 @@ UserModel load(const DescribeArguments& arguments) {
 }
 
 ExitCode describe(const DescribeArguments& arguments) {
-  const UserModel user_model = load(arguments);
+  UserModel user_model = load(arguments);
+  if (arguments.grad_dtype) set_grad_dtype(user_model.workload, *arguments.grad_dtype);
   if (arguments.measure) {
     print_layer_measurement(user_model.workload, arguments.format);
   } else if (arguments.format == "json") {
@@ -92,6 +95,7 @@ void add_describe_command(CLI::App& app, Action& action) {
                    "How to print: table, json, or yaml (a model file that configs can name)")
       ->check(CLI::IsMember({"table", "json", "yaml"}))
       ->capture_default_str();
+  add_grad_dtype_option(*command, arguments->grad_dtype);
   command->add_flag("--measure", arguments->measure,
                     "Run each layer's real work here, and show what it reaches of this machine's "
                     "rates for matrix products and copies");

@@ -2,6 +2,7 @@
 #include "bench/app/model_options.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "workloads/model.hpp"
@@ -13,6 +14,13 @@
 
 namespace mergewise {
 
+void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype) {
+  const auto set = [&dtype](const std::string& name) { dtype = grad_dtypes().at(name); };
+  command
+      .add_option_function<std::string>("--grad-dtype", set, "Of gradients; beats what files say")
+      ->check(CLI::IsMember(grad_dtypes()));
+}
+
 void add_model_options(CLI::App& command, ModelOptions& arguments, const std::string& model_is,
                        const std::string& accelerator_does) {
   auto* model = command.add_option("--model", arguments.model, model_is);
@@ -22,6 +30,7 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, const std::st
                                   "A model file instead: it says its batch itself");
   auto* accelerator = command.add_option("--accelerator", arguments.accelerator, accelerator_does);
   file->excludes(model)->excludes(batch)->excludes(accelerator);
+  add_grad_dtype_option(command, arguments.grad_dtype);
 }
 
 std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {

@@ -73,7 +73,9 @@ RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds 
 
 // Its real work is done where it can be and nobody asked for an accelerator's times.
 LoadedWorkload load_network(RunConfig& config, const RecommendArguments& arguments) {
-  LoadedWorkload loaded = load_workload(config.workloads.front(), config.compute.accelerator);
+  LoadedWorkload loaded = load_workload(config.workloads.front(), config.compute.accelerator,
+                                        arguments.network.grad_dtype);
+  config.grad_dtype = loaded.workload.grad_dtype;
   if (arguments.network.accelerator.empty() && !loaded.workload.layers.empty()) {
     config.compute.mode = "gemm";
   }

@@ -4,6 +4,7 @@
 #include "bench/app/compressor_option.hpp"
 #include "bench/app/launcher.hpp"
 #include "bench/app/launches.hpp"
+#include "bench/app/model_options.hpp"
 #include "bench/app/rank_options.hpp"
 #include "bench/app/report_option.hpp"
 #include "bench/backend/backend.hpp"
@@ -33,6 +34,7 @@ struct RunArguments {
   RankArguments rank;
   int launches = 1;
   std::string budget;
+  std::optional<DType> grad_dtype;
   std::string nvtx;
   std::string format = "table";
   bool report = true;
@@ -48,6 +50,7 @@ RunConfig config_with(const RunArguments& arguments, const Node& root,
   RunConfig config = run_config_from(root, file, vocabulary());
   if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
   if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
+  if (arguments.grad_dtype) config.grad_dtype = *arguments.grad_dtype;
   if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
   (void)range_level(config.nvtx);  // throws here, before any rank is started
   return config;
@@ -85,8 +88,10 @@ ExitCode run(const RunArguments& arguments) {
   // no rank waits for another.
   check_back_end(config);
   if (speaks) print_notes(accelerator_notes(config.compute.accelerator));
-  const auto workloads =
-      load_workloads(config, !arguments.compressors.empty() || root.find("compressors"));
+  const Named named{!arguments.compressors.empty() || root.find("compressors"),
+                    names_all(arguments.compressors),
+                    arguments.grad_dtype || root.find("grad_dtype")};
+  const auto workloads = load_workloads(config, named);
   check_device_rules(config);  // Profiles may have brought compressors.
   for (const LoadedWorkload& workload : workloads) {
     if (speaks) print_notes(notes_on(config, workload));
@@ -123,6 +128,7 @@ void add_run_command(CLI::App& app, Action& action) {
       "Folder for result.json, trace.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
                         "Compressor instead of the config's; may be repeated");
+  add_grad_dtype_option(*command, arguments->grad_dtype);
   command->add_option("--budget", arguments->budget,
                       "Stop in time, e.g. 150s or 10m; beats the config");
   command->add_option("--nvtx", arguments->nvtx,

@@ -4,6 +4,7 @@
 #include "bench/config/choices.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/config/file_kind.hpp"
+#include "bench/config/grad_dtype.hpp"
 
 #include <fmt/format.h>
 
@@ -126,14 +127,7 @@ void read_settings(const Node& root, const std::filesystem::path& folder,
   if (auto node = root.find("accumulation")) {
     config.accumulation = small_integer(*node, 1, kMaxIterations);
   }
-  if (auto node = root.find("grad_dtype")) {
-    if (one_of(*node, "grad_dtype", {"fp32", "bf16", "fp16"}) != "fp32") {
-      node->fail(
-          fmt::format("'{}' cannot be replayed yet, expected fp32: `mergewise simulate` has "
-                      "the others in the model",
-                      node->text()));
-    }
-  }
+  if (auto node = root.find("grad_dtype")) config.grad_dtype = read_grad_dtype(*node);
   if (auto node = root.find("buffers"))
     config.buffers = one_of(*node, "buffers", {"slice", "copy"});
   if (auto node = root.find("iterations")) config.iterations = read_iterations(*node);

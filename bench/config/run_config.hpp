@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/config/node.hpp"
+#include "bench/core/dtype.hpp"
 #include "bench/core/options.hpp"
 #include "bench/core/units.hpp"
 
@@ -89,9 +90,10 @@ struct RunConfig {
     friend bool operator==(const Nccl&, const Nccl&) = default;
   };
   std::optional<Nccl> nccl;
-  std::vector<Nccl> nccl_sweep;   ///< complete settings that are measured in turns with `nccl`
-  int accumulation = 1;           ///< micro-batches an iteration; only the last one communicates
-  std::string buffers = "slice";  ///< slice (merging copies nothing) | copy (measures packing)
+  std::vector<Nccl> nccl_sweep;  ///< complete settings that are measured in turns with `nccl`
+  int accumulation = 1;          ///< micro-batches an iteration; only the last one communicates
+  DType grad_dtype = DType::kFloat32;  ///< of all workloads
+  std::string buffers = "slice";       ///< slice (merging copies nothing) | copy (measures packing)
   struct Iterations {
     int block = 5;
     int max = 50;

@@ -76,7 +76,7 @@ json to_json(const RunConfig& config) {
         {"precision", config.compute.precision},
         {"priority", config.compute.priority}}},
       {"accumulation", config.accumulation},
-      {"grad_dtype", "fp32"},
+      {"grad_dtype", name_of(config.grad_dtype)},
       {"buffers", config.buffers},
       {"iterations",
        {{"block", config.iterations.block},

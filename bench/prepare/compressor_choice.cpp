@@ -99,4 +99,24 @@ std::vector<ChoiceConfig> parse_compressors(const std::vector<std::string>& text
   return parsed;
 }
 
+bool names_all(const std::vector<std::string>& texts) {
+  return std::any_of(texts.begin(), texts.end(),
+                     [](const std::string& text) { return as_id(text) == "all"; });
+}
+
+std::vector<ChoiceConfig> compressors_for(DType grad_dtype, std::vector<ChoiceConfig> compressors,
+                                          bool all, const std::string& where) {
+  if (grad_dtype == DType::kFloat32) return compressors;
+  const auto halves = [](const ChoiceConfig& choice) {
+    return choice.id == "fp16" || choice.id == "bf16";
+  };
+  if (all) std::erase_if(compressors, halves);
+  const auto found = std::find_if(compressors.begin(), compressors.end(), halves);
+  if (found == compressors.end()) return compressors;
+  throw InputError(
+      fmt::format("{}: compressor '{}' saves nothing of {} gradients, which have 16 bits already: "
+                  "leave it out, or use it with fp32 gradients",
+                  where, found->id, name_of(grad_dtype)));
+}
+
 }  // namespace mergewise

@@ -4,6 +4,7 @@
 
 #include "bench/config/run_config.hpp"
 #include "bench/core/compressor_spec.hpp"
+#include "bench/core/dtype.hpp"
 
 #include <cstdint>
 #include <string>
@@ -35,4 +36,13 @@ void check_compressor(const ChoiceConfig& compressor);
 /// The same of each text; "all" is every compressor that has costs. Throws InputError for one that
 /// comes twice, with other spellings of its options too.
 [[nodiscard]] std::vector<ChoiceConfig> parse_compressors(const std::vector<std::string>& texts);
+/// Whether one of these texts is "all".
+[[nodiscard]] bool names_all(const std::vector<std::string>& texts);
+
+/// Gradients of 16 bits cannot be compressed to 16 bits. Where `all` were asked for, those that do
+/// so are left out; else this throws InputError, beginning with `where`.
+[[nodiscard]] std::vector<ChoiceConfig> compressors_for(DType grad_dtype,
+                                                        std::vector<ChoiceConfig> compressors,
+                                                        bool all, const std::string& where);
+
 }  // namespace mergewise

@@ -29,13 +29,15 @@ LoadedWorkload from_profile(const std::filesystem::path& file) {
   workload.batch = profile.batch.value_or(1);
   workload.times_from = "profile " + file.filename().string();
   workload.forward_ns = profile.forward_ns;
+  workload.grad_dtype = profile.grad_dtype;
   for (std::size_t i = 0; i < profile.tensors.size(); ++i) {
     const ProfileTensor& tensor = profile.tensors[i];
-    if (tensor.bytes % 4 != 0) {
+    if (tensor.bytes % size_of(profile.grad_dtype) != 0) {
       throw InputError(fmt::format(
-          "{}: tensor '{}' has {} bytes, but gradients are replayed as fp32: expected a multiple "
-          "of 4",
-          file.string(), tensor.name, tensor.bytes));
+          "{}: tensor '{}' has {} bytes, but gradients are replayed as {}: expected a multiple "
+          "of {}",
+          file.string(), tensor.name, tensor.bytes, name_of(profile.grad_dtype),
+          size_of(profile.grad_dtype)));
     }
     workload.tensors.push_back({tensor.name, tensor.layer, tensor.shape, tensor.bytes,
                                 times.forward(i), tensor.backward_ns, tensor.registered});
@@ -70,12 +72,6 @@ void check_compressors(const RunConfig& config, const LoadedWorkload& loaded) {
 
 // A profile says what its iterations are; a run replays what the config says.
 void check_iteration(const RunConfig& config, const LoadedWorkload& loaded) {
-  if (loaded.profile.grad_dtype != DType::kFloat32) {
-    throw InputError(fmt::format(
-        "{}: the gradients of workload '{}' are {}, but only fp32 can be replayed yet: see it in "
-        "the model with `mergewise simulate`",
-        config.source.string(), loaded.workload.name, name_of(loaded.profile.grad_dtype)));
-  }
   if (loaded.accumulation.value_or(config.accumulation) != config.accumulation) {
     throw InputError(fmt::format(
         "{0}: the profile of workload '{1}' has {2} micro-batches an iteration, the config {3}: "
@@ -122,9 +118,21 @@ void check_distinct(const RunConfig& config, const std::vector<LoadedWorkload>& 
   }
 }
 
-}  // namespace
+// Collectives are calibrated once for all workloads, and what they cost depends on the type.
+DType common_dtype(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
+  const Workload& first = workloads.front().workload;
+  for (const LoadedWorkload& other : workloads) {
+    if (other.workload.grad_dtype == first.grad_dtype) continue;
+    throw InputError(
+        fmt::format("{}: workload '{}' has {} gradients and '{}' has {}, expected one type in a "
+                    "run: set `grad_dtype`, or split the config",
+                    config.source.string(), first.name, name_of(first.grad_dtype),
+                    other.workload.name, name_of(other.workload.grad_dtype)));
+  }
+  return first.grad_dtype;
+}
 
-LoadedWorkload load_workload(const WorkloadConfig& config, const std::string& accelerator) {
+LoadedWorkload load_as_given(const WorkloadConfig& config, const std::string& accelerator) {
   if (!config.file.empty()) return {load_user_model(config.file).workload, {}};
   if (!config.profile.empty()) return from_profile(config.profile);
   const Model model = build_model(config.model, {config.image_size, config.sequence_length});
@@ -136,6 +144,19 @@ LoadedWorkload load_workload(const WorkloadConfig& config, const std::string& ac
   } else if (config.sequence_length != 0) {
     loaded.workload.name += fmt::format(" at length {}", config.sequence_length);
   }
+  return loaded;
+}
+
+}  // namespace
+
+LoadedWorkload load_workload(const WorkloadConfig& config, const std::string& accelerator,
+                             std::optional<DType> grad_dtype) {
+  LoadedWorkload loaded = load_as_given(config, accelerator);
+  if (grad_dtype && *grad_dtype != loaded.workload.grad_dtype) {
+    loaded.converted_from = loaded.workload.grad_dtype;
+    set_grad_dtype(loaded.workload, *grad_dtype);
+  }
+  loaded.profile.grad_dtype = loaded.workload.grad_dtype;
   return loaded;
 }
 
@@ -158,21 +179,28 @@ Bytes LoadedWorkload::total_bytes() const {
   return std::accumulate(bytes.begin(), bytes.end(), Bytes{0});
 }
 
-std::vector<LoadedWorkload> load_workloads(RunConfig& config, bool compressors_named) {
+std::vector<LoadedWorkload> load_workloads(RunConfig& config, const Named& named) {
   check_replayable(config);
   std::vector<LoadedWorkload> workloads;
+  const auto dtype = named.grad_dtype ? std::optional(config.grad_dtype) : std::nullopt;
   for (const WorkloadConfig& workload : config.workloads) {
-    workloads.push_back(load_workload(workload, config.compute.accelerator));
-    check_workload(config, workloads.back());
+    workloads.push_back(load_workload(workload, config.compute.accelerator, dtype));
   }
+  config.grad_dtype = common_dtype(config, workloads);
+  const std::string where = config.source.string();
+  config.compressors =
+      compressors_for(config.grad_dtype, config.compressors, named.all_compressors, where);
+  for (const LoadedWorkload& loaded : workloads) check_workload(config, loaded);
   check_distinct(config, workloads);
-  const auto named = compressors_named ? config.compressors : std::vector<ChoiceConfig>{};
+  const auto compressors = named.compressors ? config.compressors : std::vector<ChoiceConfig>{};
   config.compressors.clear();
   std::set<std::string> labels;
   for (LoadedWorkload& loaded : workloads) {
     Profile whole = loaded.profile;
     whole.tensors = times_of(loaded.workload).tensors;
-    loaded.cases = cases_of(whole, config.strategies, named);
+    loaded.cases = cases_of(whole, config.strategies, compressors);
+    loaded.cases->compressors =
+        compressors_for(config.grad_dtype, loaded.cases->compressors, false, where);
     for (const ChoiceConfig& strategy : loaded.cases->strategies) {
       (void)resolve(make_strategy(strategy.id)->options(), strategy.options);  // throws early
     }
@@ -191,6 +219,12 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
     notes.push_back(fmt::format(
         "its costs are those of {}, so plans and predictions for {} are off: calibrate on as many",
         counted(*loaded.profile.ranks, "rank"), ranks));
+  }
+  if (loaded.costs.all_reduce && loaded.converted_from) {
+    notes.push_back(
+        fmt::format("its costs are those of {0} gradients, so plans and predictions for {1} may be "
+                    "off: calibrate with --grad-dtype {1}",
+                    name_of(*loaded.converted_from), name_of(loaded.workload.grad_dtype)));
   }
   if (loaded.profile.update != CostModel()) {
     notes.emplace_back("`update` counts in plans and predictions, but no update is replayed");

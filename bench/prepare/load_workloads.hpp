@@ -20,7 +20,8 @@ struct LoadedWorkload {
   std::optional<int> accumulation{};  ///< of a profile
   /// Without its tensors: options, dtype, and the costs of compressors, pack, unpack and update.
   Profile profile{};
-  std::optional<ProfileCases> cases{};  ///< nothing: the config's as they are
+  std::optional<ProfileCases> cases{};    ///< nothing: the config's as they are
+  std::optional<DType> converted_from{};  ///< its own type, where it was given another
 
   [[nodiscard]] std::vector<Bytes> tensor_bytes() const;
   [[nodiscard]] bool has_copy_costs() const {
@@ -31,17 +32,26 @@ struct LoadedWorkload {
 };
 
 /// One workload; a model's times are those on the accelerator (an id or a path), others have their
-/// own. Throws InputError for everything that is wrong with a model, profile or accelerator.
+/// own. `grad_dtype` beats its own. Throws InputError for everything that is wrong with a model,
+/// profile or accelerator.
 [[nodiscard]] LoadedWorkload load_workload(const WorkloadConfig& config,
-                                           const std::string& accelerator);
+                                           const std::string& accelerator,
+                                           std::optional<DType> grad_dtype = {});
+
+/// What a config or its command line has said, and what therefore beats the workloads' files.
+struct Named {
+  bool compressors = false;
+  bool all_compressors = false;  ///< by that word: those that the gradients' type allows
+  bool grad_dtype = false;
+};
 
 /// Throws InputError for strategies and profiles that cannot be replayed, for compressors whose
 /// costs a profile lacks, for
 /// everything that is wrong with a model, profile or accelerator, for two workloads of the same
 /// name and batch, and for `compute: gemm` with a workload that has times but no shapes.
-/// Without `compressors_named` each profile runs with its own compressor. The config's
-/// `compressors` become those of all workloads together.
-[[nodiscard]] std::vector<LoadedWorkload> load_workloads(RunConfig& config, bool compressors_named);
+/// Unless they are named, each profile runs with its own compressor, and the workloads' type, which
+/// must be one, becomes the config's. Its `compressors` become those of all workloads together.
+[[nodiscard]] std::vector<LoadedWorkload> load_workloads(RunConfig& config, const Named& named);
 
 /// What of its profile a run ignores, or predicts without replaying it.
 [[nodiscard]] std::vector<std::string> notes_on(const RunConfig& config,

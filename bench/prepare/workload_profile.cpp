@@ -9,6 +9,7 @@ Profile times_of(const Workload& workload) {
   Profile profile;
   profile.name = workload.name;
   profile.forward_ns = workload.forward_ns;
+  profile.grad_dtype = workload.grad_dtype;
   for (const WorkloadTensor& tensor : workload.tensors) {
     profile.tensors.push_back({tensor.name, tensor.bytes, tensor.backward_ns, tensor.forward_ns,
                                tensor.layer, tensor.shape, tensor.registered});

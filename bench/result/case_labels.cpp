@@ -27,6 +27,12 @@ std::vector<std::string> labels_of(std::span<const CaseRecord> set) {
   return labels;
 }
 
+std::string workload_label(const CaseRecord& record) {
+  std::string label = record.workload + ", batch " + std::to_string(record.batch);
+  if (record.grad_dtype == DType::kFloat32) return label;
+  return label + ", " + name_of(record.grad_dtype) + " gradients";
+}
+
 std::string median_text(const Summary& summary, int digits) {
   const auto shown = [&](Nanoseconds time) { return fixed(time / 1e6, digits); };
   if (summary.count < kLeastForInterval) {

@@ -149,6 +149,7 @@ json workload_json(const CaseRecord& record, const Profile* profile) {
   json out{{"name", record.workload},         {"batch", record.batch}, {"times", record.times},
            {"times_from", record.times_from}, {"tensors", nullptr},    {"bytes", nullptr},
            {"forward_ns", nullptr},           {"backward_ns", nullptr}};
+  if (record.grad_dtype != DType::kFloat32) out["grad_dtype"] = name_of(record.grad_dtype);
   if (profile == nullptr) return out;
   Bytes bytes = 0;
   Nanoseconds backward = 0;

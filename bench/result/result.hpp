@@ -86,6 +86,7 @@ struct CompressionRecord {
 struct CaseRecord {
   std::string workload;
   std::int64_t batch = 0;
+  DType grad_dtype = DType::kFloat32;
   std::string times = "given";  ///< modelled | measured | given: what the layer times are
   std::string times_from;       ///< where they come from
   std::string strategy;

@@ -162,6 +162,7 @@ json to_json(const CalibrationRecord& record) {
           {"seed", record.seed},
           {"budget_ns", record.budget_ns},
           {"largest_bytes", record.largest},
+          {"grad_dtype", mergewise::name_of(record.grad_dtype)},
           {"device", record.device},
           {"communicator", text_or_null(record.communicator)},
           {"link", std::move(link)},
@@ -183,6 +184,9 @@ std::string calibration_text(const CalibrationRecord& record) {
   std::string text = fmt::format("{}, {}; link: {}\n", record.name, counted(record.ranks, "rank"),
                                  link_text(record));
   if (!record.communicator.empty()) text += record.communicator + "\n";
+  if (record.grad_dtype != DType::kFloat32) {
+    text += fmt::format("Gradients: {}\n", mergewise::name_of(record.grad_dtype));
+  }
   if (record.untimed) return text + fmt::format("Note: {}\n", *record.untimed);
   if (record.layers) {
     text += fmt::format("Layer times: {} ({}), forward {}, backward {}\n", record.layers->times,

@@ -46,6 +46,7 @@ struct CalibrationRecord {
   std::vector<std::string> notes;        ///< sentences: what was left out, and why
   std::optional<std::string> untimed{};  ///< why its times are not shown: why_untimed()
   Bytes gradients = 0;                   ///< of the network; 0 without one
+  DType grad_dtype = DType::kFloat32;
 };
 
 [[nodiscard]] nlohmann::json to_json(const CalibrationRecord& record);

@@ -98,6 +98,7 @@ CalibrationSession::CalibrationSession(const CalibrationRequest& request, Contro
   record_.largest = request.largest;
   record_.device = backend.device().description();
   record_.link = request.link;
+  record_.grad_dtype = group_.grad_dtype = request.grad_dtype;
 }
 
 void CalibrationSession::connect(const NetworkOptions& network) {
@@ -177,7 +178,7 @@ int CalibrationSession::measure_layer_times(Workload& workload) {
   control_.barrier();  // all have looked at the free memory before one takes it
   const auto compute = make_compute(backend_, workload, false);
   Replayer replayer(backend_.device(), *group_.communicator(), *compute, bytes, Buffers::kSlice, {},
-                    make_iteration(workload, false, 1));
+                    make_iteration(workload, false, 1), {}, workload.grad_dtype);
   use_measured_times(workload, measure_layers(control_, &replayer, 1));
   const Nanoseconds pass = workload.forward_ns + workload.backward_ns();
   const Nanoseconds budget = request_.budget_ns * kLayersPart - 2 * pass;

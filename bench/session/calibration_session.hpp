@@ -27,6 +27,7 @@ struct CalibrationRequest {
   std::vector<Collective> collectives;
   std::vector<CostVariant> variants;
   std::vector<ChoiceConfig> compressors;  ///< each id once
+  DType grad_dtype = DType::kFloat32;     ///< the workload's, where there is one
   std::string device = "cpu";
   std::optional<LinkModel> link;
   Bytes largest = 0;  ///< of an all-gather: all that is gathered

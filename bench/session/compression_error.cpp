@@ -5,6 +5,7 @@
 #include "bench/replay/local_collective.hpp"
 #include "bench/stats/random.hpp"
 #include "kernels/compress/host_compressor.hpp"
+#include "kernels/compress/widening.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -25,8 +26,9 @@ struct Synthetic {
   std::vector<std::size_t> elements;  // of each tensor
   std::vector<bool> vectors;          // has one dimension
   std::vector<float> scales;
+  DType dtype;
 
-  explicit Synthetic(const std::vector<ProfileTensor>& tensors) {
+  Synthetic(const std::vector<ProfileTensor>& tensors, DType grad_dtype) : dtype(grad_dtype) {
     const std::size_t most =
         std::max(kFewest, kErrorElements / std::max<std::size_t>(tensors.size(), 1));
     float scale = 1;
@@ -34,7 +36,7 @@ struct Synthetic {
       const bool same_layer =
           i > 0 && !tensors[i].layer.empty() && tensors[i].layer == tensors[i - 1].layer;
       if (i > 0 && !same_layer) scale = scale == 1 ? 1 / kErrorScales : 1;
-      const auto whole = static_cast<std::size_t>(tensors[i].bytes) / sizeof(float);
+      const auto whole = static_cast<std::size_t>(tensors[i].bytes / size_of(dtype));
       elements.push_back(std::min(whole, most));
       vectors.push_back(tensors[i].shape.size() == 1);
       scales.push_back(scale);
@@ -53,6 +55,7 @@ struct Synthetic {
         values.push_back(scales[tensor] * (shared[i] + own[i]));
       }
     }
+    round_to(dtype, values);
     return values;
   }
 };
@@ -86,15 +89,17 @@ std::pair<Floats, Floats> means(Compressor& compressor, const Synthetic& synthet
   }
   Floats mean(exact.size());
   compressor.decompress(layout, step, received, sizes, mean);
+  round_to(synthetic.dtype, mean);
   return {std::move(exact), std::move(mean)};
 }
 
 }  // namespace
 
 std::optional<CompressionError> compression_error(const CompressorSpec& spec, const MergePlan& plan,
-                                                  const std::vector<ProfileTensor>& tensors) {
+                                                  const std::vector<ProfileTensor>& tensors,
+                                                  DType grad_dtype) {
   if (spec.id == "none" || spec.id == "signsgd" || spec.id == "signum") return std::nullopt;
-  const Synthetic synthetic(tensors);
+  const Synthetic synthetic(tensors, grad_dtype);
   const auto compressor = make_host_compressor(spec);
   double wrong = 0;
   double all = 0;

@@ -20,8 +20,10 @@ inline constexpr std::size_t kErrorElements = std::size_t{1} << 18;  ///< of all
 /// empty memories. The gradients are synthetic and always the same: each element a normal number
 /// that all ranks share and one of its own, every other layer's a hundredth. Tensors are cut so
 /// that all together have about kErrorElements. Nothing for compressors whose ranks only vote, and
-/// for tensors without elements. Takes some ten milliseconds; from any thread.
+/// for tensors without elements. Takes some ten milliseconds; from any thread. Gradients and
+/// the compressor's mean are rounded to `grad_dtype`.
 [[nodiscard]] std::optional<CompressionError> compression_error(
-    const CompressorSpec& spec, const MergePlan& plan, const std::vector<ProfileTensor>& tensors);
+    const CompressorSpec& spec, const MergePlan& plan, const std::vector<ProfileTensor>& tensors,
+    DType grad_dtype = DType::kFloat32);
 
 }  // namespace mergewise

@@ -23,12 +23,14 @@ std::string network_options(const RunConfig& config, const WorkloadConfig& workl
              : options;
 }
 
-std::string calibrate_line(const RunConfig& config, const WorkloadConfig& workload, bool local) {
+std::string calibrate_line(const RunConfig& config, const WorkloadConfig& workload,
+                           const LoadedWorkload& loaded, bool local) {
   std::string line = "mergewise calibrate " + network_options(config, workload);
   if (local)
     line += fmt::format(" --ranks {}", *std::max_element(config.ranks.begin(), config.ranks.end()));
   if (config.device != "cpu") line += " --device " + config.device;
   if (config.link) line += fmt::format(" --link {},{}", config.link->a_us, config.link->gbps);
+  if (loaded.converted_from) line += fmt::format(" --grad-dtype {}", name_of(config.grad_dtype));
   if (config.buffers == "copy") line += " --buffers copy";
   std::set<std::string> ids{"none"};  // A profile has one cost for each id.
   for (const ChoiceConfig& compressor : config.compressors) {
@@ -70,7 +72,7 @@ std::string costs_text(const RunConfig& config, const std::vector<LoadedWorkload
       pinned +=
           fmt::format("Costs:  pinned by the profile {}\n", config.workloads[i].profile.string());
     } else if (example.empty()) {
-      example = calibrate_line(config, config.workloads[i], local);
+      example = calibrate_line(config, config.workloads[i], workloads[i], local);
     }
   }
   const std::string calibrated = calibrated_text(result);

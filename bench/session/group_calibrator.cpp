@@ -91,6 +91,7 @@ CalibrationSettings GroupCalibrator::settings(const std::string& what, Bytes lar
   CalibrationSettings chosen = thorough != nullptr
                                    ? thorough_settings(*thorough, what, largest, time_ns, seed_)
                                    : quick_settings(largest, time_ns);
+  chosen.dtype = group_.grad_dtype;
   chosen.stop_requested = stop_requested;
   return chosen;
 }

@@ -19,6 +19,7 @@ struct RankGroup {
   CollectiveCosts costs;                              ///< what was calibrated so far
   std::map<std::string, CompressorCost> compressors;  ///< by label_of(): so were these
   std::vector<Calibration> calibrations;              ///< how: one for each collective and variant
+  DType grad_dtype = DType::kFloat32;                 ///< that all of it is calibrated with
 
   [[nodiscard]] Communicator* communicator() const { return connection.communicator(); }
 };

@@ -75,8 +75,9 @@ std::optional<CompressionRecord> compression_of(const CaseSet& set,
   record.id = set.compressor.id;
   record.options = resolve(compressor_options(record.id), set.compressor.options);
   record.dense_bytes = model.bytes(0, model.tensor_count());
+  const std::size_t kept = make_host_compressor(set.spec)->memory_floats() * sizeof(float);
   record.memory_bytes =
-      static_cast<Bytes>(make_host_compressor(set.spec)->memory_floats()) * record.dense_bytes;
+      static_cast<Bytes>(kept) * (record.dense_bytes / size_of(set.profile.grad_dtype));
   for (const Group& group : strategy.planned.plan.groups) {
     const Bytes dense = model.bytes(group.begin, group.end);
     record.planned_bytes += model.wire_bytes(group.begin, group.end);
@@ -113,6 +114,7 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   CaseRecord record;
   record.workload = set.workload;
   record.batch = set.batch;
+  record.grad_dtype = set.profile.grad_dtype;
   record.times = set.times;
   record.times_from = set.times_from;
   record.strategy = strategy.strategy;

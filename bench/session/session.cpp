@@ -102,9 +102,10 @@ void Session::check_memory() const {
   if (timed_) return;
   // Beside the gradients: the merge buffer and what copies are calibrated with; where they are
   // compressed the means, what is kept of two numbers each, and the messages of a few ranks.
-  constexpr Bytes kCompression = 5;
+  // These have the same size whatever the gradients' type is.
+  const Bytes compression = 5 * size_of(DType::kFloat32) / size_of(config_.grad_dtype);
   const Bytes copies =
-      (config_.buffers == "copy" ? 3 : 0) + (compresses(config_.compressors) ? kCompression : 0);
+      (config_.buffers == "copy" ? 3 : 0) + (compresses(config_.compressors) ? compression : 0);
   for (const int ranks : config_.ranks) {
     if (!takes_part(ranks)) continue;
     for (const LoadedWorkload& loaded : workloads_) {
@@ -174,7 +175,8 @@ void Session::add_to_book(const CaseSet& set, const std::vector<Calibration>& ca
 void Session::measure_errors(CaseSet& set) const {
   if (book_ == nullptr) return;
   for (PlannedStrategy& strategy : set.strategies) {
-    strategy.error = compression_error(set.spec, strategy.planned.plan, set.profile.tensors);
+    strategy.error = compression_error(set.spec, strategy.planned.plan, set.profile.tensors,
+                                       set.profile.grad_dtype);
   }
 }
 
@@ -189,7 +191,7 @@ Replay Session::make_replay(const LoadedWorkload& loaded, const ChoiceConfig& co
   replay.replayer = std::make_unique<Replayer>(
       backend_.device(), communicator, compute, loaded.tensor_bytes(), buffers_of(config_, nccl),
       backend_.mark_groups(control_), make_iteration(loaded.workload, timed_, config_.accumulation),
-      Compression{replay.coder.get(), loaded.vectors()});
+      Compression{replay.coder.get(), loaded.vectors()}, loaded.workload.grad_dtype);
   replay.replayer->set_ranges(Ranges(range_level(config_.nvtx), control_.rank()));
   return replay;
 }

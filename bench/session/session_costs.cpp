@@ -17,6 +17,7 @@ bool Session::prepare_group(int ranks) {
   announce(fmt::format("connecting {}", counted(ranks, "rank")));
   RankGroup& group = groups_[ranks];
   group.ranks = config_.link && config_.link->ranks > 0 ? config_.link->ranks : ranks;
+  group.grad_dtype = config_.grad_dtype;
   const auto connect = [&](const RunConfig::Nccl& nccl) {
     backend_.tune(nccl);
     return backend_.connect(control_, ranks, network_, link_, group.ranks);
@@ -59,23 +60,23 @@ std::vector<Collective> Session::wanted_collectives() const {
 
 // What one rank contributes: a part of dense gradients, or a whole message.
 Bytes Session::largest_gathered(int ranks, Bytes largest) const {
-  constexpr Bytes kElement = sizeof(float);
+  const Bytes element = size_of(config_.grad_dtype);
   std::size_t tensors = 0;
   for (const LoadedWorkload& loaded : workloads_) {
     tensors = std::max(tensors, loaded.workload.tensors.size());
   }
   Bytes most = 0;
   for (const ChoiceConfig& choice : config_.compressors) {
-    const WireFormat wire(compressor_spec(choice.id, choice.options), kElement);
-    const auto elements = static_cast<std::size_t>(largest / kElement);
-    const Bytes part = static_cast<Bytes>(shard_of(elements, 0, ranks).count) * kElement;
+    const WireFormat wire(compressor_spec(choice.id, choice.options), element);
+    const auto elements = static_cast<std::size_t>(largest / element);
+    const Bytes part = static_cast<Bytes>(shard_of(elements, 0, ranks).count) * element;
     if (wire.dense()) {
       most = std::max(most, part);
     } else if (wire.collective() == Collective::kAllGather) {
       most = std::max(most, wire.wire_bytes(largest, static_cast<std::int64_t>(tensors)));
     }
   }
-  return (most + kElement - 1) / kElement * kElement;
+  return (most + element - 1) / element * element;
 }
 
 void Session::refuse_budget(const std::string& what, int ranks) const {

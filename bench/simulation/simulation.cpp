@@ -94,6 +94,7 @@ CaseRecord blank_record(const Set& set, const ChoiceConfig& strategy) {
   const SimulatedWorkload& workload = *set.workload;
   record.workload = workload.profile.name;
   record.batch = workload.batch;
+  record.grad_dtype = workload.profile.grad_dtype;
   record.times = workload.times;
   record.times_from = workload.times_from;
   record.strategy = strategy.id;

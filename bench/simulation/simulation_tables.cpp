@@ -70,7 +70,7 @@ Nanoseconds fastest(Cases set) {
 }
 
 std::string workload_text(const CaseRecord& record) {
-  std::string text = fmt::format("{}, batch {}", record.workload, record.batch);
+  std::string text = workload_label(record);
   if (!record.accelerator.empty()) text += fmt::format(", on {}", record.accelerator);
   return text;
 }

@@ -32,6 +32,28 @@ def test_three_ranks_exchange_every_compressors_messages(machine):
     assert machine.verified() == set(product(["wfbp", "single"], compressors))
 
 
+@pytest.mark.parametrize(("dtype", "keys"), [
+    ("bf16", {"nccl": {"merge": "group_call"}}),
+    ("fp16", {"graphs": True, "nccl": {"uneven_shards": "padded"}}),
+])
+def test_three_ranks_reduce_gradients_of_16_bits(machine, dtype, keys):
+    machine.run(ranks=[3], strategies=["wfbp", "dear"], grad_dtype=dtype, **keys)
+    assert machine.verified() == {("wfbp", "none"), ("dear", "none")}
+    assert {case["workload"]["grad_dtype"] for case in machine.result()["cases"]} == {dtype}
+
+
+@pytest.mark.parametrize(("dtype", "compressor"), [("bf16", "qsgd"), ("fp16", "onebit")])
+def test_gradients_of_16_bits_are_compressed(machine, dtype, compressor):
+    machine.run(ranks=[3], grad_dtype=dtype, compressors=[compressor])
+    assert machine.verified() == {("wfbp", compressor)}
+
+
+def test_a_wrong_bit_in_a_sum_of_bf16_fails_the_case(machine):
+    machine.run(ranks=[2], grad_dtype="bf16", status=3, PTX_TROUBLE="wrong_sums@1")
+    (case,) = machine.result()["cases"]
+    assert case["status"] == "failed" and "rank 1" in case["reason"]
+
+
 def test_results_are_marked_and_no_time_is_shown(machine):
     output = machine.run(ranks=[2], strategies=["wfbp", "mergecomp"])
     assert all("pretended" in case["flags"] for case in machine.result()["cases"])

@@ -247,6 +247,24 @@ TEST_F(TorchTrace, NotesGradientsOfOtherTypes) {
   EXPECT_EQ(made.user_model.workload.tensors.back().bytes, 64);
 }
 
+TEST_F(TorchTrace, TakesTheTypeThatAllGradientsHave) {
+  TraceWriter trace;
+  trace.iteration(0, 5);
+  const Workload floats = import(trace.text()).user_model.workload;
+  for (const auto& [name, dtype] : {std::pair{"\"c10::BFloat16\"", DType::kBfloat16},
+                                    std::pair{"\"c10::Half\"", DType::kFloat16}}) {
+    std::string text = trace.text();
+    const std::string usual = "\"float\"";
+    for (auto at = text.find(usual); at != std::string::npos; at = text.find(usual, at)) {
+      text.replace(at, usual.size(), name);
+    }
+    const ImportedModel made = import(text);
+    EXPECT_EQ(made.user_model.workload.grad_dtype, dtype);
+    EXPECT_EQ(2 * made.user_model.workload.tensors.back().bytes, floats.tensors.back().bytes);
+    EXPECT_THAT(made.notes, testing::Not(Contains(HasSubstr("replayed as fp32"))));
+  }
+}
+
 TEST_F(TorchTrace, LeavesOutUndefinedGradientsButNotScalars) {
   TraceWriter trace;
   trace.iteration(0, 5);
