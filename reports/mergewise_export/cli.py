@@ -12,6 +12,7 @@ from pathlib import Path
 
 from mergewise_export import __version__, training
 from mergewise_export.errors import ExportError, UsageError, describe, some, told_as
+from mergewise_export.grad_dtype import TORCH_NAMES, grad_dtype_of
 from mergewise_export.output import InputWatch, output_path
 from mergewise_export.passes import CudaClock, HostClock, Trainer, sparse_names
 from mergewise_export.summary import summary
@@ -60,6 +61,12 @@ def _parser():
         metavar="MODULE:FUNCTION",
         help="called with the model's output, returns the loss (default: the output's .loss, else the sum of the cross "
         "entropies of its tensors against random classes)",
+    )
+    add(
+        "--grad-dtype",
+        choices=list(TORCH_NAMES),
+        type=str.lower,
+        help="converts the model, and so its gradients, to this type (default: it stays as it is made)",
     )
     add("--device", metavar="DEVICE", help="cpu, cuda or cuda:N (default: cuda where torch has it)")
     add("--threads", type=_positive, metavar="N", help="of torch on the processor (default: torch's own)")
@@ -149,8 +156,9 @@ def _measure(options, name, input_watch):
     torch = training.import_torch(options.threads)
     device = training.choose_device(torch, options.device)
     torch.manual_seed(SEED)
-    model = training.build_model(torch, options.model, options.kwargs, device)
-    inputs = _inputs(torch, options, device)
+    model = training.build_model(torch, options.model, options.kwargs, device, options.grad_dtype)
+    grad_dtype = grad_dtype_of(model)
+    inputs = _inputs(torch, options, device, grad_dtype)
     loss = training.find("--loss", options.loss) if options.loss else training.DefaultLoss(torch)
     clock = CudaClock(torch) if device.type == "cuda" else HostClock()
     trainer = Trainer(torch, model, inputs, loss, clock)
@@ -173,8 +181,10 @@ def _measure(options, name, input_watch):
     source = _source(torch, device, len(passes))
     trained = set(times.order)
     shapes = {tensor: tuple(parameters[tensor].shape) for tensor in parameters if tensor in trained}
-    text = to_yaml(name, options.batch, source, times, shapes)
-    return text, lambda output: summary(name, options.batch, source, times, passes, shapes, warnings, output)
+    text = to_yaml(name, options.batch, source, times, shapes, grad_dtype)
+    return text, lambda output: summary(
+        name, options.batch, source, times, passes, shapes, warnings, output, grad_dtype
+    )
 
 
 def _source(torch, device, passes):
@@ -185,14 +195,14 @@ def _source(torch, device, passes):
     return ", ".join([*parts, f"median of {_count(passes, 'pass')}"])
 
 
-def _inputs(torch, options, device):
+def _inputs(torch, options, device, grad_dtype):
     if options.inputs:
         return training.user_inputs(torch, options.inputs, options.batch, device)
     shape = options.input_shape or IMAGES
     with told_as(UsageError, f"making {options.batch} inputs of {list(shape)}"):
         if options.input_dtype == "long":
             return training.random_tokens(torch, options.batch, shape, options.vocab, device)
-        return training.random_images(torch, options.batch, shape, device)
+        return training.random_images(torch, options.batch, shape, device, grad_dtype)
 
 
 def _warnings(times, passes, parameters, sparse, loss):

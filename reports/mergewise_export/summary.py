@@ -6,13 +6,14 @@ from math import prod
 SLOWEST = 5
 
 
-def summary(name, batch, source, times, passes, shapes, warnings, output):
+def summary(name, batch, source, times, passes, shapes, warnings, output, grad_dtype="fp32"):
     elements = {tensor: prod(shapes[tensor]) for tensor in times.order}
     forward = [one.forward for one in passes]
     backward = [one.backward for one in passes]
+    of_type = "" if grad_dtype == "fp32" else f", {grad_dtype} gradients"
     lines = [f"warning: {text}" for text in warnings]
     lines += [
-        f"{name}, batch {batch}: {len(times.order)} tensors, {sum(elements.values()):,} parameters",
+        f"{name}, batch {batch}: {len(times.order)} tensors, {sum(elements.values()):,} parameters{of_type}",
         f"  {source}",
         f"  forward   {_ms(times.forward_ns)} ms ({_ms(min(forward))} to {_ms(max(forward))}), loss included",
         f"  backward  {_ms(times.backward_ns)} ms ({_ms(min(backward))} to {_ms(max(backward))})",

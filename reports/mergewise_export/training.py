@@ -7,6 +7,7 @@ import platform
 import sys
 
 from mergewise_export.errors import PassError, UsageError, describe, told_as
+from mergewise_export.grad_dtype import torch_dtype
 
 # Read by libraries when they are loaded; torch.set_num_threads() does not reach a BLAS with threads of its own.
 _THREAD_VARIABLES = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS")
@@ -98,7 +99,7 @@ def device_name(torch, device):
     return platform.processor() or platform.machine()
 
 
-def build_model(torch, text, kwargs, device):
+def build_model(torch, text, kwargs, device, grad_dtype=None):
     """The factory's model on the device, in training mode."""
     factory = find("--model", text)
     if isinstance(factory, torch.nn.Module):
@@ -109,18 +110,15 @@ def build_model(torch, text, kwargs, device):
         raise UsageError(f"--model '{text}' made {_a(model)}, expected a torch.nn.Module")
     if not any(parameter.requires_grad for parameter in model.parameters()):
         raise UsageError(f"--model '{text}' made a model with nothing to train: no parameter requires a gradient")
-    for name, parameter in model.named_parameters():
-        if parameter.requires_grad and parameter.dtype != torch.float32:
-            raise UsageError(
-                f"parameter '{name}' is {_dtype(parameter)}, expected float32 throughout: Mergewise plans with fp32 "
-                "gradients; make the model with fp32 parameters (autocast may stay on inside it)"
-            )
+    if grad_dtype:
+        with told_as(UsageError, f"--grad-dtype {grad_dtype}: converting the model"):
+            model = model.to(torch_dtype(torch, grad_dtype))
     with told_as(PassError, f"moving the model to {device}"):
         return model.to(device).train()
 
 
-def random_images(torch, batch, shape, device):
-    return (torch.randn(batch, *shape, device=device),)
+def random_images(torch, batch, shape, device, grad_dtype):
+    return (torch.randn(batch, *shape, device=device).to(torch_dtype(torch, grad_dtype)),)
 
 
 def random_tokens(torch, batch, shape, vocabulary, device):
@@ -205,10 +203,6 @@ class DefaultLoss:
 def _a(value):
     """What it is: "an object of builtins.int", "None"."""
     return "None" if value is None else f"an object of {type(value).__module__}.{type(value).__qualname__}"
-
-
-def _dtype(tensor):
-    return str(tensor.dtype).replace("torch.", "")
 
 
 def _arguments(kwargs):

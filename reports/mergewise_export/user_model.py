@@ -16,7 +16,7 @@ def check_name(name: str, what: str) -> None:
         raise UsageError(f"{what} {name!r} has characters that are no text, expected a printable name: rename it")
 
 
-def to_yaml(name, batch, source, times, shapes):
+def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32"):
     """`shapes`: the shape of every tensor in times.order, in the order in which the model defines them."""
     registered = {tensor: place for place, tensor in enumerate(shapes)}
     lines = [
@@ -26,6 +26,8 @@ def to_yaml(name, batch, source, times, shapes):
         "times: measured",
         f"source: {json.dumps(source, ensure_ascii=False)}",
         f"forward_ns: {times.forward_ns}",
+        # A file of fp32 gradients does not say so, and older programs can read it.
+        *([] if grad_dtype == "fp32" else [f"grad_dtype: {grad_dtype}"]),
         "tensors:  # in ready order",
     ]
     for index, tensor in enumerate(times.order):

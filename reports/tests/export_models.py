@@ -146,6 +146,19 @@ def half():
     return nn.Sequential(nn.Linear(8, 8), nn.Linear(8, 8).half())
 
 
+def bfloat():
+    return nn.Linear(8, 8).bfloat16()
+
+
+class Autocast(nn.Linear):
+    def __init__(self):
+        super().__init__(8, 8)
+
+    def forward(self, x):
+        with torch.autocast("cpu", dtype=torch.bfloat16):
+            return super().forward(x)
+
+
 def two_inputs(batch):
     return {"left": torch.ones(batch, 4), "right": torch.ones(batch, 5)}
 

@@ -220,6 +220,19 @@ def test_a_mistake_is_one_sentence(arguments, code, words):
     assert not list(TESTS.glob("*.yaml"))
 
 
+@pytest.mark.parametrize("arguments", [["bfloat"], ["half", "--grad-dtype", "BF16"]], ids=["as made", "converted"])
+def test_the_file_records_gradients_of_16_bits(arguments, tmp_path):
+    file = tmp_path / "model.yaml"
+    done = export("--model", f"export_models:{arguments[0]}", *arguments[1:], "--batch", 2, "--input-shape", 8, "-o", file)
+    assert done.returncode == 0 and "bf16 gradients" in done.stderr, done.stderr
+    assert mergewise("describe", file, "--format", "json")["grad_dtype"] == "bf16"
+
+
+def test_autocast_alone_leaves_fp32_gradients():
+    model, _ = toy("Autocast")
+    assert model.tensors and "grad_dtype" not in model.keys
+
+
 def test_a_batch_that_no_model_file_may_have_is_refused():
     done = export("--batch", (1 << 20) + 1, "--model", "export_models:Partial")
     assert done.returncode == 2 and "'1048577': expected a whole number from 1 to 1048576" in done.stderr
