@@ -146,6 +146,8 @@ def section(cases, simulated):
         title += f" on {first.accelerator}"
     if simulated and first.cluster:
         title += ", " + first.cluster
+    if first.workload.grad_dtype != "fp32":
+        title += f", {first.workload.grad_dtype} gradients"
     if first.ranks is not None:
         title += ", " + plural(first.ranks, "rank")
     if simulated and first.gbps:
@@ -222,6 +224,7 @@ def facts(case):
         found.append(f"batch {work.batch:,}")
     if work.tensors:
         of_bytes = f" of {size(work.bytes)}" if work.bytes else ""
+        of_bytes += "" if work.grad_dtype == "fp32" else f" in {work.grad_dtype}"
         found.append(plural(work.tensors, "gradient tensor") + of_bytes)
     if work.forward_ns is not None and work.backward_ns is not None:
         found.append(f"forward {duration(work.forward_ns)}, backward {duration(work.backward_ns)}")

@@ -24,6 +24,7 @@ class Workload:
     bytes: int | None
     forward_ns: float | None
     backward_ns: float | None
+    grad_dtype: str = "fp32"
 
 
 @dataclass(frozen=True)
@@ -278,6 +279,7 @@ def _workload(node):
         bytes=node["bytes"].whole(),
         forward_ns=node["forward_ns"].number(),
         backward_ns=node["backward_ns"].number(),
+        grad_dtype=node.get("grad_dtype").text("fp32"),
     )
 
 

@@ -8,9 +8,11 @@ from dataclasses import dataclass, field
 Fields = dict[str, str]
 
 # The fields of a case that are no options of its strategy, and how its name writes them.
-PARTS = {"name": "{}", "strategy": "{}", "workload": " on {}", "batch": ", batch {}", "compressor": ", {}",
-         "accelerator": ", {}", "cluster": ", {}", "gbps": " at {} Gbit/s", "sweep": ", {}", "file": " ({})",
-         "ranks": ", {} ranks"}
+PARTS = {"name": "{}", "strategy": "{}", "workload": " on {}", "batch": ", batch {}", "grad_dtype": ", {} gradients",
+         "compressor": ", {}", "accelerator": ", {}", "cluster": ", {}", "gbps": " at {} Gbit/s", "sweep": ", {}",
+         "file": " ({})", "ranks": ", {} ranks"}
+# Cases of this type do not name it, so that they pair with those of files that know no other.
+USUAL_DTYPE = "fp32"
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff\ufffe\uffff]")
 
 

@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """`--match FIELD=OLD:NEW`: gives what differs on purpose one name on both sides, so that it pairs."""
 
-from mergewise_track.cases import PARTS, Fields, name_of
+from mergewise_track.cases import PARTS, USUAL_DTYPE, Fields, name_of
 from mergewise_track.errors import BadInput
+
+
+def _value(fields: Fields, key: str) -> str:
+    return fields.get(key, USUAL_DTYPE if key == "grad_dtype" else "none")
 
 
 def _has(fields: Fields, key: str, value: str) -> bool:
     if key == "name":
         return bool(value) and value in fields.get(key, "")
-    return fields.get(key, "none").lower().replace("-", "_") == value.lower().replace("-", "_")
+    return _value(fields, key).lower().replace("-", "_") == value.lower().replace("-", "_")
 
 
 def _split(rule: str, base: list[Fields], new: list[Fields]) -> tuple[str, str, str]:
@@ -22,7 +26,7 @@ def _split(rule: str, base: list[Fields], new: list[Fields]) -> tuple[str, str, 
     for old, now in ((values[:at], values[at + 1:]) for at, letter in enumerate(values) if letter == ":"):
         if any(_has(fields, key, old) for fields in base) and any(_has(fields, key, now) for fields in new):
             return key, old, now
-    olds, news = (", ".join(sorted({fields.get(key, "none") for fields in side})[:12]) for side in (base, new))
+    olds, news = (", ".join(sorted({_value(fields, key) for fields in side})[:12]) for side in (base, new))
     raise BadInput(f"--match {rule} pairs nothing: the old side has {olds}; the new one has {news}")
 
 

@@ -20,7 +20,7 @@ _OF_A_CASE = (
     "reason", "verified", "groups", "gradient_bytes", "sent_bytes", "dense_sent_bytes", "samples", "median_ns",
     "low_ns", "high_ns", "confidence_fraction", "mean_ns", "min_ns", "p95_ns", "p99_ns", "compute_alone_ns",
     "communication_cost_ns", "tax_ns", "hidden_fraction", "predicted_ns", "optimal_ns", "gap_fraction",
-    "prediction_error_fraction",
+    "prediction_error_fraction", "grad_dtype",
 )
 # A spreadsheet takes these for a formula, a number or a date.
 _NO_TEXT = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
@@ -56,6 +56,7 @@ def _facts(case: Case) -> Row:
     return {
         "groups": len(case.plan.groups) if case.plan else None,
         "gradient_bytes": case.workload.bytes,
+        "grad_dtype": case.workload.grad_dtype,
         **_take(case, "reason", "verified"),
         **_take(case.compression, "sent_bytes", "dense_sent_bytes"),
     }

@@ -9,7 +9,7 @@ import msgspec
 from mergewise_report.units import NBSP, binary_size
 from msgspec import Struct
 
-from mergewise_track.cases import Fields, Reading, known, name_of
+from mergewise_track.cases import USUAL_DTYPE, Fields, Reading, known, name_of
 
 RESULT = "mergewise/result/1"
 CALIBRATION = "mergewise/calibration/1"
@@ -26,6 +26,7 @@ class Environment(Struct):
 class Workload(Struct):
     name: str
     batch: int | None = None
+    grad_dtype: str | None = None
 
 
 class Link(Struct):
@@ -62,6 +63,7 @@ class Config(Struct):
     compute: dict[str, Any] = {}
     buffers: str | None = None
     accumulation: int | None = None
+    grad_dtype: str = USUAL_DTYPE
 
 
 class Result(Struct):
@@ -89,6 +91,7 @@ class Record(Struct):
     calibrations: list[Calibration]
     communicator: str | None = None
     link: Link | None = None
+    grad_dtype: str = USUAL_DTYPE
 
 
 def clean_result(content: bytes) -> Result | None:
@@ -114,6 +117,10 @@ def from_document(document: dict[str, object]) -> list[Reading] | None:
     return _points(msgspec.convert(document, Record)) if has_schema(document, CALIBRATION) else None
 
 
+def _dtype_field(dtype: str) -> Fields:
+    return {} if dtype == USUAL_DTYPE else {"grad_dtype": dtype}
+
+
 def _fields(case: Case, config: Config) -> Fields:
     # Only the options that the config names count, so that a release with a new option still finds its cases.
     given = [entry[case.strategy] for entry in config.strategies if isinstance(entry, dict) and case.strategy in entry]
@@ -123,6 +130,7 @@ def _fields(case: Case, config: Config) -> Fields:
     named: dict[str, Any] = max(fitting, key=len, default={})
     return known({**named, "file": case.options.get("file"), "strategy": case.strategy,
                   "workload": case.workload.name, "batch": case.workload.batch, "ranks": case.ranks,
+                  **_dtype_field(case.workload.grad_dtype or config.grad_dtype),
                   "compressor": None if case.compressor == "none" else case.compressor, "sweep": case.sweep,
                   "accelerator": case.accelerator, "cluster": case.cluster, "gbps": case.gbps and f"{case.gbps:g}"})
 
@@ -199,5 +207,5 @@ def _points(record: Record) -> list[Reading]:
     software = _software(record.environment, record.communicator)
     # The sizes between the powers of two are there for the fit, and would only repeat their neighbours' verdicts.
     return [Reading({"name": f"{one.collective} of {size_text(point.bytes)}, {one.variant}",
-                     "ranks": str(record.ranks)}, point.ns, "ns", machine, software)
+                     "ranks": str(record.ranks), **_dtype_field(record.grad_dtype)}, point.ns, "ns", machine, software)
             for one in record.calibrations for point in one.points if point.bytes.bit_count() == 1]
