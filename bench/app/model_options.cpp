@@ -17,7 +17,8 @@ namespace mergewise {
 void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype) {
   const auto set = [&dtype](const std::string& name) { dtype = grad_dtypes().at(name); };
   command
-      .add_option_function<std::string>("--grad-dtype", set, "Of gradients; beats what files say")
+      .add_option_function<std::string>(
+          "--grad-dtype", set, "The type of the gradients; beats what a config or file says")
       ->check(CLI::IsMember(grad_dtypes()));
 }
 

@@ -19,7 +19,7 @@ namespace mergewise {
 namespace {
 
 LoadedWorkload from_profile(const std::filesystem::path& file) {
-  Profile profile = load_profile(file);
+  Profile profile = load_profile_of_one_type(file);
   const TimeModel times(profile);
   LoadedWorkload loaded;
   loaded.costs = {profile.all_reduce, profile.all_gather, profile.reduce_scatter};

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/prepare/profile_cases.hpp"
 
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/plan_file.hpp"
 #include "bench/prepare/unit_notes.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
+
+#include <fmt/format.h>
 
 #include <set>
 
@@ -22,6 +26,20 @@ ChoiceConfig with_density(ChoiceConfig compressor, const Profile& profile) {
 }
 
 }  // namespace
+
+Profile load_profile_of_one_type(const std::filesystem::path& file) {
+  Profile profile = load_profile(file);
+  for (ProfileTensor& tensor : profile.tensors) {
+    if (!tensor.dtype.empty() && tensor.dtype != name_of(profile.grad_dtype)) {
+      throw InputError(fmt::format(
+          "{}: tensor '{}' is {}, expected the profile's grad_dtype, {}, throughout: only "
+          "`mergewise plan --export ddp` keeps several types apart",
+          file.string(), tensor.name, excerpt(tensor.dtype), name_of(profile.grad_dtype)));
+    }
+    tensor.dtype.clear();  // A config may still change the type of all.
+  }
+  return profile;
+}
 
 ProfileCases cases_of(const Profile& profile, const std::vector<ChoiceConfig>& strategies,
                       const std::vector<ChoiceConfig>& compressors) {

@@ -6,10 +6,15 @@
 #include "bench/config/run_config.hpp"
 #include "bench/cost/profile.hpp"
 
+#include <filesystem>
 #include <string>
 #include <vector>
 
 namespace mergewise {
+
+/// load_profile() for runs and simulations, which send all tensors as one type. Throws InputError
+/// for a tensor whose `dtype` is not the profile's `grad_dtype`.
+[[nodiscard]] Profile load_profile_of_one_type(const std::filesystem::path& file);
 
 /// Every strategy goes with every compressor.
 struct ProfileCases {

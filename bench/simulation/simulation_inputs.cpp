@@ -90,7 +90,7 @@ SimulatedWorkload from_workload(const Workload& workload, std::string accelerato
 
 SimulatedWorkload from_profile(const std::filesystem::path& file, bool own_costs) {
   SimulatedWorkload simulated;
-  simulated.profile = load_profile(file);
+  simulated.profile = load_profile_of_one_type(file);
   simulated.batch = simulated.profile.batch.value_or(1);
   simulated.times_from = "profile " + file.filename().string();
   if (own_costs && !simulated.profile.ranks) {
