@@ -16,7 +16,8 @@ ROOT = HERE.parents[1]
 MODELS = ["resnet18", "gpt", "odd"]
 KINDS = ["accumulation", "static_graph", "fp16", "bf16", "mixed", "sparse", "given_ddp", "compiled"]
 LAUNCHES = {
-    2: (NEW_TORCH_PYTHON, 2, [*MODELS, *KINDS, "left_alone", "remembered", "random_plans", "refusals", "fails_later"]),
+    2: (NEW_TORCH_PYTHON, 2, [*MODELS, *KINDS, "left_alone", "two_rivals", "remembered", "random_plans", "refusals",
+                              "fails_later"]),
     4: (NEW_TORCH_PYTHON, 4, [*MODELS, "fails_later"]),
     "older": (TORCH_PYTHON, 2, ["gpt", "left_alone", "refusals", "fails_later"]),
 }
@@ -111,6 +112,12 @@ def test_each_block_of_a_compiled_ddp_has_a_graph_of_its_own(of):
 def test_a_default_that_wins_is_left(of):
     outcome = of(2, "left_alone")[0]
     assert outcome["found"] == {} and "your default is within 1 % of the best there is: leave it" in outcome["said"]
+
+
+def test_one_of_two_rivals_leaves_early_and_ddps_own_buckets_count(of):
+    outcome = of(2, "two_rivals")[0]
+    assert [len(one["step_ns"]) for one in outcome["contenders"]] == [10, 10, 3]
+    assert outcome["found"] == {"bucket_cap_mb_list": [1]} and "this one bucket" in outcome["said"]
 
 
 def test_an_older_pytorch_gets_a_single_cap(of):

@@ -23,8 +23,8 @@ import torch
 import torch.distributed as dist
 from bucket_models import Chain, Gpt, Odd, build, layers, resnet18
 from mergewise_torch import BucketError, find_buckets
-from mergewise_torch.buckets import ranks, trial
-from mergewise_torch.buckets.planner import find_program
+from mergewise_torch.buckets import find, ranks, trial
+from mergewise_torch.buckets.planner import Buckets, find_program
 from torch.nn.parallel import DistributedDataParallel
 
 RANK, SIZE, FOLDER = int(sys.argv[1]), int(sys.argv[2]), Path(sys.argv[3])
@@ -149,6 +149,18 @@ def compiled():
     return {**outcome, "contenders": kept()["contenders"], "graphs": len(graphs)}
 
 
+def two_rivals():
+    """Where there is time, two plans are tried. The times that `search` gives settle the trial long before its end."""
+    real = find.candidates
+
+    def three(*arguments):
+        today = real(*arguments)[0]
+        return [today, *(Buckets({"bucket_cap_mb_list": [cap]}, [], 1) for cap in (1, 0.02))]
+
+    with mock.patch.multiple(find, candidates=three, FOR_READY_TIMES=0, FOR_COSTS=0):
+        return planned(*build(layers), budget=3600)
+
+
 def left_alone():
     return search(*build(Gpt), handicap=0.5)
 
@@ -249,7 +261,7 @@ SCENARIOS = {
     "fp16": partial(typed, torch.float16), "bf16": partial(typed, torch.bfloat16),
     "mixed": partial(typed, torch.bfloat16, torch.float32),
     **{action.__name__: action for action in (accumulation, static_graph, sparse, given_ddp, compiled, left_alone,
-                                              remembered, random_plans, refusals, fails_later)}}
+                                              two_rivals, remembered, random_plans, refusals, fails_later)}}
 
 
 def main():

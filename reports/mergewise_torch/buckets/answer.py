@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """From the trial to the caps that are returned, and the paragraph that says why."""
 
+import statistics
 from collections import Counter
 from dataclasses import asdict, dataclass
 from typing import Any
@@ -28,15 +29,13 @@ def answer_of(contenders: list[Contender], own_caps: bool) -> Answer:
     same = {"bucket_cap_mb": 25} if ALWAYS_SMALL_FIRST and not own_caps else {}
     best_of = "the best there is" if TAKES_LIST else "the best that this PyTorch takes"
     leave = f"{yours} is within 1 % of {best_of}: leave it."
-    gains = [(gain_of(today.step_ns, rival.step_ns, len(rivals)), rival) for rival in rivals
-             if rival.built != today.built]
-    if not gains:
-        return Answer(same, f"{name} {_ms(gain_of(today.step_ns, today.step_ns).before)}; {leave}", True, record)
-    proven = [(gain, rival) for gain, rival in gains if gain.low > 0 and gain.part >= WORTH]
-    gain, rival = max(proven or gains, key=lambda pair: pair[0].part)
+    if not rivals or rivals[0].built == today.built:
+        return Answer(same, f"{name} {_ms(statistics.median(today.step_ns))}; {leave}", True, record)
+    rival = rivals[0]
+    gain = gain_of(today.step_ns, rival.step_ns, len(rivals))
     count = f"{len(rival.built)} buckets" if len(rival.built) > 1 else "one bucket"
     interval = f"{100 * gain.low:.1f} to {100 * gain.high:.1f} %"
-    if proven:
+    if gain.low > 0 and gain.part >= WORTH:
         these = "these" if len(rival.built) > 1 else "this"
         text = (f"{name} {_ms(gain.before)}, {these} {count} {_ms(gain.after)} ({100 * gain.part:.1f} % faster, "
                 f"{interval}): {_as_typed(rival.buckets.caps)}.")
@@ -45,8 +44,10 @@ def answer_of(contenders: list[Contender], own_caps: bool) -> Answer:
         return Answer(rival.buckets.caps, text, True, record)
     text = f"{name} {_ms(gain.before)}, the best other plan ({count}) {_ms(gain.after)} (a gain of {interval}); "
     promised = 1 - min(other.buckets.predicted_ns for other in rivals) / today.buckets.predicted_ns
-    if promised < WORTH or all(other.high < WORTH for other, _ in gains):
+    if gain.high < WORTH:
         return Answer(same, text + leave, True, record)
+    if promised < WORTH:
+        return Answer(same, text + "by the model " + leave, True, record)
     return Answer(same, text + "that cannot be told from noise: leave it, or try a larger budget.", False, record)
 
 

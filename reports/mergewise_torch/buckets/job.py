@@ -32,6 +32,7 @@ class Job:
         self.module = model if self.given is None else inner.module
         self.arguments = arguments if self.given is None else {**_arguments_of(inner), **arguments}
         self._step = step
+        self._synchronized = False
         _check(self.module, step, self.arguments)
         ignored = getattr(self.module, "_ddp_params_and_buffers_to_ignore", ())
         # These are in the order of registration, and a shared one is there once.
@@ -59,7 +60,10 @@ class Job:
 
     @contextlib.contextmanager
     def ddp(self, arguments: Arguments) -> Iterator[Any]:
-        ddp = DistributedDataParallel(self.module, **arguments)
+        # Sending the first rank's weights to all takes longer than a step, and once is enough.
+        quick = {"init_sync": False} if self._synchronized and "init_sync" in SIGNATURE else {}
+        ddp = DistributedDataParallel(self.module, **{**arguments, **quick})
+        self._synchronized = True
         try:
             self.forget_compiled()
             yield ddp

@@ -79,11 +79,10 @@ def candidates(program: str, job: Job, profile: Profile) -> list[Buckets]:
         planner = _Planner(program, Path(folder) / "profile.json", job.finds_unused)
         today = planner.predict(profile, job.arguments)
         if TAKES_LIST:
-            # How far all-reduces in flight overlap each other is the least certain of what was measured. So the second
-            # plan assumes that they do not, and has fewer buckets.
-            alone = {**profile, "all_reduce": profile["all_reduce"]["variants"]["isolated"]}
+            bold = _with_toll(profile, "back_to_back", 0.0005 * today.predicted_ns)
+            wary = _with_toll(profile, "isolated", 0.002 * today.predicted_ns)
             others = [planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(costs, strategy)})
-                      for costs, strategy in ((profile, "optimal"), (alone, "optimal"), (profile, "tuned"))]
+                      for costs, strategy in ((bold, "optimal"), (wary, "optimal"), (bold, "tuned"))]
         else:
             total = sum(today.sizes)
             caps = [float(f"{2 ** (half / 2):.2g}") for half in range(-12, 36) if 2 ** (half / 2 - 1) * MIB < total]
@@ -94,6 +93,13 @@ def candidates(program: str, job: Job, profile: Profile) -> list[Buckets]:
         if all(buckets.sizes != other.sizes for other in found):
             found.append(buckets)
     return found
+
+
+def _with_toll(profile: Profile, variant: str, toll_ns: float) -> Profile:
+    """Each bucket has to gain the toll. Without one, the optimum sends dozens while the network is idle, for nothing
+    in the model and at a risk in a real step."""
+    return {**profile, "all_reduce": profile["all_reduce"]["variants"][variant],
+            "pack": {"model": "linear", "a_ns": toll_ns, "b_ns_per_byte": 0}}
 
 
 class _Planner:
@@ -107,7 +113,7 @@ class _Planner:
             return list(self._plan(profile, strategy)["bucket_cap_mb_list"])
         except BucketError:
             # The cost of copying makes the exact search one that gives up on thousands of tensors.
-            plain = {key: value for key, value in profile.items() if key != "unpack"}
+            plain = {key: value for key, value in profile.items() if key not in ("pack", "unpack")}
             return list(self._plan(plain, strategy)["bucket_cap_mb_list"])
 
     def predict(self, profile: Profile, caps: Arguments) -> Buckets:

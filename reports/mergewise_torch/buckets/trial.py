@@ -4,6 +4,7 @@
 import contextlib
 import math
 import random
+import statistics
 import time
 from dataclasses import dataclass, field
 from typing import Any
@@ -15,8 +16,10 @@ from mergewise_torch.buckets.ranks import Ranks
 
 # Each holds a copy of the gradients while it is tried. Two are as much as Adam's state, which is made later.
 MOST_RIVALS = 2
+# The slower of them then leaves, so that the rest of the time narrows the one interval that decides.
+ROUNDS_TO_CHOOSE = 3
 LEAST_BLOCK_NS = 2e8
-LEAST_STEPS = 15  # With those before the trial they make 20.
+LEAST_STEPS = 15  # With the five that are made before the trial, they are 20.
 # The trial ends before its time once all intervals are this narrow, after so many rounds.
 NARROW = 0.005
 ROUNDS_FOR_NARROW = 10
@@ -30,7 +33,8 @@ class Contender:
 
 
 def trial(job: Job, ranks: Ranks, candidates: list[Buckets], end: float) -> list[Contender]:
-    """Runs until about `end` of time.monotonic(). The first of `candidates`, today's, is also the first returned."""
+    """Runs until about `end` of time.monotonic(). Returns today's, which is the first of `candidates`, then the rival
+    that stayed to the end, if there was any, then those that left."""
     step_ns = max(candidates[0].predicted_ns, 1e4)
     block = math.ceil(LEAST_BLOCK_NS / step_ns)
     # DDP rebuilds its buckets in its second step, with a static graph in its third.
@@ -47,17 +51,23 @@ def trial(job: Job, ranks: Ranks, candidates: list[Buckets], end: float) -> list
             _run(job, ddps[-1], warm_up)
         turns = list(zip(contenders, ddps, strict=True))
         order = random.Random(0)
-        goes_on = True
-        while goes_on:
+        today = contenders[0]
+        while True:
             began = time.monotonic()
-            order.shuffle(turns)
-            for contender, ddp in turns:
+            for contender, ddp in order.sample(turns, len(turns)):
                 contender.step_ns.append(_timed_block(job, ranks, ddp, block))
+            rounds = len(today.step_ns)
+            if rounds == ROUNDS_TO_CHOOSE:
+                for contender, ddp in turns:
+                    contender.built = built_buckets(ddp)
+                turns[1:] = sorted(turns[1:], key=lambda turn: (turn[0].built == today.built,
+                                                                statistics.median(turn[0].step_ns)))
+                contenders = [contender for contender, _ in turns]
+                del turns[2:]
             overdue = ranks.largest([2 * time.monotonic() - began - end])[0] > 0
-            goes_on = _needs_more(contenders, block) or not (overdue or _is_settled(contenders))
-        for contender, ddp in turns:
-            contender.built = built_buckets(ddp)
-    return contenders
+            enough = rounds >= LEAST_ROUNDS and len(turns) * (warm_up + rounds * block) >= LEAST_STEPS
+            if enough and (overdue or _is_settled(contenders)):
+                return contenders
 
 
 def built_buckets(ddp: Any) -> list[int]:
@@ -65,15 +75,12 @@ def built_buckets(ddp: Any) -> list[int]:
     return [int(size) for size in str(logged.get("rebuilt_bucket_sizes") or logged["bucket_sizes"]).split(",")]
 
 
-def _needs_more(contenders: list[Contender], block: int) -> bool:
-    rounds = len(contenders[0].step_ns)
-    return rounds < LEAST_ROUNDS or len(contenders) * (2 + rounds * block) < LEAST_STEPS
-
-
 def _is_settled(contenders: list[Contender]) -> bool:
     today, *rivals = contenders
-    gains = (gain_of(today.step_ns, rival.step_ns, len(rivals)) for rival in rivals)
-    return not rivals or (len(today.step_ns) >= ROUNDS_FOR_NARROW and all(g.high - g.low < NARROW for g in gains))
+    if not rivals:
+        return True
+    gain = gain_of(today.step_ns, rivals[0].step_ns, len(rivals))
+    return len(today.step_ns) >= ROUNDS_FOR_NARROW and gain.high - gain.low < NARROW
 
 
 def _run(job: Job, ddp: Any, steps: int) -> None:
