@@ -26,8 +26,7 @@ for hosts in ${HOSTS:-4 8}; do
   for slowdown in ${SLOWDOWNS:-1 3}; do
     folder=$run/$hosts-hosts-x$slowdown
     mkdir "$folder"
-    # With more ranks than processors, Gloo's threads spin less in the scheduler's batch class (see test.sh).
-    if ! GLOO_SOCKET_IFNAME=eth0 OMP_NUM_THREADS=1 PYTHONPATH=$root/reports chrt --batch 0 \
+    if ! GLOO_SOCKET_IFNAME=eth0 OMP_NUM_THREADS=1 PYTHONPATH=$root/reports \
       "$root/ci/cluster.sh" "$hosts" 1gbit -- "$python" "$root/bench/micro/beside_ddp.py" "$trace" "$slowdown" "$folder" \
       "${@:2}" >"$folder/log" 2>&1; then
       tail -n 20 "$folder/log" >&2
