@@ -88,6 +88,8 @@ def test_the_files_are_what_plan_writes_and_reads(program, slow_link):
     assert verdict["saved_against_ddp"]["part"] >= 0
     assert plan["tensors"] == [f"t{i}" for i in range(8)]
     assert plan["groups"][-1] == 8
+    caps = [size / 2**20 for size in plan["group_bytes"]]
+    assert verdict["bucket_cap_mb_list"] == (caps if max(caps) >= 1 else [*caps[:-1], 1])
     again = program.json("plan", "--profile", folder / "profile.json", "--strategy", verdict["advised"],
                          "--format", "json")
     assert again["groups"] == plan["groups"]

@@ -68,6 +68,12 @@ TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
                     HasSubstr("--strategy ddp --export horovod")));
 }
 
+TEST(Recommendation, GivesDdpsListToPaste) {
+  auto found = of({measured("wfbp", 100e6), measured("optimal", 92e6, 0.002, {1, 3})});
+  found.caps = {Bytes{1} << 19, Bytes{3} << 20};
+  EXPECT_THAT(recommendation_text(found, kFiles), HasSubstr("(model, bucket_cap_mb_list=[0.5,3])"));
+}
+
 TEST(Recommendation, DoesNotMergeWhereThatLoses) {
   const auto found = of({measured("wfbp", 100e6), measured("single", 112e6, 0.002, {3})});
   EXPECT_EQ(found.verdict, Verdict::kDoNotMerge);
