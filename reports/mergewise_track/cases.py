@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """What all kinds of files are read into: one reading for each case and launch."""
 
+import math
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from statistics import median
 
 Fields = dict[str, str]
 
@@ -50,6 +52,14 @@ def without_ranks(name: str) -> str:
 
 def known(values: Mapping[str, object]) -> Fields:
     return {key: str(value) for key, value in values.items() if value not in (None, "")}
+
+
+def median_of(name: str, samples: list[float]) -> float:
+    """Throws ValueError for a sample that cannot have been measured: a NaN would make any of the others the median."""
+    if min(samples) < 0 or not math.isfinite(sum(samples)):
+        wrong = next((sample for sample in samples if not 0 <= sample < math.inf), max(samples))
+        raise ValueError(f"{name} has a sample of {wrong}, expected a measured value")
+    return median(samples)
 
 
 def direction(unit: str) -> int:

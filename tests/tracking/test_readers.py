@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Other programs' files: units, direction, versions and damage."""
 
+import json
+import math
 import subprocess
 from pathlib import Path
 
@@ -65,6 +67,18 @@ def test_a_file_that_cannot_be_judged_says_why(mergewise, text, code, said):
     Path("file").write_text(text)
     done = mergewise("compare file file")
     assert done.code == code and said in done.err and done.err.count("\n") == 1
+
+
+@pytest.mark.parametrize("bad", [math.nan, math.inf, -1.0])
+@pytest.mark.parametrize("form", [
+    lambda times: json.dumps({"results": [{"command": "ddp", "times": times}]}),
+    lambda times: json.dumps({"benchmarks": [{"name": "ddp", "real_time": time} for time in times]}),
+    lambda times: json.dumps({"benchmarks": [{"name": "ddp", "real_time": 1, "items_per_second": x} for x in times]}),
+    lambda times: result({"ddp": 1}, samples_ns=times)], ids=["hyperfine", "google", "rate", "ours"])
+def test_a_median_hides_no_sample_that_is_no_measurement(mergewise, form, bad):
+    Path("file").write_text(form([bad, 3, 1, 2, 4]))
+    done = mergewise("compare file file")
+    assert done.code == 2 and "file: ddp" in done.err and f"of {bad}, expected a measured value" in done.err
 
 
 @pytest.mark.parametrize("text", [

@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Google Benchmark's JSON. Its repetitions share a process, so a file is one launch."""
 
-from statistics import median
-
 import msgspec
 from msgspec import Struct
 
-from mergewise_track.cases import Fields, Reading, known
+from mergewise_track.cases import Fields, Reading, known, median_of
 
 NANOSECONDS = {"ns": 1.0, "us": 1e3, "ms": 1e6, "s": 1e9}
 _RATES = {"bytes_per_second": "B/s", "items_per_second": "items/s"}
@@ -68,10 +66,10 @@ def _of_benchmark(name: str, runs: list[Run], machine: Fields, software: Fields)
         if run.error_occurred or run.skipped:
             problem = f"failed: {run.error_message}" if run.error_occurred else f"skipped: {run.skip_message}"
             return [Reading({"name": name}, None, "ns", machine, software, problem)]
-    found = [Reading({"name": name}, median(map(_nanoseconds, runs)), "ns", machine, software)]
+    found = [Reading({"name": name}, median_of(name, [_nanoseconds(run) for run in runs]), "ns", machine, software)]
     for key, unit in _RATES.items():
         if rates := [getattr(run, key) for run in runs if getattr(run, key)]:
-            found.append(Reading({"name": f"{name}, {key}"}, median(rates), unit, machine, software))
+            found.append(Reading({"name": f"{name}, {key}"}, median_of(name, rates), unit, machine, software))
     return found
 
 

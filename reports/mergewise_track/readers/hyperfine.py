@@ -2,12 +2,11 @@
 """The JSON of `hyperfine --export-json`, which counts seconds and names no machine."""
 
 from collections import Counter
-from statistics import median
 
 import msgspec
 from msgspec import Struct
 
-from mergewise_track.cases import Reading
+from mergewise_track.cases import Reading, median_of
 
 
 class Command(Struct):
@@ -25,7 +24,7 @@ class Document(Struct):
 def _reading(name: str, command: Command) -> Reading:
     if codes := [code for code in command.exit_codes if code != 0]:
         return Reading({"name": name}, None, problem=f"failed: its exit code was {codes[0]}")
-    seconds = median(command.times) if command.times else command.median or command.mean
+    seconds = median_of(name, command.times) if command.times else command.median or command.mean
     if seconds is None:
         raise ValueError(f"{name} has no times, expected the JSON of hyperfine 1")
     # Subtracting the shell's start can leave runs of no time, which have no logarithm.

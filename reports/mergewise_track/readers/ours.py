@@ -2,14 +2,13 @@
 """Results of `run` and records of `calibrate`. Only the keys named here are decoded, which keeps large files quick."""
 
 import re
-from statistics import median
 from typing import Any
 
 import msgspec
 from mergewise_report.units import NBSP, binary_size
 from msgspec import Struct
 
-from mergewise_track.cases import USUAL_DTYPE, Fields, Reading, known, name_of
+from mergewise_track.cases import USUAL_DTYPE, Fields, Reading, known, median_of, name_of
 
 RESULT = "mergewise/result/1"
 CALIBRATION = "mergewise/calibration/1"
@@ -177,7 +176,7 @@ def _measured(case: Case) -> tuple[float | None, str]:
     if untimed := {"pretended", "shared_gpu"}.intersection(case.flags):
         return None, f"its times are no speeds ({min(untimed)})"
     if case.samples_ns:
-        return median(case.samples_ns), ""
+        return median_of(case.strategy, case.samples_ns), ""
     return (case.summary.median_ns, "") if case.summary else (None, "it has no samples")
 
 
