@@ -173,6 +173,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         each.add_argument("--db", type=Path, default=argparse.SUPPRESS, metavar="FILE",
                           help="the history (default: MERGEWISE_HISTORY, else mergewise-history.db)")
     parser.set_defaults(db=Path(os.environ.get("MERGEWISE_HISTORY") or "mergewise-history.db"))
+    below["check"].epilog = parser.epilog
     below["add"].add_argument("results", type=Path, nargs="+", metavar="RESULT", help=f"a folder, or {MEASUREMENTS}")
     below["add"].add_argument("--label", required=True, help="what to call the entry: a commit or a date")
     publishing.add_machine(below["add"])
