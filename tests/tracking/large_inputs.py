@@ -47,5 +47,5 @@ if __name__ == "__main__":
     write_launches(np.random.default_rng(1))
     write_history(np.random.default_rng(1))
     for command in ["compare base new --html compare.html", "history check --html history.html"] * 3:
-        subprocess.run(["time", "-qf", f"{command}: %e s, %M kB, exit code %x", sys.argv[1], *command.split()],
-                       stdout=subprocess.DEVNULL, check=False)
+        form = f"{command}: %e s, %U + %S s of processor, %M kB, exit code %x"
+        subprocess.run(["time", "-qf", form, sys.argv[1], *command.split()], stdout=subprocess.DEVNULL, check=False)
