@@ -119,3 +119,19 @@ def test_neither_a_cold_launch_nor_an_older_result_hides_a_regression(mergewise)
     Path("a/result-20261225T061500Z.json").write_text(result({"gone": 1}))
     (case,) = mergewise(COMPARE).cases.values()
     assert case["verdict"] == "slower" and "left out: 1" in case["advice"]
+
+
+def test_launches_that_an_earlier_run_left_hide_no_regression(mergewise):
+    """`run --launches 10`, and later `run --launches 3` into the same folder."""
+    results("a", {"ddp": 1})
+    for launch in range(1, 11):
+        # The last of the old ones began in the same second as the new ones.
+        factor, day = (1.2, 2) if launch <= 3 else (1, 2 if launch == 10 else 1)
+        document = json.loads(result({"ddp": factor + launch / 1000})) | {"started": f"2026-01-0{day}T00:00:00Z"}
+        Path(f"b/launch-{launch}").mkdir(parents=True)
+        Path(f"b/launch-{launch}/result.json").write_text(json.dumps(document))
+    assert len(mergewise(COMPARE).cases[name("ddp")]["new_launches"]) == 10, "gathered by hand, all count"
+    Path("b/launches.json").write_text('{"schema": "mergewise/launches/1", "launches": 3}')
+    done = mergewise(COMPARE)
+    assert done.verdicts == {name("ddp"): "slower"} and len(done.cases[name("ddp")]["new_launches"]) == 3
+    assert "b: launches that are older than launch-1 are left out: 7" in done.err

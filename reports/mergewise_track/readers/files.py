@@ -5,6 +5,7 @@ import json
 import os
 import platform
 import re
+import sys
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
@@ -13,7 +14,7 @@ from typing import TypeVar
 
 import msgspec
 
-from mergewise_track.cases import Reading, name_of
+from mergewise_track.cases import Reading, name_of, printable
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.readers import google_benchmark, hyperfine, nccl_tests, ours
 
@@ -26,6 +27,32 @@ _OLDER = re.compile(r"(.+)-\d{8}T\d{6}Z(-\d)?\.json")
 Item = TypeVar("Item")
 
 
+class _Run(msgspec.Struct):
+    started: str = ""  # Of a result, to the second.
+    launches: int = 0  # Of launches.json.
+
+
+def _run_in(file: Path) -> _Run:
+    """What is wrong with a file is said when it is read as a launch."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=_Run)
+    except (OSError, ValueError, RecursionError, msgspec.DecodeError):
+        return _Run()
+
+
+def _left_over(folder: Path, below: list[str]) -> set[str]:
+    """The launches of an earlier `run --launches` that a shorter or interrupted one in its folder did not replace."""
+    starts = {name: _run_in(folder / name / "result.json").started
+              for name in below if re.fullmatch(r"launch-\d+", name)}
+    first, count = starts.get("launch-1", ""), _run_in(folder / "launches.json").launches
+    older = {name for name, start in starts.items()
+             if start and (start < first or (start == first and 0 < count < int(name.removeprefix("launch-"))))}
+    if older:
+        print(f"mergewise: note: {printable(str(folder))}: launches that are older than launch-1 are left out: "
+              f"{len(older)}", file=sys.stderr)
+    return older
+
+
 def files_of(side: Path) -> list[Path]:
     if not side.exists():
         raise NotMeasured(f"{side} does not exist, so there is nothing to judge: measure it first")
@@ -34,7 +61,9 @@ def files_of(side: Path) -> list[Path]:
     found: list[Path] = []
     seen = {side.resolve()}
     for folder, below, names in os.walk(side, followlinks=True):
-        below[:] = [name for name in below if not name.startswith(".") and Path(folder, name).resolve() not in seen]
+        left_over = _left_over(Path(folder), below) if "launches.json" in names else set()
+        below[:] = [name for name in below if not name.startswith(".") and name not in left_over
+                    and Path(folder, name).resolve() not in seen]
         seen.update(Path(folder, name).resolve() for name in below)
         current = set(names)
         found += [Path(folder, name) for name in names if not name.startswith(".")
