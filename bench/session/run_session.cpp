@@ -79,7 +79,10 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   } catch (const std::exception& error) {
     ending.fail(control->report_failure(error.what()));
   }
-  if (!finished) ending.stop();
+  if (!finished) {
+    control.reset();  // Without its goodbye, a rank that stops later would take this one for dead.
+    ending.stop();
+  }
   if (!book) return ExitCode::kOk;
   book->set_environment(environment_of(*backend));
   book->complete();

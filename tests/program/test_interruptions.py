@@ -5,7 +5,7 @@ import os
 import subprocess
 import sys
 
-from processes import ROOT, result_of
+from processes import ROOT, end, lines_until, ranks_of, result_of
 
 
 def test_each_kind_of_interruption_keeps_what_was_measured(program):
@@ -26,3 +26,22 @@ def test_a_ranking_that_nobody_reads_still_names_its_result(program, make_config
 
 def test_a_temporary_folder_that_is_not_there_is_named(program, make_config, tmp_path):
     assert "set TMPDIR" in program.run("run", make_config(), "--out", tmp_path, TMPDIR=str(tmp_path / "no")).stderr
+
+
+def test_a_rank_that_stops_late_does_not_call_rank_0_dead(program, make_config, tmp_path):
+    # A large gradient takes long to free.
+    config = make_config(tensors=[(64 << 20, 1)], strategies=["single"], iterations={"max": 100000, "target": 1e-9})
+    process = program.start("run", config, "--ranks", 2, "--out", tmp_path)
+    lines_until(process, "measuring")
+    # Only the main thread of rank 1 is held back, by a busy process: the one that watches rank 0 stays awake.
+    late, processor = ranks_of(process.pid)[1], {min(os.sched_getaffinity(0))}
+    with subprocess.Popen(["sh", "-c", "while :; do :; done"]) as busy:
+        try:
+            for pid in (late, busy.pid):
+                os.sched_setaffinity(pid, processor)
+            os.setpriority(os.PRIO_PROCESS, late, 19)
+            process.terminate()
+            code, errors = end(process, 120)
+        finally:
+            busy.kill()
+    assert code == 3 and errors.count("mergewise: ") == 1 and "stopped by a signal" in errors, errors
