@@ -1,8 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """`--match FIELD=OLD:NEW`: gives what differs on purpose one name on both sides, so that it pairs."""
 
+import re
+
 from mergewise_track.cases import PARTS, USUAL_DTYPE, Fields, name_of
 from mergewise_track.errors import BadInput
+
+_BYTES = {"": 1, "B": 1, "kB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12,
+          "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40}
+
+
+def _in_bytes(text: str) -> str:
+    """A size as results write it; any other text as it is."""
+    found = re.fullmatch(rf"(\d+(?:\.\d+)?(?:e\d+)?) ?({'|'.join(_BYTES)})", text)
+    return f"{float(found[1]) * _BYTES[found[2]]:.0f}" if found else text
 
 
 def _value(fields: Fields, key: str) -> str:
@@ -12,6 +23,8 @@ def _value(fields: Fields, key: str) -> str:
 def _has(fields: Fields, key: str, value: str) -> bool:
     if key == "name":
         return bool(value) and value in fields.get(key, "")
+    if key.endswith("_bytes"):
+        value = _in_bytes(value)
     return _value(fields, key).lower().replace("-", "_") == value.lower().replace("-", "_")
 
 

@@ -135,3 +135,14 @@ def test_launches_that_an_earlier_run_left_hide_no_regression(mergewise):
     done = mergewise(COMPARE)
     assert done.verdicts == {name("ddp"): "slower"} and len(done.cases[name("ddp")]["new_launches"]) == 3
     assert "b: launches that are older than launch-1 are left out: 7" in done.err
+
+
+@pytest.mark.parametrize(("sizes", "code"), [("25MiB:1.5MB", 1), ("26214400:1.5e6", 1), ("25MB:1.5MB", 2)])
+def test_match_takes_sizes_as_a_config_does(mergewise, sizes, code):
+    for folder, cap, factor in (("a", 25 << 20, 1), ("b", 1500000, 1.2)):
+        results(folder, {"ddp": factor}, options={"cap_bytes": cap})
+        for file in Path(folder).iterdir():
+            config = {"strategies": [{"ddp": {"cap_bytes": cap}}]}
+            file.write_text(json.dumps(json.loads(file.read_text()) | {"config": config}))
+    done = mergewise(f"compare a b --match cap_bytes={sizes}")
+    assert done.code == code and ("1 slower" in done.out if code == 1 else "pairs nothing" in done.err)
