@@ -12,6 +12,7 @@ from mergewise_torch.buckets.planner import ALWAYS_SMALL_FIRST
 from mergewise_torch.buckets.trial import Contender
 
 WORTH = 0.01  # A smaller gain is no reason to change anything.
+LONGEST_CAPS = 120  # characters in the paragraph
 
 
 @dataclass(frozen=True)
@@ -38,7 +39,7 @@ def answer_of(contenders: list[Contender], own_caps: bool) -> Answer:
     if gain.low > 0 and gain.part >= WORTH:
         these = "these" if len(rival.built) > 1 else "this"
         text = (f"{name} {_ms(gain.before)}, {these} {count} {_ms(gain.after)} ({100 * gain.part:.1f} % faster, "
-                f"{interval}): {_as_typed(rival.buckets.caps)}.")
+                f"{interval}){_as_typed(rival.buckets.caps)}.")
         if Counter(rival.buckets.sizes) - Counter(rival.built):
             text += " DDP built other buckets of it than were planned; these are the ones that were measured."
         return Answer(rival.buckets.caps, text, True, record)
@@ -56,5 +57,6 @@ def _ms(nanoseconds: float) -> str:
 
 
 def _as_typed(caps: Arguments) -> str:
-    # All digits are shown, since a cap that is rounded up closes its bucket a tensor later.
-    return ", ".join(f"{name}={value}" for name, value in caps.items())
+    """All digits or nothing, since a cap that is rounded up closes its bucket a tensor later. The file has them all."""
+    text = ": " + ", ".join(f"{name}={value}" for name, value in caps.items())
+    return text if len(text) <= LONGEST_CAPS else ""

@@ -96,9 +96,10 @@ def candidates(program: str, job: Job, profile: Profile) -> list[Buckets]:
 
 
 def _with_toll(profile: Profile, variant: str, toll_ns: float) -> Profile:
-    """Each bucket has to gain the toll. Without one, the optimum sends dozens while the network is idle, for nothing
-    in the model and at a risk in a real step."""
-    return {**profile, "all_reduce": profile["all_reduce"]["variants"][variant],
+    """Each bucket has to gain the toll, whether computing or sending is the slower part. Without one, the optimum
+    has dozens that gain next to nothing in the model, and are a risk in a real step."""
+    points = [(size, time + toll_ns) for size, time in profile["all_reduce"]["variants"][variant]["points"]]
+    return {**profile, "all_reduce": {"model": "measured", "points": points},
             "pack": {"model": "linear", "a_ns": toll_ns, "b_ns_per_byte": 0}}
 
 
