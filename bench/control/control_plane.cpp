@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/control_plane.hpp"
 
+#include "bench/control/host_name.hpp"
 #include "bench/control/meeting.hpp"
 #include "bench/control/star_control_plane.hpp"
 #include "bench/core/error.hpp"
@@ -21,6 +22,7 @@ class LocalControlPlane : public ControlPlane {
   [[nodiscard]] int size() const override { return 1; }
   [[nodiscard]] std::string local_address() const override { return address_; }
   [[nodiscard]] bool single_host() const override { return true; }
+  [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
 
   void barrier() override {}
   std::vector<std::string> all_gather(std::string_view mine) override {
@@ -40,6 +42,7 @@ class LocalControlPlane : public ControlPlane {
 
  private:
   std::string address_;
+  std::vector<std::string> hosts_{host_name()};
   std::map<std::string, std::string> store_;
 };
 
@@ -69,8 +72,8 @@ std::unique_ptr<ControlPlane> ControlPlane::connect(const RankIdentity& identity
   auto hub = std::make_unique<detail::Hub>(std::move(gathering.channels), network.deadline_ns);
   return std::make_unique<detail::StarControlPlane>(
       identity, detail::Channel(std::move(mine), detail::Channel::kLimit),
-      detail::Welcome{gathering.single_host, gathering.address}, network.deadline_ns,
-      std::move(on_failure), std::move(hub));
+      detail::Welcome{gathering.single_host, gathering.address, gathering.hosts},
+      network.deadline_ns, std::move(on_failure), std::move(hub));
 }
 
 }  // namespace mergewise

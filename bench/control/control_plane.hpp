@@ -51,6 +51,8 @@ class ControlPlane {
   [[nodiscard]] virtual std::string local_address() const = 0;
   /// True when all ranks run on this host (equal boot id and network namespace).
   [[nodiscard]] virtual bool single_host() const = 0;
+  /// Every rank's host_name(), in rank order; the same on all ranks.
+  [[nodiscard]] virtual const std::vector<std::string>& hosts() const = 0;
 
   virtual void barrier() = 0;
   /// Every rank's bytes, in rank order, on every rank.

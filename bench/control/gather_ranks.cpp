@@ -191,10 +191,12 @@ class Host {
     const HostInfo here = this_host();
     Gathering gathering;
     gathering.single_host = true;
+    gathering.hosts.assign(static_cast<std::size_t>(size_), here.name);
     // Ranks of other hosts say best under which address rank 0 is reached.
     const Guest* judge = nullptr;
     for (const Guest& guest : guests_) {
       if (!guest.hello) continue;
+      gathering.hosts[static_cast<std::size_t>(guest.hello->rank)] = guest.hello->host.name;
       const bool far = !guest.hello->host.same_host(here);
       if (far) gathering.single_host = false;
       if (judge == nullptr || (far && judge->hello->host.same_host(here))) judge = &guest;
@@ -203,7 +205,7 @@ class Host {
     gathering.channels.resize(static_cast<std::size_t>(size_));
     for (Guest& guest : guests_) {
       if (!guest.hello) continue;
-      Welcome message{gathering.single_host, guest.hello->address};
+      Welcome message{gathering.single_host, guest.hello->address, gathering.hosts};
       // A rank beside rank 0 may have reached it over loopback, where nobody else can reach it.
       const bool beside = guest.hello->host.same_host(here);
       if (!gathering.single_host && beside && !guest.hello->address_fixed) {

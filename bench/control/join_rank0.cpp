@@ -47,11 +47,11 @@ class Seeker {
 
   Membership join() {
     Channel channel = find();
+    channel.set_limit(Channel::kLimit);  // The welcome names the host of every rank.
     // Rank 0 decides within its own deadline, which may have begun later than ours.
     const Stamp until = now() + static_cast<Stamp>(deadline_ns_) + 2 * kSecond;
     const auto answer = await(channel, until);
     if (answer && answer->kind == MessageKind::kWelcome) {
-      channel.set_limit(Channel::kLimit);
       return {std::move(channel), Welcome::decode(answer->body)};
     }
     if (answer && answer->kind == MessageKind::kReject) {

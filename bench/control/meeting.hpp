@@ -15,7 +15,8 @@ namespace mergewise::detail {
 struct Gathering {
   std::vector<Channel> channels;  ///< by rank; rank 0's is empty
   bool single_host = false;
-  std::string address;  ///< where the others reached rank 0
+  std::string address;             ///< where the others reached rank 0
+  std::vector<std::string> hosts;  ///< by rank
 };
 
 /// What every other rank has then.

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/message.hpp"
 
+#include "bench/control/host_name.hpp"
 #include "bench/core/error.hpp"
 
 #include <fmt/format.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include <array>
 #include <fstream>
 #include <random>
 
@@ -61,8 +60,7 @@ HostInfo this_host() {
   if (stat("/proc/self/ns/net", &status) == 0) {
     info.network_namespace = static_cast<std::int64_t>(status.st_ino);
   }
-  std::array<char, 256> name{};
-  if (gethostname(name.data(), name.size() - 1) == 0) info.name = name.data();
+  info.name = host_name();
   return info;
 }
 
@@ -101,7 +99,10 @@ Hello Hello::decode(std::string_view bytes) {
 }
 
 std::string Welcome::encode() const {
-  return Writer().number(single_host ? 1 : 0).text(address).take();
+  Writer writer;
+  writer.number(single_host ? 1 : 0).text(address).number(static_cast<std::int64_t>(hosts.size()));
+  for (const std::string& host : hosts) writer.text(host);
+  return writer.take();
 }
 
 Welcome Welcome::decode(std::string_view bytes) {
@@ -109,6 +110,7 @@ Welcome Welcome::decode(std::string_view bytes) {
   Welcome welcome;
   welcome.single_host = reader.number() != 0;
   welcome.address = reader.text();
+  for (auto left = reader.number(); left > 0; --left) welcome.hosts.push_back(reader.text());
   return welcome;
 }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace mergewise::detail {
 
@@ -67,7 +68,7 @@ struct HostInfo {
 [[nodiscard]] HostInfo this_host();
 
 struct Hello {
-  static constexpr std::int64_t kProtocol = 1;
+  static constexpr std::int64_t kProtocol = 2;
   std::int64_t protocol = kProtocol;
   std::string token;     ///< of the rendezvous file; empty for tcp
   std::string instance;  ///< random: tells a second try from a second process
@@ -85,7 +86,8 @@ struct Hello {
 
 struct Welcome {
   bool single_host = false;
-  std::string address;  ///< where the others reach this rank
+  std::string address;             ///< where the others reach this rank
+  std::vector<std::string> hosts;  ///< by rank
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static Welcome decode(std::string_view bytes);
 };

@@ -34,6 +34,7 @@ class StarControlPlane : public ControlPlane {
   [[nodiscard]] int size() const override { return size_; }
   [[nodiscard]] std::string local_address() const override { return welcome_.address; }
   [[nodiscard]] bool single_host() const override { return welcome_.single_host; }
+  [[nodiscard]] const std::vector<std::string>& hosts() const override { return welcome_.hosts; }
 
   void barrier() override;
   std::vector<std::string> all_gather(std::string_view mine) override;

@@ -2,6 +2,7 @@
 // What a healthy control plane does, with ranks as threads.
 #include "bench/control/control_plane.hpp"
 
+#include "bench/control/host_name.hpp"
 #include "bench/core/error.hpp"
 #include "tests/unit/control/rank_threads.hpp"
 
@@ -61,6 +62,13 @@ TEST_P(ControlPlaneOfRanks, GetWaitsForSet) {
     control.set("key " + std::to_string(control.rank()), "from " + std::to_string(control.rank()));
     EXPECT_EQ(control.get("key " + std::to_string(next)), "from " + std::to_string(next));
     control.barrier();
+  });
+}
+
+TEST_P(ControlPlaneOfRanks, KnowsTheHostOfEveryRank) {
+  run_ranks(GetParam(), [](ControlPlane& control) {
+    EXPECT_THAT(control.hosts(), testing::SizeIs(control.size()));
+    EXPECT_THAT(control.hosts(), testing::Each(host_name()));
   });
 }
 

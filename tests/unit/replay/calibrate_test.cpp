@@ -303,6 +303,7 @@ class ToldByRank0 : public ControlPlane {
   [[nodiscard]] int size() const override { return 2; }
   [[nodiscard]] std::string local_address() const override { return ""; }
   [[nodiscard]] bool single_host() const override { return true; }
+  [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
   void barrier() override {}
   std::vector<std::string> all_gather(std::string_view mine) override {
     return {std::string(mine)};
@@ -319,6 +320,7 @@ class ToldByRank0 : public ControlPlane {
 
  private:
   double told_;
+  std::vector<std::string> hosts_{"here", "here"};
 };
 
 TEST(Calibrate, RanksGoByTheBudgetOfRank0) {

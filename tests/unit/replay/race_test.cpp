@@ -137,6 +137,7 @@ class Budgeted : public ControlPlane {
   [[nodiscard]] int size() const override { return 1; }
   [[nodiscard]] std::string local_address() const override { return ""; }
   [[nodiscard]] bool single_host() const override { return true; }
+  [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
   void barrier() override {}
   // In what Lockstep exchanges, the second number is what is left; hashes are one number alone.
   std::vector<std::string> all_gather(std::string_view mine) override {
@@ -155,6 +156,7 @@ class Budgeted : public ControlPlane {
 
  private:
   const Nanoseconds& left_;
+  std::vector<std::string> hosts_{"here"};
 };
 
 TEST(Race, ABudgetThatEndsInAProbeEndsIt) {
