@@ -39,6 +39,7 @@ ALLOWED = {
     "bench/simulation": [*PLANNING, "bench/prepare", "bench/result"],
     "bench/papers": [*PLANNING, "bench/prepare"],
     "bench/frameworks": [*PLANNING, "bench/prepare"],
+    "bench/launch": [*PLANNING, "bench/control", "bench/prepare", "bench/result"],
     "bench/backend": ["bench/core", "bench/config", "workloads", *REPLAYING, "bench/prepare", "bench/result"],
     "bench/session": [
         *PLANNING, *REPLAYING, "bench/stats", "bench/ranges", "bench/prepare", "bench/result", "bench/backend",

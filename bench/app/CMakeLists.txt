@@ -9,7 +9,6 @@ mergewise_library(app
     describe_command.cpp
     explanation.cpp
     import_command.cpp
-    launcher.cpp
     launches.cpp
     link_option.cpp
     list_command.cpp
@@ -26,7 +25,7 @@ mergewise_library(app
     run_command.cpp
     simulate_command.cpp
     tracking_commands.cpp
-  DEPENDS mergewise::frameworks mergewise::papers mergewise::session mergewise::simulation
+  DEPENDS mergewise::frameworks mergewise::launch mergewise::papers mergewise::session mergewise::simulation
   PRIVATE fmt::fmt CLI11::CLI11)
 mergewise_untimed(mergewise_app)
 

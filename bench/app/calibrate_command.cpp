@@ -2,7 +2,6 @@
 // `mergewise calibrate`: measures what plans are made from on these ranks, and writes a profile.
 #include "bench/app/commands.hpp"
 #include "bench/app/compressor_option.hpp"
-#include "bench/app/launcher.hpp"
 #include "bench/app/link_option.hpp"
 #include "bench/app/model_options.hpp"
 #include "bench/app/rank_options.hpp"
@@ -10,6 +9,7 @@
 #include "bench/config/run_config.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
+#include "bench/launch/launcher.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/device_rules.hpp"
 #include "bench/prepare/load_workloads.hpp"

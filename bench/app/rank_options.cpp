@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/app/rank_options.hpp"
 
-#include "bench/app/launcher.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/control/socket.hpp"
 #include "bench/core/error.hpp"
+#include "bench/launch/launcher.hpp"
 #include "bench/session/stop_signals.hpp"
 
 #include <CLI/CLI.hpp>

@@ -2,7 +2,6 @@
 // `mergewise recommend`: calibrates here, plans by every strategy in the model, replays the best,
 // and says whether and how to merge.
 #include "bench/app/commands.hpp"
-#include "bench/app/launcher.hpp"
 #include "bench/app/link_option.hpp"
 #include "bench/app/model_options.hpp"
 #include "bench/app/plan_document.hpp"
@@ -10,6 +9,7 @@
 #include "bench/app/recommendation.hpp"
 #include "bench/app/report_option.hpp"
 #include "bench/frameworks/export_ddp.hpp"
+#include "bench/launch/launcher.hpp"
 #include "bench/prepare/unit_notes.hpp"
 #include "bench/result/output.hpp"
 #include "bench/session/ranking.hpp"

@@ -63,7 +63,7 @@ FORBIDDEN = [
     ("bench/papers/x.cpp", '#include "bench/session/case_set.hpp"'),
     ("bench/backend/x.cpp", '#include "bench/session/ending.hpp"'),
     ("bench/backend/x.cpp", '#include "bench/strategies/registry.hpp"'),
-    ("bench/session/x.cpp", '#include "bench/app/launcher.hpp"'),
+    ("bench/session/x.cpp", '#include "bench/app/commands.hpp"'),
     ("bench/session/x.cpp", '#include "bench/simulation/simulation.hpp"'),
     ("bench/prepare/x.cpp", "#include <CLI/CLI.hpp>"),
     ("bench/backend/CMakeLists.txt", "mergewise_library(backend SOURCES a.cpp DEPENDS mergewise::session)"),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/app/launcher.hpp"
+#include "bench/launch/launcher.hpp"
 
 #include "bench/core/units.hpp"
 
