@@ -10,6 +10,7 @@
 #include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
 #include "bench/launch/launcher.hpp"
+#include "bench/launch/terms.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/device_rules.hpp"
 #include "bench/prepare/load_workloads.hpp"
@@ -110,6 +111,24 @@ CalibrationRequest request_of(const CalibrateArguments& arguments) {
   return request;
 }
 
+// The budget is left out, since all ranks go by that of rank 0.
+Terms terms_of(const CalibrateArguments& arguments, const CalibrationRequest& request) {
+  Terms terms = program_terms("calibrate");
+  if (request.workload) terms["the network"] = short_term(network_term(*request.workload));
+  terms["the option --buffers"] = arguments.buffers;
+  terms["the option --collectives"] = join(arguments.collectives);
+  terms["the option --compressor"] = short_term(join(arguments.compressors));
+  terms["the option --device"] = request.device;
+  terms["the option --grad-dtype"] = name_of(request.grad_dtype);
+  terms["the option --largest"] = std::to_string(request.largest);
+  if (request.link)
+    terms["the option --link"] = fmt::format("{},{}", request.link->a_us, request.link->gbps);
+  terms["the option --seed"] = std::to_string(request.seed);
+  terms["the option --variants"] = join(arguments.variants);
+  terms["the source of layer times"] = request.measure_layers ? "real work" : "given times";
+  return terms;
+}
+
 ExitCode calibrate(const CalibrateArguments& arguments) {
   if (arguments.device == "cuda" && !arguments.link.empty()) {
     throw InputError("--link does not go with --device cuda: NCCL is measured on the real link");
@@ -131,8 +150,9 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
   const int ranks = arguments.rank.ranks.value_or(kDefaultRanks);
   if (is_alone(identity) && ranks > 1) return launch_local_ranks(ranks);
   const bool local = become_rank();
-  return run_calibration(request, identity, rendezvous_of(arguments.rank, identity), network,
-                         local);
+  const Rendezvous rendezvous =
+      rendezvous_of(arguments.rank, identity, terms_of(arguments, request));
+  return run_calibration(request, identity, rendezvous, network, local);
 }
 
 void add_measuring_options(CLI::App& command, CalibrateArguments& arguments) {

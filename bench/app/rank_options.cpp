@@ -4,6 +4,7 @@
 #include "bench/config/run_config.hpp"
 #include "bench/control/socket.hpp"
 #include "bench/core/error.hpp"
+#include "bench/launch/job.hpp"
 #include "bench/launch/launcher.hpp"
 #include "bench/session/stop_signals.hpp"
 
@@ -21,6 +22,25 @@ std::optional<std::string> environment_variable(const std::string& name) {
   const char* value = std::getenv(name.c_str());
   if (value == nullptr) return std::nullopt;
   return value;
+}
+
+Rendezvous place_of(const RankArguments& arguments, const RankIdentity& identity) {
+  if (const auto local = local_launch())
+    return parse_rendezvous("file:" + local->rendezvous.string());
+  if (!arguments.rendezvous.empty()) return parse_rendezvous(arguments.rendezvous);
+  const auto host = environment_variable("MASTER_ADDR");
+  const auto port = environment_variable("MASTER_PORT");
+  if (host && port) {
+    Rendezvous rendezvous = parse_rendezvous(fmt::format("tcp:{}:{}", *host, *port));
+    // torchrun's agent listens there itself, and says so: the next one is ours.
+    if (environment_variable("TORCHELASTIC_USE_AGENT_STORE") == "True") ++rendezvous.port;
+    return rendezvous;
+  }
+  if (identity.size == 1) return {};
+  throw InputError(fmt::format(
+      "this is rank {} of {} (by {}), but nothing says where the ranks meet: give --rendezvous "
+      "file:DIR (a directory all of them see) or tcp:HOST:PORT, or set MASTER_ADDR and MASTER_PORT",
+      identity.rank, identity.size, identity.source));
 }
 
 }  // namespace
@@ -66,23 +86,15 @@ RankIdentity identity_of(const RankArguments& arguments) {
 
 bool is_alone(const RankIdentity& identity) { return identity.source == "alone"; }
 
-Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& identity) {
-  if (const auto local = local_launch())
-    return parse_rendezvous("file:" + local->rendezvous.string());
-  if (!arguments.rendezvous.empty()) return parse_rendezvous(arguments.rendezvous);
-  const auto host = environment_variable("MASTER_ADDR");
-  const auto port = environment_variable("MASTER_PORT");
-  if (host && port) {
-    Rendezvous rendezvous = parse_rendezvous(fmt::format("tcp:{}:{}", *host, *port));
-    // torchrun's agent listens there itself, and says so: the next one is ours.
-    if (environment_variable("TORCHELASTIC_USE_AGENT_STORE") == "True") ++rendezvous.port;
-    return rendezvous;
-  }
-  if (identity.size == 1) return {};
-  throw InputError(fmt::format(
-      "this is rank {} of {} (by {}), but nothing says where the ranks meet: give --rendezvous "
-      "file:DIR (a directory all of them see) or tcp:HOST:PORT, or set MASTER_ADDR and MASTER_PORT",
-      identity.rank, identity.size, identity.source));
+Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& identity,
+                         const Terms& terms) {
+  Rendezvous rendezvous = place_of(arguments, identity);
+  const auto local = local_launch();
+  // The folder of local ranks has a random name.
+  rendezvous.job =
+      local ? local->rendezvous.filename().string() : job_of(identity, environment_variable);
+  rendezvous.terms = terms;
+  return rendezvous;
 }
 
 NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns) {

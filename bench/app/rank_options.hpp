@@ -33,9 +33,10 @@ void add_rank_options(CLI::App& command, RankArguments& arguments, const std::st
 [[nodiscard]] RankIdentity identity_of(const RankArguments& arguments);
 /// Nobody said that there are other ranks: local ones are to be started.
 [[nodiscard]] bool is_alone(const RankIdentity& identity);
-/// Where the ranks meet. Throws InputError when nothing says so.
-[[nodiscard]] Rendezvous rendezvous_of(const RankArguments& arguments,
-                                       const RankIdentity& identity);
+/// Where the ranks of this job meet, and what they must have alike. Throws InputError when nothing
+/// says so.
+[[nodiscard]] Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& identity,
+                                       const Terms& terms = {});
 /// With --deadline, or else this one.
 [[nodiscard]] NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns);
 

@@ -10,6 +10,7 @@
 #include "bench/app/report_option.hpp"
 #include "bench/frameworks/export_ddp.hpp"
 #include "bench/launch/launcher.hpp"
+#include "bench/launch/terms.hpp"
 #include "bench/prepare/unit_notes.hpp"
 #include "bench/result/output.hpp"
 #include "bench/session/ranking.hpp"
@@ -150,8 +151,9 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   options.shortlist = kShortlist;
   options.conclude = [&](const ResultBook& book) { return conclude(book, config, options); };
   if (arguments.report) options.afterwards = leave_report;
-  return run_session(config, workloads, identity, rendezvous_of(arguments.rank, identity), network,
-                     options);
+  const Rendezvous rendezvous =
+      rendezvous_of(arguments.rank, identity, run_terms("recommend", config, workloads));
+  return run_session(config, workloads, identity, rendezvous, network, options);
 }
 
 }  // namespace

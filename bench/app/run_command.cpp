@@ -9,6 +9,7 @@
 #include "bench/backend/backend.hpp"
 #include "bench/core/text.hpp"
 #include "bench/launch/launcher.hpp"
+#include "bench/launch/terms.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/device_rules.hpp"
 #include "bench/prepare/shipped_configs.hpp"
@@ -109,8 +110,9 @@ ExitCode run(const RunArguments& arguments) {
 
   SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
   if (arguments.report) options.afterwards = leave_report;
-  return run_session(config, workloads, identity, rendezvous_of(arguments.rank, identity), network,
-                     options);
+  const Rendezvous rendezvous =
+      rendezvous_of(arguments.rank, identity, run_terms("run", config, workloads));
+  return run_session(config, workloads, identity, rendezvous, network, options);
 }
 
 }  // namespace

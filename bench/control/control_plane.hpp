@@ -36,8 +36,8 @@ class ControlPlane {
   using FailureHandler = std::function<void(const std::string& verdict)>;
 
   /// Meets the other ranks. Throws BackendError when the deadline passes, naming the missing ranks
-  /// (rank 0) or rank 0's address (others); InputError for a world size that differs between ranks,
-  /// a port in use, or a rank given twice.
+  /// (rank 0) or rank 0's address (others); InputError for a world size or terms that differ
+  /// between ranks, a port in use, or a rank given twice.
   static std::unique_ptr<ControlPlane> connect(const RankIdentity& identity,
                                                const Rendezvous& rendezvous,
                                                const NetworkOptions& network,

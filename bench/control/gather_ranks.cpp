@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rank 0's side of the meeting: takes in connections, sorts out strangers, names who is missing.
+#include "bench/control/disagreement.hpp"
+#include "bench/control/host_name.hpp"
 #include "bench/control/meeting.hpp"
 #include "bench/control/rendezvous_file.hpp"
 #include "bench/core/error.hpp"
@@ -29,6 +31,7 @@ class Host {
  public:
   Host(const RankIdentity& identity, const Rendezvous& rendezvous, const NetworkOptions& network)
       : size_(identity.size),
+        rendezvous_(rendezvous),
         where_(describe(rendezvous)),
         deadline_ns_(network.deadline_ns),
         until_(now() + static_cast<Stamp>(network.deadline_ns)) {
@@ -38,6 +41,7 @@ class Host {
   Gathering gather() {
     while (present() < size_ - 1 && now() < until_ && !refusal_) take_in(until_);
     if (!refusal_ && present() < size_ - 1) refuse_missing();
+    if (!refusal_) compare_ranks();
     if (refusal_) turn_away();
     return welcome();
   }
@@ -67,7 +71,7 @@ class Host {
       }
     }
     token_ = publication.token;
-    file_ = std::make_unique<RendezvousFile>(rendezvous.directory, publication);
+    file_ = std::make_unique<RendezvousFile>(rendezvous.directory, publication, rendezvous.job);
   }
 
   [[nodiscard]] int present() const {
@@ -127,6 +131,16 @@ class Host {
       guest.channel.close();  // It read a leftover of another run, and will look again.
       return;
     }
+    if (hello.protocol == Hello::kProtocol && hello.job != rendezvous_.job) {
+      // The meeting goes on: a rank of another job must not be able to end this one.
+      const std::string reason = fmt::format(
+          "the rank 0 there belongs to job '{}', this rank to '{}', so give each job a port of its "
+          "own",
+          rendezvous_.job, hello.job);
+      guest.channel.send(MessageKind::kReject, Reject{true, reason}.encode());
+      guest.channel.close();
+      return;
+    }
     if (hello.protocol != Hello::kProtocol) {
       refuse(
           "a rank runs another version of mergewise (control protocol {} instead of {}): start "
@@ -156,6 +170,15 @@ class Host {
   template <typename... Args>
   void refuse(fmt::format_string<Args...> format, Args&&... args) {
     if (!refusal_) refusal_ = Reject{true, fmt::format(format, std::forward<Args>(args)...)};
+  }
+
+  void compare_ranks() {
+    std::vector<const Hello*> others(static_cast<std::size_t>(size_ - 1));
+    for (const Guest& guest : guests_) {
+      if (guest.hello) others[static_cast<std::size_t>(guest.hello->rank - 1)] = &*guest.hello;
+    }
+    if (const auto found = disagreement(rendezvous_.terms, host_name(), others))
+      refuse("{}", *found);
   }
 
   void refuse_missing() {
@@ -219,6 +242,7 @@ class Host {
   }
 
   int size_;
+  Rendezvous rendezvous_;
   std::string where_;
   Nanoseconds deadline_ns_;
   Stamp until_;

@@ -42,6 +42,8 @@ class Seeker {
     hello_.size = identity.size;
     hello_.instance = random_name();
     hello_.host = this_host();
+    hello_.job = rendezvous.job;
+    hello_.terms = rendezvous.terms;
     hello_.address_fixed = own_.has_value();
   }
 
@@ -86,13 +88,15 @@ class Seeker {
     try {
       if (rendezvous_.kind == Rendezvous::Kind::kTcp) {
         found = resolve(rendezvous_.host, rendezvous_.port);
-      } else if (const auto publication = read_rendezvous_file(rendezvous_.directory)) {
+      } else if (const auto publication =
+                     read_rendezvous_file(rendezvous_.directory, rendezvous_.job)) {
         hello_.token = publication->token;
         for (const auto& [address, port] : publication->addresses) {
           if (is_literal(address)) found.push_back(resolve(address, port).front());
         }
       } else {
         reason_ = "rank 0 has published no address there";
+        if (!rendezvous_.job.empty()) reason_ += fmt::format(" for job '{}'", rendezvous_.job);
       }
     } catch (const BackendError& error) {
       reason_ = error.what();  // A name service may come up later than we do.
@@ -115,6 +119,10 @@ class Seeker {
     const auto answer = await(channel, std::min(until_, now() + 2 * kSecond));
     if (answer && answer->kind == MessageKind::kHelloSeen && answer->body == hello_.token) {
       return channel;
+    }
+    if (answer && answer->kind == MessageKind::kReject) {
+      reason_ = Reject::decode(answer->body).reason;
+      return std::nullopt;
     }
     reason_ = fmt::format("{}: connected, but it did not answer as this run's rank 0 does",
                           endpoint.text());

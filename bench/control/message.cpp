@@ -65,8 +65,8 @@ HostInfo this_host() {
 }
 
 std::string Hello::encode() const {
-  return Writer()
-      .text(kMagic)
+  Writer writer;
+  writer.text(kMagic)
       .number(protocol)
       .text(token)
       .text(instance)
@@ -77,7 +77,10 @@ std::string Hello::encode() const {
       .text(host.name)
       .text(address)
       .number(address_fixed ? 1 : 0)
-      .take();
+      .text(job)
+      .number(static_cast<std::int64_t>(terms.size()));
+  for (const auto& [name, value] : terms) writer.text(name).text(value);
+  return writer.take();
 }
 
 Hello Hello::decode(std::string_view bytes) {
@@ -95,6 +98,11 @@ Hello Hello::decode(std::string_view bytes) {
   hello.host.name = reader.text();
   hello.address = reader.text();
   hello.address_fixed = reader.number() != 0;
+  hello.job = reader.text();
+  for (auto left = reader.number(); left > 0; --left) {
+    const std::string name = reader.text();
+    hello.terms[name] = reader.text();
+  }
   return hello;
 }
 

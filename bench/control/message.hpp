@@ -2,6 +2,7 @@
 // What ranks say to one another on the control connection, and its bytes. Private to this folder.
 #pragma once
 
+#include "bench/control/rank.hpp"
 #include "bench/core/units.hpp"
 
 #include <cstdint>
@@ -77,6 +78,8 @@ struct Hello {
   HostInfo host;
   std::string address;         ///< its end of the connection
   bool address_fixed = false;  ///< by --interface or --address
+  std::string job;
+  Terms terms;
 
   [[nodiscard]] std::string encode() const;
   /// Throws BackendError when these are not a hello's bytes; fields after `protocol` are read only

@@ -12,8 +12,6 @@
 namespace mergewise {
 namespace {
 
-using Lookup = std::function<std::optional<std::string>(const std::string&)>;
-
 /// A launcher's variables; the first size variable that is set counts.
 struct Launcher {
   const char* rank;
@@ -68,7 +66,8 @@ std::optional<RankIdentity> from_flags(const RankFlags& flags) {
                  "--rank", "--world-size");
 }
 
-std::optional<RankIdentity> from_launcher(const Launcher& launcher, const Lookup& environment) {
+std::optional<RankIdentity> from_launcher(const Launcher& launcher,
+                                          const VariableLookup& environment) {
   const auto rank = environment(launcher.rank);
   const auto size = environment(launcher.size);
   if (!rank && !size) return std::nullopt;
@@ -84,9 +83,11 @@ std::optional<RankIdentity> from_launcher(const Launcher& launcher, const Lookup
   return checked(identity, launcher.rank, launcher.size);
 }
 
-/// Batch scripts and salloc's shells carry SLURM_PROCID=0 too, or run in a step of their own whose
-/// number is one of Slurm's reserved ones: neither means that srun started this rank.
-bool inside_srun(const Lookup& environment) {
+}  // namespace
+
+// Batch scripts and salloc's shells carry SLURM_PROCID=0 too, or run in a step of their own whose
+// number is one of Slurm's reserved ones: neither means that srun started this rank.
+bool inside_srun(const VariableLookup& environment) {
   const auto step = environment("SLURM_STEP_ID");
   if (!step || !environment("SLURM_PROCID")) return false;
   constexpr std::int64_t kFirstReservedStep = 0xfffffff0;
@@ -94,9 +95,7 @@ bool inside_srun(const Lookup& environment) {
   return number && *number < kFirstReservedStep;
 }
 
-}  // namespace
-
-RankIdentity find_identity(const RankFlags& flags, const Lookup& environment) {
+RankIdentity find_identity(const RankFlags& flags, const VariableLookup& environment) {
   if (auto identity = from_flags(flags)) return *identity;
   constexpr Launcher kLaunchers[] = {
       {"RANK", "WORLD_SIZE", "LOCAL_RANK"},

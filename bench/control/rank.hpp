@@ -5,10 +5,14 @@
 #include "bench/core/units.hpp"
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 
 namespace mergewise {
+
+/// Gives a variable's value, or nullopt where it is not set.
+using VariableLookup = std::function<std::optional<std::string>(const std::string&)>;
 
 /// One process per rank.
 struct RankIdentity {
@@ -30,9 +34,13 @@ struct RankFlags {
 /// variables, else Slurm's (only inside an srun step: SLURM_STEP_ID set and SLURM_PROCID present),
 /// else a single rank. `environment(name)` gives a variable's value or nullopt. Throws InputError
 /// for a half-given or impossible identity, naming the variables.
-[[nodiscard]] RankIdentity find_identity(
-    const RankFlags& flags,
-    const std::function<std::optional<std::string>(const std::string&)>& environment);
+[[nodiscard]] RankIdentity find_identity(const RankFlags& flags, const VariableLookup& environment);
+
+/// True in a task that srun started, and in whatever that task starts.
+[[nodiscard]] bool inside_srun(const VariableLookup& environment);
+
+/// What all ranks must have alike: a short text for each thing, by what people call it.
+using Terms = std::map<std::string, std::string>;
 
 /// Where ranks meet: "file:DIR" (a directory all of them see) or "tcp:HOST:PORT" (rank 0 listens
 /// there).
@@ -41,6 +49,8 @@ struct Rendezvous {
   std::string directory;
   std::string host;
   int port = 0;
+  std::string job{};  ///< only ranks of the same job meet; "" where nothing tells jobs apart
+  Terms terms{};      ///< ranks whose terms differ from rank 0's are refused
 };
 /// Throws InputError with the two valid forms.
 [[nodiscard]] Rendezvous parse_rendezvous(const std::string& text);

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
@@ -19,12 +20,18 @@ namespace {
 constexpr const char* kFirstLine = "mergewise-rendezvous 1";
 constexpr std::size_t kMaxAddresses = 256;
 
-std::string path_in(const std::string& directory) { return directory + "/mergewise-rendezvous"; }
+std::string path_in(const std::string& directory, std::string job) {
+  constexpr std::size_t kLongestJob = 128;  // The draft's name must be a valid one too.
+  std::replace(job.begin(), job.end(), '/', '_');
+  return directory + "/mergewise-rendezvous" + (job.empty() ? "" : "-") +
+         job.substr(0, kLongestJob);
+}
 
 }  // namespace
 
-RendezvousFile::RendezvousFile(const std::string& directory, const Publication& publication)
-    : path_(path_in(directory)), token_(publication.token) {
+RendezvousFile::RendezvousFile(const std::string& directory, const Publication& publication,
+                               const std::string& job)
+    : path_(path_in(directory, job)), token_(publication.token) {
   const std::string draft = path_ + "." + token_;
   std::error_code ignored;
   if (!std::filesystem::is_directory(directory, ignored)) {
@@ -59,8 +66,9 @@ RendezvousFile::~RendezvousFile() {
   std::filesystem::remove(path_, ignored);
 }
 
-std::optional<Publication> read_rendezvous_file(const std::string& directory) {
-  std::ifstream file(path_in(directory));
+std::optional<Publication> read_rendezvous_file(const std::string& directory,
+                                                const std::string& job) {
+  std::ifstream file(path_in(directory, job));
   Publication publication;
   std::string line;
   if (!std::getline(file, line) || line != kFirstLine) return std::nullopt;

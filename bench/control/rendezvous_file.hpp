@@ -17,11 +17,12 @@ struct Publication {
 };
 
 /// Publishes atomically (a whole file or none, over an older one) and removes the file at the end,
-/// unless another run has put its own there.
+/// unless another run has put its own there. Each job has a file of its own.
 class RendezvousFile {
  public:
   /// Throws InputError when the directory is missing or cannot be written.
-  RendezvousFile(const std::string& directory, const Publication& publication);
+  RendezvousFile(const std::string& directory, const Publication& publication,
+                 const std::string& job = "");
   ~RendezvousFile();
   RendezvousFile(const RendezvousFile&) = delete;
   RendezvousFile& operator=(const RendezvousFile&) = delete;
@@ -32,6 +33,7 @@ class RendezvousFile {
 };
 
 /// nullopt when there is no file yet, or none that makes sense.
-[[nodiscard]] std::optional<Publication> read_rendezvous_file(const std::string& directory);
+[[nodiscard]] std::optional<Publication> read_rendezvous_file(const std::string& directory,
+                                                              const std::string& job = "");
 
 }  // namespace mergewise::detail

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Ranks that are processes, each with a GPU of its own, joined by the fake NCCL."""
 
+import json
 import os
 import re
 import signal
@@ -77,8 +78,14 @@ def test_an_error_of_nccl_ends_all_ranks_and_names_its_own(machine, trouble):
 
 def test_ranks_with_different_plans_are_told_by_their_hashes(machine):
     ranks = []
-    for rank, strategy in enumerate(["wfbp", "single"]):
-        config = machine.config(ranks=[2], strategies=[strategy]).rename(machine.folder / f"{rank}.yaml")
+    # Ranks with different configs do not even meet. These differ only in the costs that their plans are made from.
+    for rank, start_up_ns in enumerate([1, 1e9]):
+        profile = {"schema": "mergewise/profile/1", "name": "two", "forward_ns": 1000,
+                   "tensors": [{"name": name, "bytes": 400, "backward_ns": 1000} for name in "ab"],
+                   "all_reduce": {"model": "linear", "a_ns": start_up_ns, "b_ns_per_byte": 1}}
+        (machine.folder / f"{rank}.json").write_text(json.dumps(profile))
+        config = machine.config(ranks=[2], strategies=["mg_wfbp"], workloads=[{"profile": f"{rank}.json"}])
+        config = config.rename(machine.folder / f"{rank}.yaml")
         ranks.append(machine.start(machine.program, "run", config, "--rendezvous", f"file:{machine.folder}",
                                    "--address", "127.0.0.1", RANK=str(rank), WORLD_SIZE="2"))
     for status, errors in [end(process, 60) for process in ranks]:
