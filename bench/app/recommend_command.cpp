@@ -15,6 +15,7 @@
 #include "bench/result/output.hpp"
 #include "bench/session/ranking.hpp"
 #include "bench/session/run_session.hpp"
+#include "bench/session/where_text.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <CLI/CLI.hpp>
@@ -119,8 +120,8 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config, const Session
   if (options.format == "json") {
     fmt::print("{}\n", recommendation_json(found, files).dump(2));
   } else {
-    fmt::print("\n{}\n{}{}", recommendation_text(found, files), ranking(result.cases),
-               book.files_text());
+    fmt::print("\n{}\n{}{}{}", recommendation_text(found, files), ranking(result.cases),
+               where_ranks_ran(result.cases), book.files_text());
   }
   return exit_code_of(result.cases);
 }

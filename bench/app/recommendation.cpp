@@ -83,13 +83,15 @@ void compare(Recommendation& found, std::size_t block, std::uint64_t seed) {
 
 std::vector<std::string> distrusted_flags(const std::vector<CaseRecord>& measured, bool one_host) {
   std::vector<std::string> flags;
-  for (const char* flag : kDistrusted) {
-    const bool has = std::any_of(measured.begin(), measured.end(), [&](const CaseRecord& record) {
+  const auto has = [&](const char* flag) {
+    return std::any_of(measured.begin(), measured.end(), [&](const CaseRecord& record) {
       return std::find(record.flags.begin(), record.flags.end(), flag) != record.flags.end();
     });
-    if (has) flags.emplace_back(flag);
+  };
+  for (const char* flag : kDistrusted) {
+    if (has(flag)) flags.emplace_back(flag);
   }
-  if (one_host) flags.emplace_back("one_host");
+  if (one_host || has("one_host")) flags.emplace_back("one_host");
   return flags;
 }
 

@@ -128,6 +128,8 @@ void read_settings(const Node& root, const std::filesystem::path& folder,
     config.accumulation = small_integer(*node, 1, kMaxIterations);
   }
   if (auto node = root.find("grad_dtype")) config.grad_dtype = read_grad_dtype(*node);
+  if (auto node = root.find("placement"))
+    config.placement = one_of(*node, "placement", {"spread", "packed"});
   if (auto node = root.find("buffers"))
     config.buffers = one_of(*node, "buffers", {"slice", "copy"});
   if (auto node = root.find("iterations")) config.iterations = read_iterations(*node);
@@ -172,7 +174,7 @@ RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
                    "device",       "collective", "compute",    "link",        "nccl",
                    "accumulation", "grad_dtype", "buffers",    "iterations",  "budget",
                    "seed",         "deadline",   "nvtx",       "graphs",      "activity",
-                   "nccl_sweep"});
+                   "nccl_sweep",   "placement"});
   const std::filesystem::path folder = std::filesystem::absolute(source).parent_path();
   RunConfig config;
   config.source = source;

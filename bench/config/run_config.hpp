@@ -58,6 +58,7 @@ struct RunConfig {
   std::vector<ChoiceConfig> strategies;
   std::vector<ChoiceConfig> compressors{{"none", {}}};
   std::vector<int> ranks{1};
+  std::string placement = "spread";  ///< of a case with fewer ranks than run: spread | packed
   std::string device = "cpu";
   std::string collective = "gloo";
   struct Compute {

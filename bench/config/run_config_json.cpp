@@ -68,6 +68,7 @@ json to_json(const RunConfig& config) {
       {"strategies", detail::json_list(config.strategies, detail::choice_json)},
       {"compressors", detail::json_list(config.compressors, detail::choice_json)},
       {"ranks", config.ranks},
+      {"placement", config.placement},
       {"device", config.device},
       {"collective", config.collective},
       {"compute",

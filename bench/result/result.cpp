@@ -234,6 +234,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
            {"spans", spans_json(record.spans)},
            {"predicted_spans", predicted_json(record.predicted)},
            {"flags", record.flags}};
+  if (!record.hosts.empty()) out["hosts"] = record.hosts;
   if (!record.sweep.empty()) out["sweep"] = record.sweep;
   if (!record.not_used.empty()) out["not_used"] = record.not_used;
   add_times(out, record);

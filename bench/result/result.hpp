@@ -93,10 +93,11 @@ struct CaseRecord {
   Options options;
   std::string compressor = "none";  ///< its label: id and the options that are not the defaults
   int ranks = 1;
-  std::string communicator;  ///< what joined the ranks, for people; "" simulated
-  std::string cluster;       ///< simulated: id of its description; "" for a run
-  std::string accelerator;   ///< whose layer times these are; "" where no accelerator was modelled
-  double gbps = 0;           ///< simulated: bandwidth of the cluster's network; 0 where unknown
+  std::vector<std::string> hosts;  ///< of each of its ranks; empty where it was simulated
+  std::string communicator;        ///< what joined the ranks, for people; "" simulated
+  std::string cluster;             ///< simulated: id of its description; "" for a run
+  std::string accelerator;  ///< whose layer times these are; "" where no accelerator was modelled
+  double gbps = 0;          ///< simulated: bandwidth of the cluster's network; 0 where unknown
   CaseStatus status = CaseStatus::kSkipped;
   std::string reason;  ///< why not ok; "" when ok
   bool verified = false;

@@ -3,6 +3,6 @@ mergewise_library(session
   SOURCES calibration_facts.cpp calibration_record.cpp calibration_session.cpp case_set.cpp compression_error.cpp
           costs_text.cpp ending.cpp group_calibrator.cpp measured_evaluator.cpp progress.cpp rank_group.cpp ranking.cpp records.cpp
           result_book.cpp run_session.cpp session.cpp session_costs.cpp stop_signals.cpp sweep.cpp sweep_table.cpp
-          workload_compute.cpp
+          where_text.cpp workload_compute.cpp
   DEPENDS mergewise::backend
   PRIVATE fmt::fmt)

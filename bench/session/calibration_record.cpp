@@ -159,6 +159,7 @@ json to_json(const CalibrationRecord& record) {
           {"environment", record.environment},
           {"complete", record.complete},
           {"ranks", record.ranks},
+          {"hosts", record.hosts},
           {"seed", record.seed},
           {"budget_ns", record.budget_ns},
           {"largest_bytes", record.largest},

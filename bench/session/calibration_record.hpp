@@ -31,6 +31,7 @@ struct CalibrationRecord {
   nlohmann::json environment;
   bool complete = false;
   int ranks = 1;
+  std::vector<std::string> hosts;  ///< of each rank
   std::uint64_t seed = 0;
   Nanoseconds budget_ns = 0;
   Bytes largest = 0;

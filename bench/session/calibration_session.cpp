@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/calibration_session.hpp"
 
+#include "bench/control/placement.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/workload_profile.hpp"
@@ -104,6 +105,7 @@ CalibrationSession::CalibrationSession(const CalibrationRequest& request, Contro
 void CalibrationSession::connect(const NetworkOptions& network) {
   announce(fmt::format("connecting {}", counted(control_.size(), "rank")));
   group_.ranks = control_.size();
+  record_.hosts = control_.hosts();
   group_.connection =
       backend_.connect(control_, group_.ranks, network, request_.link, group_.ranks);
   record_.communicator = group_.communicator()->description();
@@ -301,6 +303,7 @@ void print(const CalibrationRequest& request, const CalibrationRecord& record) {
     return;
   }
   fmt::print("{}\n", calibration_text(record));
+  fmt::print("Hosts:   {} on {}\n", counted(record.ranks, "rank"), hosts_text(record.hosts));
   if (!record.profile.empty()) {
     fmt::print("Profile: {} (mergewise plan --profile reads it)\n", record.profile);
   } else if (record.untimed) {

@@ -80,6 +80,7 @@ struct CaseSet {
   std::optional<LinkModel> link;
   bool timed = true;               ///< compute holds times instead of working: the tax cannot show
   bool graphs = false;             ///< of compute alone too, but not of spans: nor can it then
+  std::vector<std::string> hosts;  ///< of each of its ranks
   std::vector<std::string> flags;  ///< of every case of the set
 };
 

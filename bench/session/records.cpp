@@ -122,6 +122,7 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   record.compressor = label_of(set.compressor);
   record.compression = compression_of(set, strategy);
   record.ranks = set.ranks;
+  record.hosts = set.hosts;
   record.communicator = set.communicator;
   record.plan = strategy.planned.plan;
   record.plan_hash = fmt::format("{:016x}", strategy.hash);

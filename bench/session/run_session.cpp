@@ -10,6 +10,7 @@
 #include "bench/session/ranking.hpp"
 #include "bench/session/result_book.hpp"
 #include "bench/session/session.hpp"
+#include "bench/session/where_text.hpp"
 
 #include <fmt/format.h>
 
@@ -37,7 +38,7 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config,
   if (options.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
-    fmt::print("\n{}{}{}", ranking(result.cases),
+    fmt::print("\n{}{}{}{}", ranking(result.cases), where_ranks_ran(result.cases),
                costs_text(config, workloads, result, options.local_launch), book.files_text());
   }
   book.check_saved();

@@ -19,21 +19,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <fstream>
 #include <set>
 
 namespace mergewise {
 namespace {
 
 constexpr int kLayerIterations = 5;
-
-// Equal on all ranks of one host, whatever their network namespaces.
-std::string boot_id() {
-  std::ifstream file("/proc/sys/kernel/random/boot_id");
-  std::string id;
-  std::getline(file, id);
-  return id;
-}
 
 Buffers buffers_of(const RunConfig& config, const RunConfig::Nccl& nccl) {
   if (config.buffers == "copy") return Buffers::kCopy;
@@ -60,7 +51,7 @@ Session::Session(const RunConfig& config, const std::vector<LoadedWorkload>& wor
                  ResultBook* book, std::size_t shortlist)
     : config_(config),
       workloads_(workloads),
-      control_(control),
+      control_(control, config.placement == "packed" ? Placement::kPacked : Placement::kSpread),
       network_(network),
       backend_(backend),
       book_(book),
@@ -69,9 +60,6 @@ Session::Session(const RunConfig& config, const std::vector<LoadedWorkload>& wor
       timed_(config.compute.mode == "timed"),
       begin_(now()) {
   if (config.link) link_ = LinkModel{config.link->a_us, config.link->gbps};
-  const std::string mine = boot_id();
-  const auto boots = control.all_gather(mine);
-  local_ranks_ = static_cast<int>(std::count(boots.begin(), boots.end(), mine));
 }
 
 bool Session::run() {
@@ -84,6 +72,7 @@ bool Session::run() {
     sets_left += config_.ranks.size() * compressors_of(workload).size();
   }
   for (const int ranks : config_.ranks) {
+    control_.choose(ranks);
     if (!prepare_group(ranks)) return false;
     for (const LoadedWorkload& workload : workloads_) {
       for (const ChoiceConfig& compressor : compressors_of(workload)) {
@@ -98,7 +87,7 @@ bool Session::run() {
 
 // Real work's buffers and the gradients of all ranks of this host, before the first of them is
 // made: all ranks have looked at the free memory when this ends.
-void Session::check_memory() const {
+void Session::check_memory() {
   if (timed_) return;
   // Beside the gradients: the merge buffer and what copies are calibrated with; where they are
   // compressed the means, what is kept of two numbers each, and the messages of a few ranks.
@@ -107,10 +96,11 @@ void Session::check_memory() const {
   const Bytes copies =
       (config_.buffers == "copy" ? 3 : 0) + (compresses(config_.compressors) ? compression : 0);
   for (const int ranks : config_.ranks) {
+    control_.choose(ranks);
     if (!takes_part(ranks)) continue;
     for (const LoadedWorkload& loaded : workloads_) {
       backend_.check_memory(loaded.workload.layers, (1 + copies) * loaded.total_bytes(),
-                            std::min(ranks, local_ranks_));
+                            control_.chosen_on_this_machine());
     }
   }
   control_.barrier();
@@ -131,6 +121,7 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   set.times = name_of(workload.times);
   set.times_from = workload.times_from;
   set.ranks = ranks;
+  set.hosts = control_.chosen_hosts();
   set.profile_key = fmt::format("{}/batch {}/{} ranks", workload.name, workload.batch, group.ranks);
   set.profile = make_profile(workload, group.ranks, own ? loaded.costs : group.costs);
   set.profile.accumulation = config_.accumulation;
@@ -152,14 +143,16 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   set.graphs = config_.graphs;
   set.flags = group.connection.flags;
   if (link_) set.flags.emplace_back("link_emulated");
-  if (oversubscribed(ranks)) set.flags.emplace_back("oversubscribed");
+  // An emulated link always has one host, and its own flag says that no network was measured.
+  if (!link_ && ranks > 1 && control_.chosen_share_a_host()) set.flags.emplace_back("one_host");
+  if (oversubscribed()) set.flags.emplace_back("oversubscribed");
   return set;
 }
 
 // Communicating occupies a processor while it runs, and so does real compute; held time does not.
-bool Session::oversubscribed(int ranks) const {
+bool Session::oversubscribed() const {
   const int threads_per_rank = 1 + (timed_ ? 0 : backend_.work_threads());
-  return std::min(ranks, local_ranks_) * threads_per_rank > allowed_processors();
+  return control_.chosen_on_this_machine() * threads_per_rank > allowed_processors();
 }
 
 void Session::add_to_book(const CaseSet& set, const std::vector<Calibration>& calibrations) {

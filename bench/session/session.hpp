@@ -5,6 +5,7 @@
 
 #include "bench/backend/backend.hpp"
 #include "bench/config/run_config.hpp"
+#include "bench/control/placement.hpp"
 #include "bench/prepare/load_workloads.hpp"
 #include "bench/session/case_set.hpp"
 #include "bench/session/group_calibrator.hpp"
@@ -37,7 +38,7 @@ class Session {
   [[nodiscard]] bool run();
 
  private:
-  void check_memory() const;
+  void check_memory();
   [[nodiscard]] bool prepare_group(int ranks);
   [[nodiscard]] bool calibrate(RankGroup& group, Bytes largest);
   [[nodiscard]] bool calibrate_collectives(RankGroup& group, Bytes largest,
@@ -62,7 +63,7 @@ class Session {
   [[nodiscard]] Searcher searcher(const CaseSet& set, Replayer* replayer, std::size_t sets_left);
   [[nodiscard]] ContestSettings contest_settings(const RankGroup& group, std::size_t contestants,
                                                  std::size_t sets_left) const;
-  [[nodiscard]] bool oversubscribed(int ranks) const;
+  [[nodiscard]] bool oversubscribed() const;
   [[nodiscard]] bool takes_part(int ranks) const { return control_.rank() < ranks; }
   [[nodiscard]] std::size_t block() const;
   [[nodiscard]] Nanoseconds time_left(std::size_t sets_left) const;
@@ -71,7 +72,7 @@ class Session {
 
   const RunConfig& config_;
   const std::vector<LoadedWorkload>& workloads_;
-  ControlPlane& control_;
+  mutable PlacedRanks control_;  // Exchanging something is no change of the session.
   const NetworkOptions& network_;
   Backend& backend_;
   ResultBook* book_;
@@ -79,7 +80,6 @@ class Session {
   Progress progress_;
   bool timed_;  // compute holds times instead of working
   Stamp begin_;
-  int local_ranks_ = 1;  // on this host
   std::optional<LinkModel> link_;
   std::map<int, RankGroup> groups_;     // by number of ranks
   std::vector<SweptConnection> sweep_;  // of the number that is being measured

@@ -9,6 +9,7 @@ from mergewise_report.units import between, duration, join_words, number, percen
 
 FLAGS = {
     "link_emulated": "emulated link",
+    "one_host": "one host, no network",
     "oversubscribed": "more threads than processors",
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",

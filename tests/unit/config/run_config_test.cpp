@@ -184,6 +184,7 @@ TEST(RunConfigJson, IsCompleteAndInTheFilesForm) {
     "accumulation": 1,
     "grad_dtype": "fp32",
     "buffers": "slice",
+    "placement": "spread",
     "iterations": {"block": 5, "max": 50, "target": 0.02},
     "budget": "150000ms",
     "seed": 1,

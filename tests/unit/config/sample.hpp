@@ -52,6 +52,7 @@ inline const std::string kComplete =
     "accumulation: 4\n"
     "grad_dtype: fp32\n"
     "buffers: copy\n"
+    "placement: packed\n"
     "iterations:\n"
     "  block: 4\n"
     "  max: 40\n"
