@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/app/rank_options.hpp"
 
+#include "bench/app/commands.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/control/socket.hpp"
 #include "bench/core/error.hpp"
 #include "bench/launch/job.hpp"
 #include "bench/launch/launcher.hpp"
+#include "bench/launch/slurm.hpp"
 #include "bench/session/stop_signals.hpp"
 
 #include <CLI/CLI.hpp>
@@ -80,6 +82,10 @@ RankIdentity identity_of(const RankArguments& arguments) {
         "--ranks {} starts local ranks itself, but this process already is rank {} of {} (by {}): "
         "leave --ranks out under a launcher",
         *arguments.ranks, identity.rank, identity.size, identity.source));
+  }
+  if (is_alone(identity) && environment_variable("SLURM_JOB_ID")) {
+    if (const auto note = note_without_srun(own_command_line(), environment_variable))
+      print_notes({*note});
   }
   return identity;
 }

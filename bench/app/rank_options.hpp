@@ -29,7 +29,8 @@ struct RankArguments {
 /// `--ranks` (with this text for --help), `--deadline` and the launcher's options.
 void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help);
 
-/// Who this process is. Throws InputError for half an identity, or for --ranks under a launcher.
+/// Who this process is; in a Slurm job without srun it prints a note. Throws InputError for half an
+/// identity, or for --ranks under a launcher.
 [[nodiscard]] RankIdentity identity_of(const RankArguments& arguments);
 /// Nobody said that there are other ranks: local ones are to be started.
 [[nodiscard]] bool is_alone(const RankIdentity& identity);

@@ -90,16 +90,6 @@ struct Child {
   std::optional<int> status;  // as waitpid gives it, once it ended
 };
 
-std::vector<std::string> own_command_line() {
-  std::ifstream file("/proc/self/cmdline");
-  std::vector<std::string> words;
-  for (std::string word; std::getline(file, word, '\0');) words.push_back(word);
-  if (words.empty()) {
-    throw BackendError("cannot read /proc/self/cmdline to start local ranks: mount /proc");
-  }
-  return words;
-}
-
 std::vector<std::string> child_environment(int rank, int ranks, const LocalLaunch& launch) {
   const std::map<std::string, std::string> told{{"RANK", std::to_string(rank)},
                                                 {"WORLD_SIZE", std::to_string(ranks)},
@@ -207,6 +197,16 @@ class Children {
 };
 
 }  // namespace
+
+std::vector<std::string> own_command_line() {
+  std::ifstream file("/proc/self/cmdline");
+  std::vector<std::string> words;
+  for (std::string word; std::getline(file, word, '\0');) words.push_back(word);
+  if (words.empty()) {
+    throw BackendError("cannot read /proc/self/cmdline to start local ranks: mount /proc");
+  }
+  return words;
+}
 
 std::optional<LocalLaunch> local_launch() {
   const char* const rendezvous = std::getenv(kRendezvousVariable);

@@ -6,6 +6,8 @@
 
 #include <filesystem>
 #include <optional>
+#include <string>
+#include <vector>
 
 namespace mergewise {
 
@@ -15,6 +17,9 @@ struct LocalLaunch {
   std::filesystem::path rendezvous;  ///< the directory where the ranks meet
   std::filesystem::path out;         ///< stands for --out; empty where that holds
 };
+
+/// The words that this process was started with. Throws BackendError where /proc is missing.
+[[nodiscard]] std::vector<std::string> own_command_line();
 
 /// Nothing unless launch_local_ranks() started this process.
 [[nodiscard]] std::optional<LocalLaunch> local_launch();
