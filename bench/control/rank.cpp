@@ -19,6 +19,11 @@ struct Launcher {
   const char* local_rank;
 };
 
+constexpr Launcher kTorch{"RANK", "WORLD_SIZE", "LOCAL_RANK"};
+constexpr Launcher kOpenMpi{"OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE",
+                            "OMPI_COMM_WORLD_LOCAL_RANK"};
+constexpr Launcher kPmi{"PMI_RANK", "PMI_SIZE", "MPI_LOCALRANKID"};
+
 std::optional<std::int64_t> parse_integer(std::string_view text) {
   std::int64_t value = 0;
   const char* end = text.data() + text.size();
@@ -83,6 +88,21 @@ std::optional<RankIdentity> from_launcher(const Launcher& launcher,
   return checked(identity, launcher.rank, launcher.size);
 }
 
+/// Launchers nest, and an outer one's variables belong to the inner one's daemons. But mpirun and
+/// its kin do not set RANK: without torchrun, it was there before them and is the same for all.
+void refuse_inherited_rank(const RankIdentity& identity, const Launcher& launcher,
+                           const VariableLookup& environment) {
+  if (environment("TORCHELASTIC_RUN_ID")) return;
+  const auto rank = environment(launcher.rank);
+  const auto size = environment(launcher.size);
+  if (!rank || !size) return;
+  if (parse_integer(*rank) == identity.rank && parse_integer(*size) == identity.size) return;
+  throw InputError(fmt::format(
+      "RANK={} and WORLD_SIZE={} contradict {}={} and {}={}, and torchrun did not set them: start "
+      "the program as `env -u RANK -u WORLD_SIZE mergewise ...`, or give --rank and --world-size",
+      identity.rank, identity.size, launcher.rank, *rank, launcher.size, *size));
+}
+
 }  // namespace
 
 // Batch scripts and salloc's shells carry SLURM_PROCID=0 too, or run in a step of their own whose
@@ -97,14 +117,14 @@ bool inside_srun(const VariableLookup& environment) {
 
 RankIdentity find_identity(const RankFlags& flags, const VariableLookup& environment) {
   if (auto identity = from_flags(flags)) return *identity;
-  constexpr Launcher kLaunchers[] = {
-      {"RANK", "WORLD_SIZE", "LOCAL_RANK"},
-      {"OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_RANK"},
-      {"PMI_RANK", "PMI_SIZE", "MPI_LOCALRANKID"},
-  };
-  for (const Launcher& launcher : kLaunchers) {
-    if (auto identity = from_launcher(launcher, environment)) return *identity;
+  // Beside Open MPI's variables, those of PMI belong to the srun that started its daemons.
+  const bool open_mpi = environment(kOpenMpi.rank) || environment(kOpenMpi.size);
+  const Launcher& mpi = open_mpi ? kOpenMpi : kPmi;
+  if (auto identity = from_launcher(kTorch, environment)) {
+    refuse_inherited_rank(*identity, mpi, environment);
+    return *identity;
   }
+  if (auto identity = from_launcher(mpi, environment)) return *identity;
   if (inside_srun(environment)) {
     // The step's own number of tasks: the job's may be larger.
     const char* size =

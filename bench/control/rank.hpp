@@ -33,7 +33,8 @@ struct RankFlags {
 /// The identity by flags, else RANK / WORLD_SIZE / LOCAL_RANK, else Open MPI's, else PMI's
 /// variables, else Slurm's (only inside an srun step: SLURM_STEP_ID set and SLURM_PROCID present),
 /// else a single rank. `environment(name)` gives a variable's value or nullopt. Throws InputError
-/// for a half-given or impossible identity, naming the variables.
+/// for a half-given or impossible identity, and for a RANK that is not torchrun's and contradicts
+/// Open MPI or PMI, naming the variables.
 [[nodiscard]] RankIdentity find_identity(const RankFlags& flags, const VariableLookup& environment);
 
 /// True in a task that srun started, and in whatever that task starts.

@@ -112,10 +112,10 @@ int try_listen(const Endpoint& endpoint, Descriptor& listener) {
 
 [[noreturn]] void listen_failed(const std::string& where, int port, int error) {
   if (error == EADDRINUSE) {
-    throw InputError(
-        fmt::format("port {} is in use on this host ({}), so rank 0 cannot listen "
-                    "there: choose another port or end the process that has it",
-                    port, where));
+    throw InputError(fmt::format(
+        "port {} is in use on this host ({}), so rank 0 cannot listen "
+        "there: choose another port or end the process that has it, which may be a second rank 0",
+        port, where));
   }
   throw InputError(
       fmt::format("rank 0 cannot listen on {}: {}; give an address of this host and a free port",

@@ -96,6 +96,37 @@ TEST(RankIdentity, PrefersALauncherInsideSlurm) {
          1, 2, 1, "OMPI_COMM_WORLD_RANK");
 }
 
+TEST(RankIdentity, PrefersTorchrunInsideMpirun) {
+  expect(find({{"RANK", "3"},
+               {"WORLD_SIZE", "4"},
+               {"TORCHELASTIC_RUN_ID", "none"},
+               {"OMPI_COMM_WORLD_RANK", "1"},
+               {"OMPI_COMM_WORLD_SIZE", "2"}}),
+         3, 4, 3, "RANK");
+}
+
+TEST(RankIdentity, TakesARankThatRepeatsTheInnermostLauncher) {
+  expect(find({{"RANK", "3"},
+               {"WORLD_SIZE", "4"},
+               {"PMI_RANK", "1"},
+               {"PMI_SIZE", "2"},
+               {"OMPI_COMM_WORLD_RANK", "3"},
+               {"OMPI_COMM_WORLD_SIZE", "4"}}),
+         3, 4, 3, "RANK");
+}
+
+TEST(RankIdentity, RejectsARankThatNoNestingExplains) {
+  for (const std::string prefix : {"OMPI_COMM_WORLD_", "PMI_"}) {
+    const auto both = [&](const char* rank, const char* size) {
+      find({{"RANK", "0"}, {"WORLD_SIZE", "2"}, {prefix + "RANK", rank}, {prefix + "SIZE", size}});
+    };
+    EXPECT_THAT([&] { both("1", "2"); },
+                ThrowsMessage<InputError>(
+                    AllOf(HasSubstr("RANK=0 and WORLD_SIZE=2"), HasSubstr(prefix + "RANK=1"))));
+    EXPECT_THAT([&] { both("0", "4"); }, ThrowsMessage<InputError>(HasSubstr(prefix + "SIZE=4")));
+  }
+}
+
 TEST(RankIdentity, RejectsHalfAnIdentity) {
   EXPECT_THAT(
       [] {
