@@ -7,6 +7,7 @@
 #include "bench/core/error.hpp"
 #include "bench/launch/job.hpp"
 #include "bench/launch/launcher.hpp"
+#include "bench/launch/meeting_place.hpp"
 #include "bench/launch/slurm.hpp"
 #include "bench/session/stop_signals.hpp"
 
@@ -30,14 +31,8 @@ Rendezvous place_of(const RankArguments& arguments, const RankIdentity& identity
   if (const auto local = local_launch())
     return parse_rendezvous("file:" + local->rendezvous.string());
   if (!arguments.rendezvous.empty()) return parse_rendezvous(arguments.rendezvous);
-  const auto host = environment_variable("MASTER_ADDR");
-  const auto port = environment_variable("MASTER_PORT");
-  if (host && port) {
-    Rendezvous rendezvous = parse_rendezvous(fmt::format("tcp:{}:{}", *host, *port));
-    // torchrun's agent listens there itself, and says so: the next one is ours.
-    if (environment_variable("TORCHELASTIC_USE_AGENT_STORE") == "True") ++rendezvous.port;
-    return rendezvous;
-  }
+  if (const auto place = launchers_place(identity, environment_variable, node_address))
+    return *place;
   if (identity.size == 1) return {};
   throw InputError(fmt::format(
       "this is rank {} of {} (by {}), but nothing says where the ranks meet: give --rendezvous "
@@ -64,7 +59,8 @@ void add_rank_options(CLI::App& command, RankArguments& arguments, const std::st
       ->group(kLauncher);
   command
       .add_option("--rendezvous", arguments.rendezvous,
-                  "Where ranks meet: file:DIR or tcp:HOST:PORT (default: MASTER_ADDR, MASTER_PORT)")
+                  "Where ranks meet: file:DIR or tcp:HOST:PORT (default: MASTER_ADDR and "
+                  "MASTER_PORT, else what mpirun or srun knows)")
       ->group(kLauncher);
   command
       .add_option("--interface", arguments.interface,

@@ -54,7 +54,7 @@ class Host {
       listener_ = listen_on(*own);
     } else if (own) {
       listener_ = listen_on(resolve(own->host(), rendezvous.port).front());
-    } else if (!file && is_literal(rendezvous.host)) {
+    } else if (!file && is_literal(rendezvous.host) && rendezvous.other_hosts.empty()) {
       listener_ = listen_on(resolve(rendezvous.host, rendezvous.port).front());
     } else {
       // A host's own name may stand for 127.0.1.1 on that host: listen on every address instead.

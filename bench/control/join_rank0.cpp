@@ -87,7 +87,7 @@ class Seeker {
     std::vector<Endpoint> found;
     try {
       if (rendezvous_.kind == Rendezvous::Kind::kTcp) {
-        found = resolve(rendezvous_.host, rendezvous_.port);
+        found = endpoints_of(rendezvous_);
       } else if (const auto publication =
                      read_rendezvous_file(rendezvous_.directory, rendezvous_.job)) {
         hello_.token = publication->token;

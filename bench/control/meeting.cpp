@@ -25,6 +25,20 @@ std::optional<Endpoint> own_endpoint(const NetworkOptions& network) {
   return endpoint;
 }
 
+std::vector<Endpoint> endpoints_of(const Rendezvous& rendezvous) {
+  std::vector<std::string> hosts = rendezvous.other_hosts;
+  hosts.insert(hosts.begin(), rendezvous.host);
+  std::vector<Endpoint> found;
+  for (const std::string& host : hosts) {
+    try {
+      for (const Endpoint& endpoint : resolve(host, rendezvous.port)) found.push_back(endpoint);
+    } catch (const BackendError&) {
+      if (found.empty() && &host == &hosts.back()) throw;
+    }
+  }
+  return found;
+}
+
 std::string describe(const Rendezvous& rendezvous) {
   if (rendezvous.kind == Rendezvous::Kind::kFile) return "file:" + rendezvous.directory;
   const bool numbers6 = rendezvous.host.find(':') != std::string::npos;

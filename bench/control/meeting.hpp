@@ -40,6 +40,9 @@ struct Membership {
 /// address.
 [[nodiscard]] std::optional<Endpoint> own_endpoint(const NetworkOptions& network);
 
+/// Where rank 0 may be at a tcp rendezvous. Throws BackendError when none of its hosts resolves.
+[[nodiscard]] std::vector<Endpoint> endpoints_of(const Rendezvous& rendezvous);
+
 /// "file:DIR" or "tcp:HOST:PORT".
 [[nodiscard]] std::string describe(const Rendezvous& rendezvous);
 

@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace mergewise {
 
@@ -50,6 +51,7 @@ struct Rendezvous {
   std::string directory;
   std::string host;
   int port = 0;
+  std::vector<std::string> other_hosts{};  ///< tried too, where a launcher knows several addresses
   std::string job{};  ///< only ranks of the same job meet; "" where nothing tells jobs apart
   Terms terms{};      ///< ranks whose terms differ from rank 0's are refused
 };

@@ -34,11 +34,14 @@ RendezvousFile::RendezvousFile(const std::string& directory, const Publication& 
     : path_(path_in(directory, job)), token_(publication.token) {
   const std::string draft = path_ + "." + token_;
   std::error_code ignored;
+  std::error_code error;
+  std::filesystem::create_directories(directory, error);
+  // Another job may have made it in the same moment.
   if (!std::filesystem::is_directory(directory, ignored)) {
     throw InputError(
-        fmt::format("the rendezvous directory '{}' is missing: make it, where all "
-                    "ranks see it",
-                    directory));
+        fmt::format("the rendezvous directory '{}' cannot be made ({}): choose one that rank 0 can "
+                    "write and that all ranks see",
+                    directory, error.message()));
   }
   {
     std::ofstream file(draft);

@@ -20,7 +20,7 @@ struct Publication {
 /// unless another run has put its own there. Each job has a file of its own.
 class RendezvousFile {
  public:
-  /// Throws InputError when the directory is missing or cannot be written.
+  /// Makes the directory where it is missing. Throws InputError when it cannot be written.
   RendezvousFile(const std::string& directory, const Publication& publication,
                  const std::string& job = "");
   ~RendezvousFile();

@@ -210,8 +210,25 @@ TEST_F(Meeting, APortInUseIsNamed) {
   }
 }
 
-TEST_F(Meeting, AMissingDirectoryIsAnErrorOfTheInput) {
-  rendezvous_.directory = directory_.path().string() + "/absent";
+TEST_F(Meeting, AMissingDirectoryIsMade) {
+  rendezvous_.directory = directory_.path().string() + "/absent/too";
+  expect_meeting(2);
+  EXPECT_TRUE(std::filesystem::is_directory(rendezvous_.directory));
+}
+
+TEST_F(Meeting, WorksAtTheSecondOfALaunchersAddresses) {
+  const int port = free_port();
+  run_threads(2, [&](int rank) {
+    Rendezvous place{Rendezvous::Kind::kTcp, "", rank == 0 ? "127.0.0.1" : "127.0.0.2", port};
+    if (rank == 1) place.other_hosts = {"127.0.0.1"};
+    EXPECT_EQ(ControlPlane::connect(identity_of(rank, 2), place, on_loopback(), nullptr)->size(),
+              2);
+  });
+}
+
+TEST_F(Meeting, ADirectoryThatCannotBeMadeIsAnErrorOfTheInput) {
+  std::ofstream(directory_.path() / "file") << "no folder";
+  rendezvous_.directory = directory_.path().string() + "/file/below";
   EXPECT_THAT([&] { (void)connect(0, 2); },
               ThrowsMessage<InputError>(HasSubstr(rendezvous_.directory)));
 }
