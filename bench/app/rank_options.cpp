@@ -96,6 +96,10 @@ Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& ide
   rendezvous.job =
       local ? local->rendezvous.filename().string() : job_of(identity, environment_variable);
   rendezvous.terms = terms;
+  // Local ranks are all on their way: they meet, and then stop with a single message.
+  if (local) return rendezvous;
+  rendezvous.tell = [](const std::string& note) { print_notes({note}); };
+  rendezvous.stop_requested = stop_requested;
   return rendezvous;
 }
 

@@ -19,6 +19,7 @@ namespace {
 
 constexpr std::size_t kMaxStrangers = 1024;  // waiting connections without a hello
 constexpr Stamp kHelloLimit = 5'000'000'000;
+constexpr Stamp kFirstNote = 2'000'000'000;
 
 /// A connection and, once it said who it is, its hello.
 struct Guest {
@@ -34,12 +35,17 @@ class Host {
         rendezvous_(rendezvous),
         where_(describe(rendezvous)),
         deadline_ns_(network.deadline_ns),
-        until_(now() + static_cast<Stamp>(network.deadline_ns)) {
+        until_(now() + static_cast<Stamp>(network.deadline_ns)),
+        grace_(std::min(kUsualDelay, static_cast<Stamp>(network.deadline_ns / 4))),
+        next_note_(now() + std::min(grace_, kFirstNote)) {
     listen(rendezvous, network);
   }
 
   Gathering gather() {
-    while (present() < size_ - 1 && now() < until_ && !refusal_) take_in(until_);
+    while (present() < size_ - 1 && now() < until_ && !refusal_ && !stops(rendezvous_)) {
+      take_in(until_);
+      if (now() >= next_note_) note_missing();
+    }
     if (!refusal_ && present() < size_ - 1) refuse_missing();
     if (!refusal_) compare_ranks();
     if (refusal_) turn_away();
@@ -90,7 +96,7 @@ class Host {
   void take_in(Stamp until) {
     std::vector<pollfd> fds{{listener_.get(), POLLIN, 0}};
     for (const Guest& guest : guests_) fds.push_back({guest.channel.fd(), POLLIN, 0});
-    poll_until(fds, std::min(until, now() + kHelloLimit));
+    poll_until(fds, std::min(until, now() + kMeetingTurn));
     while (Descriptor socket = accept_from(listener_.get())) {
       if (guests_.size() < kMaxStrangers + static_cast<std::size_t>(size_)) {
         guests_.push_back({Channel(std::move(socket)), now(), std::nullopt});
@@ -181,10 +187,30 @@ class Host {
       refuse("{}", *found);
   }
 
-  void refuse_missing() {
+  std::vector<int> missing_ranks() {
     std::vector<int> missing;
     for (int rank = 1; rank < size_; ++rank) {
       if (guest_of(rank) == nullptr) missing.push_back(rank);
+    }
+    return missing;
+  }
+
+  void note_missing() {
+    next_note_ = now() + 3 * kUsualDelay;
+    const std::vector<int> missing = missing_ranks();
+    if (!rendezvous_.tell || missing.empty()) return;
+    rendezvous_.tell(fmt::format("rank 0 on {} waits at {} for {} of {}, at most {:.0f} s more",
+                                 host_name(), where_, name_ranks(missing), size_,
+                                 static_cast<double>(until_ - now()) / 1e9));
+  }
+
+  void refuse_missing() {
+    const std::vector<int> missing = missing_ranks();
+    if (stops(rendezvous_)) {
+      refusal_ = Reject{false, fmt::format("stopped by a signal while {} of {} had not come to the "
+                                           "rendezvous {}; nothing was measured",
+                                           name_ranks(missing), size_, where_)};
+      return;
     }
     refusal_ = Reject{
         false,
@@ -196,9 +222,8 @@ class Host {
   /// Tells everyone why, also those who come a little later: they would look for rank 0 until
   /// their own deadline otherwise.
   [[noreturn]] void turn_away() {
-    const auto grace = std::min(2e9, deadline_ns_ / 4);
-    const Stamp until = now() + static_cast<Stamp>(refusal_->bad_input ? grace : 0);
-    while (present() < size_ - 1 && now() < until) take_in(until);
+    const Stamp until = now() + (refusal_->bad_input ? grace_ : 0);
+    while (present() < size_ - 1 && now() < until && !stops(rendezvous_)) take_in(until);
     std::vector<Channel*> channels;
     for (Guest& guest : guests_) {
       if (!guest.hello) continue;
@@ -246,6 +271,8 @@ class Host {
   std::string where_;
   Nanoseconds deadline_ns_;
   Stamp until_;
+  Stamp grace_;
+  Stamp next_note_;
   Descriptor listener_;
   std::string token_;
   std::unique_ptr<RendezvousFile> file_;

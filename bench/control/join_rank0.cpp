@@ -16,15 +16,16 @@ namespace {
 constexpr Stamp kSecond = 1'000'000'000;
 constexpr Stamp kRetryInterval = 50'000'000;
 
-/// Waits for the next message. nullopt: the other side closed, spoke nonsense, or time is up.
-std::optional<Message> await(Channel& channel, Stamp until) {
+/// Waits for the next message. nullopt: the other side closed, spoke nonsense, time is up, or a
+/// stop was asked for.
+std::optional<Message> await(Channel& channel, Stamp until, const Rendezvous& rendezvous) {
   try {
     for (;;) {
       const bool open = channel.receive();
       if (auto message = channel.next()) return message;
-      if (!open || now() >= until) return std::nullopt;
+      if (!open || now() >= until || stops(rendezvous)) return std::nullopt;
       std::vector<pollfd> fds{{channel.fd(), POLLIN, 0}};
-      poll_until(fds, until);
+      poll_until(fds, std::min(until, now() + kMeetingTurn));
     }
   } catch (const BackendError&) {
     return std::nullopt;
@@ -52,7 +53,7 @@ class Seeker {
     channel.set_limit(Channel::kLimit);  // The welcome names the host of every rank.
     // Rank 0 decides within its own deadline, which may have begun later than ours.
     const Stamp until = now() + static_cast<Stamp>(deadline_ns_) + 2 * kSecond;
-    const auto answer = await(channel, until);
+    const auto answer = await(channel, until, rendezvous_);
     if (answer && answer->kind == MessageKind::kWelcome) {
       return {std::move(channel), Welcome::decode(answer->body)};
     }
@@ -61,6 +62,7 @@ class Seeker {
       if (reject.bad_input) throw InputError(reject.reason);
       throw BackendError(reject.reason);
     }
+    heed_stop();
     throw BackendError(
         fmt::format("rank 0 went away during the rendezvous {} (noticed by rank {}): look at rank "
                     "0's own output",
@@ -68,8 +70,16 @@ class Seeker {
   }
 
  private:
+  void heed_stop() const {
+    if (!stops(rendezvous_)) return;
+    throw BackendError(
+        fmt::format("rank {} was stopped by a signal at the rendezvous {}; nothing was measured",
+                    hello_.rank, describe(rendezvous_)));
+  }
+
   Channel find() {
     while (now() < until_) {
+      heed_stop();
       for (const Endpoint& endpoint : candidates()) {
         if (now() >= until_) break;
         if (auto channel = greet(endpoint)) return std::move(*channel);
@@ -116,7 +126,7 @@ class Seeker {
     hello_.address = local_endpoint(socket.get()).host();
     Channel channel(std::move(socket));
     channel.send(MessageKind::kHello, hello_.encode());
-    const auto answer = await(channel, std::min(until_, now() + 2 * kSecond));
+    const auto answer = await(channel, std::min(until_, now() + 2 * kSecond), rendezvous_);
     if (answer && answer->kind == MessageKind::kHelloSeen && answer->body == hello_.token) {
       return channel;
     }

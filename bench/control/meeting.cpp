@@ -39,6 +39,10 @@ std::vector<Endpoint> endpoints_of(const Rendezvous& rendezvous) {
   return found;
 }
 
+bool stops(const Rendezvous& rendezvous) {
+  return rendezvous.stop_requested && rendezvous.stop_requested();
+}
+
 std::string describe(const Rendezvous& rendezvous) {
   if (rendezvous.kind == Rendezvous::Kind::kFile) return "file:" + rendezvous.directory;
   const bool numbers6 = rendezvous.host.find(':') != std::string::npos;

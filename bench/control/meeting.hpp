@@ -11,6 +11,11 @@
 
 namespace mergewise::detail {
 
+/// How often those who wait look for a stop, whose signal another thread may have taken.
+inline constexpr Stamp kMeetingTurn = 100'000'000;
+/// Launchers start ranks within this time of one another.
+inline constexpr Stamp kUsualDelay = 5'000'000'000;
+
 /// What rank 0 has once all are there.
 struct Gathering {
   std::vector<Channel> channels;  ///< by rank; rank 0's is empty
@@ -42,6 +47,8 @@ struct Membership {
 
 /// Where rank 0 may be at a tcp rendezvous. Throws BackendError when none of its hosts resolves.
 [[nodiscard]] std::vector<Endpoint> endpoints_of(const Rendezvous& rendezvous);
+
+[[nodiscard]] bool stops(const Rendezvous& rendezvous);
 
 /// "file:DIR" or "tcp:HOST:PORT".
 [[nodiscard]] std::string describe(const Rendezvous& rendezvous);

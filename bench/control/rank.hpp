@@ -54,6 +54,8 @@ struct Rendezvous {
   std::vector<std::string> other_hosts{};  ///< tried too, where a launcher knows several addresses
   std::string job{};  ///< only ranks of the same job meet; "" where nothing tells jobs apart
   Terms terms{};      ///< ranks whose terms differ from rank 0's are refused
+  std::function<void(const std::string&)> tell{};  ///< takes notes for people while ranks wait
+  std::function<bool()> stop_requested{};          ///< ends the waiting
 };
 /// Throws InputError with the two valid forms.
 [[nodiscard]] Rendezvous parse_rendezvous(const std::string& text);
