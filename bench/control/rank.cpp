@@ -22,7 +22,15 @@ struct Launcher {
 constexpr Launcher kTorch{"RANK", "WORLD_SIZE", "LOCAL_RANK"};
 constexpr Launcher kOpenMpi{"OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE",
                             "OMPI_COMM_WORLD_LOCAL_RANK"};
-constexpr Launcher kPmi{"PMI_RANK", "PMI_SIZE", "MPI_LOCALRANKID"};
+
+/// MPICH's launcher names the local rank; Slurm's pmi2 does not, but its tasks are the ranks.
+Launcher pmi_launcher(const VariableLookup& environment) {
+  for (const char* local : {"MPI_LOCALRANKID", "PMI_LOCAL_RANK"}) {
+    if (environment(local)) return {"PMI_RANK", "PMI_SIZE", local};
+  }
+  const bool task = environment("SLURM_PROCID") == environment("PMI_RANK");
+  return {"PMI_RANK", "PMI_SIZE", task ? "SLURM_LOCALID" : "MPI_LOCALRANKID"};
+}
 
 std::optional<std::int64_t> parse_integer(std::string_view text) {
   std::int64_t value = 0;
@@ -119,7 +127,7 @@ RankIdentity find_identity(const RankFlags& flags, const VariableLookup& environ
   if (auto identity = from_flags(flags)) return *identity;
   // Beside Open MPI's variables, those of PMI belong to the srun that started its daemons.
   const bool open_mpi = environment(kOpenMpi.rank) || environment(kOpenMpi.size);
-  const Launcher& mpi = open_mpi ? kOpenMpi : kPmi;
+  const Launcher mpi = open_mpi ? kOpenMpi : pmi_launcher(environment);
   if (auto identity = from_launcher(kTorch, environment)) {
     refuse_inherited_rank(*identity, mpi, environment);
     return *identity;

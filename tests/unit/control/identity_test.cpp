@@ -55,6 +55,14 @@ TEST(RankIdentity, ReadsPmi) {
          "PMI_RANK");
 }
 
+TEST(RankIdentity, UnderPmi2TheLocalRankIsPmisElseSlurms) {
+  std::map<std::string, std::string> variables{
+      {"PMI_RANK", "6"}, {"PMI_SIZE", "8"}, {"SLURM_PROCID", "6"}, {"SLURM_LOCALID", "2"}};
+  expect(find(variables), 6, 8, 2, "PMI_RANK");
+  variables["PMI_LOCAL_RANK"] = "1";
+  expect(find(variables), 6, 8, 1, "PMI_RANK");
+}
+
 TEST(RankIdentity, ReadsSlurmInsideAnSrunStep) {
   expect(find({{"SLURM_STEP_ID", "0"},
                {"SLURM_PROCID", "3"},
