@@ -105,8 +105,12 @@ Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& ide
 
 NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns) {
   if (!arguments.deadline.empty()) deadline_ns = parse_duration(arguments.deadline);
-  // Local ranks and a single one bind nothing to it, and would never notice a wrong name.
-  if (!arguments.interface.empty()) (void)detail::interface_endpoint(arguments.interface, 0);
+  // Local ranks and a single one bind nothing to it, and would never notice a wrong name. A
+  // launcher's ranks notice it at the meeting, where all of them hear of it.
+  if (!arguments.interface.empty() &&
+      find_identity(arguments.identity, environment_variable).size == 1) {
+    (void)detail::interface_endpoint(arguments.interface, 0);
+  }
   if (local_launch()) return {"", "127.0.0.1", deadline_ns, arguments.interface};
   return {arguments.interface, arguments.address, deadline_ns, arguments.interface};
 }

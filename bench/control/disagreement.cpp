@@ -38,4 +38,26 @@ std::optional<std::string> disagreement(const Terms& own, const std::string& own
   return std::nullopt;
 }
 
+std::optional<std::string> unreachable(const std::optional<Endpoint>& own,
+                                       const std::vector<const Hello*>& others) {
+  Hello rank0;
+  rank0.host = this_host();
+  rank0.address = own ? own->host() : "";
+  rank0.address_fixed = own.has_value();
+  std::vector<const Hello*> all = others;
+  all.insert(all.begin(), &rank0);
+  for (const Hello* one : all) {
+    if (!one->address_fixed || !resolve(one->address, 0).front().loopback()) continue;
+    for (const Hello* other : all) {
+      if (other->host.same_host(one->host)) continue;
+      return fmt::format(
+          "rank {} on {} is to use the loopback address {}, which rank {} on {} cannot reach: give "
+          "--interface the network between the hosts, or leave it out",
+          one->rank, one->host.name, one->address, other->rank, other->host.name);
+    }
+    break;  // All share its host.
+  }
+  return std::nullopt;
+}
+
 }  // namespace mergewise::detail

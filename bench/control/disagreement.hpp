@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Names the ranks that were not started for the same work as rank 0. Private to this folder.
+// Names the ranks that have come, but cannot work with rank 0. Private to this folder.
 #pragma once
 
 #include "bench/control/message.hpp"
+#include "bench/control/socket.hpp"
 
 #include <optional>
 #include <string>
@@ -14,5 +15,10 @@ namespace mergewise::detail {
 /// all agree. `others` are in rank order.
 [[nodiscard]] std::optional<std::string> disagreement(const Terms& own, const std::string& own_host,
                                                       const std::vector<const Hello*>& others);
+
+/// One sentence where ranks run on several hosts and one of them asked for a loopback address.
+/// `own` is what rank 0 asked for.
+[[nodiscard]] std::optional<std::string> unreachable(const std::optional<Endpoint>& own,
+                                                     const std::vector<const Hello*>& others);
 
 }  // namespace mergewise::detail

@@ -3,7 +3,8 @@
 #include "bench/control/disagreement.hpp"
 #include "bench/control/host_name.hpp"
 #include "bench/control/meeting.hpp"
-#include "bench/control/rendezvous_file.hpp"
+#include "bench/control/reception.hpp"
+#include "bench/control/wrong_host.hpp"
 #include "bench/core/error.hpp"
 
 #include <fmt/format.h>
@@ -11,7 +12,6 @@
 
 #include <algorithm>
 #include <list>
-#include <memory>
 #include <optional>
 
 namespace mergewise::detail {
@@ -32,52 +32,49 @@ class Host {
  public:
   Host(const RankIdentity& identity, const Rendezvous& rendezvous, const NetworkOptions& network)
       : size_(identity.size),
+        expected_(identity.size - (identity.rank == 0 ? 1 : 2)),
         rendezvous_(rendezvous),
         where_(describe(rendezvous)),
         deadline_ns_(network.deadline_ns),
         until_(now() + static_cast<Stamp>(network.deadline_ns)),
         grace_(std::min(kUsualDelay, static_cast<Stamp>(network.deadline_ns / 4))),
         next_note_(now() + std::min(grace_, kFirstNote)) {
-    listen(rendezvous, network);
+    try {
+      own_ = own_endpoint(network);
+    } catch (const InputError& error) {
+      refuse("rank 0 on {}: {}", host_name(), error.what());
+    }
+    reception_ = open_reception(rendezvous, network, own_);
+  }
+
+  [[noreturn]] void refuse_all(const std::string& reason) {
+    refusal_ = Reject{true, reason};
+    turn_away();
   }
 
   Gathering gather() {
-    while (present() < size_ - 1 && now() < until_ && !refusal_ && !stops(rendezvous_)) {
+    Rank0Call call(rendezvous_, reception_.endpoints);
+    const Stamp doubt_from = now() + 2 * grace_;
+    while (present() < expected_ && now() < until_ && !refusal_ && !stops(rendezvous_)) {
       take_in(until_);
+      if (present() == 0) refuse_wrong_host(call, doubt_from);
       if (now() >= next_note_) note_missing();
     }
-    if (!refusal_ && present() < size_ - 1) refuse_missing();
+    if (!refusal_ && present() < expected_) refuse_missing();
     if (!refusal_) compare_ranks();
     if (refusal_) turn_away();
     return welcome();
   }
 
  private:
-  void listen(const Rendezvous& rendezvous, const NetworkOptions& network) {
-    const std::optional<Endpoint> own = own_endpoint(network);
-    const bool file = rendezvous.kind == Rendezvous::Kind::kFile;
-    if (own && file) {
-      listener_ = listen_on(*own);
-    } else if (own) {
-      listener_ = listen_on(resolve(own->host(), rendezvous.port).front());
-    } else if (!file && is_literal(rendezvous.host) && rendezvous.other_hosts.empty()) {
-      listener_ = listen_on(resolve(rendezvous.host, rendezvous.port).front());
-    } else {
-      // A host's own name may stand for 127.0.1.1 on that host: listen on every address instead.
-      listener_ = listen_everywhere(file ? 0 : rendezvous.port);
-    }
-    if (!file) return;
-    Publication publication{random_name(), {}};
-    const int port = local_endpoint(listener_.get()).port();
-    if (own) {
-      publication.addresses.emplace_back(own->host(), port);
-    } else {
-      for (const Endpoint& endpoint : usable_endpoints(port)) {
-        publication.addresses.emplace_back(endpoint.host(), port);
-      }
-    }
-    token_ = publication.token;
-    file_ = std::make_unique<RendezvousFile>(rendezvous.directory, publication, rendezvous.job);
+  void refuse_wrong_host(Rank0Call& call, Stamp doubt_from) {
+    if (const auto reason = call.answer()) throw InputError(*reason);
+    // A name or a chosen interface may mean that connections are forwarded to this host.
+    if (!call.elsewhere() || !is_literal(rendezvous_.host) || own_ || now() < doubt_from) return;
+    throw InputError(
+        fmt::format("rank 0 runs on {}, but the rendezvous {} is no address of that host: name the "
+                    "host of rank 0 in MASTER_ADDR or --rendezvous",
+                    host_name(), where_));
   }
 
   [[nodiscard]] int present() const {
@@ -94,10 +91,10 @@ class Host {
 
   /// One turn: waits for something to come, accepts, reads, forgets who has gone.
   void take_in(Stamp until) {
-    std::vector<pollfd> fds{{listener_.get(), POLLIN, 0}};
+    std::vector<pollfd> fds{{reception_.listener.get(), POLLIN, 0}};
     for (const Guest& guest : guests_) fds.push_back({guest.channel.fd(), POLLIN, 0});
     poll_until(fds, std::min(until, now() + kMeetingTurn));
-    while (Descriptor socket = accept_from(listener_.get())) {
+    while (Descriptor socket = accept_from(reception_.listener.get())) {
       if (guests_.size() < kMaxStrangers + static_cast<std::size_t>(size_)) {
         guests_.push_back({Channel(std::move(socket)), now(), std::nullopt});
       }
@@ -133,7 +130,7 @@ class Host {
   }
 
   void admit(Guest& guest, Hello hello) {
-    if (hello.protocol == Hello::kProtocol && hello.token != token_) {
+    if (hello.protocol == Hello::kProtocol && hello.token != reception_.token) {
       guest.channel.close();  // It read a leftover of another run, and will look again.
       return;
     }
@@ -160,6 +157,8 @@ class Host {
     } else if (hello.rank < 1 || hello.rank >= size_) {
       refuse("a process on {} says that it is rank {} of {}: ranks besides 0 are from 1 to {}",
              hello.host.name, hello.rank, size_, size_ - 1);
+    } else if (!hello.problem.empty()) {
+      refuse("rank {} on {}: {}", hello.rank, hello.host.name, hello.problem);
     } else if (Guest* other = guest_of(hello.rank)) {
       if (other->hello->instance == hello.instance) {
         other->channel.close();
@@ -169,7 +168,7 @@ class Host {
                hello.rank, other->hello->host.name, hello.host.name);
       }
     }
-    guest.channel.send(MessageKind::kHelloSeen, token_);
+    guest.channel.send(MessageKind::kHelloSeen, reception_.token);
     guest.hello = std::move(hello);
   }
 
@@ -183,6 +182,7 @@ class Host {
     for (const Guest& guest : guests_) {
       if (guest.hello) others[static_cast<std::size_t>(guest.hello->rank - 1)] = &*guest.hello;
     }
+    if (const auto found = unreachable(own_, others)) refuse("{}", *found);
     if (const auto found = disagreement(rendezvous_.terms, host_name(), others))
       refuse("{}", *found);
   }
@@ -199,9 +199,11 @@ class Host {
     next_note_ = now() + 3 * kUsualDelay;
     const std::vector<int> missing = missing_ranks();
     if (!rendezvous_.tell || missing.empty()) return;
-    rendezvous_.tell(fmt::format("rank 0 on {} waits at {} for {} of {}, at most {:.0f} s more",
+    const std::string warning = loopback_warning(rendezvous_, reception_.endpoints);
+    rendezvous_.tell(fmt::format("rank 0 on {} waits at {} for {} of {}, at most {:.0f} s more{}{}",
                                  host_name(), where_, name_ranks(missing), size_,
-                                 static_cast<double>(until_ - now()) / 1e9));
+                                 static_cast<double>(until_ - now()) / 1e9,
+                                 warning.empty() ? "" : "; ", warning));
   }
 
   void refuse_missing() {
@@ -223,7 +225,7 @@ class Host {
   /// their own deadline otherwise.
   [[noreturn]] void turn_away() {
     const Stamp until = now() + (refusal_->bad_input ? grace_ : 0);
-    while (present() < size_ - 1 && now() < until && !stops(rendezvous_)) take_in(until);
+    while (present() < expected_ && now() < until && !stops(rendezvous_)) take_in(until);
     std::vector<Channel*> channels;
     for (Guest& guest : guests_) {
       if (!guest.hello) continue;
@@ -249,7 +251,7 @@ class Host {
       if (far) gathering.single_host = false;
       if (judge == nullptr || (far && judge->hello->host.same_host(here))) judge = &guest;
     }
-    gathering.address = local_endpoint(judge->channel.fd()).host();
+    gathering.address = (own_ ? *own_ : local_endpoint(judge->channel.fd())).host();
     gathering.channels.resize(static_cast<std::size_t>(size_));
     for (Guest& guest : guests_) {
       if (!guest.hello) continue;
@@ -267,20 +269,25 @@ class Host {
   }
 
   int size_;
+  int expected_;  // Those who come: all but rank 0 and this one.
   Rendezvous rendezvous_;
   std::string where_;
   Nanoseconds deadline_ns_;
   Stamp until_;
   Stamp grace_;
   Stamp next_note_;
-  Descriptor listener_;
-  std::string token_;
-  std::unique_ptr<RendezvousFile> file_;
+  std::optional<Endpoint> own_;
+  Reception reception_;
   std::list<Guest> guests_;
   std::optional<Reject> refusal_;
 };
 
 }  // namespace
+
+void refuse_for_rank0(const RankIdentity& identity, const Rendezvous& rendezvous,
+                      const NetworkOptions& network, const std::string& reason) {
+  Host(identity, rendezvous, network).refuse_all(reason);
+}
 
 Gathering gather_ranks(const RankIdentity& identity, const Rendezvous& rendezvous,
                        const NetworkOptions& network) {

@@ -2,6 +2,7 @@
 // The other ranks' side of the meeting: they look for rank 0 until it answers.
 #include "bench/control/meeting.hpp"
 #include "bench/control/rendezvous_file.hpp"
+#include "bench/control/wrong_host.hpp"
 #include "bench/core/error.hpp"
 
 #include <fmt/format.h>
@@ -35,10 +36,19 @@ std::optional<Message> await(Channel& channel, Stamp until, const Rendezvous& re
 class Seeker {
  public:
   Seeker(const RankIdentity& identity, const Rendezvous& rendezvous, const NetworkOptions& network)
-      : rendezvous_(rendezvous),
+      : identity_(identity),
+        rendezvous_(rendezvous),
+        network_(network),
         deadline_ns_(network.deadline_ns),
         until_(now() + static_cast<Stamp>(network.deadline_ns)),
-        own_(own_endpoint(network)) {
+        warn_at_(now() + std::min(kUsualDelay, static_cast<Stamp>(network.deadline_ns / 4))) {
+    try {
+      own_ = own_endpoint(network);
+    } catch (const InputError& error) {
+      // It goes to rank 0 all the same, so that the others hear of it instead of waiting.
+      hello_.problem = error.what();
+      until_ = std::min(until_, now() + 2 * kUsualDelay);
+    }
     hello_.rank = identity.rank;
     hello_.size = identity.size;
     hello_.instance = random_name();
@@ -80,17 +90,37 @@ class Seeker {
   Channel find() {
     while (now() < until_) {
       heed_stop();
-      for (const Endpoint& endpoint : candidates()) {
+      const std::vector<Endpoint> endpoints = candidates();
+      for (const Endpoint& endpoint : endpoints) {
         if (now() >= until_) break;
         if (auto channel = greet(endpoint)) return std::move(*channel);
       }
+      if (rendezvous_.kind == Rendezvous::Kind::kTcp) doubt_place(endpoints);
       std::vector<pollfd> none;
       poll_until(none, std::min(until_, now() + kRetryInterval));
+    }
+    if (!hello_.problem.empty()) {
+      throw InputError(
+          fmt::format("rank {} on {}: {}", hello_.rank, hello_.host.name, hello_.problem));
     }
     throw BackendError(
         fmt::format("rank {} found no rank 0 at the rendezvous {} within {} ({}). Was rank 0 "
                     "started, with the same rendezvous, and can this host reach it?",
                     hello_.rank, describe(rendezvous_), human_time(deadline_ns_), reason_));
+  }
+
+  void doubt_place(const std::vector<Endpoint>& endpoints) {
+    if (const auto reason = lookout_.look(rendezvous_, endpoints, identity_.rank)) {
+      refuse_for_rank0(identity_, rendezvous_, network_, *reason);
+    }
+    const std::string warning = loopback_warning(rendezvous_, endpoints);
+    if (warning.empty() || now() < warn_at_ || !rendezvous_.tell) return;
+    // This is no refusal, since rank 0 may be on this host and merely late.
+    rendezvous_.tell(
+        fmt::format("rank {} finds no rank 0 yet, and {}: if rank 0 runs on another, give its "
+                    "address in MASTER_ADDR or --rendezvous",
+                    identity_.rank, warning));
+    warn_at_ = until_ + kUsualDelay;
   }
 
   std::vector<Endpoint> candidates() {
@@ -111,19 +141,16 @@ class Seeker {
     } catch (const BackendError& error) {
       reason_ = error.what();  // A name service may come up later than we do.
     }
-    if (own_) {
-      std::erase_if(found, [&](const Endpoint& e) { return e.family() != own_->family(); });
-    }
     return found;
   }
 
   /// Whether the right rank 0 lives there: a leftover file may name a port that others use now.
   std::optional<Channel> greet(const Endpoint& endpoint) {
     const Stamp left = until_ - now();
-    Descriptor socket = connect_to(endpoint, own_ ? &*own_ : nullptr,
-                                   static_cast<Nanoseconds>(std::min(left, kSecond)), reason_);
+    Descriptor socket =
+        connect_to(endpoint, nullptr, static_cast<Nanoseconds>(std::min(left, kSecond)), reason_);
     if (!socket) return std::nullopt;
-    hello_.address = local_endpoint(socket.get()).host();
+    hello_.address = (own_ ? *own_ : local_endpoint(socket.get())).host();
     Channel channel(std::move(socket));
     channel.send(MessageKind::kHello, hello_.encode());
     const auto answer = await(channel, std::min(until_, now() + 2 * kSecond), rendezvous_);
@@ -139,9 +166,13 @@ class Seeker {
     return std::nullopt;
   }
 
+  RankIdentity identity_;
   Rendezvous rendezvous_;
+  NetworkOptions network_;
   Nanoseconds deadline_ns_;
   Stamp until_;
+  Stamp warn_at_;
+  Lookout lookout_;
   std::optional<Endpoint> own_;
   Hello hello_;
   std::string reason_ = "no attempt was made";

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/meeting.hpp"
 
+#include "bench/control/host_name.hpp"
 #include "bench/core/error.hpp"
 
 #include <fmt/format.h>
+
+#include <algorithm>
 
 namespace mergewise::detail {
 
@@ -22,7 +25,22 @@ std::optional<Endpoint> own_endpoint(const NetworkOptions& network) {
                     "reach: give an address as numbers, or --interface NAME",
                     network.address, endpoint.host()));
   }
+  if (!is_own(endpoint)) {
+    throw InputError(fmt::format("--address {} is not an address of this host: give one that is",
+                                 network.address));
+  }
   return endpoint;
+}
+
+std::string loopback_warning(const Rendezvous& rendezvous, const std::vector<Endpoint>& endpoints) {
+  // Whoever writes one of these means a single host.
+  for (const char* meant : {"localhost", "127.0.0.1", "::1"}) {
+    if (rendezvous.host == meant) return "";
+  }
+  const auto loopback = [](const Endpoint& endpoint) { return endpoint.loopback(); };
+  if (endpoints.empty() || !std::all_of(endpoints.begin(), endpoints.end(), loopback)) return "";
+  return fmt::format("'{}' stands for {} on {}, which leads to no other host", rendezvous.host,
+                     endpoints.front().host(), host_name());
 }
 
 std::vector<Endpoint> endpoints_of(const Rendezvous& rendezvous) {

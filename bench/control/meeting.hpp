@@ -35,18 +35,28 @@ struct Membership {
 [[nodiscard]] Gathering gather_ranks(const RankIdentity& identity, const Rendezvous& rendezvous,
                                      const NetworkOptions& network);
 
+/// Another rank, on the host where all look for rank 0 in vain: tells those who come why they are
+/// refused, and throws InputError with that reason.
+[[noreturn]] void refuse_for_rank0(const RankIdentity& identity, const Rendezvous& rendezvous,
+                                   const NetworkOptions& network, const std::string& reason);
+
 /// The others: look for rank 0 until the deadline, since it may start later or its file may be a
 /// leftover.
 [[nodiscard]] Membership join_rank0(const RankIdentity& identity, const Rendezvous& rendezvous,
                                     const NetworkOptions& network);
 
 /// The end that --interface or --address asks for, port 0; nullopt when neither is given. Throws
-/// InputError for an interface that is not there and for a host name that stands for a loopback
-/// address.
+/// InputError for an interface or address that is not there and for a host name that stands for a
+/// loopback address.
 [[nodiscard]] std::optional<Endpoint> own_endpoint(const NetworkOptions& network);
 
 /// Where rank 0 may be at a tcp rendezvous. Throws BackendError when none of its hosts resolves.
 [[nodiscard]] std::vector<Endpoint> endpoints_of(const Rendezvous& rendezvous);
+
+/// A clause where the rendezvous's host has only loopback addresses here, as Debian's own host name
+/// has; else "".
+[[nodiscard]] std::string loopback_warning(const Rendezvous& rendezvous,
+                                           const std::vector<Endpoint>& endpoints);
 
 [[nodiscard]] bool stops(const Rendezvous& rendezvous);
 

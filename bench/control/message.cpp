@@ -77,6 +77,7 @@ std::string Hello::encode() const {
       .text(host.name)
       .text(address)
       .number(address_fixed ? 1 : 0)
+      .text(problem)
       .text(job)
       .number(static_cast<std::int64_t>(terms.size()));
   for (const auto& [name, value] : terms) writer.text(name).text(value);
@@ -98,6 +99,7 @@ Hello Hello::decode(std::string_view bytes) {
   hello.host.name = reader.text();
   hello.address = reader.text();
   hello.address_fixed = reader.number() != 0;
+  hello.problem = reader.text();
   hello.job = reader.text();
   for (auto left = reader.number(); left > 0; --left) {
     const std::string name = reader.text();

@@ -76,8 +76,9 @@ struct Hello {
   std::int64_t rank = 0;
   std::int64_t size = 0;
   HostInfo host;
-  std::string address;         ///< its end of the connection
+  std::string address;         ///< the one it asked for, else its end of the connection
   bool address_fixed = false;  ///< by --interface or --address
+  std::string problem;         ///< why it cannot use its --interface or --address; else ""
   std::string job;
   Terms terms;
 

@@ -183,6 +183,18 @@ bool is_literal(const std::string& host) {
          inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;
 }
 
+Descriptor datagram_socket(const Endpoint& endpoint, int port, bool everywhere) {
+  Descriptor fd(socket(endpoint.family(), SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  const Endpoint at = everywhere ? any_address(endpoint.storage.ss_family, port)
+                                 : with_port(endpoint.address(), port);
+  if (fd && bind(fd.get(), at.address(), at.length) != 0) fd.close();
+  return fd;
+}
+
+bool is_own(const Endpoint& endpoint) {
+  return static_cast<bool>(datagram_socket(endpoint, 0, false));
+}
+
 Endpoint interface_endpoint(const std::string& interface, int port) {
   std::set<std::string> names;
   for (const Interface& item : interfaces(port)) {

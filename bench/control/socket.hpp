@@ -55,6 +55,9 @@ struct Endpoint {
 /// True for a number form of an address and for "localhost".
 [[nodiscard]] bool is_literal(const std::string& host);
 
+/// True for an address of this host.
+[[nodiscard]] bool is_own(const Endpoint& endpoint);
+
 /// The address of an interface, IPv4 if it has one. Throws InputError naming the interfaces there
 /// are.
 [[nodiscard]] Endpoint interface_endpoint(const std::string& interface, int port);
@@ -71,6 +74,10 @@ struct Endpoint {
 
 /// A waiting connection as a non-blocking socket; none: an empty descriptor.
 [[nodiscard]] Descriptor accept_from(int listener);
+
+/// A non-blocking socket for datagrams, at this port of the endpoint's address or, `everywhere`, of
+/// all addresses of its family. An empty descriptor where that cannot be had.
+[[nodiscard]] Descriptor datagram_socket(const Endpoint& endpoint, int port, bool everywhere);
 
 /// A connected, non-blocking socket, or an empty descriptor and the reason. `from`: bind the local
 /// end to it, or null. Throws InputError when `from` is not an address of this host.

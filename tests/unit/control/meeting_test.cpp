@@ -91,7 +91,7 @@ TEST_F(Meeting, NamesTheInterfacesThereAre) {
   EXPECT_THAT(
       [&] {
         (void)ControlPlane::connect(identity_of(0, 2), rendezvous_,
-                                    NetworkOptions{"eth99", "", kAmple}, nullptr);
+                                    NetworkOptions{"eth99", "", 1e8}, nullptr);
       },
       ThrowsMessage<InputError>(AllOf(HasSubstr("'eth99'"), HasSubstr("lo"))));
 }
@@ -100,7 +100,7 @@ TEST_F(Meeting, RefusesAnAddressOfAnotherHost) {
   EXPECT_THAT(
       [&] {
         (void)ControlPlane::connect(identity_of(0, 2), rendezvous_,
-                                    NetworkOptions{"", "192.0.2.1", kAmple}, nullptr);
+                                    NetworkOptions{"", "192.0.2.1", 1e8}, nullptr);
       },
       ThrowsMessage<InputError>(HasSubstr("192.0.2.1")));
 }
@@ -310,6 +310,7 @@ TEST_F(Meeting, ASecondTryOfTheSameProcessIsNoSecondProcess) {
     Channel second(detail::connect_to(loopback(port), nullptr, 1e9, reason));
     detail::Hello hello;
     hello.instance = "the same";
+    hello.host = detail::this_host();
     hello.rank = 1;
     hello.size = 3;
     first.send(detail::MessageKind::kHello, hello.encode());

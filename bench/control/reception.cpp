@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/control/reception.hpp"
+
+#include "bench/control/meeting.hpp"
+#include "bench/core/error.hpp"
+
+#include <algorithm>
+
+namespace mergewise::detail {
+namespace {
+
+// The place of the meeting need not be on the network that is to carry the gradients.
+Reception at_port(const Rendezvous& rendezvous, const std::optional<Endpoint>& own) {
+  Reception reception;
+  try {
+    reception.endpoints = endpoints_of(rendezvous);
+  } catch (const BackendError&) {
+    reception.endpoints.clear();  // A name service may come up later than we do.
+  }
+  const auto mine = std::find_if(reception.endpoints.begin(), reception.endpoints.end(), is_own);
+  const bool one_address = is_literal(rendezvous.host) && rendezvous.other_hosts.empty();
+  if (one_address && mine != reception.endpoints.end()) {
+    reception.listener = listen_on(*mine);
+  } else if (one_address && own) {
+    reception.listener = listen_on(resolve(own->host(), rendezvous.port).front());
+  } else {
+    // A host's own name may stand for 127.0.1.1 on that host: listen on every address instead.
+    reception.listener = listen_everywhere(rendezvous.port);
+  }
+  return reception;
+}
+
+Reception in_file(const Rendezvous& rendezvous, const NetworkOptions& network,
+                  const std::optional<Endpoint>& own) {
+  Reception reception;
+  // With `--interface lo`, ranks of other hosts must get through to hear why that cannot work.
+  const bool only_own = own && (network.interface.empty() || !own->loopback());
+  reception.listener = only_own ? listen_on(*own) : listen_everywhere(0);
+  Publication publication{random_name(), {}};
+  const int port = local_endpoint(reception.listener.get()).port();
+  if (own) publication.addresses.emplace_back(own->host(), port);
+  if (!only_own) {
+    for (const Endpoint& endpoint : usable_endpoints(port))
+      publication.addresses.emplace_back(endpoint.host(), port);
+  }
+  reception.token = publication.token;
+  reception.file =
+      std::make_unique<RendezvousFile>(rendezvous.directory, publication, rendezvous.job);
+  return reception;
+}
+
+}  // namespace
+
+Reception open_reception(const Rendezvous& rendezvous, const NetworkOptions& network,
+                         const std::optional<Endpoint>& own) {
+  return rendezvous.kind == Rendezvous::Kind::kFile ? in_file(rendezvous, network, own)
+                                                    : at_port(rendezvous, own);
+}
+
+}  // namespace mergewise::detail
