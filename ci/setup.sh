@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs what is missing on Debian or Ubuntu, and the report's Python environment in .venv.
-# Usage: ci/setup.sh [--tests]     (--tests: also what the tests and checks need, a browser and PyTorch among them)
+# Usage: ci/setup.sh [--tests]     (--tests: also what the tests and checks need, a browser, PyTorch and Slurm among them)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -23,7 +23,8 @@ packages=(
 )
 if [ "$tests" = yes ]; then
   packages+=(clang 'clang-format-14|clang-format' 'clang-tidy-14|clang-tidy' clang-tidy-22? libclang-rt-dev lld llvm
-             codespell fonts-liberation iproute2 libzstd-dev python3-torch? python3-torchvision? python3-yaml shellcheck)
+             codespell fonts-liberation iproute2 libzstd-dev python3-torch? python3-torchvision? python3-yaml shellcheck
+             munge openmpi-bin slurm-client slurmctld slurmd)
 fi
 distribution=$(sed -n 's/^ID=//p' /etc/os-release 2>/dev/null) || distribution=
 # Ubuntu's chromium package is a snap, which containers and headless machines cannot run.

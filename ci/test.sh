@@ -96,7 +96,7 @@ python_part() {
   built python ci/build.sh release mergewise micro_planners pretended || return
   # PyTorch's second thread would mostly spin.
   OMP_NUM_THREADS=1 run python "$pytest_verdict" "${pytest[@]}" reports/tests tests/browser tests/torch
-  run python "$pytest_verdict" "${pytest[@]}" tests/program tests/pretended tests/tracking ci/tests
+  run python "$pytest_verdict" "${pytest[@]}" tests/program tests/launchers tests/pretended tests/tracking ci/tests
 }
 pretended_part() {
   built pretended ci/build.sh release pretended || return

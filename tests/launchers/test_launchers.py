@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The commands of docs/clusters.md as they stand there, and what people get wrong with them."""
+
+import json
+import re
+from pathlib import Path
+
+import jsonschema
+import pytest
+from sandbox import PAGE, ROOT, Sandbox, cases_in
+
+COMMANDS = re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL)
+
+
+def hosts_of(command: str) -> tuple[str, str]:
+    """Where the first and the last two of its four ranks run."""
+    if "-N2" in command:
+        return "n1", "n2"
+    return "localhost", "far" if "--hostfile" in command else "localhost"
+
+
+def test_the_page_shows_every_launcher() -> None:
+    assert {command.split()[0] for command in COMMANDS} >= {"srun", "sbatch", "salloc", "mpirun", "torchrun"}
+
+
+@pytest.mark.parametrize("command", COMMANDS, ids=lambda command: "_".join(command.split()[:4]))
+def test_a_command_of_the_page_measures_on_the_launchers_hosts(sandbox: Sandbox, folder: Path, command: str) -> None:
+    done = sandbox.run(command, folder)
+    said = done.stdout + done.stderr + "".join(file.read_text() for file in folder.glob("slurm-*.out"))
+    assert done.returncode == 0 and said.count("Result: ") == 1, said
+    first, last = hosts_of(command)
+    cases = cases_in(folder)
+    assert [case["hosts"] for case in cases] == [[first, last], [first, first, last, last]]
+    assert ["one_host" in case["flags"] for case in cases] == [first == last] * 2
+    assert f"4 ranks on {first}\n" in said if first == last else f"4 ranks on {first} (2), {last} (2)\n" in said
+
+
+def test_packed_fills_one_node_and_is_flagged(sandbox: Sandbox, folder: Path) -> None:
+    done = sandbox.run("echo 'placement: packed' >>bench.yaml\n"
+                       "srun -K -N2 --ntasks-per-node=2 --mpi=pmi2 -m cyclic mergewise run bench.yaml", folder)
+    assert done.returncode == 0, done.stderr
+    assert [(case["hosts"], "one_host" in case["flags"]) for case in cases_in(folder)] == [
+        (["n1", "n1"], True), (["n1", "n2", "n1", "n2"], False)]
+    schema = json.loads((ROOT / "docs/schema/result.schema.json").read_text())
+    jsonschema.validate(cases_in(folder), {"$defs": schema["$defs"], **schema["properties"]["cases"]})
+
+
+def test_a_batch_job_without_srun_is_told_the_line(sandbox: Sandbox, folder: Path) -> None:
+    done = sandbox.run("sbatch -N2 -n2 -o log --wrap 'mergewise run bench.yaml'", folder)
+    assert done.returncode == 0, done.stderr
+    assert (folder / "log").read_text().count("write: srun mergewise run bench.yaml\n") == 1
+    assert [(set(case["hosts"]), "one_host" in case["flags"]) for case in cases_in(folder)] == [({"n1"}, True)] * 2
+
+
+def test_a_rank_that_mpirun_inherited_is_refused(sandbox: Sandbox, folder: Path) -> None:
+    done = sandbox.run("RANK=0 WORLD_SIZE=1 mpirun -n 2 mergewise calibrate --largest 4", folder)
+    assert done.returncode == 2
+    assert "RANK=0 and WORLD_SIZE=1 contradict OMPI_COMM_WORLD_RANK=" in done.stderr
