@@ -179,8 +179,7 @@ def _measure(options, name, input_watch):
     parameters = dict(model.named_parameters())
     warnings = list(_warnings(times, passes, parameters, sparse_names(model), value.item()))
     source = _source(torch, device, len(passes))
-    trained = set(times.order)
-    shapes = {tensor: tuple(parameters[tensor].shape) for tensor in parameters if tensor in trained}
+    shapes = {tensor: tuple(parameters[tensor].shape) for tensor in times.order}
     text = to_yaml(name, options.batch, source, times, shapes, grad_dtype)
     return text, lambda output: summary(
         name, options.batch, source, times, passes, shapes, warnings, output, grad_dtype

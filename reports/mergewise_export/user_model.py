@@ -17,8 +17,7 @@ def check_name(name: str, what: str) -> None:
 
 
 def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32"):
-    """`shapes`: the shape of every tensor in times.order, in the order in which the model defines them."""
-    registered = {tensor: place for place, tensor in enumerate(shapes)}
+    """`shapes`: the shape of every tensor in times.order."""
     lines = [
         "schema: mergewise/model/1",
         f"name: {scalar(name)}",
@@ -36,7 +35,7 @@ def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32"):
         forward = "" if times.forward is None else f", forward_ns: {times.forward[index]}"
         lines.append(
             f"  - {{name: {scalar(tensor)}, shape: [{shape}], layer: {scalar(layer)}, "
-            f"backward_ns: {times.backward[index]}{forward}, registered: {registered[tensor]}}}"
+            f"backward_ns: {times.backward[index]}{forward}}}"
         )
     return "\n".join(lines) + "\n"
 
