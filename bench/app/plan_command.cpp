@@ -79,12 +79,12 @@ void print_table(const PlannedCase& planned, const TimeModel& model, const Profi
                           rows, 3));
 }
 
-void print(const PlanArguments& arguments, const PlannedCase& planned, const TimeModel& model,
-           const Profile& profile, const nlohmann::json& exported) {
+void print(const PlanArguments& arguments, const Options& given, const PlannedCase& planned,
+           const TimeModel& model, const Profile& profile, const nlohmann::json& exported) {
   nlohmann::json document = plan_document(planned, profile);
   Decisions decisions;
   if (arguments.explain && !planned.options.contains("file")) {
-    decisions = make_strategy(arguments.strategy)->explain(model, planned.options).second;
+    decisions = make_strategy(arguments.strategy)->explain(model, given).second;
     document["decisions"] = explanation_json(decisions, profile);
   }
   if (!arguments.output.empty()) write_file(arguments.output, document.dump(2) + "\n");
@@ -127,7 +127,7 @@ void print_buckets(const PlanArguments& arguments, const Profile& profile, const
   }
   const DdpPlan plan = plan_for_ddp(profile, arguments.strategy, options, arguments.find_unused);
   print_notes(plan.notes);
-  print(arguments, plan.planned, TimeModel(plan.profile), plan.profile,
+  print(arguments, plan.given, plan.planned, TimeModel(plan.profile), plan.profile,
         arguments.export_for.empty() ? nlohmann::json() : ddp_document(plan));
 }
 
@@ -154,7 +154,7 @@ ExitCode plan(const PlanArguments& arguments) {
   const PlannedCase planned =
       plan_case(arguments.strategy, cases.strategies[0].options, model, optima);
   print_notes(cases.notes);
-  print(arguments, planned, model, profile,
+  print(arguments, cases.strategies[0].options, planned, model, profile,
         arguments.export_for.empty() ? nlohmann::json() : horovod_document(planned.plan, profile));
   return ExitCode::kOk;
 }

@@ -25,8 +25,9 @@ TensorList order_to_plan_in(const Profile& profile, bool find_unused) {
   TensorList order(profile.tensors.size());
   std::iota(order.begin(), order.end(), 0);
   if (find_unused && knows_registration(profile)) {
-    std::stable_sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
-      return profile.tensors[a].registered > profile.tensors[b].registered;
+    std::sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
+      return std::pair(profile.tensors[b].registered, a) <
+             std::pair(profile.tensors[a].registered, b);
     });
   }
   return order;

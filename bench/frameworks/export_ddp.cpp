@@ -70,6 +70,7 @@ DdpPlan plan_for_ddp(const Profile& profile, const std::string& strategy, Option
   const bool is_ddp = as_id(strategy) == kToday;
   if (is_ddp && find_unused) options.set(kFindUnused, std::string("true"));
   DdpPlan plan;
+  plan.given = options;
   plan.find_unused =
       find_unused ||
       resolve(make_strategy(strategy)->options(), options).is_word(kFindUnused, "true");
@@ -89,7 +90,7 @@ DdpPlan plan_for_ddp(const Profile& profile, const std::string& strategy, Option
   if (reducer.types().size() == 1) {
     plan.caps = reducer.caps_of(groups, 0);
   } else if (is_ddp) {
-    plan.caps = ddp_caps(plan.planned.options);
+    plan.caps = ddp_caps(resolve(Ddp().options(), options));
   } else {
     plan.caps = best_common_caps(reducer, groups);
     plan.notes.push_back(fmt::format(

@@ -17,6 +17,7 @@ inline constexpr const char* kDdpSchema = "mergewise/ddp/1";
 /// A plan whose groups are the buckets that DDP builds from `caps`.
 struct DdpPlan {
   Profile profile;  ///< with its tensors in the order in which they are sent
+  Options given;    ///< to the strategy
   PlannedCase planned;
   std::vector<Bytes> caps;  ///< in the order in which DDP takes them
   bool find_unused = false;

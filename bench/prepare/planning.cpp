@@ -45,7 +45,7 @@ PlannedCase judge(MergePlan plan, Options complete, const TimeModel& model, Opti
 PlannedCase plan_case(const std::string& strategy, const Options& options, const TimeModel& model,
                       Optima& optima) {
   const auto planner = make_strategy(strategy);
-  return judge(planner->plan(model, options), resolve(planner->options(), options), model, optima);
+  return judge(planner->plan(model, options), planner->recorded(options), model, optima);
 }
 
 }  // namespace mergewise

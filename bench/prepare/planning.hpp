@@ -22,7 +22,7 @@ inline constexpr const char* kToday = "ddp";
 
 struct PlannedCase {
   MergePlan plan;
-  Options options;  ///< complete
+  Options options;  ///< as Strategy::recorded() gives them
   Timeline timeline;
   /// Of the strategy's unit; nothing where it does not apply or is too expensive.
   std::optional<Nanoseconds> optimal_ns;

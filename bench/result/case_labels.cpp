@@ -3,24 +3,20 @@
 
 #include "bench/core/text.hpp"
 
-#include <map>
-#include <set>
-#include <utility>
+#include <algorithm>
 
 namespace mergewise {
 
 std::vector<std::string> labels_of(std::span<const CaseRecord> set) {
-  std::map<std::pair<std::string, std::string>, std::set<OptionValue>>
-      values;  // by strategy and option
-  for (const CaseRecord& record : set) {
-    for (const auto& [name, value] : record.options.values())
-      values[{record.strategy, name}].insert(value);
-  }
   std::vector<std::string> labels;
   for (const CaseRecord& record : set) {
     labels.push_back(record.strategy);
     for (const auto& [name, value] : record.options.values()) {
-      if (values[{record.strategy, name}].size() > 1)
+      const auto differs = [&, &key = name, &own = value](const CaseRecord& other) {
+        return other.strategy == record.strategy &&
+               (!other.options.contains(key) || other.options.values().at(key) != own);
+      };
+      if (std::any_of(set.begin(), set.end(), differs))
         labels.back() += " " + name + "=" + to_string(value);
     }
   }

@@ -288,7 +288,11 @@ json to_json(const Calibration& calibration) {
 
 json to_json(const Result& result) {
   json profiles = json::object();
-  for (const auto& [key, profile] : result.profiles) profiles[key] = to_json(profile);
+  for (const auto& [key, profile] : result.profiles) {
+    profiles[key] = to_json(profile);
+    // No case is planned by it, and releases that do not know the key can take these profiles.
+    for (json& tensor : profiles[key]["tensors"]) tensor.erase("registered");
+  }
   json calibrations = json::array();
   for (const Calibration& calibration : result.calibrations) {
     calibrations.push_back(to_json(calibration));

@@ -47,7 +47,7 @@ namespace {
 LeftOut leave_out(const ChoiceConfig& choice, const std::string& reason) {
   PlannedStrategy strategy;
   strategy.strategy = choice.id;
-  strategy.planned.options = resolve(make_strategy(choice.id)->options(), choice.options);
+  strategy.planned.options = make_strategy(choice.id)->recorded(choice.options);
   return {std::move(strategy), reason};
 }
 
@@ -62,7 +62,7 @@ PlannedStrategy plan_one(const ChoiceConfig& choice, const TimeModel& model, Opt
   }
   Searched searched = search(*strategy, choice.options, model);
   planned.planned =
-      judge(std::move(searched.plan), resolve(strategy->options(), choice.options), model, optima);
+      judge(std::move(searched.plan), strategy->recorded(choice.options), model, optima);
   planned.probes = std::move(searched.probes);
   planned.cut_short = searched.cut_short;
   planned.failure = std::move(searched.failure);

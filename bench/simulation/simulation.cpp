@@ -99,7 +99,7 @@ CaseRecord blank_record(const Set& set, const ChoiceConfig& strategy) {
   record.times_from = workload.times_from;
   record.strategy = strategy.id;
   const auto planner = make_strategy(strategy.id);
-  record.options = resolve(planner->options(), strategy.options);
+  record.options = planner->recorded(strategy.options);
   record.within_optimal = planner->within_optimal();
   record.compressor = label_of(*set.compressor);
   record.ranks = set.ranks;
@@ -144,13 +144,13 @@ bool sends_more(const MergePlan& plan, const TimeModel& model, int ranks) {
              static_cast<double>(model.bytes(0, model.tensor_count()));
 }
 
-void plan(CaseRecord& record, const Set& set, const TimeModel& model, Optima& optima,
-          bool compact) {
+void plan(CaseRecord& record, const Options& given, const Set& set, const TimeModel& model,
+          Optima& optima, bool compact) {
   record.optimal_ns = optima.of(record.options);
   try {
     require_published(record, set, model);
     if (record.strategy == "optimal") require_optimum(model, record.optimal_ns);
-    PlannedCase planned = plan_case(record.strategy, record.options, model, optima);
+    PlannedCase planned = plan_case(record.strategy, given, model, optima);
     record.status = CaseStatus::kOk;
     record.options = std::move(planned.options);
     record.predicted = std::move(planned.timeline);
@@ -197,7 +197,9 @@ SimulatedSet simulate_set(const Set& set, const std::vector<ChoiceConfig>& strat
   }
   const TimeModel model(profile);
   Optima optima(model);
-  for (CaseRecord& record : simulated.records) plan(record, set, model, optima, compact);
+  for (std::size_t i = 0; i < strategies.size(); ++i) {
+    plan(simulated.records[i], strategies[i].options, set, model, optima, compact);
+  }
   if (!compact) simulated.profile = std::move(profile);
   return simulated;
 }

@@ -8,6 +8,8 @@
 namespace mergewise {
 namespace {
 
+constexpr Bytes kDefaultCap = 25 * kMebibyte;
+
 std::string name_of_cap(const Options& options, std::size_t index) {
   if (!options.is_word("caps", "none")) return "entry " + std::to_string(index + 1) + " of caps";
   return index == 0 ? "first_cap_bytes" : "cap_bytes";
@@ -37,7 +39,7 @@ std::vector<OptionSpec> Ddp::do_options() const {
       {.name = "cap_bytes",
        .kind = OptionKind::kInteger,
        .summary = "a bucket is closed once it has this many bytes",
-       .default_value = 25 * kMebibyte,
+       .default_value = kDefaultCap,
        .choices = {}},
       {.name = "first_cap_bytes",
        .kind = OptionKind::kInteger,
@@ -57,6 +59,20 @@ std::vector<OptionSpec> Ddp::do_options() const {
        .summary = "true: buckets are filled from the first layer on, whose tensors are ready last",
        .default_value = std::string("false"),
        .choices = {"false", "true"}}};
+}
+
+// Programs find their cases by these, so that a case which needs nothing new shows nothing new.
+Options Ddp::do_recorded(const Options& given) const {
+  Options shown = resolve(options(), given);
+  if (shown.is_word("caps", "none")) shown.erase("caps");
+  if (shown.is_word(kFindUnused, "false")) shown.erase(kFindUnused);
+  const bool automatic =
+      !given.contains("first_cap_bytes") || given.is_word("first_cap_bytes", "auto");
+  // Only the first cap tells a default cap that was written out from none at all.
+  if (automatic && shown.integer("first_cap_bytes") != kDefaultCap) {
+    shown.set("first_cap_bytes", std::string("auto"));
+  }
+  return shown;
 }
 
 MergePlan Ddp::do_plan(const Task& task) const {

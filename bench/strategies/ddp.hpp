@@ -28,6 +28,7 @@ class Ddp final : public Strategy {
     return "PyTorch DDP: close a bucket once its size reaches the cap";
   }
   [[nodiscard]] std::vector<OptionSpec> do_options() const override;
+  [[nodiscard]] Options do_recorded(const Options& given) const override;
   [[nodiscard]] MergePlan do_plan(const Task& task) const override;
 };
 

@@ -51,6 +51,9 @@ class Strategy {
   [[nodiscard]] std::string id() const { return do_id(); }
   [[nodiscard]] std::string summary() const { return do_summary(); }  ///< one line for lists
   [[nodiscard]] std::vector<OptionSpec> options() const;
+  /// The options as results and plans show them: with their defaults, but for those that an older
+  /// release did not show. Plans are made from what was given, not from these. Throws as resolve().
+  [[nodiscard]] Options recorded(const Options& given) const { return do_recorded(given); }
   /// Its plans are among those that `optimal` is the best of. The others may beat it.
   [[nodiscard]] bool within_optimal() const { return do_within_optimal(); }
   /// Its plans can be replayed; else it is simulated only.
@@ -89,6 +92,9 @@ class Strategy {
   [[nodiscard]] virtual std::string do_id() const = 0;
   [[nodiscard]] virtual std::string do_summary() const = 0;
   [[nodiscard]] virtual std::vector<OptionSpec> do_options() const { return {}; }
+  [[nodiscard]] virtual Options do_recorded(const Options& given) const {
+    return resolve(options(), given);
+  }
   [[nodiscard]] virtual bool do_within_optimal() const { return true; }
   [[nodiscard]] virtual bool do_replayable() const { return true; }
   [[nodiscard]] virtual bool do_searches() const { return false; }

@@ -63,6 +63,9 @@ def test_a_config_may_set_written_out_caps_beside_the_defaults(program, profile,
     assert program.run("simulate", tmp_path / "s.yaml", "--out", tmp_path / "out").returncode == 0
     cases = json.loads((tmp_path / "out/result.json").read_text())["cases"]
     assert [case["plan"]["groups"] for case in cases] == [[1, 6], [6], [1, 6]]
+    assert [case["options"]["first_cap_bytes"] for case in cases] == ["auto", 25 * MIB, MIB]
+    explained = plan(program, profile(), "ddp", "--explain")["decisions"]
+    assert [decision["merged"] for decision in explained] == [False, True, True, True, True]
 
 
 def test_with_unused_parameters_a_plan_follows_the_registration(program, profile):

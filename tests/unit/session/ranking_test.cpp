@@ -26,6 +26,9 @@ TEST(Ranking, TellsRowsApartByTheOptionsThatDiffer) {
   EXPECT_THAT(ranking({ranked_case(5, 1), ranked_case(5, 2)}),
               ContainsRegex("ddp cap_bytes=1  .*ddp cap_bytes=2  "));
   EXPECT_THAT(ranking({ranked_case(5)}), Not(HasSubstr("cap_bytes")));
+  CaseRecord listed = ranked_case(5);
+  listed.options.set("caps", std::string("1,2"));
+  EXPECT_THAT(ranking({ranked_case(5), listed}), HasSubstr("ddp caps=1,2  "));
 }
 
 TEST(Ranking, ShowsAnIntervalFromFiveSamplesOn) {
