@@ -237,6 +237,9 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
   if (!record.hosts.empty()) out["hosts"] = record.hosts;
   if (!record.sweep.empty()) out["sweep"] = record.sweep;
   if (!record.not_used.empty()) out["not_used"] = record.not_used;
+  if (record.arrivals) out["arrivals"] = *record.arrivals;
+  if (!record.neighbours.empty()) out["neighbours"] = record.neighbours;
+  if (!record.findings.empty()) out["findings"] = record.findings;
   add_times(out, record);
   return out;
 }

@@ -10,6 +10,7 @@
 #include "bench/plan/measurement.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/plan/timeline.hpp"
+#include "bench/result/host_records.hpp"
 #include "bench/stats/summary.hpp"
 
 #include <nlohmann/json.hpp>
@@ -121,7 +122,10 @@ struct CaseRecord {
   std::optional<CompressionRecord> compression;  ///< nothing where gradients are sent as they are
   std::vector<MeasuredSpan> spans;  ///< of one iteration, rank 0 (all ranks in trace.json)
   Timeline predicted;
-  std::vector<std::string> flags;  ///< see docs/result.md
+  std::optional<Arrivals> arrivals;  ///< where several ranks recorded spans
+  std::vector<LinkRate> neighbours;  ///< the links between the hosts of neighbours in the ring
+  std::vector<Finding> findings;     ///< slow links and late ranks, of its whole set
+  std::vector<std::string> flags;    ///< see docs/result.md
   std::string
       sweep;  ///< in a sweep of NCCL's settings: kUnswept, or what this one changes; else ""
   std::string not_used;  ///< a setting that had no effect, and why; else ""
