@@ -290,6 +290,7 @@ class Contest {
     summary.breakdown.observer_ns = median(summary.iterations_ns) - unobserved(result);
     result.breakdown = summary.breakdown;
     if (ranks_.control().rank() == 0) result.spans = std::move(summary.spans);
+    if (ranks_.control().rank() == 0) result.stamps = std::move(ranks);
     report(i, "recording spans", time_left());
   }
 

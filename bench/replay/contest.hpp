@@ -10,6 +10,7 @@
 #include "bench/replay/account.hpp"
 #include "bench/replay/lockstep.hpp"
 #include "bench/replay/replayer.hpp"
+#include "bench/replay/spans.hpp"
 #include "bench/stats/stopping.hpp"
 
 #include <cstddef>
@@ -60,6 +61,7 @@ struct ContestantResult {
   std::optional<Breakdown> breakdown;   ///< of iterations that are no graphs
   std::optional<Account> account;       ///< likewise
   std::vector<MeasuredSpan> spans;      ///< of all ranks; known on rank 0 only
+  std::vector<RankStamps> stamps;       ///< that the spans were made of; likewise
 };
 
 struct ContestResult {

@@ -27,14 +27,6 @@ struct TimedIteration {
   std::vector<Timed> spans;
 };
 
-// This rank's clock minus rank 0's at an instant, by the line through the two samples.
-double offset_at(const RankStamps& rank, Stamp at) {
-  const double span = static_cast<double>(rank.after.at - rank.before.at);
-  if (span <= 0) return rank.before.offset_ns;
-  const double part = static_cast<double>(at - rank.before.at) / span;
-  return rank.before.offset_ns + part * (rank.after.offset_ns - rank.before.offset_ns);
-}
-
 // Counted from `origin` (a stamp of rank 0), so that doubles hold nanoseconds exactly.
 TimedIteration on_common_clock(const RankStamps& rank, const IterationStamps& stamps,
                                Stamp origin) {
@@ -124,6 +116,13 @@ std::vector<double> last_arrivals(const std::vector<TimedIteration>& of_ranks) {
 constexpr std::size_t kSpanNumbers = 5;
 
 }  // namespace
+
+double offset_at(const RankStamps& rank, Stamp at) {
+  const double span = static_cast<double>(rank.after.at - rank.before.at);
+  if (span <= 0) return rank.before.offset_ns;
+  const double part = static_cast<double>(at - rank.before.at) / span;
+  return rank.before.offset_ns + part * (rank.after.offset_ns - rank.before.offset_ns);
+}
 
 std::string encode(const RankStamps& stamps) {
   const std::vector<double> clock{stamps.before.offset_ns, stamps.before.error_ns,

@@ -19,6 +19,9 @@ struct RankStamps {
   std::vector<IterationStamps> iterations;
 };
 
+/// This rank's clock minus rank 0's at an instant, by the line through the two samples.
+[[nodiscard]] double offset_at(const RankStamps& rank, Stamp at);
+
 /// As bytes for the control plane, and back.
 [[nodiscard]] std::string encode(const RankStamps& stamps);
 [[nodiscard]] RankStamps decode(std::string_view bytes);
