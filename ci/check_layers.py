@@ -41,8 +41,10 @@ ALLOWED = {
     "bench/frameworks": [*PLANNING, "bench/prepare"],
     "bench/launch": [*PLANNING, "bench/control", "bench/prepare", "bench/result"],
     "bench/backend": ["bench/core", "bench/config", "workloads", *REPLAYING, "bench/prepare", "bench/result"],
+    "bench/check": ["bench/core", "bench/stats", *REPLAYING, "bench/result", "bench/backend"],
     "bench/session": [
         *PLANNING, *REPLAYING, "bench/stats", "bench/ranges", "bench/prepare", "bench/result", "bench/backend",
+        "bench/check",
     ],
     "bench/app": "*",
     "bench/micro": "*",
