@@ -168,6 +168,8 @@ json to_json(const CalibrationRecord& record) {
           {"communicator", text_or_null(record.communicator)},
           {"link", std::move(link)},
           {"link_gbps", or_null(record.link_gbps)},
+          {"neighbours", record.neighbours.links},
+          {"findings", record.neighbours.findings},
           {"load", text_or_null(record.load)},
           {"layers", record.layers ? layers_json(*record.layers) : json(nullptr)},
           {"calibrations", std::move(calibrations)},
@@ -208,7 +210,7 @@ std::string calibration_text(const CalibrationRecord& record) {
       text += fmt::format("Warning: {}: {}\n", name_of(calibration), warning);
     }
   }
-  return text;
+  return text + warning_lines(record.neighbours.findings);
 }
 
 std::string calibration_verdict(const CalibrationRecord& record) {
@@ -223,6 +225,9 @@ std::string calibration_verdict(const CalibrationRecord& record) {
   if (calibration->collective != "all_reduce")
     caveats.emplace_back(
         "most strategies need all_reduce: add it to --collectives, or raise --budget");
+  for (const Finding& finding : record.neighbours.findings) {
+    if (finding.mend) caveats.push_back(finding.text);
+  }
   if (!record.complete) caveats.emplace_back("it did not end: calibrate again");
   return caveats.empty() ? "usable" : "usable, but " + join(caveats, "; and ");
 }

@@ -2,6 +2,7 @@
 // All that one calibration found, as a document (docs/calibration.md) and as text.
 #pragma once
 
+#include "bench/check/link_survey.hpp"
 #include "bench/collective/emulated_link.hpp"
 #include "bench/result/result.hpp"
 
@@ -48,6 +49,7 @@ struct CalibrationRecord {
   std::optional<std::string> untimed{};  ///< why its times are not shown: why_untimed()
   Bytes gradients = 0;                   ///< of the network; 0 without one
   DType grad_dtype = DType::kFloat32;
+  LinkSurvey neighbours{};
 };
 
 [[nodiscard]] nlohmann::json to_json(const CalibrationRecord& record);

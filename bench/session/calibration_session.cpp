@@ -112,6 +112,9 @@ void CalibrationSession::connect(const NetworkOptions& network) {
   record_.link_gbps = group_.connection.gbps;
   record_.untimed = why_untimed(group_.connection.flags);
   if (record_.untimed) record_.notes.push_back(*record_.untimed);
+  record_.neighbours =
+      survey_neighbours(control_, backend_, network, list_hosts(control_, group_.ranks),
+                        group_.connection, request_.budget_ns, stop_requested);
 }
 
 bool CalibrationSession::measure() {

@@ -3,6 +3,7 @@
 // compressor, all strategies.
 #pragma once
 
+#include "bench/check/link_survey.hpp"
 #include "bench/collective/emulated_link.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/core/compressor_spec.hpp"
@@ -82,6 +83,8 @@ struct CaseSet {
   bool graphs = false;             ///< of compute alone too, but not of spans: nor can it then
   std::vector<std::string> hosts;  ///< of each of its ranks
   std::vector<std::string> flags;  ///< of every case of the set
+  HostList host_list;
+  LinkSurvey neighbours;
 };
 
 /// For phases and progress: the workload, and what compresses it.

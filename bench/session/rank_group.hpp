@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/backend/backend.hpp"
+#include "bench/check/link_survey.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/replay/calibrate.hpp"
 #include "bench/result/result.hpp"
@@ -20,6 +21,8 @@ struct RankGroup {
   std::map<std::string, CompressorCost> compressors;  ///< by label_of(): so were these
   std::vector<Calibration> calibrations;              ///< how: one for each collective and variant
   DType grad_dtype = DType::kFloat32;                 ///< that all of it is calibrated with
+  HostList hosts{};
+  LinkSurvey neighbours{};
 
   [[nodiscard]] Communicator* communicator() const { return connection.communicator(); }
 };

@@ -139,6 +139,7 @@ std::string ranking(const std::vector<CaseRecord>& cases) {
                         counted(set[0].ranks, "rank"), set[0].compressor,
                         untimed.value_or("times in ms"),
                         untimed ? verdict_table(set) : time_table(set) + sweep_tables(set));
+    if (!set[0].findings.empty()) text += warning_lines(set[0].findings) + "\n";
     begin = end;
   }
   return text;

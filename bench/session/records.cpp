@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/records.hpp"
 
+#include "bench/check/arrivals.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
@@ -180,6 +181,22 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const ContestResul
   return record;
 }
 
+// A late rank is judged by all cases of the set, which were watched at different times.
+void add_slow_hosts(std::vector<CaseRecord>& records, const CaseSet& set,
+                    const ContestResult& contest) {
+  if (why_untimed(set.flags)) return;
+  std::vector<const std::vector<RankStamps>*> stamps;
+  for (const ContestantResult& measured : contest.contestants) stamps.push_back(&measured.stamps);
+  const bool crowded = std::count(set.flags.begin(), set.flags.end(), "oversubscribed") > 0;
+  std::vector<Finding> findings = late_ranks(stamps, set.host_list, crowded);
+  findings.insert(findings.begin(), set.neighbours.findings.begin(), set.neighbours.findings.end());
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    records[i].arrivals = arrivals_of(*stamps[i]);
+    records[i].neighbours = set.neighbours.links;
+    records[i].findings = findings;
+  }
+}
+
 }  // namespace
 
 std::vector<CaseRecord> make_records(const CaseSet& set, const ContestResult& contest,
@@ -188,6 +205,7 @@ std::vector<CaseRecord> make_records(const CaseSet& set, const ContestResult& co
   for (std::size_t i = 0; i < set.strategies.size(); ++i) {
     records.push_back(make_record(set, i, contest, block, seed));
   }
+  add_slow_hosts(records, set, contest);
   for (const LeftOut& left_out : set.left_out) records.push_back(skipped_record(set, left_out));
   return records;
 }

@@ -138,6 +138,8 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
     set.communicator = group.communicator()->description();
     set.not_used = not_used_in(set, gpu_options(config_).nccl, *group.communicator());
   }
+  set.host_list = group.hosts;
+  set.neighbours = group.neighbours;
   set.link = link_;
   set.timed = timed_;
   set.graphs = config_.graphs;

@@ -5,6 +5,7 @@
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/replay/calibrate.hpp"
 #include "bench/session/session.hpp"
+#include "bench/session/stop_signals.hpp"
 
 #include <fmt/format.h>
 
@@ -24,6 +25,9 @@ bool Session::prepare_group(int ranks) {
   };
   sweep_.clear();
   group.connection = connect(gpu_options(config_).nccl);
+  group.hosts = list_hosts(control_, ranks);
+  group.neighbours = survey_neighbours(control_, backend_, network_, group.hosts, group.connection,
+                                       calibration_share(1), stop_requested);
   sweep_ = connect_sweep(config_, ranks, connect);
   Bytes largest = 0;
   for (const LoadedWorkload& workload : workloads_) {
