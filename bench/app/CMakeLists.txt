@@ -3,6 +3,7 @@
 mergewise_library(app
   SOURCES
     calibrate_command.cpp
+    check_command.cpp
     commands.cpp
     compressor_option.cpp
     describe.cpp

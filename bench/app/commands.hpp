@@ -23,6 +23,7 @@ void add_list_command(CLI::App& app, Action& action);
 void add_describe_command(CLI::App& app, Action& action);
 void add_import_command(CLI::App& app, Action& action);
 void add_plan_command(CLI::App& app, Action& action);
+void add_check_command(CLI::App& app, Action& action);
 void add_calibrate_command(CLI::App& app, Action& action);
 void add_run_command(CLI::App& app, Action& action);
 void add_recommend_command(CLI::App& app, Action& action);

@@ -4,5 +4,6 @@ mergewise_library(session
           costs_text.cpp ending.cpp group_calibrator.cpp measured_evaluator.cpp progress.cpp rank_group.cpp ranking.cpp records.cpp
           result_book.cpp run_session.cpp session.cpp session_costs.cpp stop_signals.cpp sweep.cpp sweep_table.cpp
           where_text.cpp workload_compute.cpp
+          check_session.cpp
   DEPENDS mergewise::backend mergewise::check
   PRIVATE fmt::fmt)
