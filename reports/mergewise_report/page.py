@@ -4,7 +4,7 @@
 import json
 from dataclasses import dataclass, field
 
-from mergewise_report import compression, gpu, metrics, overlap, simulation, tables, units, untimed, words
+from mergewise_report import compression, gpu, metrics, overlap, simulation, slow_hosts, tables, units, untimed, words
 from mergewise_report.figures import (
     bars,
     canvas,
@@ -60,6 +60,8 @@ class SectionView:
     figures: dict = field(default_factory=lambda: dict.fromkeys(_FIGURES))
     left_out: int = 0
     illustrated: bool = True
+    arrivals: slow_hosts.HeatMap | None = None
+    links: slow_hosts.LinkTable | None = None
 
 
 @dataclass
@@ -189,6 +191,8 @@ def _section(section, ident, illustrated):
         probes=tables.probes(section),
         accounts=gpu.accounts(section),
         illustrated=illustrated,
+        arrivals=slow_hosts.heat_map(section) if illustrated else None,
+        links=slow_hosts.link_table(section),
     )
     if illustrated:
         view.left_out = max(0, len(section.timed) - MOST_ROWS_IN_A_FIGURE)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 from mergewise_report import document, gpu, limits, wire
 from mergewise_report.document import Node
+from mergewise_report.host_records import HostRecords, host_records
 from mergewise_report.options import differences
 
 SCHEMA = "mergewise/result/1"
@@ -123,6 +124,7 @@ class Case:
     within_optimal: bool = True  # else it may end in the next forward pass, and beat `optimal`
     sweep: str = ""  # its setting in a sweep of NCCL's
     not_used: str = ""
+    host_records: HostRecords = HostRecords()
     variant: str = ""  # the options that tell it from the result's other cases of its strategy
 
     @property
@@ -250,6 +252,7 @@ def _case(node):
         within_optimal=_within_optimal(node),
         sweep=node.get("sweep").text(),
         not_used=node.get("not_used").text(),
+        host_records=host_records(node),
     )
 
 

@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass
 
-from mergewise_report import compression, gpu, metrics, untimed
+from mergewise_report import compression, gpu, metrics, slow_hosts, untimed
 from mergewise_report.results import Result
 from mergewise_report.units import between, duration, join_words, number, percent, plural
 
@@ -247,6 +247,7 @@ def banners(result):
         )
     found += [Banner("caution", *reason) for reason in untimed.reasons(result)]
     timed = untimed.timed_part(result)
+    found += [Banner("caution", *finding) for finding in slow_hosts.banners(timed)]
     found += _link_banner(timed)
     found += _flag_banners(timed)
     found += _excess_banners(result)

@@ -253,6 +253,27 @@ def nccl_sweep(link=None):
     return document
 
 
+def with_slow_hosts(document, ranks=4, name="n"):
+    """The last rank falls behind by up to 12 % of the iteration, and the link to it is slow."""
+    hosts = [f"{name}{rank}" for rank in range(ranks)]
+    links = [{"from": hosts[rank - 1], "to": host, "gbps": 0.94 if host == hosts[-1] else 9.4, "latency_ns": 5e4,
+              "both_ways": False, "tries": 1} for rank, host in enumerate(hosts)]
+    findings = [{"kind": kind, "mend": True, "hosts": hosts[-1:], "text": text, "remedy": "leave the host out"} for kind, text in [
+        ("slow_link", f"{hosts[-2]} to {hosts[-1]} sends at 0.1 of the others' rate (0.94 against 9.4 Gbit/s)"),
+        ("late_rank", f"rank {ranks - 1} on {hosts[-1]} arrives last in 94 % of the groups, 6.0 ms late")]]
+    for case in document["cases"]:
+        if not case["summary"]:
+            continue
+        groups = len(case["plan"]["groups"])
+        columns = min(groups, 32)
+        late = [(0.02 + 0.1 * column / columns) * case["summary"]["median_ns"] for column in range(columns)]
+        case |= {"hosts": hosts, "neighbours": links, "findings": findings, "arrivals": {
+            "ends": [(column + 1) * groups // columns for column in range(columns)],
+            "late_ns": [[1e4 * rank] * columns for rank in range(ranks - 1)] + [late],
+            "last": [0.06] + [0] * (ranks - 2) + [0.94]}}
+    return document
+
+
 def troubled():
     """A run where everything that can be said of a case is said once."""
     result = make_result(noise=0.02)
@@ -292,7 +313,7 @@ def troubled():
     fit = result["calibrations"][0]
     fit["used_line"] = False
     fit["fit"].update(negative_intercept=True, largest_error=0.62, r_squared=0.91)
-    return result
+    return with_slow_hosts(result, name="a-host-with-a-long-name.example.org-")
 
 
 def real_network():
