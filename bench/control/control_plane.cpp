@@ -69,7 +69,8 @@ std::unique_ptr<ControlPlane> ControlPlane::connect(const RankIdentity& identity
   detail::Gathering gathering = detail::gather_ranks(identity, rendezvous, network);
   auto [mine, hubs] = detail::socket_pair();
   gathering.channels[0] = detail::Channel(std::move(hubs), detail::Channel::kLimit);
-  auto hub = std::make_unique<detail::Hub>(std::move(gathering.channels), network.deadline_ns);
+  auto hub = std::make_unique<detail::Hub>(std::move(gathering.channels), gathering.hosts,
+                                           network.deadline_ns);
   return std::make_unique<detail::StarControlPlane>(
       identity, detail::Channel(std::move(mine), detail::Channel::kLimit),
       detail::Welcome{gathering.single_host, gathering.address, gathering.hosts},

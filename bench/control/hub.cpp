@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/hub.hpp"
 
+#include "bench/control/link_signs.hpp"
 #include "bench/core/error.hpp"
 
 #include <fmt/format.h>
@@ -28,11 +29,13 @@ std::thread quiet_thread(const char* name, void (*body)(void*), void* argument) 
   return thread;
 }
 
-Hub::Hub(std::vector<Channel> channels, Nanoseconds deadline_ns) : patience_(deadline_ns) {
+Hub::Hub(std::vector<Channel> channels, Hosts hosts, Nanoseconds deadline_ns)
+    : hosts_(std::move(hosts)), patience_(deadline_ns) {
   last_turn_ = now();
   for (Channel& channel : channels) {
     Member member;
     member.channel = std::move(channel);
+    member.far = leaves_host(member.channel.fd());
     member.heard = last_turn_;
     members_.push_back(std::move(member));
   }
@@ -126,6 +129,10 @@ void Hub::handle(int rank, const Message& message, Stamp at) {
     case MessageKind::kReport:
       reports_.emplace_back(rank, message.body);
       return suspect(at + patience_.grace);
+    case MessageKind::kVerdict:
+      // This process was stopped and goes on: those who gave up on it have not died.
+      member.told = true;
+      return judge(message.body);
     case MessageKind::kVerdictSeen:
       member.told = true;
       return;

@@ -22,7 +22,7 @@ namespace mergewise::detail {
 /// Serves one channel per rank, rank 0's own included. All state belongs to the hub's thread.
 class Hub {
  public:
-  Hub(std::vector<Channel> channels, Nanoseconds deadline_ns);
+  Hub(std::vector<Channel> channels, Hosts hosts, Nanoseconds deadline_ns);
   /// Says goodbye to who is still there.
   ~Hub();
   Hub(const Hub&) = delete;
@@ -33,6 +33,7 @@ class Hub {
     Channel channel;
     Status status;
     Stamp heard = 0;
+    bool far = false;   ///< it is reached over a network
     bool lost = false;  ///< its connection ended without a goodbye
     bool left = false;  ///< it said goodbye
     bool told = false;  ///< it has seen the verdict
@@ -60,6 +61,9 @@ class Hub {
   /// are.
   void suspect(Stamp judge_at);
   [[nodiscard]] std::optional<std::string> finding(Stamp at) const;
+  [[nodiscard]] std::string silence_verdict(const std::vector<int>& ranks, Stamp at) const;
+  /// Whether no rank that is reached over a network is missing among these.
+  [[nodiscard]] bool are_all_far(const std::vector<int>& ranks) const;
   [[nodiscard]] Status place_of(const std::vector<int>& ranks) const;
   void judge(const std::string& verdict);
   void tell_rank0(Stamp at);
@@ -69,6 +73,7 @@ class Hub {
   [[nodiscard]] std::vector<int> silent(Stamp at) const;
   void send_all(MessageKind kind, const std::string& body, int first_rank = 0);
 
+  Hosts hosts_;
   Patience patience_;
   std::vector<Member> members_;
   std::map<std::string, std::string> store_;

@@ -2,6 +2,7 @@
 // The hub's judgement: who is lost, who is silent, who keeps the others waiting, and how all are
 // told.
 #include "bench/control/hub.hpp"
+#include "bench/control/link_signs.hpp"
 
 #include <algorithm>
 
@@ -48,26 +49,45 @@ void Hub::watch_calls(Stamp at) {
   const auto waiting = ranks_where([](const Member& member) { return member.call.has_value(); });
   const auto left = ranks_where([](const Member& member) { return member.left && !member.call; });
   const CallKind kind = members_[static_cast<std::size_t>(waiting.front())].call->kind;
-  if (!left.empty()) return judge(left_verdict(kind, waiting, left));
+  if (!left.empty()) return judge(left_verdict(hosts_, kind, waiting, left));
   if (at - *calls_since_ < patience_.deadline) return;
   const auto missing = ranks_where([](const Member& member) { return !member.call; });
   std::vector<Status> status;
   for (int rank : missing) status.push_back(members_[static_cast<std::size_t>(rank)].status);
-  judge(absent_verdict(kind, waiting, at - *calls_since_, missing, status));
+  judge(absent_verdict(hosts_, kind, waiting, at - *calls_since_, missing, status));
 }
 
 std::optional<std::string> Hub::finding(Stamp at) const {
   const auto lost = ranks_where([](const Member& member) { return member.lost; });
-  if (!lost.empty()) return died_verdict(lost, place_of(lost));
+  if (!lost.empty()) return died_verdict(hosts_, lost, place_of(lost));
   const auto stalled = silent(at);
-  if (!stalled.empty()) {
-    const Stamp silence = at - members_[static_cast<std::size_t>(stalled.front())].heard;
-    return stalled_verdict(stalled, silence, place_of(stalled));
-  }
+  if (!stalled.empty()) return silence_verdict(stalled, at);
   // Silence that ended within the window is none.
   if (reports_.empty()) return std::nullopt;
   const auto left = ranks_where([](const Member& member) { return member.left; });
-  return report_verdict(reports_.front().first, reports_.front().second, left);
+  const auto& [rank, message] = reports_.front();
+  return report_verdict(hosts_, rank, message, members_[static_cast<std::size_t>(rank)].status,
+                        left);
+}
+
+std::string Hub::silence_verdict(const std::vector<int>& ranks, Stamp at) const {
+  const Member& first = members_[static_cast<std::size_t>(ranks.front())];
+  const Stamp silence = at - first.heard;
+  // All who are cut off, also those whose last heartbeat came a little later.
+  std::vector<int> cut_off;
+  for (std::size_t rank = 0; rank < members_.size(); ++rank) {
+    const Member& member = members_[rank];
+    if (member.here() && host_is_silent(member.channel.fd(), silence / 2))
+      cut_off.push_back(static_cast<int>(rank));
+  }
+  if (cut_off.empty()) return stalled_verdict(hosts_, ranks, silence, place_of(ranks));
+  // One link fails more often than all the others at once.
+  return are_all_far(cut_off) ? cut_off_verdict(hosts_, {0}, cut_off, silence, place_of(cut_off))
+                              : cut_off_verdict(hosts_, cut_off, {0}, silence, place_of(cut_off));
+}
+
+bool Hub::are_all_far(const std::vector<int>& ranks) const {
+  return ranks == ranks_where([](const Member& member) { return member.far && member.here(); });
 }
 
 /// Where the run was. The survivors have just said where they are, and those furthest behind hang

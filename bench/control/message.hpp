@@ -25,7 +25,7 @@ enum class MessageKind : std::uint8_t {
   kPing,           ///< rank -> hub: id
   kReply,          ///< hub -> rank: Reply to a Call, a kGet or a kPing
   kReport,         ///< rank -> hub: what failed
-  kVerdict,        ///< hub -> rank: the sentence
+  kVerdict,        ///< hub -> rank: the sentence; rank -> hub: why it gave up on rank 0
   kVerdictSeen,    ///< rank -> hub
   kGoodbye,        ///< either way: leaving on purpose
 };

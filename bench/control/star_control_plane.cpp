@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/star_control_plane.hpp"
 
+#include "bench/control/link_signs.hpp"
 #include "bench/core/error.hpp"
 
 #include <fmt/format.h>
@@ -54,9 +55,7 @@ void StarControlPlane::run() {
       last_heartbeat_ = at;
       send_status();
     }
-    if (at - heard_ > patience_.stall) {
-      return fail(stalled_verdict({0}, at - heard_, status()));
-    }
+    if (at - heard_ > patience_.stall) return give_up_on_rank0(at - heard_);
   }
   send(MessageKind::kGoodbye, {});
   close_politely({&channel_}, now() + kFarewellLimit);
@@ -86,7 +85,7 @@ bool StarControlPlane::take_in() {
     fail(error.what());
     return false;
   }
-  if (!open) fail(died_verdict({0}, status()));
+  if (!open) fail(died_verdict(hosts(), {0}, status()));
   return open;
 }
 
@@ -123,6 +122,15 @@ bool StarControlPlane::handle(const Message& message, Stamp at) {
 }
 
 void StarControlPlane::send_status() { send(MessageKind::kStatus, status().encode()); }
+
+void StarControlPlane::give_up_on_rank0(Stamp silence) {
+  const std::string verdict = host_is_silent(channel_.fd(), silence / 2)
+                                  ? cut_off_verdict(hosts(), {rank_}, {0}, silence, status())
+                                  : stalled_verdict(hosts(), {0}, silence, status());
+  // Should rank 0 go on later, it reads this before it finds the connection closed.
+  send(MessageKind::kVerdict, verdict);
+  fail(verdict);
+}
 
 void StarControlPlane::fail(const std::string& verdict) {
   {
@@ -201,12 +209,13 @@ std::string StarControlPlane::get(const std::string& key) {
 }
 
 std::string StarControlPlane::report_failure(const std::string& message) {
+  send_status();
   send(MessageKind::kReport, message);
   const Stamp limit = patience_.grace + patience_.window + patience_.telling + patience_.grace;
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, std::chrono::nanoseconds(limit),
                     [&] { return !verdict_.empty() || rank0_left_; });
-  return verdict_.empty() ? report_verdict(rank_, message, {}) : verdict_;
+  return verdict_.empty() ? report_verdict(hosts(), rank_, message, status(), {}) : verdict_;
 }
 
 ClockSample StarControlPlane::sample_clock() {

@@ -59,6 +59,7 @@ class StarControlPlane : public ControlPlane {
   bool take_in();
   bool handle(const Message& message, Stamp at);
   void send_status();
+  void give_up_on_rank0(Stamp silence);
   void fail(const std::string& verdict);
   [[nodiscard]] Status status() const { return {phase_.read(), group_.load()}; }
 

@@ -2,16 +2,19 @@
 #include "bench/control/verdict.hpp"
 
 #include "bench/control/meeting.hpp"
+#include "bench/core/text.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 
 namespace mergewise::detail {
 namespace {
 
 constexpr Stamp kMillisecond = 1'000'000;
 constexpr Stamp kSecondNs = 1'000'000'000;
+constexpr std::size_t kMostHostsNamed = 8;
 
 std::string waiting_text(CallKind kind, const std::vector<int>& waiting) {
   return fmt::format("{} {} in {}", name_ranks(waiting), waiting.size() == 1 ? "waits" : "wait",
@@ -35,29 +38,58 @@ std::string where_text(const Status& status) {
   return text;
 }
 
-std::string died_verdict(const std::vector<int>& ranks, const Status& where) {
+std::string name_with_hosts(const Hosts& hosts, const std::vector<int>& ranks) {
+  const auto host_of = [&](int rank) { return hosts.at(static_cast<std::size_t>(rank)); };
+  std::vector<std::string> parts;
+  std::vector<int> rest = ranks;
+  while (!rest.empty() && parts.size() < kMostHostsNamed) {
+    const std::string host = host_of(rest.front());
+    const auto is_there = [&](int rank) { return host_of(rank) == host; };
+    std::vector<int> there;
+    std::copy_if(rest.begin(), rest.end(), std::back_inserter(there), is_there);
+    std::erase_if(rest, is_there);
+    parts.push_back(fmt::format("{} on {}", name_ranks(there), host));
+  }
+  return join(parts) + (rest.empty() ? "" : fmt::format(" and {} more", rest.size()));
+}
+
+std::string died_verdict(const Hosts& hosts, const std::vector<int>& ranks, const Status& where) {
   const bool one = ranks.size() == 1;
   return fmt::format(
       "{} died ({} closed){}; the other ranks stop. Look at {} own output or the "
       "kernel log for the reason.",
-      name_ranks(ranks), one ? "its connection" : "their connections", where_text(where),
-      one ? "its" : "their");
+      name_with_hosts(hosts, ranks), one ? "its connection" : "their connections",
+      where_text(where), one ? "its" : "their");
 }
 
-std::string stalled_verdict(const std::vector<int>& ranks, Stamp silence, const Status& where) {
+std::string stalled_verdict(const Hosts& hosts, const std::vector<int>& ranks, Stamp silence,
+                            const Status& where) {
   return fmt::format(
       "{} stalled (no sign of life for {}){}; the other ranks stop. Was it stopped, "
       "is its host swapping, or is the network down?",
-      name_ranks(ranks), human_time(static_cast<Nanoseconds>(silence)), where_text(where));
+      name_with_hosts(hosts, ranks), human_time(static_cast<Nanoseconds>(silence)),
+      where_text(where));
 }
 
-std::string report_verdict(int rank, std::string_view message, const std::vector<int>& left) {
-  return fmt::format("rank {} reports: {}{}", rank, message,
-                     left.empty() ? "" : fmt::format(" ({} had left before)", name_ranks(left)));
+std::string cut_off_verdict(const Hosts& hosts, const std::vector<int>& ranks,
+                            const std::vector<int>& others, Stamp silence, const Status& where) {
+  return fmt::format(
+      "{} lost contact with {} (nothing has passed between their hosts for {}){}; all ranks stop. "
+      "Is one of the hosts down, or its link?",
+      name_with_hosts(hosts, ranks), name_with_hosts(hosts, others),
+      human_time(static_cast<Nanoseconds>(silence)), where_text(where));
 }
 
-std::string absent_verdict(CallKind kind, const std::vector<int>& waiting, Stamp waited,
-                           const std::vector<int>& missing, const std::vector<Status>& status) {
+std::string report_verdict(const Hosts& hosts, int rank, std::string_view message,
+                           const Status& where, const std::vector<int>& left) {
+  return fmt::format(
+      "{} reports{}: {}{}", name_with_hosts(hosts, {rank}), where_text(where), message,
+      left.empty() ? "" : fmt::format(" ({} had left before)", name_with_hosts(hosts, left)));
+}
+
+std::string absent_verdict(const Hosts& hosts, CallKind kind, const std::vector<int>& waiting,
+                           Stamp waited, const std::vector<int>& missing,
+                           const std::vector<Status>& status) {
   std::string last;
   for (std::size_t i = 0; i < missing.size(); ++i) {
     const std::string where = where_text(status[i]);
@@ -68,15 +100,16 @@ std::string absent_verdict(CallKind kind, const std::vector<int>& waiting, Stamp
       "{} since {} for {} ({}); all ranks stop. A longer --deadline helps if it "
       "only needs more time.",
       waiting_text(kind, waiting), human_time(static_cast<Nanoseconds>(waited)),
-      name_ranks(missing), last);
+      name_with_hosts(hosts, missing), last);
 }
 
-std::string left_verdict(CallKind kind, const std::vector<int>& waiting,
+std::string left_verdict(const Hosts& hosts, CallKind kind, const std::vector<int>& waiting,
                          const std::vector<int>& left) {
   return fmt::format(
       "{} left before the others ({}); all ranks stop. Look at {} own output for "
       "the reason.",
-      name_ranks(left), waiting_text(kind, waiting), left.size() == 1 ? "its" : "their");
+      name_with_hosts(hosts, left), waiting_text(kind, waiting),
+      left.size() == 1 ? "its" : "their");
 }
 
 std::string mismatch_verdict(int one, const Call& first, int other, const Call& second) {
@@ -87,3 +120,14 @@ std::string mismatch_verdict(int one, const Call& first, int other, const Call& 
 }
 
 }  // namespace mergewise::detail
+
+namespace mergewise {
+
+bool rank_0_is_gone(std::string_view verdict) {
+  const std::string_view subject = "rank 0 on ";
+  if (!verdict.starts_with(subject)) return false;
+  verdict.remove_prefix(std::min(verdict.find(' ', subject.size()), verdict.size()));
+  return verdict.starts_with(" died ") || verdict.starts_with(" stalled ");
+}
+
+}  // namespace mergewise

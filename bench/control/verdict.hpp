@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The sentences that tell people which rank failed, and the times after which it counts as failed.
-// Private to this folder.
+// Private to this folder, but for rank_0_is_gone().
 #pragma once
 
 #include "bench/control/message.hpp"
@@ -28,19 +28,39 @@ struct Patience {
 /// known.
 [[nodiscard]] std::string where_text(const Status& status);
 
-[[nodiscard]] std::string died_verdict(const std::vector<int>& ranks, const Status& where);
-[[nodiscard]] std::string stalled_verdict(const std::vector<int>& ranks, Stamp silence,
+/// The host's name of every rank, in rank order.
+using Hosts = std::vector<std::string>;
+
+/// "rank 3 on n07", "ranks 1 and 2 on n01, rank 5 on n02". Beyond eight hosts it only counts.
+[[nodiscard]] std::string name_with_hosts(const Hosts& hosts, const std::vector<int>& ranks);
+
+[[nodiscard]] std::string died_verdict(const Hosts& hosts, const std::vector<int>& ranks,
+                                       const Status& where);
+[[nodiscard]] std::string stalled_verdict(const Hosts& hosts, const std::vector<int>& ranks,
+                                          Stamp silence, const Status& where);
+/// Not even the kernel at the other end answers. `ranks` are those more likely to be cut off.
+[[nodiscard]] std::string cut_off_verdict(const Hosts& hosts, const std::vector<int>& ranks,
+                                          const std::vector<int>& others, Stamp silence,
                                           const Status& where);
 /// `left`: ranks that had said goodbye by then, which may be the reason.
-[[nodiscard]] std::string report_verdict(int rank, std::string_view message,
-                                         const std::vector<int>& left);
+[[nodiscard]] std::string report_verdict(const Hosts& hosts, int rank, std::string_view message,
+                                         const Status& where, const std::vector<int>& left);
 /// `status[i]` is that of `missing[i]`.
-[[nodiscard]] std::string absent_verdict(CallKind kind, const std::vector<int>& waiting,
-                                         Stamp waited, const std::vector<int>& missing,
+[[nodiscard]] std::string absent_verdict(const Hosts& hosts, CallKind kind,
+                                         const std::vector<int>& waiting, Stamp waited,
+                                         const std::vector<int>& missing,
                                          const std::vector<Status>& status);
-[[nodiscard]] std::string left_verdict(CallKind kind, const std::vector<int>& waiting,
+[[nodiscard]] std::string left_verdict(const Hosts& hosts, CallKind kind,
+                                       const std::vector<int>& waiting,
                                        const std::vector<int>& left);
 [[nodiscard]] std::string mismatch_verdict(int one, const Call& first, int other,
                                            const Call& second);
 
 }  // namespace mergewise::detail
+
+namespace mergewise {
+
+/// Whether the verdict says that rank 0 died or stalled, so that another rank must speak for it.
+[[nodiscard]] bool rank_0_is_gone(std::string_view verdict);
+
+}  // namespace mergewise

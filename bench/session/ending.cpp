@@ -2,6 +2,7 @@
 #include "bench/session/ending.hpp"
 
 #include "bench/backend/end_process.hpp"
+#include "bench/control/verdict.hpp"
 
 #include <unistd.h>
 
@@ -10,9 +11,9 @@
 namespace mergewise {
 
 bool Ending::speaks_about(const std::string& verdict) const {
-  if (!local_launch_ || rank_ == 0) return true;
-  const bool about_rank_0 = verdict.rfind("rank 0 ", 0) == 0;
-  return rank_ == 1 && about_rank_0 && verdict.rfind("rank 0 reports", 0) != 0;
+  if (!local_launch_) return true;
+  if (rank_ == 0) return !rank_0_is_gone(verdict);
+  return rank_ == 1 && rank_0_is_gone(verdict);
 }
 
 void Ending::clear_away(const Rendezvous& rendezvous) const {

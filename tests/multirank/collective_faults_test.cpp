@@ -54,7 +54,8 @@ class Fault : public testing::TestWithParam<std::string> {
 TEST_P(Fault, AKilledRankIsNamedToAllOthers) {
   start(kLong);
   ranks_[2].signal(SIGKILL);
-  expect_verdict_but_of(2, AllOf(HasSubstr("verdict: rank 2 died (its connection closed) during "
+  expect_verdict_but_of(2, AllOf(HasSubstr("verdict: " + rank_here(2) +
+                                           " died (its connection closed) during "
                                            "'test / " +
                                            GetParam() + "'")));
   EXPECT_EQ(ranks_[2].wait(), -SIGKILL);
@@ -63,22 +64,26 @@ TEST_P(Fault, AKilledRankIsNamedToAllOthers) {
 TEST_P(Fault, AKilledRank0IsNamedByAllOthers) {
   start(kLong);
   ranks_[0].signal(SIGKILL);
-  expect_verdict_but_of(0, HasSubstr("verdict: rank 0 died (its connection closed)"));
+  expect_verdict_but_of(0, HasSubstr("verdict: " + rank_here(0) + " died (its connection closed)"));
 }
 
 TEST_P(Fault, AStoppedRankIsNamedAsStalled) {
   start(kShort);
   ranks_[1].signal(SIGSTOP);
-  expect_verdict_but_of(1, ContainsRegex(std::string("verdict: rank 1 stalled ") + kSilence));
+  expect_verdict_but_of(1, ContainsRegex("verdict: " + rank_here(1) + " stalled " + kSilence));
   ranks_[1].signal(SIGCONT);
   EXPECT_EQ(ranks_[1].wait(), 3);
-  EXPECT_THAT(ranks_[1].output(), HasSubstr("verdict: rank 1 stalled"));
+  EXPECT_THAT(ranks_[1].output(), HasSubstr("verdict: " + rank_here(1) + " stalled"));
 }
 
 TEST_P(Fault, AStoppedRank0IsNamedAsStalled) {
   start(kShort);
   ranks_[0].signal(SIGSTOP);
-  expect_verdict_but_of(0, ContainsRegex(std::string("verdict: rank 0 stalled ") + kSilence));
+  expect_verdict_but_of(0, ContainsRegex("verdict: " + rank_here(0) + " stalled " + kSilence));
+  // When it goes on, the others are gone, and it does not take that for their fault.
+  ranks_[0].signal(SIGCONT);
+  EXPECT_EQ(ranks_[0].wait(), 3);
+  EXPECT_THAT(ranks_[0].output(), HasSubstr("verdict: " + rank_here(0) + " stalled"));
 }
 
 INSTANTIATE_TEST_SUITE_P(While, Fault, testing::Values("reduce", "idle"),
@@ -89,7 +94,8 @@ class Reducing : public Fault {};
 TEST_P(Reducing, TheGroupInFlightIsNamed) {
   start(kLong);
   ranks_[3].signal(SIGKILL);
-  expect_verdict_but_of(3, ContainsRegex("rank 3 died .* while group [0-9]+ was in flight"));
+  expect_verdict_but_of(3,
+                        ContainsRegex(rank_here(3) + " died .* while group [0-9]+ was in flight"));
 }
 
 INSTANTIATE_TEST_SUITE_P(While, Reducing, testing::Values("reduce"),

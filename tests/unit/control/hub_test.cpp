@@ -80,10 +80,11 @@ TEST_F(Failure, ADeadRankIsNamedToAllOthersWithPhaseAndGroup) {
           control->barrier();
           control->barrier();
         },
-        ThrowsMessage<BackendError>(AllOf(HasSubstr("rank 2 died"),
+        ThrowsMessage<BackendError>(AllOf(HasSubstr(rank_here(2) + " died"),
                                           HasSubstr("'resnet50 / wfbp, measuring'"),
                                           HasSubstr("group 17 was in flight"))));
-    EXPECT_THAT([&] { control->barrier(); }, ThrowsMessage<BackendError>(HasSubstr("rank 2 died")));
+    EXPECT_THAT([&] { control->barrier(); },
+                ThrowsMessage<BackendError>(HasSubstr(rank_here(2) + " died")));
   });
   EXPECT_THAT(verdicts_, AllOf(SizeIs(3), Each(verdicts_.front())));
 }
@@ -104,8 +105,8 @@ TEST_F(Failure, OutsideOfGroupsTheSurvivorsKnowThePhase) {
           control->barrier();
           control->barrier();
         },
-        ThrowsMessage<BackendError>(HasSubstr("rank 1 died (its connection closed) during "
-                                              "'calibration';")));
+        ThrowsMessage<BackendError>(HasSubstr(rank_here(1) + " died (its connection closed) during "
+                                                             "'calibration';")));
   });
 }
 
@@ -116,11 +117,11 @@ TEST_F(Failure, ASilentRankIsNamedAsStalled) {
       return drain(bare.channel);
     }
     const auto control = connect(rank, 3, 2e9);
-    EXPECT_THAT(
-        [&] { control->barrier(); },
-        ThrowsMessage<BackendError>(AllOf(HasSubstr("rank 1 stalled (no sign of life for 1."))));
+    EXPECT_THAT([&] { control->barrier(); },
+                ThrowsMessage<BackendError>(
+                    AllOf(HasSubstr(rank_here(1) + " stalled (no sign of life for 1."))));
   });
-  EXPECT_THAT(verdicts_, AllOf(SizeIs(2), Each(HasSubstr("rank 1 stalled"))));
+  EXPECT_THAT(verdicts_, AllOf(SizeIs(2), Each(HasSubstr(rank_here(1) + " stalled"))));
 }
 
 TEST_F(Failure, TheDeathOfRank0IsNoticedByAllOthers) {
@@ -131,9 +132,10 @@ TEST_F(Failure, TheDeathOfRank0IsNoticedByAllOthers) {
     }
     const auto control = connect(rank, 3, kAmple);
     control->set_group(5);
-    EXPECT_THAT([&] { control->barrier(); }, ThrowsMessage<BackendError>(HasSubstr("rank 0 died")));
+    EXPECT_THAT([&] { control->barrier(); },
+                ThrowsMessage<BackendError>(HasSubstr(rank_here(0) + " died")));
   });
-  EXPECT_THAT(verdicts_, AllOf(SizeIs(2), Each(HasSubstr("rank 0 died"))));
+  EXPECT_THAT(verdicts_, AllOf(SizeIs(2), Each(HasSubstr(rank_here(0) + " died"))));
 }
 
 TEST_F(Failure, TheSilenceOfRank0IsNoticedByAllOthers) {
@@ -145,9 +147,9 @@ TEST_F(Failure, TheSilenceOfRank0IsNoticedByAllOthers) {
     }
     const auto control = connect(rank, 3, 2e9);
     EXPECT_THAT([&] { control->barrier(); },
-                ThrowsMessage<BackendError>(HasSubstr("rank 0 stalled")));
+                ThrowsMessage<BackendError>(HasSubstr(rank_here(0) + " stalled")));
   });
-  EXPECT_THAT(verdicts_, AllOf(SizeIs(2), Each(HasSubstr("rank 0 stalled"))));
+  EXPECT_THAT(verdicts_, AllOf(SizeIs(2), Each(HasSubstr(rank_here(0) + " stalled"))));
 }
 
 TEST_F(Failure, AReportBecomesTheVerdictOfAll) {
@@ -155,12 +157,12 @@ TEST_F(Failure, AReportBecomesTheVerdictOfAll) {
     const auto control = connect(rank, 3, kAmple);
     if (rank == 2) {
       EXPECT_EQ(control->report_failure("gradient 7 is wrong"),
-                "rank 2 reports: gradient 7 is wrong");
+                rank_here(2) + " reports: gradient 7 is wrong");
     }
     EXPECT_THAT([&] { control->barrier(); },
-                ThrowsMessage<BackendError>("rank 2 reports: gradient 7 is wrong"));
+                ThrowsMessage<BackendError>(rank_here(2) + " reports: gradient 7 is wrong"));
   });
-  EXPECT_THAT(verdicts_, AllOf(SizeIs(3), Each("rank 2 reports: gradient 7 is wrong")));
+  EXPECT_THAT(verdicts_, AllOf(SizeIs(3), Each(rank_here(2) + " reports: gradient 7 is wrong")));
 }
 
 TEST_F(Failure, NoCallIsAnsweredAfterTheVerdict) {
@@ -176,7 +178,7 @@ TEST_F(Failure, NoCallIsAnsweredAfterTheVerdict) {
     }
     const auto control = connect(rank, 2, kAmple);
     EXPECT_THAT([&] { control->barrier(); },
-                ThrowsMessage<BackendError>("rank 1 reports: it broke"));
+                ThrowsMessage<BackendError>(rank_here(1) + " reports: it broke"));
   });
 }
 
@@ -191,9 +193,10 @@ TEST_F(Failure, ADeathExplainsAReportThatCameBefore) {
     const auto control = connect(rank, 3, kAmple);
     if (rank == 1) {
       reporting.set_value();
-      EXPECT_THAT(control->report_failure("connection reset"), HasSubstr("rank 2 died"));
+      EXPECT_THAT(control->report_failure("connection reset"), HasSubstr(rank_here(2) + " died"));
     }
-    EXPECT_THAT([&] { control->barrier(); }, ThrowsMessage<BackendError>(HasSubstr("rank 2 died")));
+    EXPECT_THAT([&] { control->barrier(); },
+                ThrowsMessage<BackendError>(HasSubstr(rank_here(2) + " died")));
   });
 }
 
@@ -222,7 +225,7 @@ TEST_F(Failure, WhoLeftBeforeABarrierIsNamedAtOnce) {
     const auto control = connect(rank, 3, kAmple);
     if (rank == 2) return;
     EXPECT_THAT([&] { control->barrier(); },
-                ThrowsMessage<BackendError>(HasSubstr("rank 2 left before the others")));
+                ThrowsMessage<BackendError>(HasSubstr(rank_here(2) + " left before the others")));
   });
 }
 
@@ -260,7 +263,8 @@ TEST_F(Failure, ARankThatSpeaksNonsenseIsAsGoodAsDead) {
       return drain(bare.channel);
     }
     const auto control = connect(rank, 2, kAmple);
-    EXPECT_THAT([&] { control->barrier(); }, ThrowsMessage<BackendError>(HasSubstr("rank 1 died")));
+    EXPECT_THAT([&] { control->barrier(); },
+                ThrowsMessage<BackendError>(HasSubstr(rank_here(1) + " died")));
   });
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/control/control_plane.hpp"
+#include "bench/control/host_name.hpp"
 #include "bench/control/rank.hpp"
 #include "tests/temporary_folder.hpp"
 
@@ -24,6 +25,11 @@ inline NetworkOptions on_loopback(Nanoseconds deadline_ns = kAmple) {
 }
 
 inline RankIdentity identity_of(int rank, int size) { return {rank, size, rank, "flags"}; }
+
+/// How a verdict names a rank of this host.
+inline std::string rank_here(int rank) {
+  return "rank " + std::to_string(rank) + " on " + host_name();
+}
 
 /// Runs `body(rank)` in a thread per rank, waits for all, and rethrows the lowest rank's exception.
 inline void run_threads(int ranks, const std::function<void(int)>& body) {

@@ -11,6 +11,8 @@ using testing::AllOf;
 using testing::HasSubstr;
 using testing::Not;
 
+const Hosts kHosts{"n0", "n1", "n1", "n3"};
+
 TEST(Patience, LeavesTimeToEndWithinTheDeadline) {
   for (const double seconds : {1.0, 2.0, 10.0, 60.0, 3600.0}) {
     const Patience patience(seconds * 1e9);
@@ -23,42 +25,71 @@ TEST(Patience, LeavesTimeToEndWithinTheDeadline) {
 }
 
 TEST(Verdict, NamesRankPhaseAndGroup) {
-  EXPECT_EQ(died_verdict({2}, {"resnet50 / wfbp, measuring", 17}),
-            "rank 2 died (its connection closed) during 'resnet50 / wfbp, measuring' while group "
-            "17 was in flight or next; the other ranks stop. Look at its own output or the kernel "
-            "log for "
-            "the reason.");
+  EXPECT_EQ(
+      died_verdict(kHosts, {2}, {"resnet50 / wfbp, measuring", 17}),
+      "rank 2 on n1 died (its connection closed) during 'resnet50 / wfbp, measuring' while group "
+      "17 was in flight or next; the other ranks stop. Look at its own output or the kernel "
+      "log for "
+      "the reason.");
+}
+
+TEST(Verdict, NamesEachHostOnceAndOnlyTheFirstEight) {
+  EXPECT_EQ(name_with_hosts({"a", "b", "a", "b"}, {0, 1, 2}), "ranks 0 and 2 on a, rank 1 on b");
+  Hosts hosts;
+  std::vector<int> ranks;
+  for (int rank = 0; rank < 11; ++rank) {
+    hosts.push_back("n" + std::to_string(rank));
+    ranks.push_back(rank);
+  }
+  EXPECT_THAT(name_with_hosts(hosts, ranks), testing::EndsWith("rank 7 on n7 and 3 more"));
+}
+
+TEST(Verdict, SaysWhereARankWasWhenItReported) {
+  EXPECT_EQ(report_verdict(kHosts, 3, "it broke", {"warm-up", 4}, {}),
+            "rank 3 on n3 reports during 'warm-up' while group 4 was in flight or next: it broke");
+}
+
+TEST(Verdict, Rank0IsGoneOnlyWhenItDiedOrStalled) {
+  EXPECT_TRUE(rank_0_is_gone(died_verdict(kHosts, {0}, {})));
+  EXPECT_TRUE(rank_0_is_gone(stalled_verdict(kHosts, {0}, 1, {})));
+  EXPECT_FALSE(rank_0_is_gone(died_verdict(kHosts, {1}, {})));
+  EXPECT_FALSE(rank_0_is_gone(cut_off_verdict(kHosts, {0}, {3}, 1, {})));
+  EXPECT_FALSE(rank_0_is_gone(report_verdict(kHosts, 0, "a peer died here", {}, {})));
 }
 
 TEST(Verdict, LeavesOutWhatIsUnknown) {
-  EXPECT_THAT(died_verdict({2}, {}), AllOf(Not(HasSubstr("during")), Not(HasSubstr("group"))));
-  EXPECT_THAT(died_verdict({2}, {"calibration", -1}),
+  EXPECT_THAT(died_verdict(kHosts, {2}, {}),
+              AllOf(Not(HasSubstr("during")), Not(HasSubstr("group"))));
+  EXPECT_THAT(died_verdict(kHosts, {2}, {"calibration", -1}),
               AllOf(HasSubstr("during 'calibration';"), Not(HasSubstr("group"))));
 }
 
 TEST(Verdict, NamesAllWhoDiedTogether) {
-  EXPECT_THAT(died_verdict({1, 2}, {}), HasSubstr("ranks 1 and 2 died (their connections closed)"));
+  EXPECT_THAT(died_verdict(kHosts, {1, 2}, {}),
+              HasSubstr("ranks 1 and 2 on n1 died (their connections closed)"));
 }
 
 TEST(Verdict, SaysHowLongARankWasSilent) {
-  EXPECT_THAT(stalled_verdict({3}, 10'000'000'000, {"warm-up", 4}),
-              AllOf(HasSubstr("rank 3 stalled (no sign of life for 10.0 s) during 'warm-up'"),
+  EXPECT_THAT(stalled_verdict(kHosts, {3}, 10'000'000'000, {"warm-up", 4}),
+              AllOf(HasSubstr("rank 3 on n3 stalled (no sign of life for 10.0 s) during 'warm-up'"),
                     HasSubstr("group 4")));
 }
 
 TEST(Verdict, SaysWhoWaitsForWhomAndWhereTheyAre) {
-  const std::string verdict =
-      absent_verdict(CallKind::kBarrier, {0, 1}, 60'000'000'000, {2, 3}, {{"measuring", 5}, {}});
-  EXPECT_THAT(verdict, AllOf(HasSubstr("ranks 0 and 1 wait in a barrier since 60.0 s for ranks 2 "
-                                       "and 3"),
-                             HasSubstr("rank 2 is alive during 'measuring' while group 5"),
-                             HasSubstr("rank 3 is alive, its place unknown")));
+  const std::string verdict = absent_verdict(kHosts, CallKind::kBarrier, {0, 1}, 60'000'000'000,
+                                             {2, 3}, {{"measuring", 5}, {}});
+  EXPECT_THAT(
+      verdict,
+      AllOf(
+          HasSubstr("ranks 0 and 1 wait in a barrier since 60.0 s for rank 2 on n1, rank 3 on n3"),
+          HasSubstr("rank 2 is alive during 'measuring' while group 5"),
+          HasSubstr("rank 3 is alive, its place unknown")));
 }
 
 TEST(Verdict, MentionsRanksThatHadLeftBeforeAReport) {
-  EXPECT_EQ(report_verdict(1, "it broke", {}), "rank 1 reports: it broke");
-  EXPECT_EQ(report_verdict(1, "it broke", {2}),
-            "rank 1 reports: it broke (rank 2 had left before)");
+  EXPECT_EQ(report_verdict(kHosts, 1, "it broke", {}, {}), "rank 1 on n1 reports: it broke");
+  EXPECT_EQ(report_verdict(kHosts, 1, "it broke", {}, {2}),
+            "rank 1 on n1 reports: it broke (rank 2 on n1 had left before)");
 }
 
 }  // namespace
