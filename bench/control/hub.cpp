@@ -36,6 +36,7 @@ Hub::Hub(std::vector<Channel> channels, Hosts hosts, Nanoseconds deadline_ns)
     Member member;
     member.channel = std::move(channel);
     member.far = leaves_host(member.channel.fd());
+    if (member.far && interface_.empty()) interface_ = interface_under(member.channel.fd());
     member.heard = last_turn_;
     members_.push_back(std::move(member));
   }
@@ -61,7 +62,8 @@ void Hub::run() {
     for (int rank = 0; rank < static_cast<int>(members_.size()); ++rank) read(rank);
     if (at - last_heartbeat_ >= patience_.heartbeat) {
       last_heartbeat_ = at;
-      send_all(MessageKind::kStatus, {});
+      send_all(MessageKind::kStatus, Writer().number(at).take());
+      watch_links(at);
     }
     answer_gets(at);
     watch(at);
@@ -111,6 +113,9 @@ void Hub::handle(int rank, const Message& message, Stamp at) {
   switch (message.kind) {
     case MessageKind::kStatus:
       member.status = Status::decode(message.body);
+      return;
+    case MessageKind::kEcho:
+      if (member.far) slowdown_.echoed(at, rank, at - reader.number());
       return;
     case MessageKind::kCall:
       return take_call(rank, Call::decode(message.body));
@@ -184,6 +189,7 @@ void Hub::answer_calls() {
     member.call.reset();
   }
   calls_since_.reset();
+  slowdown_.agreed(now());
 }
 
 void Hub::answer_gets(Stamp at) {

@@ -5,6 +5,7 @@
 
 #include "bench/control/channel.hpp"
 #include "bench/control/message.hpp"
+#include "bench/control/slowdown.hpp"
 #include "bench/control/socket.hpp"
 #include "bench/control/verdict.hpp"
 #include "bench/core/units.hpp"
@@ -56,6 +57,7 @@ class Hub {
   void answer_gets(Stamp at);
   void reply(int rank, std::int64_t id, bool failed, std::string body);
   void watch(Stamp at);
+  void watch_links(Stamp at);
   void watch_calls(Stamp at);
   /// The verdict will be said at this stamp, or earlier if already decided so; asks all where they
   /// are.
@@ -75,6 +77,8 @@ class Hub {
 
   Hosts hosts_;
   Patience patience_;
+  SlowdownWatch slowdown_{patience_.stall};
+  std::string interface_;  ///< by which other hosts are reached; "": there are none
   std::vector<Member> members_;
   std::map<std::string, std::string> store_;
   std::vector<Get> gets_;

@@ -7,6 +7,11 @@
 #include <algorithm>
 
 namespace mergewise::detail {
+namespace {
+
+constexpr Stamp kTellingOverSlowLink = 3'000'000'000;
+
+}  // namespace
 
 std::vector<int> Hub::ranks_where(bool (*condition)(const Member&)) const {
   std::vector<int> ranks;
@@ -42,6 +47,18 @@ void Hub::watch(Stamp at) {
   if (at < *judge_at_) return;
   judge_at_.reset();
   if (const auto sentence = finding(at)) judge(*sentence);
+}
+
+void Hub::watch_links(Stamp at) {
+  if (interface_.empty() || !verdict_.empty() || judge_at_) return;
+  slowdown_.sent(at, bytes_sent_by(interface_));
+  const auto found = slowdown_.finding(at);
+  if (!found) return;
+  const std::vector<int>& ranks = found->ranks;
+  judge(are_all_far(ranks) ? slowed_verdict(hosts_, {0}, ranks, found->part, place_of(ranks))
+                           : slowed_verdict(hosts_, ranks, {0}, found->part, place_of(ranks)));
+  // The verdict waits in that queue too, and would be lost if rank 0 ended before it is through.
+  tell_rank0_at_ = now() + kTellingOverSlowLink;
 }
 
 void Hub::watch_calls(Stamp at) {

@@ -17,7 +17,7 @@ enum class MessageKind : std::uint8_t {
   kHelloSeen,      ///< hub -> rank: this is the right rank 0; wait for the others
   kWelcome,        ///< hub -> rank: Welcome; all are here
   kReject,         ///< hub -> rank: Reject
-  kStatus,         ///< rank -> hub: Status, the heartbeat; hub -> rank: empty, its heartbeat
+  kStatus,         ///< rank -> hub: Status, the heartbeat; hub -> rank: its stamp, as its own
   kStatusRequest,  ///< hub -> rank: say where you are, now
   kCall,           ///< rank -> hub: Call, a collective
   kSet,            ///< rank -> hub: key, value
@@ -28,6 +28,7 @@ enum class MessageKind : std::uint8_t {
   kVerdict,        ///< hub -> rank: the sentence; rank -> hub: why it gave up on rank 0
   kVerdictSeen,    ///< rank -> hub
   kGoodbye,        ///< either way: leaving on purpose
+  kEcho,           ///< rank -> hub: the stamp of its heartbeat, at once
 };
 
 struct Message {

@@ -92,6 +92,7 @@ bool StarControlPlane::take_in() {
 bool StarControlPlane::handle(const Message& message, Stamp at) {
   switch (message.kind) {
     case MessageKind::kStatus:
+      if (!single_host()) send(MessageKind::kEcho, message.body);
       return true;
     case MessageKind::kStatusRequest:
       send_status();

@@ -80,6 +80,15 @@ std::string cut_off_verdict(const Hosts& hosts, const std::vector<int>& ranks,
       human_time(static_cast<Nanoseconds>(silence)), where_text(where));
 }
 
+std::string slowed_verdict(const Hosts& hosts, const std::vector<int>& ranks,
+                           const std::vector<int>& others, double part, const Status& where) {
+  return fmt::format(
+      "{} got a slow link to {} (it carries {:.1g} of what it did, and a block outlasts the "
+      "deadline){}; all ranks stop. Look at that link, or give a longer --deadline to measure it "
+      "as it is.",
+      name_with_hosts(hosts, ranks), name_with_hosts(hosts, others), part, where_text(where));
+}
+
 std::string report_verdict(const Hosts& hosts, int rank, std::string_view message,
                            const Status& where, const std::vector<int>& left) {
   return fmt::format(

@@ -42,6 +42,10 @@ using Hosts = std::vector<std::string>;
 [[nodiscard]] std::string cut_off_verdict(const Hosts& hosts, const std::vector<int>& ranks,
                                           const std::vector<int>& others, Stamp silence,
                                           const Status& where);
+/// `part`: what the link carries now, of what it did. `ranks` are those whose link it likely is.
+[[nodiscard]] std::string slowed_verdict(const Hosts& hosts, const std::vector<int>& ranks,
+                                         const std::vector<int>& others, double part,
+                                         const Status& where);
 /// `left`: ranks that had said goodbye by then, which may be the reason.
 [[nodiscard]] std::string report_verdict(const Hosts& hosts, int rank, std::string_view message,
                                          const Status& where, const std::vector<int>& left);
