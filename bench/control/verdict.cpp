@@ -133,10 +133,12 @@ std::string mismatch_verdict(int one, const Call& first, int other, const Call& 
 namespace mergewise {
 
 bool rank_0_is_gone(std::string_view verdict) {
-  const std::string_view subject = "rank 0 on ";
-  if (!verdict.starts_with(subject)) return false;
-  verdict.remove_prefix(std::min(verdict.find(' ', subject.size()), verdict.size()));
-  return verdict.starts_with(" died ") || verdict.starts_with(" stalled ");
+  const auto says = [verdict](std::string_view subject, std::string_view verb) {
+    const std::size_t host_end = std::min(verdict.find(' ', subject.size()), verdict.size());
+    return verdict.starts_with(subject) && verdict.substr(host_end).starts_with(verb);
+  };
+  return says("rank 0 on ", " died ") || says("rank 0 on ", " stalled ") ||
+         says("rank 1 on ", " lost contact ");
 }
 
 }  // namespace mergewise

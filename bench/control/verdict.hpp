@@ -64,7 +64,8 @@ using Hosts = std::vector<std::string>;
 
 namespace mergewise {
 
-/// Whether the verdict says that rank 0 died or stalled, so that another rank must speak for it.
+/// Whether the verdict says that rank 0 died, stalled or is out of rank 1's reach, so that rank 1
+/// must speak for it.
 [[nodiscard]] bool rank_0_is_gone(std::string_view verdict);
 
 }  // namespace mergewise

@@ -6,7 +6,10 @@
 
 #include <unistd.h>
 
+#include <chrono>
 #include <cstdio>
+#include <future>
+#include <thread>
 
 namespace mergewise {
 
@@ -21,8 +24,31 @@ void Ending::clear_away(const Rendezvous& rendezvous) const {
   if (local_launch_ && rank_ == 0) std::filesystem::remove_all(rendezvous.directory, ignored);
 }
 
+void Ending::keep_table(std::string table, int descriptor) {
+  const std::scoped_lock lock(mutex_);
+  table_ = std::move(table);
+  table_descriptor_ = descriptor;
+}
+
+// By another thread and past the C library's locks, since a pipe that nobody reads takes nothing.
+void Ending::print_table() {
+  std::packaged_task<int()> print([this] {
+    const std::scoped_lock lock(mutex_);
+    return table_.empty() ? 0 : dprintf(table_descriptor_, "\n%s", table_.c_str());
+  });
+  const std::future<int> printed = print.get_future();
+  std::thread(std::move(print)).detach();
+  printed.wait_for(std::chrono::seconds(3));
+}
+
+void Ending::leave() const {
+  // Launchers such as `srun -K` kill all ranks when the first has failed, and rank 0 has to save.
+  if (rank_ != 0 && !local_launch_) std::this_thread::sleep_for(std::chrono::seconds(1));
+  end_process(ExitCode::kRunFailed);
+}
+
 void Ending::stop() {
-  if (rank_ != 0) end_process(ExitCode::kRunFailed);
+  if (rank_ != 0) leave();
   fail("stopped by a signal");
 }
 
@@ -36,9 +62,11 @@ void Ending::fail(const std::string& verdict) {
   if (book == nullptr && std::filesystem::last_write_time(result_, ignored) > started_) {
     kept = "; what was measured is in " + result_.string();
   }
-  if (speaks_about(verdict))
+  if (speaks_about(verdict)) {
+    if (rank_ == 0 || (rank_ == 1 && rank_0_is_gone(verdict))) print_table();
     std::fprintf(stderr, "\nmergewise: %s%s\n", verdict.c_str(), kept.c_str());
-  end_process(ExitCode::kRunFailed);
+  }
+  leave();
 }
 
 }  // namespace mergewise

@@ -8,6 +8,7 @@
 #include "bench/session/stop_signals.hpp"
 
 #include <atomic>
+#include <mutex>
 #include <string>
 
 namespace mergewise {
@@ -21,6 +22,9 @@ class Ending {
       : rank_(rank), local_launch_(local_launch), result_(std::move(result)) {}
 
   void use_book(ResultBook* book) { book_ = book; }
+
+  /// The table of what is finished, which a failure prints to this file descriptor first.
+  void keep_table(std::string table, int descriptor);
 
   /// Once local ranks have met, removes their folder, which a killed launcher would leave behind.
   void clear_away(const Rendezvous& rendezvous) const;
@@ -36,11 +40,17 @@ class Ending {
   [[nodiscard]] bool speaks_about(const std::string& verdict) const;
 
  private:
+  void print_table();
+  [[noreturn]] void leave() const;
+
   int rank_;
   bool local_launch_;
   std::filesystem::path result_;
   std::filesystem::file_time_type started_ = std::filesystem::file_time_type::clock::now();
   std::atomic<ResultBook*> book_{nullptr};
+  std::mutex mutex_;  // of the next two
+  std::string table_;
+  int table_descriptor_ = -1;
   std::atomic<bool> ended_{false};
   SecondSignal second_signal_{[this] { stop(); }};
 };

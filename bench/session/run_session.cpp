@@ -13,6 +13,7 @@
 #include "bench/session/where_text.hpp"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -52,6 +53,14 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config,
   return exit_code_of(result.cases);
 }
 
+// Every rank gets it, since rank 0 may be the one that fails.
+void share_table(ControlPlane& control, const ResultBook* book, Ending& ending,
+                 const SessionOptions& options) {
+  const std::string table = book ? ranking(book->snapshot().cases) + book->files_text() : "";
+  ending.keep_table(control.broadcast(table),
+                    options.format == "json" ? STDERR_FILENO : STDOUT_FILENO);
+}
+
 }  // namespace
 
 ExitCode exit_code_of(const std::vector<CaseRecord>& cases) {
@@ -71,12 +80,13 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   auto control = ControlPlane::connect(identity, rendezvous, network,
                                        [&](const std::string& verdict) { ending.fail(verdict); });
   ending.clear_away(rendezvous);
+  const auto after_set = [&] { share_table(*control, book.get(), ending, options); };
   bool finished = false;
   try {
     // The session ends before the control plane says goodbye.
     finished =
         Session(config, workloads, *control, network, *backend, book.get(), options.shortlist)
-            .run();
+            .run(after_set);
   } catch (const std::exception& error) {
     ending.fail(control->report_failure(error.what()));
   }

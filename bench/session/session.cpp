@@ -62,7 +62,7 @@ Session::Session(const RunConfig& config, const std::vector<LoadedWorkload>& wor
   if (config.link) link_ = LinkModel{config.link->a_us, config.link->gbps};
 }
 
-bool Session::run() {
+bool Session::run(const std::function<void()>& after_set) {
   check_memory();
   const auto compressors_of = [&](const LoadedWorkload& loaded) {
     return loaded.cases ? loaded.cases->compressors : config_.compressors;
@@ -78,6 +78,7 @@ bool Session::run() {
       for (const ChoiceConfig& compressor : compressors_of(workload)) {
         if (!run_set(workload, ranks, compressor, sets_left)) return false;
         --sets_left;
+        after_set();
       }
     }
   }

@@ -14,6 +14,7 @@
 #include "bench/session/result_book.hpp"
 #include "bench/session/sweep.hpp"
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -34,8 +35,8 @@ class Session {
           std::size_t shortlist = 0);
 
   /// False when a signal stopped it; what was measured of the set under way is then in the book as
-  /// partial.
-  [[nodiscard]] bool run();
+  /// partial. All ranks call `after_set` together, whenever a set is finished.
+  [[nodiscard]] bool run(const std::function<void()>& after_set = [] {});
 
  private:
   void check_memory();

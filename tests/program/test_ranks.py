@@ -103,6 +103,20 @@ def test_a_killed_rank_is_named_once_and_nothing_finished_is_lost(program, make_
         assert {case["status"] for case in cases if case["workload"]["name"] == "endless"} <= {"partial"}
 
 
+@pytest.mark.parametrize(("victim", "form"), [(0, "table"), (1, "json")])
+def test_the_table_of_what_is_finished_is_printed_once(program, make_config, tmp_path, victim, form):
+    make_config("endless", tensors=[(4000, 200.0)])
+    config = make_config("quick", strategies=["single"],
+                         workloads=[{"file": "quick.model.yaml"}, {"file": "endless.model.yaml"}])
+    process = program.start("run", config, "--out", tmp_path, "--format", form)
+    lines_until(process, "endless / single, 2 ranks: warming up")
+    os.kill(ranks_of(process.pid)[victim], signal.SIGKILL)
+    out, errors = process.communicate(timeout=60)
+    table, other = (out, errors) if form == "table" else (errors, out)
+    assert table.count("quick, batch 2, 2 ranks") == 1 and f"Result: {tmp_path}/result.json" in table
+    assert "endless, batch" not in table and "quick, batch" not in other
+
+
 def test_a_stopped_rank_is_named_as_stalled(program, long_config, tmp_path):
     process = program.start("run", long_config, "--out", tmp_path / "out")
     lines_until(process, "measuring")

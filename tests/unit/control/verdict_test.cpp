@@ -49,9 +49,10 @@ TEST(Verdict, SaysWhereARankWasWhenItReported) {
             "rank 3 on n3 reports during 'warm-up' while group 4 was in flight or next: it broke");
 }
 
-TEST(Verdict, Rank0IsGoneOnlyWhenItDiedOrStalled) {
+TEST(Verdict, Rank0IsGoneOnlyWhenRank1CannotHearIt) {
   EXPECT_TRUE(rank_0_is_gone(died_verdict(kHosts, {0}, {})));
   EXPECT_TRUE(rank_0_is_gone(stalled_verdict(kHosts, {0}, 1, {})));
+  EXPECT_TRUE(rank_0_is_gone(cut_off_verdict(kHosts, {1}, {0}, 1, {})));
   EXPECT_FALSE(rank_0_is_gone(died_verdict(kHosts, {1}, {})));
   EXPECT_FALSE(rank_0_is_gone(cut_off_verdict(kHosts, {0}, {3}, 1, {})));
   EXPECT_FALSE(rank_0_is_gone(report_verdict(kHosts, 0, "a peer died here", {}, {})));
