@@ -132,6 +132,16 @@ std::string mismatch_verdict(int one, const Call& first, int other, const Call& 
 
 namespace mergewise {
 
+std::string signal_verdict(const std::vector<std::string>& hosts,
+                           const std::vector<std::string>& signals) {
+  std::vector<int> ranks;
+  for (std::size_t rank = 0; rank < signals.size(); ++rank) {
+    if (!signals[rank].empty()) ranks.push_back(static_cast<int>(rank));
+  }
+  if (ranks.size() == signals.size()) return "stopped by a signal";
+  return "stopped by a signal to " + detail::name_with_hosts(hosts, ranks);
+}
+
 bool rank_0_is_gone(std::string_view verdict) {
   const auto says = [verdict](std::string_view subject, std::string_view verb) {
     const std::size_t host_end = std::min(verdict.find(' ', subject.size()), verdict.size());

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The sentences that tell people which rank failed, and the times after which it counts as failed.
-// Private to this folder, but for rank_0_is_gone().
+// Private to this folder, but for the end of the file.
 #pragma once
 
 #include "bench/control/message.hpp"
@@ -63,6 +63,10 @@ using Hosts = std::vector<std::string>;
 }  // namespace mergewise::detail
 
 namespace mergewise {
+
+/// "stopped by a signal", and to whom unless all got one. `signals`: by rank, "" for none.
+[[nodiscard]] std::string signal_verdict(const std::vector<std::string>& hosts,
+                                         const std::vector<std::string>& signals);
 
 /// Whether the verdict says that rank 0 died, stalled or is out of rank 1's reach, so that rank 1
 /// must speak for it.

@@ -47,12 +47,23 @@ void Ending::leave() const {
   end_process(ExitCode::kRunFailed);
 }
 
-void Ending::stop() {
+void Ending::stop(const std::string& verdict) {
   if (rank_ != 0) leave();
-  fail("stopped by a signal");
+  end(verdict);
+}
+
+void Ending::stop_together(ControlPlane& control) {
+  stopping_ = true;
+  stop(signal_verdict(control.hosts(), control.all_gather(stop_requested() ? "signal" : "")));
 }
 
 void Ending::fail(const std::string& verdict) {
+  // Where a signal ends all ranks, the quickest of them has not died.
+  if (stopping_ || second_signal_.ending()) stop();
+  end(verdict);
+}
+
+void Ending::end(const std::string& verdict) {
   if (ended_.exchange(true)) {
     for (;;) pause();
   }

@@ -2,6 +2,7 @@
 // How a failure ends this process: one thread saves, prints one message and exits.
 #pragma once
 
+#include "bench/control/control_plane.hpp"
 #include "bench/control/rank.hpp"
 #include "bench/core/error.hpp"
 #include "bench/session/result_book.hpp"
@@ -18,8 +19,13 @@ class Ending {
  public:
   /// `local_launch`: the ranks share one stderr, where one message is enough; elsewhere every
   /// host's log gets it. `result`: what rank 0 writes, for others to name if it dies.
-  Ending(int rank, bool local_launch, std::filesystem::path result = {})
-      : rank_(rank), local_launch_(local_launch), result_(std::move(result)) {}
+  /// `patience_ns`: as SecondSignal has it.
+  Ending(int rank, bool local_launch, std::filesystem::path result = {},
+         Nanoseconds patience_ns = 0)
+      : rank_(rank),
+        local_launch_(local_launch),
+        result_(std::move(result)),
+        second_signal_([this] { stop(); }, patience_ns) {}
 
   void use_book(ResultBook* book) { book_ = book; }
 
@@ -34,12 +40,15 @@ class Ending {
   [[noreturn]] void fail(const std::string& verdict);
 
   /// The same for a signal, of which only rank 0 speaks.
-  [[noreturn]] void stop();
+  [[noreturn]] void stop(const std::string& verdict = "stopped by a signal");
+  /// Collective, when all ranks know of a signal: the same, with the names of those who got it.
+  [[noreturn]] void stop_together(ControlPlane& control);
 
   /// True when this rank is the one to print: rank 0, or rank 1 when rank 0 died or stalled.
   [[nodiscard]] bool speaks_about(const std::string& verdict) const;
 
  private:
+  [[noreturn]] void end(const std::string& verdict);
   void print_table();
   [[noreturn]] void leave() const;
 
@@ -52,7 +61,8 @@ class Ending {
   std::string table_;
   int table_descriptor_ = -1;
   std::atomic<bool> ended_{false};
-  SecondSignal second_signal_{[this] { stop(); }};
+  std::atomic<bool> stopping_{false};
+  SecondSignal second_signal_;
 };
 
 }  // namespace mergewise

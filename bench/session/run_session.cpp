@@ -72,7 +72,8 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
                      const NetworkOptions& network, const SessionOptions& options) {
   const auto backend = make_backend(config.device, identity, gpu_options(config));
   std::unique_ptr<ResultBook> book;
-  Ending ending(identity.rank, options.local_launch, options.out / "result.json");
+  Ending ending(identity.rank, options.local_launch, options.out / "result.json",
+                network.deadline_ns);
   if (identity.rank == 0) {
     book = std::make_unique<ResultBook>(options.out, base_result(config, *backend));
     ending.use_book(book.get());
@@ -81,18 +82,14 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
                                        [&](const std::string& verdict) { ending.fail(verdict); });
   ending.clear_away(rendezvous);
   const auto after_set = [&] { share_table(*control, book.get(), ending, options); };
-  bool finished = false;
   try {
     // The session ends before the control plane says goodbye.
-    finished =
+    const bool finished =
         Session(config, workloads, *control, network, *backend, book.get(), options.shortlist)
             .run(after_set);
+    if (!finished) ending.stop_together(*control);
   } catch (const std::exception& error) {
     ending.fail(control->report_failure(error.what()));
-  }
-  if (!finished) {
-    control.reset();  // Without its goodbye, a rank that stops later would take this one for dead.
-    ending.stop();
   }
   if (!book) return ExitCode::kOk;
   book->set_environment(environment_of(*backend));

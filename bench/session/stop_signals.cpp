@@ -22,9 +22,9 @@ struct Wakeup {
 static_assert(std::atomic<int>::is_always_lock_free);
 
 void handle(int) {
-  if (++signals_seen != 2) return;
+  const int seen = ++signals_seen;
   sem_post(&wakeup.semaphore);
-  alarm(20);  // ends a process that hangs even while it saves
+  if (seen == 2) alarm(20);  // ends a process that hangs even while it saves
 }
 
 }  // namespace
@@ -43,9 +43,14 @@ void install_stop_signals() {
 
 bool stop_requested() { return signals_seen > 0; }
 
-SecondSignal::SecondSignal(std::function<void()> end)
-    : watcher_([this, end = std::move(end)] {
-        while (!closing_ && signals_seen < 2) sem_wait(&wakeup.semaphore);
+SecondSignal::SecondSignal(std::function<void()> end, Nanoseconds patience_ns)
+    : watcher_([this, patience_ns, end = std::move(end)] {
+        while (!closing_ && signals_seen < 1) sem_wait(&wakeup.semaphore);
+        const Stamp until = now() + static_cast<Stamp>(patience_ns);
+        while (!closing_ && signals_seen < 2 && (patience_ns == 0 || now() < until)) {
+          std::this_thread::sleep_for(std::chrono::milliseconds(10));
+        }
+        ending_ = !closing_;
         if (!closing_) std::this_thread::sleep_for(std::chrono::seconds(1));
         if (!closing_) end();
       }) {}

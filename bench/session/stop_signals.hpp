@@ -3,6 +3,8 @@
 // closed pipe is an error of the write, not the end of the process.
 #pragma once
 
+#include "bench/core/units.hpp"
+
 #include <atomic>
 #include <functional>
 #include <thread>
@@ -16,15 +18,20 @@ void install_stop_signals();
 [[nodiscard]] bool stop_requested();
 
 /// While it lives, a second signal has `end` called from another thread, after a second in which
-/// the stop may still come in order: `timeout` and impatient people send two. One at a time.
+/// the stop may still come in order: `timeout` and impatient people send two. So does the first one
+/// after `patience_ns`, unless that is 0. One at a time.
 class SecondSignal {
  public:
-  explicit SecondSignal(std::function<void()> end);
+  SecondSignal(std::function<void()> end, Nanoseconds patience_ns);
   ~SecondSignal();
   SecondSignal(const SecondSignal&) = delete;
   SecondSignal& operator=(const SecondSignal&) = delete;
 
+  /// That last second has begun.
+  [[nodiscard]] bool ending() const { return ending_; }
+
  private:
+  std::atomic<bool> ending_{false};
   std::atomic<bool> closing_{false};
   std::thread watcher_;
 };

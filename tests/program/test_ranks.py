@@ -144,6 +144,22 @@ def test_a_signal_keeps_what_was_measured(program, long_config, tmp_path, sent):
     assert not ranks_of(process.pid)
 
 
+def test_a_signal_to_one_rank_names_it(program, long_config, tmp_path):
+    process = program.start("run", long_config, "--out", tmp_path, SLURMD_NODENAME="n07")
+    lines_until(process, "measuring")
+    os.kill(ranks_of(process.pid)[1], signal.SIGTERM)
+    code, errors = end(process, 60)
+    assert code == 3 and errors.count("mergewise:") == 1 and "stopped by a signal to rank 1 on n07;" in errors
+
+
+def test_one_signal_ends_a_block_that_outlasts_the_deadline(program, make_config, tmp_path):
+    process = program.start("run", make_config(tensors=[(4, 200000.0)], ranks=[1], deadline="1s"), "--out", tmp_path)
+    lines_until(process, "preparing")
+    process.terminate()
+    code, errors = end(process, 60)
+    assert code == 3 and "stopped by a signal" in errors
+
+
 def test_local_ranks_do_not_outlive_a_killed_parent(program, long_config, tmp_path):
     process = program.start("run", long_config, "--out", tmp_path / "out")
     lines_until(process, "measuring")

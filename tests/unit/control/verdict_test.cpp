@@ -58,6 +58,11 @@ TEST(Verdict, Rank0IsGoneOnlyWhenRank1CannotHearIt) {
   EXPECT_FALSE(rank_0_is_gone(report_verdict(kHosts, 0, "a peer died here", {}, {})));
 }
 
+TEST(Verdict, NamesWhoGotASignalUnlessAllDid) {
+  EXPECT_EQ(signal_verdict(kHosts, {"", "", "", "x"}), "stopped by a signal to rank 3 on n3");
+  EXPECT_EQ(signal_verdict(kHosts, {"x", "x", "x", "x"}), "stopped by a signal");
+}
+
 TEST(Verdict, LeavesOutWhatIsUnknown) {
   EXPECT_THAT(died_verdict(kHosts, {2}, {}),
               AllOf(Not(HasSubstr("during")), Not(HasSubstr("group"))));
