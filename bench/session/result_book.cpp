@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/result_book.hpp"
 
+#include "bench/control/host_name.hpp"
 #include "bench/core/error.hpp"
 
 #include <chrono>
@@ -14,6 +15,7 @@ void ResultBook::write() {
   if (abandoned_) return;  // The replay may go on for a moment, and would add its set twice.
   const std::size_t finished = result_.cases.size();
   result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
+  if (failure_.empty()) failing_since_ = now();
   failure_.clear();
   current_ = false;
   try {
@@ -37,9 +39,20 @@ std::string ResultBook::whereabouts() const {
                          : "no result was saved";
 }
 
-void ResultBook::check_saved() const {
+std::string ResultBook::trouble() const {
   const std::scoped_lock lock(mutex_);
-  if (!failure_.empty()) throw BackendError(failure_ + "; " + whereabouts());
+  return failure_.empty() ? ""
+                          : "rank 0 on " + host_name() + ": " + failure_ + "; " + whereabouts();
+}
+
+void ResultBook::check_saved() const {
+  if (const std::string text = trouble(); !text.empty()) throw BackendError(text);
+}
+
+void ResultBook::check_disk(Nanoseconds patience) const {
+  const std::scoped_lock lock(mutex_);
+  if (failure_.empty() || static_cast<double>(now() - failing_since_) < patience) return;
+  throw BackendError("its disk has taken no result for " + human_time(patience));
 }
 
 std::string ResultBook::files_text() const {

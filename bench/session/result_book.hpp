@@ -15,7 +15,7 @@
 namespace mergewise {
 
 /// Thread-safe: the replay's thread adds, the control plane's thread may abandon. Only rank 0 has
-/// one. A write that fails does not end the run: see check_saved().
+/// one. A write that fails does not throw: see check_saved().
 class ResultBook {
  public:
   /// Prepares the folder, see prepare_output_folder().
@@ -38,6 +38,10 @@ class ResultBook {
   [[nodiscard]] std::string abandon(const std::string& reason);
   /// Throws BackendError if the latest write failed.
   void check_saved() const;
+  /// What check_saved() would say; "" if nothing.
+  [[nodiscard]] std::string trouble() const;
+  /// Throws BackendError if all writes have failed for so long.
+  void check_disk(Nanoseconds patience) const;
 
   [[nodiscard]] Result snapshot() const;
   /// A line for each file that is there: "Result: FILE".
@@ -57,6 +61,7 @@ class ResultBook {
   std::string failure_;          // of the latest write
   bool current_ = false;         // the result's file has all that was known then
   std::filesystem::path trace_;  // that has all of traces_; else empty
+  Stamp failing_since_ = 0;
   bool abandoned_ = false;
   Stamp next_write_ = 0;  // of a set under way
   mutable std::timed_mutex mutex_;

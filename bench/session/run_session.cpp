@@ -82,18 +82,24 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
                                        [&](const std::string& verdict) { ending.fail(verdict); });
   ending.clear_away(rendezvous);
   const auto after_set = [&] { share_table(*control, book.get(), ending, options); };
+  std::string trouble;
   try {
     // The session ends before the control plane says goodbye.
     const bool finished =
         Session(config, workloads, *control, network, *backend, book.get(), options.shortlist)
             .run(after_set);
     if (!finished) ending.stop_together(*control);
+    if (book) {
+      book->set_environment(environment_of(*backend));
+      book->complete();
+    }
+    // No rank ends well before the result is on the disk.
+    trouble = control->broadcast(book ? book->trouble() : "");
   } catch (const std::exception& error) {
     ending.fail(control->report_failure(error.what()));
   }
-  if (!book) return ExitCode::kOk;
-  book->set_environment(environment_of(*backend));
-  book->complete();
+  if (!book && !trouble.empty() && !options.local_launch) throw BackendError(trouble);
+  if (!book) return trouble.empty() ? ExitCode::kOk : ExitCode::kRunFailed;
   try {
     const ExitCode code =
         options.conclude ? options.conclude(*book) : conclude(*book, config, workloads, options);

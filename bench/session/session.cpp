@@ -311,6 +311,7 @@ void Session::observe(const CaseSet& set, const ContestProgress& progress,
                       const ContestResult& so_far) {
   if (book_ == nullptr) return;
   book_->update_partial(make_records(set, so_far, block(), config_.seed));
+  book_->check_disk(config_.deadline_ns);
   const std::string strategy = set.strategies[progress.contestant].label();
   // While measuring, the strategy changes with every block: on a terminal only the running medians
   // show that.

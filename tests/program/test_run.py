@@ -296,6 +296,12 @@ def test_a_full_disk_is_named(program, make_config, small_disk):
     assert "wfbp" in done.stdout and "Result:" not in done.stdout and "no result was saved" in done.stderr
 
 
+def test_a_disk_that_stays_full_ends_the_run(program, long_config, small_disk):
+    (small_disk / "filler").write_bytes(b"x" * 60000)
+    done = program.run("run", long_config, "--ranks", 1, "--deadline", "1s", "--out", small_disk, timeout=60)
+    assert done.returncode == 3 and "taken no result for 1.0 s" in done.stderr and "space" in done.stderr
+
+
 def test_more_ranks_than_there_are_is_refused(program, make_config, tmp_path):
     done = program.run("run", make_config(ranks=[2, 4]), "--ranks", 2, "--out", tmp_path / "out")
     assert done.returncode == 2
