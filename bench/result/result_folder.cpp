@@ -62,6 +62,12 @@ bool holds_findings(const std::vector<CaseRecord>& cases) {
   });
 }
 
+std::ptrdiff_t count_partial(const std::vector<CaseRecord>& cases) {
+  return std::count_if(cases.begin(), cases.end(), [](const CaseRecord& record) {
+    return record.status == CaseStatus::kPartial;
+  });
+}
+
 bool all_fine(const std::vector<CaseRecord>& cases) {
   return std::all_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
     return record.status == CaseStatus::kOk || record.status == CaseStatus::kSkipped;

@@ -5,6 +5,7 @@
 
 #include "bench/result/result.hpp"
 
+#include <cstddef>
 #include <filesystem>
 #include <string>
 #include <vector>
@@ -53,6 +54,9 @@ void drop(std::vector<std::filesystem::path>& kept);
 
 /// Whether a case has samples, a verdict or a simulated time.
 [[nodiscard]] bool holds_findings(const std::vector<CaseRecord>& cases);
+
+/// How many cases were stopped early.
+[[nodiscard]] std::ptrdiff_t count_partial(const std::vector<CaseRecord>& cases);
 
 /// Whether every case is ok or skipped.
 [[nodiscard]] bool all_fine(const std::vector<CaseRecord>& cases);

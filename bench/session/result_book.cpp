@@ -105,7 +105,7 @@ void ResultBook::finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase
 
 void ResultBook::complete() {
   const std::scoped_lock lock(mutex_);
-  result_.complete = true;
+  result_.complete = count_partial(result_.cases) == 0;
   write();
 }
 

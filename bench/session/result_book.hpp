@@ -31,7 +31,7 @@ class ResultBook {
   /// A set is finished: kept for good and written.
   void finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase> traces,
                   const std::vector<std::string>& order);
-  /// Everything that was asked for is done.
+  /// All sets have had their turn. The result is complete unless the budget cut a case.
   void complete();
   /// The run ends early: the partial cases are kept, with the reason. Returns a clause that says
   /// what is where, after at most five seconds' wait for another thread.

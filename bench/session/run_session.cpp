@@ -53,6 +53,14 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config,
   return exit_code_of(result.cases);
 }
 
+void tell_of_cut_cases(const Result& result, const RunConfig& config) {
+  if (result.complete) return;
+  fmt::print(stderr,
+             "mergewise: the budget of {} ran out before {} of {} cases were measured, so the "
+             "result is not complete: give more with --budget\n",
+             human_time(config.budget_ns), count_partial(result.cases), result.cases.size());
+}
+
 // Every rank gets it, since rank 0 may be the one that fails.
 void share_table(ControlPlane& control, const ResultBook* book, Ending& ending,
                  const SessionOptions& options) {
@@ -105,6 +113,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
         options.conclude ? options.conclude(*book) : conclude(*book, config, workloads, options);
     if (std::fflush(stdout) == 0) {
       control.reset();
+      tell_of_cut_cases(book->snapshot(), config);
       if (options.afterwards && book->saved())
         options.afterwards(book->file("result"), options.format);
       return code;

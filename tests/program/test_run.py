@@ -302,6 +302,14 @@ def test_a_disk_that_stays_full_ends_the_run(program, long_config, small_disk):
     assert done.returncode == 3 and "taken no result for 1.0 s" in done.stderr and "space" in done.stderr
 
 
+def test_a_budget_that_cuts_a_case_says_so(program, make_config, tmp_path):
+    # An iteration fits the budget, but one for each strategy does not.
+    done = program.run("run", make_config(tensors=[(4, 300.0)], ranks=[1], budget="1s"), "--out", tmp_path)
+    (told,) = [line for line in done.stderr.splitlines() if line.startswith("mergewise:")]
+    assert done.returncode == 3 and "budget of 1.0 s ran out before 5 of 5 cases" in told
+    assert result_of(tmp_path)["complete"] is False
+
+
 def test_more_ranks_than_there_are_is_refused(program, make_config, tmp_path):
     done = program.run("run", make_config(ranks=[2, 4]), "--ranks", 2, "--out", tmp_path / "out")
     assert done.returncode == 2
