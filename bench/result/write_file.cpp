@@ -42,7 +42,14 @@ class TemporaryFile {
   explicit TemporaryFile(const std::filesystem::path& target)
       : target_(target), path_(target.parent_path() / temporary_name(target)) {
     ::unlink(path_.c_str());  // a leftover of a killed process that had our id
-    descriptor_ = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    // Without a name until it is whole, a killed process leaves nothing. Not all file systems can.
+    if (::access("/proc/self/fd", X_OK) == 0) {
+      const auto folder = target.has_parent_path() ? target.parent_path() : ".";
+      descriptor_ = ::open(folder.c_str(), O_WRONLY | O_TMPFILE | O_CLOEXEC, 0666);
+    }
+    nameless_ = descriptor_ >= 0;
+    if (!nameless_)
+      descriptor_ = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
     if (descriptor_ < 0) fail(target_, "write", errno);
   }
   TemporaryFile(const TemporaryFile&) = delete;
@@ -59,6 +66,11 @@ class TemporaryFile {
 
   void rename_to_target() {
     if (::fsync(descriptor_) != 0) fail(target_, "write", errno);
+    const std::string open_file = fmt::format("/proc/self/fd/{}", descriptor_);
+    if (nameless_ &&
+        ::linkat(AT_FDCWD, open_file.c_str(), AT_FDCWD, path_.c_str(), AT_SYMLINK_FOLLOW) != 0) {
+      fail(target_, "write", errno);
+    }
     // Network file systems report what they could not write only now.
     const int closed = ::close(descriptor_);
     descriptor_ = -1;
@@ -76,6 +88,7 @@ class TemporaryFile {
   std::filesystem::path target_;
   std::filesystem::path path_;
   int descriptor_ = -1;
+  bool nameless_ = false;
   bool renamed_ = false;
 };
 

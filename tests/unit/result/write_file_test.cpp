@@ -76,6 +76,23 @@ TEST(WriteFile, WritesAllAndLeavesNothingElse) {
   EXPECT_EQ(files_in(folder.path()), 1U);
 }
 
+// The kernel kills a process whose file outgrows the limit, which is in the middle of a write.
+void die_while_writing(const fs::path& file) {
+  const rlimit no_core{0, 0};
+  const rlimit size{1000, 1000};
+  ::setrlimit(RLIMIT_CORE, &no_core);
+  ::setrlimit(RLIMIT_FSIZE, &size);
+  std::signal(SIGXFSZ, SIG_DFL);
+  write_file(file, std::string(2000, 'x'));
+}
+
+TEST(WriteFileDeathTest, AKilledWriterLeavesNothing) {
+  const TemporaryFolder folder;
+  EXPECT_EXIT(die_while_writing(folder.path() / "result.json"), testing::KilledBySignal(SIGXFSZ),
+              "");
+  EXPECT_EQ(files_in(folder.path()), 0U);
+}
+
 TEST(WriteFile, ReplacesWhatWasThere) {
   const TemporaryFolder folder;
   folder.write("result.json", "a longer text from before");
