@@ -119,6 +119,8 @@ bool become_rank() {
   const bool local = local_launch().has_value();
   if (local) prctl(PR_SET_PDEATHSIG, SIGTERM);
   install_stop_signals();
+  // The kernel tells of no end that came before it was asked to.
+  if (local && launcher_is_gone()) std::raise(SIGTERM);
   return local;
 }
 

@@ -24,6 +24,7 @@ namespace {
 constexpr Nanoseconds kGraceNs = 10e9;
 constexpr const char* kRendezvousVariable = "MERGEWISE_LOCAL_RENDEZVOUS";
 constexpr const char* kOutVariable = "MERGEWISE_LOCAL_OUT";
+constexpr const char* kLauncherVariable = "MERGEWISE_LOCAL_LAUNCHER";
 
 class TemporaryFolder {
  public:
@@ -95,6 +96,7 @@ std::vector<std::string> child_environment(int rank, int ranks, const LocalLaunc
                                                 {"WORLD_SIZE", std::to_string(ranks)},
                                                 {"LOCAL_RANK", std::to_string(rank)},
                                                 {kRendezvousVariable, launch.rendezvous.string()},
+                                                {kLauncherVariable, std::to_string(getpid())},
                                                 {kOutVariable, launch.out.string()}};
   std::vector<std::string> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -167,6 +169,16 @@ class Children {
     return true;
   }
 
+  [[nodiscard]] bool none_can_run() const {
+    for (const Child& child : children_) {
+      if (child.status) continue;
+      siginfo_t info{};
+      waitid(P_PID, static_cast<id_t>(child.pid), &info, WSTOPPED | WNOHANG | WNOWAIT);
+      if (info.si_pid == 0) return false;
+    }
+    return true;
+  }
+
   [[nodiscard]] bool any_failed() const {
     for (const Child& child : children_) {
       if (child.status && *child.status != 0) return true;
@@ -215,6 +227,11 @@ std::optional<LocalLaunch> local_launch() {
   return LocalLaunch{rendezvous, out};
 }
 
+bool launcher_is_gone() {
+  const char* const launcher = std::getenv(kLauncherVariable);
+  return launcher != nullptr && std::to_string(getppid()) != launcher;
+}
+
 ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out) {
   const TemporaryFolder folder;
   const BlockedSignals signals;
@@ -228,7 +245,7 @@ ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out) {
     if (children.any_failed()) {
       if (give_up == 0) give_up = now() + static_cast<Stamp>(kGraceNs);
       // A stopped rank cannot end by itself.
-      if (now() > give_up) children.signal_all(SIGKILL);
+      if (now() > give_up || children.none_can_run()) children.signal_all(SIGKILL);
     }
   }
   return children.verdict();

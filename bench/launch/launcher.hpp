@@ -24,11 +24,14 @@ struct LocalLaunch {
 /// Nothing unless launch_local_ranks() started this process.
 [[nodiscard]] std::optional<LocalLaunch> local_launch();
 
+/// Whether the process that started this local rank has ended.
+[[nodiscard]] bool launcher_is_gone();
+
 /// Runs this process's own command line again in `ranks` processes, each with its rank in the
 /// environment. The rendezvous is a temporary directory, removed afterwards. Signals are passed on.
-/// When a rank fails, the others get ten seconds to end by themselves. Returns 0 when all did, else
-/// the exit code of the lowest failed rank (3 for one killed by a signal). Throws BackendError when
-/// a process cannot be started.
+/// When a rank fails, the others get ten seconds to end by themselves, unless they are stopped.
+/// Returns 0 when all did, else the exit code of the lowest failed rank (3 for one killed by a
+/// signal). Throws BackendError when a process cannot be started.
 [[nodiscard]] ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out = {});
 
 }  // namespace mergewise

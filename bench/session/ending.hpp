@@ -27,6 +27,10 @@ class Ending {
         result_(std::move(result)),
         second_signal_([this] { stop(); }, patience_ns) {}
 
+  ~Ending() { remove_folder(); }
+  Ending(const Ending&) = delete;
+  Ending& operator=(const Ending&) = delete;
+
   void use_book(ResultBook* book) { book_ = book; }
 
   /// The table of what is finished, which a failure prints to this file descriptor first.
@@ -34,6 +38,8 @@ class Ending {
 
   /// Once local ranks have met, removes their folder, which a killed launcher would leave behind.
   void clear_away(const Rendezvous& rendezvous) const;
+  /// Before they meet: the same whenever this rank ends.
+  void clear_away_at_end(const Rendezvous& rendezvous);
 
   /// Saves the unfinished cases with the verdict as their reason, prints it, exits with code 3. A
   /// second caller waits for the first one's exit.
@@ -50,6 +56,7 @@ class Ending {
  private:
   [[noreturn]] void end(const std::string& verdict);
   void print_table();
+  void remove_folder() const;
   [[noreturn]] void leave() const;
 
   int rank_;
@@ -57,6 +64,8 @@ class Ending {
   std::filesystem::path result_;
   std::filesystem::file_time_type started_ = std::filesystem::file_time_type::clock::now();
   std::atomic<ResultBook*> book_{nullptr};
+  mutable std::mutex folder_mutex_;
+  std::filesystem::path folder_;
   std::mutex mutex_;  // of the next two
   std::string table_;
   int table_descriptor_ = -1;

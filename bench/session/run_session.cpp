@@ -82,6 +82,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   std::unique_ptr<ResultBook> book;
   Ending ending(identity.rank, options.local_launch, options.out / "result.json",
                 network.deadline_ns);
+  ending.clear_away_at_end(rendezvous);
   if (identity.rank == 0) {
     book = std::make_unique<ResultBook>(options.out, base_result(config, *backend));
     ending.use_book(book.get());
