@@ -39,6 +39,7 @@ struct RunArguments {
   std::string nvtx;
   std::string format = "table";
   bool report = true;
+  bool resume = false;
 };
 
 int most_ranks(const RunConfig& config) {
@@ -110,6 +111,8 @@ ExitCode run(const RunArguments& arguments) {
 
   SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
   if (arguments.report) options.afterwards = leave_report;
+  options.resume = arguments.resume;
+  for (const auto& loaded : workloads) options.networks.push_back(network_term(loaded.workload));
   const Rendezvous rendezvous =
       rendezvous_of(arguments.rank, identity, run_terms("run", config, workloads));
   return run_session(config, workloads, identity, rendezvous, network, options);
@@ -141,6 +144,11 @@ void add_run_command(CLI::App& app, Action& action) {
                    "Repeat the whole run in this many launches and show the spread between them")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
+  command
+      ->add_flag("--resume", arguments->resume,
+                 "Go on after the finished cases of the result in --out, if there is one "
+                 "(docs/faults.md)")
+      ->excludes("--launches");
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,

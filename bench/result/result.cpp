@@ -244,6 +244,21 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
   return out;
 }
 
+// The document stays that of the first run, and lists the later ones.
+void add_earlier(json& out, const json& earlier) {
+  const json& cases = earlier.at("cases");
+  out["resumed"] = earlier.at("resumed");
+  out["resumed"].push_back({{"started", out["started"]},
+                            {"environment", out["environment"]},
+                            {"kept_cases", cases.size()}});
+  out["started"] = earlier.at("started");
+  out["environment"] = earlier.at("environment");
+  out["profiles"].update(earlier.at("profiles"));
+  const json& calibrations = earlier.at("calibrations");
+  out["calibrations"].insert(out["calibrations"].begin(), calibrations.begin(), calibrations.end());
+  for (std::size_t i = 0; i < cases.size(); ++i) out["cases"][i] = cases[i];
+}
+
 }  // namespace
 
 const char* name_of(CaseStatus status) {
@@ -304,18 +319,21 @@ json to_json(const Result& result) {
   for (const CaseRecord& record : result.cases) {
     cases.push_back(case_json(record, result.profiles));
   }
-  return {{"schema", kResultSchema},
-          {"name", result.name},
-          {"started", result.started},
-          {"seed", result.seed},
-          {"simulated", result.simulated},
-          {"complete", result.complete},
-          {"environment", result.environment},
-          {"config", result.config},
-          {"profiles", std::move(profiles)},
-          {"calibrations", std::move(calibrations)},
-          {"order", result.order},
-          {"cases", std::move(cases)}};
+  json out{{"schema", kResultSchema},
+           {"name", result.name},
+           {"started", result.started},
+           {"seed", result.seed},
+           {"simulated", result.simulated},
+           {"complete", result.complete},
+           {"environment", result.environment},
+           {"config", result.config},
+           {"profiles", std::move(profiles)},
+           {"calibrations", std::move(calibrations)},
+           {"order", result.order},
+           {"cases", std::move(cases)}};
+  if (!result.setup.is_null()) out["setup"] = result.setup;
+  if (!result.earlier.is_null()) add_earlier(out, result.earlier);
+  return out;
 }
 
 }  // namespace mergewise

@@ -143,6 +143,11 @@ struct Result {
   std::vector<Calibration> calibrations;
   std::vector<CaseRecord> cases;
   std::vector<std::string> order;  ///< the recorded random order in which blocks ran
+  nlohmann::json setup;  ///< what a resumed run must have in common with this one; else null
+  /// Null unless the run was resumed: {started, environment, resumed, profiles, calibrations,
+  /// cases} as their file had them. These cases are the first of `cases`, and are written from
+  /// here.
+  nlohmann::json earlier;
 };
 
 /// The documents; null for NaN and infinity.

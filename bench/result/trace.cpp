@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <fstream>
 #include <set>
 
 namespace mergewise {
@@ -17,6 +19,13 @@ int thread_of(Lane lane) { return lane == Lane::kCompute ? 1 : 2; }
 
 class TraceWriter {
  public:
+  explicit TraceWriter(const json& earlier) {
+    for (const json& event : earlier) {
+      process_ = std::max(process_, event.at("pid").get<int>());
+      events_.push_back(event);
+    }
+  }
+
   /// Starts a process; events that follow belong to it.
   void process(const std::string& name) {
     ++process_;
@@ -57,8 +66,18 @@ class TraceWriter {
 
 }  // namespace
 
-json to_chrome_trace(const std::vector<TraceCase>& cases) {
-  TraceWriter trace;
+json read_trace_events(const std::filesystem::path& file) {
+  const json trace = json::parse(std::ifstream(file), nullptr, false);
+  if (!trace.contains("traceEvents")) return nullptr;
+  const json& events = trace["traceEvents"];
+  const bool ours = std::all_of(events.begin(), events.end(), [](const json& event) {
+    return event.contains("pid") && event["pid"].is_number_integer();
+  });
+  return ours ? events : json();
+}
+
+json to_chrome_trace(const std::vector<TraceCase>& cases, const json& earlier) {
+  TraceWriter trace(earlier);
   for (const TraceCase& one : cases) {
     std::set<int> ranks;
     for (const MeasuredSpan& span : one.spans) ranks.insert(span.rank);

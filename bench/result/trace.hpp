@@ -6,6 +6,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include <filesystem>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,10 @@ struct TraceCase {
   std::vector<MeasuredSpan> spans;  ///< of all ranks; one iteration
   Timeline predicted;
 };
-[[nodiscard]] nlohmann::json to_chrome_trace(const std::vector<TraceCase>& cases);
+/// `earlier`: the events of an earlier run's trace, which come first.
+[[nodiscard]] nlohmann::json to_chrome_trace(const std::vector<TraceCase>& cases,
+                                             const nlohmann::json& earlier = nullptr);
+/// The events of a trace that was written so; null where the file holds none.
+[[nodiscard]] nlohmann::json read_trace_events(const std::filesystem::path& file);
 
 }  // namespace mergewise

@@ -3,6 +3,7 @@
 
 #include "bench/control/host_name.hpp"
 #include "bench/core/error.hpp"
+#include "bench/result/resume.hpp"
 
 #include <chrono>
 
@@ -22,7 +23,7 @@ void ResultBook::write() {
     folder_.save(result_);
     current_ = folder_.saved();
     if (current_ && trace_ != file("trace")) {
-      write_file(file("trace"), to_chrome_trace(traces_).dump());
+      write_file(file("trace"), to_chrome_trace(traces_, earlier_events_).dump());
       trace_ = file("trace");
     }
   } catch (const std::exception& error) {
@@ -78,10 +79,30 @@ void ResultBook::add_calibration(const Calibration& calibration) {
 void ResultBook::update_partial(std::vector<CaseRecord> cases) {
   const std::scoped_lock lock(mutex_);
   partial_ = std::move(cases);
+  // Were this state the last one, a resumed run would otherwise take the set for finished.
+  for (CaseRecord& record : partial_) {
+    if (record.status != CaseStatus::kOk) continue;
+    record.status = CaseStatus::kPartial;
+    record.reason = "still being measured";
+  }
   const Stamp begin = now();
   if (begin < next_write_ || !holds_findings(partial_)) return;
   write();
   next_write_ = begin + 20 * (now() - begin);
+}
+
+void ResultBook::resume() {
+  const std::scoped_lock lock(mutex_);
+  const std::filesystem::path folder = file("result").parent_path();
+  if (std::filesystem::exists(folder / "result.json")) take_over(result_, folder / "result.json");
+  if (result_.cases.empty()) return;
+  earlier_events_ = read_trace_events(folder / "trace.json");
+  write();
+}
+
+void ResultBook::set_setup(nlohmann::json setup) {
+  const std::scoped_lock lock(mutex_);
+  result_.setup = std::move(setup);
 }
 
 void ResultBook::set_environment(nlohmann::json environment) {

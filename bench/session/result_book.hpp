@@ -21,6 +21,9 @@ class ResultBook {
   /// Prepares the folder, see prepare_output_folder().
   ResultBook(std::filesystem::path folder, Result base);
 
+  /// As take_over(), from the folder's result.json if there is one, with its trace.
+  void resume();
+  void set_setup(nlohmann::json setup);
   /// Known better than before.
   void set_environment(nlohmann::json environment);
   void add_profile(const std::string& key, const Profile& profile);
@@ -68,6 +71,7 @@ class ResultBook {
   Result result_;
   std::vector<CaseRecord> partial_;
   std::vector<TraceCase> traces_;
+  nlohmann::json earlier_events_;  // of the trace that is resumed
 };
 
 }  // namespace mergewise

@@ -9,6 +9,7 @@
 #include "bench/session/ending.hpp"
 #include "bench/session/ranking.hpp"
 #include "bench/session/result_book.hpp"
+#include "bench/session/resuming.hpp"
 #include "bench/session/session.hpp"
 #include "bench/session/where_text.hpp"
 
@@ -91,12 +92,24 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
                                        [&](const std::string& verdict) { ending.fail(verdict); });
   ending.clear_away(rendezvous);
   const auto after_set = [&] { share_table(*control, book.get(), ending, options); };
+  Resumption resumed;
+  try {
+    if (!options.networks.empty()) record_setup(*control, *backend, options.networks, book.get());
+    if (options.resume) resumed = resume(*control, book.get());
+    if (!resumed.finished.empty()) after_set();
+  } catch (const std::exception& error) {
+    ending.fail(control->report_failure(error.what()));
+  }
+  if (!resumed.refusal.empty()) {
+    if (book || !options.local_launch) throw InputError(resumed.refusal);
+    return ExitCode::kBadInput;
+  }
   std::string trouble;
   try {
     // The session ends before the control plane says goodbye.
     const bool finished =
         Session(config, workloads, *control, network, *backend, book.get(), options.shortlist)
-            .run(after_set);
+            .run(resumed.finished, after_set);
     if (!finished) ending.stop_together(*control);
     if (book) {
       book->set_environment(environment_of(*backend));

@@ -28,6 +28,9 @@ struct SessionOptions {
   /// Rank 0 calls it last, with the complete result's file and `format`, when no rank waits any
   /// more.
   std::function<void(const std::filesystem::path&, const std::string&)> afterwards{};
+  bool resume = false;  ///< go on after the finished sets of the result in `out`
+  /// What tells each workload from a changed one. Without them the result cannot be resumed.
+  std::vector<std::string> networks{};
 };
 
 /// Fine when every case that was to be measured was.

@@ -8,6 +8,7 @@
 #include "bench/prepare/workload_profile.hpp"
 #include "bench/replay/calibrate.hpp"
 #include "bench/result/environment.hpp"
+#include "bench/result/resume.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/session/compression_error.hpp"
 #include "bench/session/measured_evaluator.hpp"
@@ -62,20 +63,30 @@ Session::Session(const RunConfig& config, const std::vector<LoadedWorkload>& wor
   if (config.link) link_ = LinkModel{config.link->a_us, config.link->gbps};
 }
 
-bool Session::run(const std::function<void()>& after_set) {
+bool Session::run(const std::set<std::string>& done, const std::function<void()>& after_set) {
   check_memory();
-  const auto compressors_of = [&](const LoadedWorkload& loaded) {
-    return loaded.cases ? loaded.cases->compressors : config_.compressors;
+  const auto compressors_of = [&](const LoadedWorkload& loaded, int ranks) {
+    auto wanted = loaded.cases ? loaded.cases->compressors : config_.compressors;
+    std::erase_if(wanted, [&](const ChoiceConfig& choice) {
+      return done.contains(
+          set_id(loaded.workload.name, loaded.workload.batch, ranks, label_of(choice)));
+    });
+    return wanted;
+  };
+  const auto sets_of = [&](int ranks) {
+    std::size_t sets = 0;
+    for (const LoadedWorkload& workload : workloads_)
+      sets += compressors_of(workload, ranks).size();
+    return sets;
   };
   std::size_t sets_left = 0;
-  for (const LoadedWorkload& workload : workloads_) {
-    sets_left += config_.ranks.size() * compressors_of(workload).size();
-  }
+  for (const int ranks : config_.ranks) sets_left += sets_of(ranks);
   for (const int ranks : config_.ranks) {
+    if (sets_of(ranks) == 0) continue;
     control_.choose(ranks);
     if (!prepare_group(ranks)) return false;
     for (const LoadedWorkload& workload : workloads_) {
-      for (const ChoiceConfig& compressor : compressors_of(workload)) {
+      for (const ChoiceConfig& compressor : compressors_of(workload, ranks)) {
         if (!run_set(workload, ranks, compressor, sets_left)) return false;
         --sets_left;
         after_set();

@@ -18,6 +18,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,8 +36,10 @@ class Session {
           std::size_t shortlist = 0);
 
   /// False when a signal stopped it; what was measured of the set under way is then in the book as
-  /// partial. All ranks call `after_set` together, whenever a set is finished.
-  [[nodiscard]] bool run(const std::function<void()>& after_set = [] {});
+  /// partial. All ranks call `after_set` together, whenever a set is finished. The sets of `done`,
+  /// by set_id(), are left out.
+  [[nodiscard]] bool run(
+      const std::set<std::string>& done = {}, const std::function<void()>& after_set = [] {});
 
  private:
   void check_memory();
