@@ -25,6 +25,18 @@ def test_ranks_get_the_same_arguments_and_their_own_local_rank(program: Any, lon
         end(process, 60)
 
 
+def test_a_rank_is_connected_to_rank_0_and_its_two_neighbours(program: Any, long_config: Path, tmp_path: Path) -> None:
+    process = program.start("run", long_config, "--ranks", 6, "--deadline", "60s", "--out", tmp_path)
+    try:
+        lines_until(process, "calibrating")
+        connections = {f"socket:[{line.split()[9]}]" for line in Path("/proc/net/tcp").read_text().splitlines()}
+        for pid in ranks_of(process.pid)[1:]:
+            assert sum(str(fd.readlink()) in connections for fd in Path(f"/proc/{pid}/fd").iterdir()) == 3
+    finally:
+        process.terminate()
+        end(process, 60)
+
+
 def test_ranks_meet_where_their_launcher_says(program: Any, make_config: Callable[..., Path], tmp_path: Path) -> None:
     done = program.run("run", make_config(strategies=["single"]), "--out", tmp_path / "out",
                        "--rendezvous", "file:/dev/null/nowhere")

@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <cstring>
 #include <exception>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -139,17 +140,19 @@ GlooRing::GlooRing(ControlPlane& control, int ranks, Nanoseconds deadline_ns)
   const std::string address = control.local_address();
   transport_ = fmt::format("tcp on {}", address);
   const detail::PipeSignalGuard guard;  // Also for the thread of Gloo's device.
+  // All collectives here are rings. In ascending order, so that no ranks wait for each other.
+  const std::set<int> neighbours{(rank_ + ranks_ - 1) % ranks_, (rank_ + 1) % ranks_};
   int peer = rank_;
   try {
     auto context = std::make_shared<MeshContext>(rank_, ranks_, make_device(address),
                                                  milliseconds(deadline_ns_));
-    for (peer = 0; peer < ranks_; ++peer) {
-      if (peer == rank_) continue;
+    for (const int neighbour : neighbours) {
+      peer = neighbour;
       const std::vector<char> bytes = context->open_pair(peer);
       control.set(key_of(scope, rank_, peer), std::string_view(bytes.data(), bytes.size()));
     }
-    for (peer = 0; peer < ranks_; ++peer) {
-      if (peer == rank_) continue;
+    for (const int neighbour : neighbours) {
+      peer = neighbour;
       const std::string bytes = control.get(key_of(scope, peer, rank_));
       context->connect_pair(peer, std::vector<char>(bytes.begin(), bytes.end()));
     }
@@ -215,7 +218,9 @@ void GlooRing::all_gather_counted(const std::byte* mine, std::uint64_t bytes, st
   if (capacity == 0) return;
   const auto own = static_cast<std::size_t>(rank_);
   received_bytes[own] = bytes;
-  run("exchange of sizes", blocks_.size(), "numbers", [&] { exchange_sizes(received_bytes); });
+  if (bytes > 0 && bytes <= capacity) std::memcpy(received + own * capacity, mine, bytes);
+  run("all-gather", capacity, "bytes at most of each rank",
+      [&] { circulate_counted(received, capacity, received_bytes); });
   for (std::size_t rank = 0; rank < blocks_.size(); ++rank) {
     if (received_bytes[rank] > capacity) {
       throw BackendError(fmt::format(
@@ -223,24 +228,37 @@ void GlooRing::all_gather_counted(const std::byte* mine, std::uint64_t bytes, st
           "is larger than was said before",
           rank, received_bytes[rank], capacity));
     }
-    blocks_[rank] = {rank * capacity, static_cast<std::size_t>(received_bytes[rank])};
   }
-  if (bytes > 0) std::memcpy(received + blocks_[own].begin, mine, blocks_[own].bytes);
-  run("all-gather", capacity, "bytes at most of each rank", [&] { circulate(received); });
 }
 
-// Each rank sends its own to each other rank: a latency, not P - 1 of them.
-void GlooRing::exchange_sizes(std::uint64_t* bytes) const {
-  const std::uint64_t slot = gloo::Slot::build(kSizesSlotPrefix, 0);
-  const auto buffer = context_->createUnboundBuffer(bytes, blocks_.size() * sizeof *bytes);
-  const auto place_of = [](int rank) { return static_cast<std::size_t>(rank) * sizeof *bytes; };
+// As circulate(), and each block's size travels beside it, which adds no step: Gloo takes a message
+// that is shorter than its room. Of a block that is too large only the size is sent.
+void GlooRing::circulate_counted(std::byte* data, std::size_t capacity,
+                                 std::uint64_t* bytes) const {
+  const int left = (rank_ + ranks_ - 1) % ranks_;
+  const int right = (rank_ + 1) % ranks_;
+  const std::uint64_t size_slot = gloo::Slot::build(kSizesSlotPrefix, 0);
+  const std::uint64_t block_slot = gloo::Slot::build(kAllGatherSlotPrefix, 0);
+  const auto sizes = context_->createUnboundBuffer(bytes, blocks_.size() * sizeof *bytes);
+  const auto blocks = context_->createUnboundBuffer(data, blocks_.size() * capacity);
+  const auto owner = [this](int behind) {
+    return static_cast<std::size_t>((rank_ - behind + ranks_) % ranks_);
+  };
   for (int step = 1; step < ranks_; ++step) {
-    const int from = (rank_ - step + ranks_) % ranks_;
-    buffer->recv(from, slot, place_of(from), sizeof *bytes);
-    buffer->send((rank_ + step) % ranks_, slot, place_of(rank_), sizeof *bytes);
+    sizes->recv(left, size_slot, owner(step) * sizeof *bytes, sizeof *bytes);
+    blocks->recv(left, block_slot, owner(step) * capacity, capacity);
   }
-  for (int step = 1; step < ranks_; ++step) buffer->waitRecv();
-  for (int step = 1; step < ranks_; ++step) buffer->waitSend();
+  for (int step = 0; step + 1 < ranks_; ++step) {
+    const std::uint64_t size = bytes[owner(step)];
+    sizes->send(right, size_slot, owner(step) * sizeof *bytes, sizeof *bytes);
+    blocks->send(right, block_slot, owner(step) * capacity, size <= capacity ? size : 0);
+    sizes->waitRecv();
+    blocks->waitRecv();
+  }
+  for (int step = 1; step < ranks_; ++step) {
+    sizes->waitSend();
+    blocks->waitSend();
+  }
 }
 
 // The ring: in step k a rank sends the block of rank - k to the right and receives that of

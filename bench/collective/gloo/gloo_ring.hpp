@@ -25,7 +25,7 @@ namespace mergewise {
 /// before all ranks have entered it, and throws BackendError, naming this rank.
 class GlooRing {
  public:
-  /// Connects each of these ranks with each other, over control.local_address(). Throws
+  /// Connects each of these ranks with its two neighbours, over control.local_address(). Throws
   /// BackendError that names the peer. Fewer than two ranks need no connection.
   GlooRing(ControlPlane& control, int ranks, Nanoseconds deadline_ns);
   ~GlooRing();
@@ -61,8 +61,8 @@ class GlooRing {
   void run(const char* name, std::size_t count, const char* of_what,
            const std::function<void()>& collective) const;
   void run_reduce_scatter(std::byte* data, std::size_t count, DType dtype);
-  void exchange_sizes(std::uint64_t* bytes) const;
   void circulate(std::byte* data) const;
+  void circulate_counted(std::byte* data, std::size_t capacity, std::uint64_t* bytes) const;
 
   int rank_;
   int ranks_;
