@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 
+from needs import skip_or_fail
 from processes import ROOT, end, lines_until, ranks_of, result_of
 
 
@@ -12,6 +13,14 @@ def test_each_kind_of_interruption_keeps_what_was_measured(program):
     command = [sys.executable, ROOT / "tests/faults/interrupt.py", "9", "--program", program.path]
     done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
     assert done.returncode == 0 and done.stdout.count("0 of 1 failed") == 9, done.stderr
+
+
+def test_six_seeded_faults_end_all_ranks_and_are_named(program):
+    if os.geteuid() != 0:
+        skip_or_fail("emulated hosts and a small file system need root")
+    command = [sys.executable, ROOT / "tests/faults/inject.py", "6", "--program", program.path]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
+    assert done.returncode == 0 and "0 of 6 failed" in done.stdout, done.stderr
 
 
 def test_a_ranking_that_nobody_reads_still_names_its_result(program, make_config, tmp_path):
