@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <list>
+#include <map>
 #include <optional>
 
 namespace mergewise::detail {
@@ -104,6 +105,7 @@ class Host {
     for (auto guest = guests_.begin(); guest != guests_.end();) {
       const bool silent = !guest->hello && now() - guest->since > kHelloLimit;
       if (!guest->channel.receive() || silent) {
+        if (guest->hello) gone_[guest->hello->rank] = guest->hello->host.name;
         guest = guests_.erase(guest);
       } else {
         speakers.push_back(&*guest++);
@@ -214,6 +216,15 @@ class Host {
                                            name_ranks(missing), size_, where_)};
       return;
     }
+    const auto gone = std::find_if(missing.begin(), missing.end(),
+                                   [this](int rank) { return gone_.contains(rank); });
+    if (gone != missing.end()) {
+      refusal_ =
+          Reject{false, fmt::format("rank {} on {} came to the rendezvous {} but went away; the "
+                                    "others stop. Look at its own output for the reason.",
+                                    *gone, gone_[*gone], where_)};
+      return;
+    }
     refusal_ = Reject{
         false,
         fmt::format("{} of {} did not come to the rendezvous {} within {}; the others stop. Was it "
@@ -279,6 +290,7 @@ class Host {
   std::optional<Endpoint> own_;
   Reception reception_;
   std::list<Guest> guests_;
+  std::map<std::int64_t, std::string> gone_;  // The hosts of ranks that came and closed again.
   std::optional<Reject> refusal_;
 };
 

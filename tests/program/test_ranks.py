@@ -60,6 +60,17 @@ def test_a_missing_rank_is_named(program, make_config, tmp_path):
     assert "rank 2" in errors[0]
 
 
+def test_a_rank_that_dies_at_the_meeting_is_named_with_its_host(program, make_config, tmp_path):
+    where = ("run", make_config(ranks=[3]), "--out", tmp_path, "--rendezvous", f"file:{tmp_path}", "--interface", "lo",
+             "--deadline", "6s")
+    first, second = (program.start(*where, RANK=str(rank), WORLD_SIZE="3", SLURMD_NODENAME=f"n{rank}") for rank in (0, 1))
+    lines_until(first, "for rank 2 of 3")
+    second.kill()
+    end(second, 60)
+    code, errors = end(first, 60)
+    assert code == 3 and "rank 1 on n1 came to the rendezvous" in errors
+
+
 def test_another_world_size_is_refused(program, make_config, tmp_path):
     (tmp_path / "meet").mkdir()
     where = ("--rendezvous", f"file:{tmp_path / 'meet'}", "--interface", "lo", "--deadline", "60s")
