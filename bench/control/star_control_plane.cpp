@@ -96,6 +96,8 @@ bool StarControlPlane::handle(const Message& message, Stamp at) {
       return true;
     case MessageKind::kStatusRequest:
       send_status();
+      // Once more before the verdict, since a rank between two blocks hangs in a group by then.
+      last_heartbeat_ = std::min(last_heartbeat_, at + patience_.window / 2 - patience_.heartbeat);
       return true;
     case MessageKind::kReply: {
       Reply reply = Reply::decode(message.body);

@@ -81,7 +81,7 @@ class StarControlPlane : public ControlPlane {
   // The thread's own.
   Stamp heard_ = 0;
   Stamp last_turn_ = 0;
-  Stamp last_heartbeat_ = 0;
+  Stamp last_heartbeat_ = 0;  ///< or earlier, for the next one to come sooner
 
   std::mutex mutex_;  ///< of all that follows; of the channel, its sending half
   std::condition_variable changed_;
