@@ -110,6 +110,11 @@ CaseRecord case_from_json(const json& document) {
   if (const json& plan = document.at("plan"); !plan.is_null())
     record.plan =
         plan_from_ends(record.strategy, plan.at("groups").get<std::vector<std::size_t>>());
+  for (const json& found : document.value("findings", json::array())) {
+    record.findings.push_back({found.at("kind"), found.at("mend"),
+                               found.at("hosts").get<std::vector<std::string>>(), found.at("text"),
+                               found.at("remedy")});
+  }
   read_measurements(record, document);
   return record;
 }
