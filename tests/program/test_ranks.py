@@ -34,8 +34,20 @@ def test_ranks_started_by_hand_meet(program, make_config, tmp_path, kind):
     assert result_of(out)["cases"][0]["verified"] is True
 
 
+def server_below_a_free_port():
+    """The port after one that the system chose is often that of a connection which an earlier test closed."""
+    for _ in range(100):
+        server = socket.create_server(("127.0.0.1", 0))
+        try:
+            socket.create_server(("127.0.0.1", server.getsockname()[1] + 1)).close()
+            return server
+        except OSError:
+            server.close()
+    raise AssertionError("no two ports in a row are free")
+
+
 def test_torchruns_agent_keeps_its_port(program, make_config, tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as agent:
+    with server_below_a_free_port() as agent:
         port = agent.getsockname()[1]
         agents = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port), "TORCHELASTIC_USE_AGENT_STORE": "True"}
         processes = [program.start("run", make_config(ranks=[2], strategies=["single"]), "--out", tmp_path / "out",
