@@ -2,6 +2,7 @@
 // Reads profiles: each value is checked where it stands, so that messages name its place.
 #include "bench/config/choices.hpp"
 #include "bench/config/file_kind.hpp"
+#include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/profile.hpp"
@@ -194,12 +195,6 @@ std::vector<ProfileTensor> read_tensors(const Node& list) {
   return tensors;
 }
 
-DType read_dtype(const Node& node) {
-  const std::string word = one_of(node, "grad_dtype", {"fp32", "bf16", "fp16"});
-  if (word == "fp32") return DType::kFloat32;
-  return word == "bf16" ? DType::kBfloat16 : DType::kFloat16;
-}
-
 // Which element a profile without grad_dtype means matters only to compressors; otherwise bytes
 // need to be whole elements of some type, that is even.
 void check_elements(const Node& root, const Profile& profile) {
@@ -321,7 +316,7 @@ Profile profile_from(const Node& root) {
     if (const auto* batch = std::get_if<std::int64_t>(&value); batch != nullptr && *batch > 0)
       profile.batch = *batch;
   }
-  if (const auto node = root.find("grad_dtype")) profile.grad_dtype = read_dtype(*node);
+  if (const auto node = root.find("grad_dtype")) profile.grad_dtype = read_grad_dtype(*node);
   if (const auto node = root.find("accumulation")) {
     profile.accumulation = static_cast<int>(node->as_integer(1, kMostAccumulation));
   }

@@ -2,6 +2,7 @@
 // What a simulation config names, loaded: layer times, networks, and costs of what is no
 // collective.
 #include "bench/config/choices.hpp"
+#include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/data_folder.hpp"
@@ -61,18 +62,15 @@ nlohmann::json config_json(const SimulateConfig& config, const GivenCosts& costs
 
 // The same gradients with elements of another size.
 void change_dtype(Profile& profile, const Node& node) {
-  const std::string wanted = as_id(node.text());
   const Bytes old_size = size_of(profile.grad_dtype);
-  for (const DType dtype : {DType::kFloat32, DType::kBfloat16, DType::kFloat16}) {
-    if (name_of(dtype) == wanted) profile.grad_dtype = dtype;
-  }
+  profile.grad_dtype = read_grad_dtype(node);
   const Bytes new_size = size_of(profile.grad_dtype);
   for (ProfileTensor& tensor : profile.tensors) {
     if (tensor.bytes % old_size != 0) {
-      node.fail(
-          fmt::format("workload '{}': tensor '{}' has {} bytes, which are no whole elements of {}: "
-                      "it cannot be turned into {}",
-                      profile.name, tensor.name, tensor.bytes, old_size, wanted));
+      node.fail(fmt::format(
+          "workload '{}': tensor '{}' has {} bytes, which are no whole elements of {}: "
+          "it cannot be turned into {}",
+          profile.name, tensor.name, tensor.bytes, old_size, name_of(profile.grad_dtype)));
     }
     tensor.bytes = tensor.bytes / old_size * new_size;
   }
