@@ -20,7 +20,7 @@ MOST_RIVALS = 2
 ROUNDS_TO_CHOOSE = 3
 LEAST_BLOCK_NS = 2e8
 LEAST_STEPS = 15  # With the five that are made before the trial, they are 20.
-# The trial ends before its time once all intervals are this narrow, after so many rounds.
+# The trial ends before its time once the deciding interval is this narrow, after so many rounds.
 NARROW = 0.005
 ROUNDS_FOR_NARROW = 10
 
