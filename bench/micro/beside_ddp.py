@@ -19,7 +19,7 @@ import torch.distributed as dist
 from mergewise_torch import find_buckets
 from mergewise_torch.buckets.gain import gain_of
 from mergewise_torch.buckets.planner import find_program
-from mergewise_torch.buckets.trial import built_buckets
+from mergewise_torch.internals import built_buckets
 from torch.nn.parallel import DistributedDataParallel
 
 SIDES = ("default", "found")

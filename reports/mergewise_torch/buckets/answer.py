@@ -6,10 +6,10 @@ from collections import Counter
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from mergewise_torch.buckets.contender import Arguments, Contender
 from mergewise_torch.buckets.gain import gain_of
-from mergewise_torch.buckets.job import TAKES_LIST, Arguments
 from mergewise_torch.buckets.planner import ALWAYS_SMALL_FIRST
-from mergewise_torch.buckets.trial import Contender
+from mergewise_torch.buckets.subject import TAKES_LIST
 
 WORTH = 0.01  # A smaller gain is no reason to change anything.
 LONGEST_CAPS = 120  # characters in the paragraph

@@ -9,8 +9,8 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from mergewise_torch.buckets.job import Job
 from mergewise_torch.buckets.ranks import Ranks
+from mergewise_torch.buckets.subject import Subject
 
 Points = list[tuple[int, float]]  # bytes and nanoseconds
 
@@ -23,13 +23,13 @@ def bytes_of(parameter: Any) -> int:
     return int(parameter.numel() * parameter.element_size())
 
 
-def all_reduce_costs(job: Job, ranks: Ranks, seconds: float) -> dict[str, Points]:
+def all_reduce_costs(subject: Subject, ranks: Ranks, seconds: float) -> dict[str, Points]:
     """The variants of a profile: `isolated`, and `back_to_back`, with several in flight as under DDP.
 
     Takes about so many seconds, and at least one pass over all sizes.
     """
     by_type: Counter[Any] = Counter()
-    for parameter in job.parameters.values():
+    for parameter in subject.parameters.values():
         by_type[parameter.dtype] += bytes_of(parameter)
     dtype = by_type.most_common(1)[0][0]
     # A train of four buckets of a quarter each moves as much as one step does.
@@ -43,7 +43,7 @@ def all_reduce_costs(job: Job, ranks: Ranks, seconds: float) -> dict[str, Points
         start = time.perf_counter_ns()
         for work in [dist.all_reduce(part, group=ranks.group, async_op=True) for part in parts]:
             work.wait()
-        job.clock.settle()
+        subject.clock.settle()
         return (time.perf_counter_ns() - start) / count
 
     begin = time.monotonic()

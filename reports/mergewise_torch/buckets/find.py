@@ -11,9 +11,10 @@ import torch
 import torch.distributed as dist
 
 from mergewise_torch.buckets.answer import Answer, answer_of
+from mergewise_torch.buckets.contender import Arguments
 from mergewise_torch.buckets.costs import all_reduce_costs
 from mergewise_torch.buckets.errors import BucketError
-from mergewise_torch.buckets.job import Arguments, Job
+from mergewise_torch.buckets.job import Job
 from mergewise_torch.buckets.kept import file_of, keep_answer, key_of, read_answer
 from mergewise_torch.buckets.planner import Profile, candidates, find_program, profile_of
 from mergewise_torch.buckets.probe import probe

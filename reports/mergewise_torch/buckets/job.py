@@ -3,56 +3,40 @@
 
 import contextlib
 import gc
-import inspect
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import torch
 import torch.distributed as dist
-from mergewise_export.passes import CudaClock, HostClock
 from torch.nn.parallel import DistributedDataParallel
 
+from mergewise_torch.buckets.contender import Arguments
 from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.buckets.subject import CAPS, SIGNATURE, Subject
 
-Arguments = dict[str, Any]
-
-SIGNATURE = inspect.signature(DistributedDataParallel.__init__).parameters
-TAKES_LIST = "bucket_cap_mb_list" in SIGNATURE
-CAPS = ("bucket_cap_mb", "bucket_cap_mb_list")
 # With these DDP leaves hooks in the model that cannot be taken out again.
 LASTING = ("mixed_precision", "delay_all_reduce_named_params")
 
 
-class Job:
+class Job(Subject):
     def __init__(self, model: Any, step: Callable[[Any], object], arguments: Arguments) -> None:
         # torch.compile(ddp) holds the DDP in _orig_mod, and in dynamo_ctx what compiles another one alike.
         inner = getattr(model, "_orig_mod", model)
         self.given = model if isinstance(inner, DistributedDataParallel) else None
         self._compile = model.dynamo_ctx if self.given is not None and inner is not model else None
-        self.module = model if self.given is None else inner.module
-        self.arguments = arguments if self.given is None else {**_arguments_of(inner), **arguments}
+        module = model if self.given is None else inner.module
+        arguments = arguments if self.given is None else {**_arguments_of(inner), **arguments}
         self._step = step
         self._synchronized = False
-        _check(self.module, step, self.arguments)
-        ignored = getattr(self.module, "_ddp_params_and_buffers_to_ignore", ())
-        # These are in the order of registration, and a shared one is there once.
-        self.parameters: dict[str, Any] = {
-            name: parameter for name, parameter in self.module.named_parameters()
-            if parameter.requires_grad and name not in ignored}
+        _check(module, step, arguments)
+        super().__init__(module, arguments)
         if not self.parameters:
             raise BucketError("find_buckets: no parameter of the model requires a gradient, so nothing is reduced")
-        self.devices = list(dict.fromkeys(parameter.device for parameter in self.parameters.values()))
-        self.gpus = [device for device in self.devices if device.type == "cuda"]
         if any(device.type not in ("cpu", "cuda") for device in self.devices):
             raise BucketError(f"find_buckets: the model lies on {self.devices[0]}, expected the CPU or CUDA devices")
-        self.clock: Any = CudaClock(torch) if self.gpus else HostClock()
         self.compiled = self._compile is not None or any(
             hasattr(module, "_orig_mod") or getattr(module, "_compiled_call_impl", None)
             for module in self.module.modules())
-        self.static = bool(self.arguments.get("static_graph"))
-        # With a static graph DDP learns the ready order all the same.
-        self.finds_unused = bool(self.arguments.get("find_unused_parameters")) and not self.static
-        self.own_caps = any(self.arguments.get(name) is not None for name in CAPS)
 
     def arguments_with(self, caps: Arguments) -> Arguments:
         """The user's arguments, in which these caps, if there are any, take the place of the user's own."""

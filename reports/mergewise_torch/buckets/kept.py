@@ -16,16 +16,16 @@ import torch
 
 from mergewise_torch.buckets.answer import Answer
 from mergewise_torch.buckets.errors import BucketError
-from mergewise_torch.buckets.job import CAPS, Job
 from mergewise_torch.buckets.planner import Profile
 from mergewise_torch.buckets.ranks import Ranks
+from mergewise_torch.buckets.subject import CAPS, Subject
 
 SCHEMA = "mergewise/buckets/1"
 # These differ from rank to rank, or are objects.
 PLACES = ("device_ids", "output_device", "process_group", "device_mesh")
 
 
-def key_of(job: Job, ranks: Ranks) -> dict[str, Any]:
+def key_of(job: Subject, ranks: Ranks) -> dict[str, Any]:
     """What an answer holds for. Raises BucketError where the ranks' models or arguments differ."""
     own = {"parameters": _digest([[list(p.shape), str(p.dtype)] for p in job.parameters.values()]),
            "arguments": {name: repr(value) for name, value in sorted(job.arguments.items()) if name not in PLACES},
@@ -80,7 +80,7 @@ def _digest(value: object) -> str:
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:16]
 
 
-def _host_kind(job: Job) -> str:
+def _host_kind(job: Subject) -> str:
     try:
         named = re.search(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
     except OSError:

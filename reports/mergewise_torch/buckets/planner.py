@@ -7,16 +7,16 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import torch
 
+from mergewise_torch.buckets.contender import Arguments, Buckets
 from mergewise_torch.buckets.costs import Points, bytes_of
 from mergewise_torch.buckets.errors import BucketError
-from mergewise_torch.buckets.job import SIGNATURE, TAKES_LIST, Arguments, Job
-from mergewise_torch.buckets.probe import Readiness
+from mergewise_torch.buckets.readiness import Readiness
+from mergewise_torch.buckets.subject import SIGNATURE, TAKES_LIST, Subject
 
 Profile = dict[str, Any]
 
@@ -24,13 +24,6 @@ MIB = 1 << 20
 DTYPES = {torch.float32: "fp32", torch.float16: "fp16", torch.bfloat16: "bf16"}
 # Before the default became None, the first bucket had 1 MiB whatever the user's cap was.
 ALWAYS_SMALL_FIRST = SIGNATURE["bucket_cap_mb"].default is not None
-
-
-@dataclass(frozen=True)
-class Buckets:
-    caps: Arguments  # for DDP; empty for what the user has today
-    sizes: list[int]  # bytes of each bucket that is to come of them
-    predicted_ns: float
 
 
 def find_program() -> str:
@@ -48,7 +41,7 @@ def find_program() -> str:
                       "install it with `pip install CLONE`, or name it in MERGEWISE_PROGRAM")
 
 
-def profile_of(job: Job, readiness: Readiness, costs: dict[str, Points], ranks: int) -> Profile:
+def profile_of(job: Subject, readiness: Readiness, costs: dict[str, Points], ranks: int) -> Profile:
     registered = {name: place for place, name in enumerate(job.parameters)}
     latest = forward = min((time for time in readiness.ready.values() if time > 0), default=0.0)
     # With unused parameters the planner sorts by `registered`, and needs each tensor's own time for that.
@@ -73,7 +66,7 @@ def profile_of(job: Job, readiness: Readiness, costs: dict[str, Points], ranks: 
         "unpack": {"model": "linear", "a_ns": 0, "b_ns_per_byte": max(readiness.end - latest, 0.0) / total}}
 
 
-def candidates(program: str, job: Job, profile: Profile) -> list[Buckets]:
+def candidates(program: str, job: Subject, profile: Profile) -> list[Buckets]:
     """What the user has today, and then other buckets, the most promising first. No two are the same."""
     with tempfile.TemporaryDirectory() as folder:
         planner = _Planner(program, Path(folder) / "profile.json", job.finds_unused)

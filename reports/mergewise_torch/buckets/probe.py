@@ -1,10 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """When each gradient is ready: measured in real steps of a DDP that sends nothing."""
 
-import contextlib
-import statistics
-from collections.abc import Iterator
-from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
@@ -13,20 +9,12 @@ import torch
 from mergewise_torch.buckets.errors import BucketError
 from mergewise_torch.buckets.job import Job
 from mergewise_torch.buckets.ranks import Ranks
-from mergewise_torch.hooks import after_gradient
+from mergewise_torch.buckets.readiness import Readiness, gradient_stamps, readiness_of, ready_order, ready_times
 
 LEAST_STEPS = 3
 MOST_STEPS = 25
 NOTHING_REDUCED = ("find_buckets: nothing was reduced in a step on rank {}, since {}; expected step(m) to call the m "
                    "that it is given, and then backward(), the last time outside no_sync()")
-
-
-@dataclass(frozen=True)
-class Readiness:
-    """Nanoseconds from the start of a step, on the rank that is last."""
-
-    ready: dict[str, float]  # in the first rank's ready order; without sparse gradients, which DDP sends alone
-    end: float
 
 
 def probe(job: Job, ranks: Ranks, seconds: float) -> Readiness:
@@ -45,17 +33,15 @@ def probe(job: Job, ranks: Ranks, seconds: float) -> Readiness:
         return future
 
     steps: list[list[float]] = []
-    with job.ddp(job.arguments) as ddp, _stamps(job) as stamps:
+    with job.ddp(job.arguments) as ddp, gradient_stamps(job) as stamps:
         ddp.register_comm_hook(None, send_nothing)
         _timed_step(job, ddp, stamps, names)
         _check_reduced(ranks, bool(reduced))
-        # DDP keeps the order that the first rank saw in its first step. What was not used there comes last.
-        order = ranks.first(lambda: [name for name in {**stamps, **job.parameters} if name not in sparse])
+        order = ranks.first(lambda: ready_order(job, stamps, sparse))
         # The next step still rebuilds the buckets, with a static graph the one after it. The median drops them.
         while len(steps) < LEAST_STEPS or (len(steps) < MOST_STEPS and sum(s[-1] for s in steps) < seconds * 1e9):
             steps.append(ranks.largest(_timed_step(job, ddp, stamps, order)))
-    medians = [statistics.median(times) for times in zip(*steps, strict=True)]
-    return Readiness(dict(zip(order, medians[:-1], strict=True)), medians[-1])
+    return readiness_of(order, steps)
 
 
 def _rehearse(job: Job, ranks: Ranks) -> set[str]:
@@ -78,7 +64,7 @@ def _rehearse(job: Job, ranks: Ranks) -> set[str]:
                 [name for name, p in job.parameters.items() if p.grad is not None and p.grad.is_sparse])
 
     plain = {**job.arguments, "find_unused_parameters": False, "static_graph": False}
-    with job.ddp(plain) as ddp, _stamps(job) as stamps:
+    with job.ddp(plain) as ddp, gradient_stamps(job) as stamps:
         found = ranks.each(partial(rehearse, ddp))
     for rank, (unused, _) in enumerate(found):
         if unused and not job.finds_unused and not job.static:
@@ -94,25 +80,7 @@ def _check_reduced(ranks: Ranks, here: bool) -> None:
             raise BucketError(NOTHING_REDUCED.format(rank, "no backward pass reached DDP's buckets"))
 
 
-@contextlib.contextmanager
-def _stamps(job: Job) -> Iterator[dict[str, object]]:
-    """The clock's stamp of each gradient in the last backward pass that made it, in the order of these stamps."""
-    stamps: dict[str, object] = {}
-
-    def note(name: str) -> None:
-        stamps.pop(name, None)
-        stamps[name] = job.clock.stamp()
-
-    hooks = [after_gradient(parameter, partial(note, name)) for name, parameter in job.parameters.items()]
-    try:
-        yield stamps
-    finally:
-        for hook in hooks:
-            hook.remove()
-
-
 def _timed_step(job: Job, ddp: Any, stamps: dict[str, object], names: list[str]) -> list[float]:
-    """When these gradients were ready, and then when the step ended. One that is unused is ready from the start."""
     job.clear_gradients()
     stamps.clear()
     job.clock.settle()
@@ -120,4 +88,4 @@ def _timed_step(job: Job, ddp: Any, stamps: dict[str, object], names: list[str])
     job.step(ddp)
     end = job.clock.stamp()
     job.clock.settle()
-    return [float(job.clock.between(start, stamp)) for stamp in (*(stamps.get(name, start) for name in names), end)]
+    return ready_times(job, stamps, names, start, end)

@@ -6,13 +6,13 @@ import math
 import random
 import statistics
 import time
-from dataclasses import dataclass, field
 from typing import Any
 
+from mergewise_torch.buckets.contender import Buckets, Contender
 from mergewise_torch.buckets.gain import LEAST_ROUNDS, gain_of
 from mergewise_torch.buckets.job import Job
-from mergewise_torch.buckets.planner import Buckets
 from mergewise_torch.buckets.ranks import Ranks
+from mergewise_torch.internals import built_buckets
 
 # Each holds a copy of the gradients while it is tried. Two are as much as Adam's state, which is made later.
 MOST_RIVALS = 2
@@ -23,13 +23,6 @@ LEAST_STEPS = 15  # With the five that are made before the trial, they are 20.
 # The trial ends before its time once the deciding interval is this narrow, after so many rounds.
 NARROW = 0.005
 ROUNDS_FOR_NARROW = 10
-
-
-@dataclass
-class Contender:
-    buckets: Buckets
-    step_ns: list[float] = field(default_factory=list)  # the mean of each round's block, on the slowest rank
-    built: list[int] = field(default_factory=list)  # the bytes of DDP's buckets, by its own logging data
 
 
 def trial(job: Job, ranks: Ranks, candidates: list[Buckets], end: float) -> list[Contender]:
@@ -68,11 +61,6 @@ def trial(job: Job, ranks: Ranks, candidates: list[Buckets], end: float) -> list
             enough = rounds >= LEAST_ROUNDS and len(turns) * (warm_up + rounds * block) >= LEAST_STEPS
             if enough and (overdue or _is_settled(contenders)):
                 return contenders
-
-
-def built_buckets(ddp: Any) -> list[int]:
-    logged = ddp._get_ddp_logging_data()
-    return [int(size) for size in str(logged.get("rebuilt_bucket_sizes") or logged["bucket_sizes"]).split(",")]
 
 
 def _is_settled(contenders: list[Contender]) -> bool:

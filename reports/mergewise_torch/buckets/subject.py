@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What find_buckets() and tune() search buckets for: the gradients of a model, and the arguments of its DDP."""
+
+import inspect
+from typing import Any
+
+import torch
+from mergewise_export.passes import CudaClock, HostClock
+from torch.nn.parallel import DistributedDataParallel
+
+from mergewise_torch.buckets.contender import Arguments
+
+SIGNATURE = inspect.signature(DistributedDataParallel.__init__).parameters
+TAKES_LIST = "bucket_cap_mb_list" in SIGNATURE
+CAPS = ("bucket_cap_mb", "bucket_cap_mb_list")
+
+
+class Subject:
+    """It only reads the model, and refuses nothing: each search has its own way to say no."""
+
+    compiled = False
+
+    def __init__(self, module: Any, arguments: Arguments) -> None:
+        self.module = module
+        self.arguments = arguments
+        ignored = getattr(module, "_ddp_params_and_buffers_to_ignore", ())
+        # These are in the order of registration, and a shared one is there once.
+        self.parameters: dict[str, Any] = {
+            name: parameter for name, parameter in module.named_parameters()
+            if parameter.requires_grad and name not in ignored}
+        self.devices = list(dict.fromkeys(parameter.device for parameter in self.parameters.values()))
+        self.gpus = [device for device in self.devices if device.type == "cuda"]
+        self.clock: Any = CudaClock(torch) if self.gpus else HostClock()
+        self.static = bool(arguments.get("static_graph"))
+        # With a static graph DDP learns the ready order all the same.
+        self.finds_unused = bool(arguments.get("find_unused_parameters")) and not self.static
+        self.own_caps = any(arguments.get(name) is not None for name in CAPS)
