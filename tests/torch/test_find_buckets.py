@@ -17,9 +17,9 @@ MODELS = ["resnet18", "gpt", "odd"]
 KINDS = ["accumulation", "static_graph", "fp16", "bf16", "mixed", "sparse", "given_ddp", "compiled"]
 LAUNCHES = {
     2: (NEW_TORCH_PYTHON, 2, [*MODELS, *KINDS, "left_alone", "two_rivals", "remembered", "random_plans", "refusals",
-                              "fails_later"]),
+                              "given_static_ddp", "fails_later"]),
     4: (NEW_TORCH_PYTHON, 4, [*MODELS, "fails_later"]),
-    "older": (TORCH_PYTHON, 2, ["gpt", "left_alone", "refusals", "fails_later"]),
+    "older": (TORCH_PYTHON, 2, ["gpt", "left_alone", "refusals", "given_static_ddp", "fails_later"]),
 }
 
 
@@ -102,6 +102,13 @@ def test_the_arguments_come_back(of):
 
 def test_a_given_ddp_hands_on_its_arguments_and_still_trains(of):
     assert all(outcome["found"]["find_unused_parameters"] and outcome["trains"] for outcome in of(2, "given_ddp"))
+
+
+@pytest.mark.parametrize("launch", [2, "older"])
+def test_a_ddp_with_a_static_graph_is_refused_before_its_first_step_and_goes_on_averaging(of, launch):
+    for outcome in of(launch, "given_static_ddp"):
+        assert all("static_graph=True) that has made no step" in told for told in outcome["told"])
+        assert outcome["steps"] >= 20 and outcome["averages"] == 6 * [True]
 
 
 def test_each_block_of_a_compiled_ddp_has_a_graph_of_its_own(of):

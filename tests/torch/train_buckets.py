@@ -135,6 +135,23 @@ def given_ddp():
     return {**outcome, "trains": model.last.weight.grad is not None}
 
 
+def given_static_ddp():
+    model, step = build(layers)
+    ddp = DistributedDataParallel(model, static_graph=True)
+
+    def averages():
+        ddp.zero_grad()
+        ddp(torch.full((64,), RANK + 1.0)).sum().backward()
+        gradients = [None] * SIZE
+        dist.all_gather_object(gradients, model[0].weight.grad.tolist())
+        return gradients[0] == gradients[1]
+
+    outcome = {"told": [refusal(ddp, step), refusal(model, step)], "averages": [averages() for _ in range(3)]}
+    outcome["steps"] = search(ddp, step, bucket_cap_mb=EACH_ALONE)["steps"]
+    outcome["averages"] += [averages() for _ in range(3)]
+    return outcome
+
+
 def compiled():
     model, step = Chain([3000, 10, 500], 3 * [torch.float32], [0, 1, 2]), build(layers)[1]
     graphs = []
@@ -260,8 +277,9 @@ SCENARIOS = {
     "odd": partial(whole, Odd, find_unused_parameters=True, bucket_cap_mb=EACH_ALONE),
     "fp16": partial(typed, torch.float16), "bf16": partial(typed, torch.bfloat16),
     "mixed": partial(typed, torch.bfloat16, torch.float32),
-    **{action.__name__: action for action in (accumulation, static_graph, sparse, given_ddp, compiled, left_alone,
-                                              two_rivals, remembered, random_plans, refusals, fails_later)}}
+    **{action.__name__: action for action in (accumulation, static_graph, sparse, given_ddp, given_static_ddp,
+                                              compiled, left_alone, two_rivals, remembered, random_plans, refusals,
+                                              fails_later)}}
 
 
 def main():

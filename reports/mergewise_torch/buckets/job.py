@@ -29,6 +29,7 @@ class Job(Subject):
         self._step = step
         self._synchronized = False
         _check(module, step, arguments)
+        _check_static_graphs(module)
         super().__init__(module, arguments)
         if not self.parameters:
             raise BucketError("find_buckets: no parameter of the model requires a gradient, so nothing is reduced")
@@ -107,3 +108,19 @@ def _check(module: Any, step: object, arguments: Arguments) -> None:
         if name in LASTING and value is not None:
             raise BucketError(f"find_buckets: '{name}' would change the model for good: give it to "
                               "DistributedDataParallel alone")
+
+
+def _check_static_graphs(module: Any) -> None:
+    """Until its own first step, a DDP with a static graph counts every backward pass through its parameters. It would
+    wait for that many in each later step, and so never reduce again. It need not be the DDP that was passed in."""
+    gc.collect()
+    ours = {id(parameter) for parameter in module.parameters()}
+    for other in gc.get_objects():
+        # isinstance() would ask lazy proxies for their class, which makes some of them import or warn.
+        if not issubclass(type(other), DistributedDataParallel) or getattr(other, "reducer", None) is None:
+            continue
+        stepped = getattr(other, "_static_graph_delay_allreduce_enqueued", getattr(other, "num_iterations", 0))
+        if other.static_graph and not stepped and any(id(parameter) in ours for parameter in other.parameters()):
+            raise BucketError("find_buckets: the model is inside a DistributedDataParallel(static_graph=True) that has "
+                              "made no step, and that would stop averaging gradients: call find_buckets(model, step, "
+                              "static_graph=True) before you make it, or after its first step")
