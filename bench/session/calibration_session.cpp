@@ -249,8 +249,12 @@ GroupCalibrator CalibrationSession::calibrator() {
   const auto show = [this](const std::string& where, const std::string& detail) {
     progress_.show(where, detail, left());
   };
-  return {group_, control_, backend_, request_.seed,
-          ThoroughCalibration{request_.variants, load_.get(), show}};
+  return {group_,
+          control_,
+          backend_,
+          request_.seed,
+          ThoroughCalibration{request_.variants, load_.get(), show},
+          stop_requested};
 }
 
 void CalibrationSession::note_left_out(const std::string& what, const MeasuredCosts& measured) {

@@ -2,7 +2,6 @@
 #include "bench/session/group_calibrator.hpp"
 
 #include "bench/prepare/compressor_choice.hpp"
-#include "bench/session/stop_signals.hpp"
 
 #include <fmt/format.h>
 
@@ -51,13 +50,15 @@ CalibrationSettings thorough_settings(const ThoroughCalibration& thorough, const
 }  // namespace
 
 GroupCalibrator::GroupCalibrator(RankGroup& group, ControlPlane& control, Backend& backend,
-                                 std::uint64_t seed, Setting setting)
+                                 std::uint64_t seed, Setting setting,
+                                 std::function<bool()> stop_requested)
     : group_(group),
       control_(control),
       backend_(backend),
       device_(group.communicator() != nullptr ? &backend.device() : nullptr),
       seed_(seed),
-      setting_(std::move(setting)) {}
+      setting_(std::move(setting)),
+      stop_requested_(std::move(stop_requested)) {}
 
 MeasuredCosts GroupCalibrator::measure(Collective collective, Bytes largest, Nanoseconds time_ns) {
   MeasuredCosts measured =
@@ -92,7 +93,7 @@ CalibrationSettings GroupCalibrator::settings(const std::string& what, Bytes lar
                                    ? thorough_settings(*thorough, what, largest, time_ns, seed_)
                                    : quick_settings(largest, time_ns);
   chosen.dtype = group_.grad_dtype;
-  chosen.stop_requested = stop_requested;
+  chosen.stop_requested = stop_requested_;
   return chosen;
 }
 

@@ -33,9 +33,10 @@ class GroupCalibrator {
  public:
   using Setting = std::variant<QuickCalibration, ThoroughCalibration>;
 
-  /// The group is connected. All references outlive this object.
+  /// The group is connected. All references outlive this object. `stop_requested` says whether this
+  /// rank got a stop signal.
   GroupCalibrator(RankGroup& group, ControlPlane& control, Backend& backend, std::uint64_t seed,
-                  Setting setting);
+                  Setting setting, std::function<bool()> stop_requested);
 
   /// Keeps the costs in the group. For an all-gather, `largest` is what one rank contributes.
   [[nodiscard]] MeasuredCosts measure(Collective collective, Bytes largest, Nanoseconds time_ns);
@@ -54,6 +55,7 @@ class GroupCalibrator {
   Device* device_;  // null on ranks outside the group
   std::uint64_t seed_;
   Setting setting_;
+  std::function<bool()> stop_requested_;
 };
 
 }  // namespace mergewise

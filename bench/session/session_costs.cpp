@@ -123,7 +123,7 @@ bool Session::calibrate_compressors(RankGroup& group, Bytes largest, std::size_t
 }
 
 GroupCalibrator Session::calibrator(RankGroup& group) const {
-  return {group, control_, backend_, config_.seed, QuickCalibration{}};
+  return {group, control_, backend_, config_.seed, QuickCalibration{}, stop_requested};
 }
 
 // The budget is shared by all groups of ranks, and by the parts that each of them calibrates.
