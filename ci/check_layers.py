@@ -42,9 +42,13 @@ ALLOWED = {
     "bench/launch": [*PLANNING, "bench/control", "bench/prepare", "bench/result"],
     "bench/backend": ["bench/core", "bench/config", "workloads", *REPLAYING, "bench/prepare", "bench/result"],
     "bench/check": ["bench/core", "bench/stats", *REPLAYING, "bench/result", "bench/backend"],
+    "bench/calibration": [
+        "bench/core", "bench/stats", "bench/cost", "bench/plan", *REPLAYING, "bench/prepare", "bench/result",
+        "bench/backend", "bench/check",
+    ],
     "bench/session": [
         *PLANNING, *REPLAYING, "bench/stats", "bench/ranges", "bench/prepare", "bench/result", "bench/backend",
-        "bench/check",
+        "bench/check", "bench/calibration",
     ],
     "bench/app": "*",
     "bench/micro": "*",

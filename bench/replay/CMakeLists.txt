@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(replay
   SOURCES
-    account.cpp calibrate.cpp calibrate_compressor.cpp calibrator.cpp compressed_reference.cpp compute_load.cpp contest.cpp
+    account.cpp compressed_reference.cpp contest.cpp
     device_floats.cpp gradients.cpp group_compressor.cpp half_gradients.cpp local_collective.cpp lockstep.cpp race.cpp
     replayable.cpp replayer.cpp replayer_blocks.cpp span_recorder.cpp spans.cpp verify.cpp
   DEPENDS mergewise::plan mergewise::stats mergewise::ranges mergewise::collective mergewise::kernels

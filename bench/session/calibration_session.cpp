@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/calibration_session.hpp"
 
+#include "bench/calibration/calibration_facts.hpp"
+#include "bench/calibration/group_calibrator.hpp"
+#include "bench/calibration/rank_group.hpp"
 #include "bench/control/placement.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
@@ -9,11 +12,8 @@
 #include "bench/result/result_folder.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/result/utc_now.hpp"
-#include "bench/session/calibration_facts.hpp"
 #include "bench/session/ending.hpp"
-#include "bench/session/group_calibrator.hpp"
 #include "bench/session/progress.hpp"
-#include "bench/session/rank_group.hpp"
 #include "bench/session/stop_signals.hpp"
 #include "bench/session/workload_compute.hpp"
 #include "kernels/compute/load_work.hpp"

@@ -3,13 +3,13 @@
 // budget.
 #pragma once
 
+#include "bench/calibration/calibrate.hpp"
+#include "bench/calibration/calibration_record.hpp"
 #include "bench/collective/emulated_link.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/control/rank.hpp"
 #include "bench/core/error.hpp"
 #include "bench/cost/wire.hpp"
-#include "bench/replay/calibrate.hpp"
-#include "bench/session/calibration_record.hpp"
 #include "workloads/workload.hpp"
 
 #include <cstdint>

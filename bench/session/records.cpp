@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/records.hpp"
 
+#include "bench/calibration/calibration_facts.hpp"
 #include "bench/check/arrivals.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/result/untimed.hpp"
-#include "bench/session/calibration_facts.hpp"
 #include "bench/stats/summary.hpp"
 #include "bench/strategies/registry.hpp"
 #include "kernels/compress/host_compressor.hpp"

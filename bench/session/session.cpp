@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/session.hpp"
 
+#include "bench/calibration/calibrate.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/workload_profile.hpp"
-#include "bench/replay/calibrate.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/result/untimed.hpp"

@@ -4,13 +4,13 @@
 #pragma once
 
 #include "bench/backend/backend.hpp"
+#include "bench/calibration/group_calibrator.hpp"
+#include "bench/calibration/rank_group.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/control/placement.hpp"
 #include "bench/prepare/load_workloads.hpp"
 #include "bench/session/case_set.hpp"
-#include "bench/session/group_calibrator.hpp"
 #include "bench/session/progress.hpp"
-#include "bench/session/rank_group.hpp"
 #include "bench/session/result_book.hpp"
 #include "bench/session/sweep.hpp"
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a session measures before it plans: collectives, compressors and copies.
+#include "bench/calibration/calibrate.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
-#include "bench/replay/calibrate.hpp"
 #include "bench/session/session.hpp"
 #include "bench/session/stop_signals.hpp"
 

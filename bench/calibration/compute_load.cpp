@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/replay/compute_load.hpp"
+#include "bench/calibration/compute_load.hpp"
 
 #include <utility>
 

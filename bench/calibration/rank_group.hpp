@@ -3,9 +3,9 @@
 #pragma once
 
 #include "bench/backend/backend.hpp"
+#include "bench/calibration/calibrate.hpp"
 #include "bench/check/link_survey.hpp"
 #include "bench/cost/cluster.hpp"
-#include "bench/replay/calibrate.hpp"
 #include "bench/result/result.hpp"
 
 #include <map>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/session/calibration_facts.hpp"
+#include "bench/calibration/calibration_facts.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

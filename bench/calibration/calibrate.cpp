@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // What is measured; calibrator.cpp is how.
-#include "bench/replay/calibrate.hpp"
+#include "bench/calibration/calibrate.hpp"
 
+#include "bench/calibration/calibrator.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
-#include "bench/replay/calibrator.hpp"
 #include "bench/replay/exchange.hpp"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/session/rank_group.hpp"
+#include "bench/calibration/rank_group.hpp"
 
-#include "bench/session/calibration_facts.hpp"
+#include "bench/calibration/calibration_facts.hpp"
 
 #include <fmt/format.h>
 

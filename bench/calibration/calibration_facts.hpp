@@ -2,9 +2,9 @@
 // What measured points say: the cost that goes into a profile, and what to beware of.
 #pragma once
 
+#include "bench/calibration/calibrate.hpp"
 #include "bench/cost/cost_model.hpp"
 #include "bench/cost/wire.hpp"
-#include "bench/replay/calibrate.hpp"
 #include "bench/result/result.hpp"
 
 #include <optional>

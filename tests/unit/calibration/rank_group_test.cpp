@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/session/rank_group.hpp"
+#include "bench/calibration/rank_group.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/session/calibration_record.hpp"
+#include "bench/calibration/calibration_record.hpp"
 
-#include "bench/session/calibration_facts.hpp"
+#include "bench/calibration/calibration_facts.hpp"
 #include "bench/session/calibration_session.hpp"
 
 #include <gmock/gmock.h>

@@ -3,8 +3,8 @@
 // this folder.
 #pragma once
 
-#include "bench/replay/calibrate.hpp"
-#include "bench/replay/compute_load.hpp"
+#include "bench/calibration/calibrate.hpp"
+#include "bench/calibration/compute_load.hpp"
 
 #include <cstddef>
 #include <functional>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/calibration/calibrate.hpp"
+#include "bench/calibration/calibrator.hpp"
 #include "bench/core/error.hpp"
-#include "bench/replay/calibrate.hpp"
-#include "bench/replay/calibrator.hpp"
 #include "bench/replay/device_floats.hpp"
 #include "bench/replay/gradients.hpp"
 #include "bench/replay/local_collective.hpp"

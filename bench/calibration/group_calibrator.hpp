@@ -4,8 +4,8 @@
 #pragma once
 
 #include "bench/backend/backend.hpp"
-#include "bench/replay/calibrate.hpp"
-#include "bench/session/rank_group.hpp"
+#include "bench/calibration/calibrate.hpp"
+#include "bench/calibration/rank_group.hpp"
 
 #include <cstdint>
 #include <functional>

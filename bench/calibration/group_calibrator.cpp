@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/session/group_calibrator.hpp"
+#include "bench/calibration/group_calibrator.hpp"
 
 #include "bench/prepare/compressor_choice.hpp"
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/session/calibration_record.hpp"
+#include "bench/calibration/calibration_record.hpp"
 
+#include "bench/calibration/calibration_facts.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/json_values.hpp"
-#include "bench/session/calibration_facts.hpp"
 
 #include <fmt/format.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/replay/calibrator.hpp"
+#include "bench/calibration/calibrator.hpp"
 
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"

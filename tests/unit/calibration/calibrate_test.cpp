@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/replay/calibrate.hpp"
+#include "bench/calibration/calibrate.hpp"
 
 #include "bench/core/error.hpp"
 #include "tests/unit/replay/fakes.hpp"
