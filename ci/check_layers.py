@@ -19,6 +19,7 @@ ALLOWED = {
     "bench/stats": ["bench/core"],
     "bench/config": ["bench/core"],
     "workloads": ["bench/core", "bench/config"],
+    "bench/traces": ["bench/core", "workloads"],
     "bench/cost": ["bench/core", "bench/config"],
     "bench/plan": ["bench/core", "bench/config", "bench/cost"],
     "bench/strategies": ["bench/core", "bench/config", "bench/cost", "bench/plan"],

@@ -16,8 +16,8 @@ add_subdirectory(ptx)
 if(TARGET mergewise_nvtx)
   add_subdirectory(nvtx)
 endif()
-foreach(folder core stats config workloads cost plan strategies device ranges control collective kernels replay result
-               prepare simulation papers frameworks launch backend check calibration session app simt ptx)
+foreach(folder core stats config workloads traces cost plan strategies device ranges control collective kernels replay
+               result prepare simulation papers frameworks launch backend check calibration session app simt ptx)
   add_subdirectory(unit/${folder})
 endforeach()
 if(TARGET mergewise::device_activity)

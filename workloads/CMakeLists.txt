@@ -17,22 +17,10 @@ mergewise_library(workloads
     resnet.cpp
     roofline.cpp
     timings.cpp
-    torch_trace.cpp
-    torch_trace_collector.cpp
-    torch_trace_events.cpp
-    torch_trace_file.cpp
-    torch_trace_inputs.cpp
-    torch_trace_mending.cpp
-    torch_trace_names.cpp
-    torch_trace_notes.cpp
-    torch_trace_origins.cpp
-    torch_trace_passes.cpp
-    torch_trace_processes.cpp
-    torch_trace_steps.cpp
     user_model.cpp
     user_model_layers.cpp
     user_model_yaml.cpp
     vgg.cpp
     workload.cpp
   DEPENDS mergewise::config
-  PRIVATE fmt::fmt nlohmann_json::nlohmann_json ZLIB::ZLIB)
+  PRIVATE fmt::fmt nlohmann_json::nlohmann_json)

@@ -27,6 +27,7 @@ mergewise_library(app
     simulate_command.cpp
     tracking_commands.cpp
   DEPENDS mergewise::frameworks mergewise::launch mergewise::papers mergewise::session mergewise::simulation
+          mergewise::traces
   PRIVATE fmt::fmt CLI11::CLI11)
 mergewise_untimed(mergewise_app)
 
@@ -42,7 +43,7 @@ foreach(program mergewise mergewise_installed)
   target_link_libraries(${program} PRIVATE mergewise::app)
   # Of a template that several libraries use, the linker keeps the first copy: that must be an optimized one.
   foreach(library kernels strategies plan cost stats collective replay device control result workloads config simulation
-                  calibration)
+                  calibration traces)
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
   endforeach()
 

@@ -3,8 +3,8 @@
 #include "bench/app/commands.hpp"
 #include "bench/result/output.hpp"
 #include "bench/result/result.hpp"
+#include "bench/traces/torch_trace.hpp"
 #include "workloads/timings.hpp"
-#include "workloads/torch_trace.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>

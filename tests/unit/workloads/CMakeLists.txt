@@ -8,10 +8,6 @@ mergewise_test(unit_workloads
     ready_times_test.cpp
     roofline_table_test.cpp
     timings_test.cpp
-    torch_trace_faults_test.cpp
-    torch_trace_names_test.cpp
-    torch_trace_test.cpp
-    torch_trace_trainings_test.cpp
     user_model_layers_test.cpp
     user_model_test.cpp
     workload_test.cpp

@@ -2,7 +2,7 @@
 // Private to workloads: makes JSON of what PyTorch's profiler writes in its place.
 #pragma once
 
-#include "workloads/torch_trace_file.hpp"
+#include "bench/traces/torch_trace_file.hpp"
 
 #include <cstddef>
 #include <string>

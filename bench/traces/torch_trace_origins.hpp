@@ -2,7 +2,7 @@
 // Private to workloads: which functions, operations and modules a trace's gradients come from.
 #pragma once
 
-#include "workloads/torch_trace_passes.hpp"
+#include "bench/traces/torch_trace_passes.hpp"
 
 #include <string_view>
 #include <vector>

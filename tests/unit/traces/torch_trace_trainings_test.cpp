@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Traces of trainings that are more than one forward and one backward pass of one process.
 #include "bench/core/error.hpp"
+#include "bench/traces/torch_trace.hpp"
 #include "tests/temporary_folder.hpp"
-#include "tests/unit/workloads/trace_writer.hpp"
-#include "workloads/torch_trace.hpp"
+#include "tests/unit/traces/trace_writer.hpp"
 
 #include <gmock/gmock.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "workloads/torch_trace_file.hpp"
+#include "bench/traces/torch_trace_file.hpp"
 
 #include "bench/core/error.hpp"
 

@@ -2,7 +2,7 @@
 // Private to workloads: what the backward passes of a trace's steps are to each other.
 #pragma once
 
-#include "workloads/torch_trace_passes.hpp"
+#include "bench/traces/torch_trace_passes.hpp"
 
 #include <string>
 #include <vector>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "workloads/torch_trace_notes.hpp"
+#include "bench/traces/torch_trace_notes.hpp"
 
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
-#include "workloads/torch_trace_origins.hpp"
+#include "bench/traces/torch_trace_origins.hpp"
 
 #include <fmt/format.h>
 

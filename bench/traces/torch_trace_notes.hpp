@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/core/dtype.hpp"
-#include "workloads/torch_trace_passes.hpp"
+#include "bench/traces/torch_trace_passes.hpp"
 
 #include <string>
 #include <vector>

@@ -2,7 +2,7 @@
 // Private to workloads: one rank out of a trace in which several were joined.
 #pragma once
 
-#include "workloads/torch_trace_events.hpp"
+#include "bench/traces/torch_trace_events.hpp"
 
 #include <string>
 #include <vector>

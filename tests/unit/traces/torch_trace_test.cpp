@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Importing traces of PyTorch's profiler: times, iterations and batch. torch_trace_faults_test.cpp
 // has what is refused, torch_trace_names_test.cpp names.
-#include "workloads/torch_trace.hpp"
+#include "bench/traces/torch_trace.hpp"
 
 #include "tests/temporary_folder.hpp"
-#include "tests/unit/workloads/trace_writer.hpp"
+#include "tests/unit/traces/trace_writer.hpp"
 
 #include <gmock/gmock.h>
 

@@ -3,7 +3,7 @@
 // ready. torch_trace.hpp defines the terms.
 #pragma once
 
-#include "workloads/torch_trace_events.hpp"
+#include "bench/traces/torch_trace_events.hpp"
 
 #include <optional>
 #include <string>

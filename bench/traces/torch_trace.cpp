@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "workloads/torch_trace.hpp"
+#include "bench/traces/torch_trace.hpp"
 
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
-#include "workloads/torch_trace_inputs.hpp"
-#include "workloads/torch_trace_names.hpp"
-#include "workloads/torch_trace_notes.hpp"
-#include "workloads/torch_trace_passes.hpp"
-#include "workloads/torch_trace_processes.hpp"
-#include "workloads/torch_trace_steps.hpp"
+#include "bench/traces/torch_trace_inputs.hpp"
+#include "bench/traces/torch_trace_names.hpp"
+#include "bench/traces/torch_trace_notes.hpp"
+#include "bench/traces/torch_trace_passes.hpp"
+#include "bench/traces/torch_trace_processes.hpp"
+#include "bench/traces/torch_trace_steps.hpp"
 
 #include <fmt/format.h>
 

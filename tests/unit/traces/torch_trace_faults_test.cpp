@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Traces that cannot be imported: each message says what is missing and how to record it.
 #include "bench/core/error.hpp"
+#include "bench/traces/torch_trace.hpp"
 #include "tests/temporary_folder.hpp"
-#include "tests/unit/workloads/trace_writer.hpp"
-#include "workloads/torch_trace.hpp"
+#include "tests/unit/traces/trace_writer.hpp"
 
 #include <gmock/gmock.h>
 

@@ -2,7 +2,7 @@
 // Private to workloads: keeps what an import needs of a trace's events.
 #pragma once
 
-#include "workloads/torch_trace_events.hpp"
+#include "bench/traces/torch_trace_events.hpp"
 
 #include <cstdint>
 #include <optional>

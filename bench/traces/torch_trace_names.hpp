@@ -2,7 +2,7 @@
 // Private to workloads: names for the parameters of a trace, which has none.
 #pragma once
 
-#include "workloads/torch_trace_passes.hpp"
+#include "bench/traces/torch_trace_passes.hpp"
 
 #include <string>
 #include <vector>

@@ -2,7 +2,7 @@
 // Private to workloads: what goes into a traced network, as against its parameters.
 #pragma once
 
-#include "workloads/torch_trace_passes.hpp"
+#include "bench/traces/torch_trace_passes.hpp"
 
 #include <cstdint>
 #include <string>

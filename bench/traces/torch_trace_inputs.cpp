@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "workloads/torch_trace_inputs.hpp"
+#include "bench/traces/torch_trace_inputs.hpp"
 
 #include "bench/core/error.hpp"
-#include "workloads/torch_trace_origins.hpp"
+#include "bench/traces/torch_trace_origins.hpp"
 
 #include <fmt/format.h>
 

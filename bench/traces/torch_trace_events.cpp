@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // A stream reader: keeps a few numbers of the events that matter and forgets the rest, since traces
 // have hundreds of megabytes.
-#include "workloads/torch_trace_events.hpp"
+#include "bench/traces/torch_trace_events.hpp"
 
 #include "bench/core/error.hpp"
-#include "workloads/torch_trace_collector.hpp"
-#include "workloads/torch_trace_file.hpp"
-#include "workloads/torch_trace_mending.hpp"
+#include "bench/traces/torch_trace_collector.hpp"
+#include "bench/traces/torch_trace_file.hpp"
+#include "bench/traces/torch_trace_mending.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "workloads/torch_trace_names.hpp"
+#include "bench/traces/torch_trace_names.hpp"
 
-#include "workloads/torch_trace_origins.hpp"
+#include "bench/traces/torch_trace_origins.hpp"
 
 #include <cctype>
 #include <map>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Names for the parameters of a trace.
+#include "bench/traces/torch_trace.hpp"
 #include "tests/temporary_folder.hpp"
-#include "tests/unit/workloads/trace_writer.hpp"
-#include "workloads/torch_trace.hpp"
+#include "tests/unit/traces/trace_writer.hpp"
 
 #include <gmock/gmock.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "workloads/torch_trace_origins.hpp"
+#include "bench/traces/torch_trace_origins.hpp"
 
 #include <algorithm>
 #include <iterator>

@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+mergewise_library(traces
+  SOURCES
+    torch_trace.cpp
+    torch_trace_collector.cpp
+    torch_trace_events.cpp
+    torch_trace_file.cpp
+    torch_trace_inputs.cpp
+    torch_trace_mending.cpp
+    torch_trace_names.cpp
+    torch_trace_notes.cpp
+    torch_trace_origins.cpp
+    torch_trace_passes.cpp
+    torch_trace_processes.cpp
+    torch_trace_steps.cpp
+  DEPENDS mergewise::workloads
+  PRIVATE fmt::fmt nlohmann_json::nlohmann_json ZLIB::ZLIB)
