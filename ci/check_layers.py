@@ -40,6 +40,7 @@ ALLOWED = {
     "bench/simulation": [*PLANNING, "bench/prepare", "bench/result"],
     "bench/papers": [*PLANNING, "bench/prepare"],
     "bench/frameworks": [*PLANNING, "bench/prepare"],
+    "bench/advice": [*PLANNING, "bench/stats", "bench/prepare", "bench/result", "bench/traces"],
     "bench/launch": [*PLANNING, "bench/control", "bench/prepare", "bench/result"],
     "bench/backend": ["bench/core", "bench/config", "workloads", *REPLAYING, "bench/prepare", "bench/result"],
     "bench/check": ["bench/core", "bench/stats", *REPLAYING, "bench/result", "bench/backend"],

@@ -8,7 +8,6 @@ mergewise_library(app
     compressor_option.cpp
     describe.cpp
     describe_command.cpp
-    explanation.cpp
     import_command.cpp
     launches.cpp
     link_option.cpp
@@ -19,15 +18,13 @@ mergewise_library(app
     plan_document.cpp
     rank_options.cpp
     recommend_command.cpp
-    recommendation.cpp
-    recommendation_text.cpp
     report_option.cpp
     reproduce_command.cpp
     run_command.cpp
     simulate_command.cpp
     tracking_commands.cpp
   DEPENDS mergewise::frameworks mergewise::launch mergewise::papers mergewise::session mergewise::simulation
-          mergewise::traces
+          mergewise::advice mergewise::traces
   PRIVATE fmt::fmt CLI11::CLI11)
 mergewise_untimed(mergewise_app)
 

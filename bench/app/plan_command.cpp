@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise plan`: one strategy's plan for a profile, in the model only.
+#include "bench/advice/explanation.hpp"
 #include "bench/app/commands.hpp"
 #include "bench/app/compressor_option.hpp"
-#include "bench/app/explanation.hpp"
 #include "bench/app/plan_document.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/table.hpp"

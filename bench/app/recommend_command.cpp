@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise recommend`: calibrates here, plans by every strategy in the model, replays the best,
 // and says whether and how to merge.
+#include "bench/advice/recommendation.hpp"
 #include "bench/app/commands.hpp"
 #include "bench/app/link_option.hpp"
 #include "bench/app/model_options.hpp"
 #include "bench/app/plan_document.hpp"
 #include "bench/app/rank_options.hpp"
-#include "bench/app/recommendation.hpp"
 #include "bench/app/report_option.hpp"
 #include "bench/frameworks/export_ddp.hpp"
 #include "bench/launch/launcher.hpp"

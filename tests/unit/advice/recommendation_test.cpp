@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/app/recommendation.hpp"
+#include "bench/advice/recommendation.hpp"
 
 #include "bench/prepare/workload_profile.hpp"
 #include "bench/session/case_set.hpp"

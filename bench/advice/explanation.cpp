@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decisions as text and as JSON.
-#include "bench/app/explanation.hpp"
+#include "bench/advice/explanation.hpp"
 
 #include "bench/core/table.hpp"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A recommendation in words, and as JSON.
-#include "bench/app/recommendation.hpp"
+#include "bench/advice/recommendation.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/planning.hpp"
