@@ -2,8 +2,8 @@
 // Layers as the tests of gemm compute need them.
 #pragma once
 
-#include "workloads/builder.hpp"
 #include "workloads/layer_work.hpp"
+#include "workloads/networks/builder.hpp"
 
 #include <string>
 #include <vector>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The kit that networks are built with.
-#include "workloads/builder.hpp"
+#include "workloads/networks/builder.hpp"
 
 #include "bench/core/error.hpp"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Inception-v4.
-#include "workloads/builder.hpp"
-#include "workloads/families.hpp"
+#include "workloads/networks/builder.hpp"
+#include "workloads/networks/families.hpp"
 
 #include <string>
 

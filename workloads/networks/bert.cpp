@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // BERT with its pre-training heads.
 #include "bench/core/error.hpp"
-#include "workloads/builder.hpp"
-#include "workloads/families.hpp"
+#include "workloads/networks/builder.hpp"
+#include "workloads/networks/families.hpp"
 
 #include <fmt/format.h>
 

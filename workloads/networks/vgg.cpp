@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // VGG-11 to VGG-19.
 #include "bench/core/error.hpp"
-#include "workloads/builder.hpp"
-#include "workloads/families.hpp"
+#include "workloads/networks/builder.hpp"
+#include "workloads/networks/families.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Inception-v3, with and without its auxiliary head.
-#include "workloads/builder.hpp"
-#include "workloads/families.hpp"
+#include "workloads/networks/builder.hpp"
+#include "workloads/networks/families.hpp"
 
 #include <string_view>
 
