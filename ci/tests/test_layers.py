@@ -100,7 +100,7 @@ def test_a_violation_names_file_and_line(tmp_path):
     assert found == ["bench/core/x.cpp:2: includes bench/plan/merge_plan.hpp: bench/core may not use bench/plan"]
 
 
-@pytest.mark.parametrize("folder, most", [("bench/app", 3500), ("bench/session", 4000)])
+@pytest.mark.parametrize("folder, most", [("bench/app", 3500), ("bench/session", 4000), ("workloads", 4000)])
 def test_a_folder_may_grow_to_its_limit_and_no_further(tmp_path, folder, most):
     assert problems(tmp_path, f"{folder}/a.cpp", "\n" * most) == []
     (found,) = problems(tmp_path, f"{folder}/below/b.hpp", "\n")
