@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sections, rankings and derived numbers: pure functions of a result; defined in README.md.
+"""Sections, rankings and derived numbers: pure functions of a result; defined in docs/report.md.
 
 Medians and intervals come from the result file; they are recomputed only to check the file.
 """
