@@ -5,12 +5,16 @@ import importlib
 import os
 import platform
 import sys
+from collections.abc import Mapping
 
+from mergewise_export.containers import keywords, moved, parts_of
 from mergewise_export.errors import PassError, UsageError, describe, told_as
 from mergewise_export.grad_dtype import torch_dtype
 
 # Read by libraries when they are loaded; torch.set_num_threads() does not reach a BLAS with threads of its own.
 _THREAD_VARIABLES = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS")
+# How many containers deep the default loss looks for a tensor. An output may refer to itself.
+_DEEPEST = 4
 
 
 def import_torch(threads=None):
@@ -132,20 +136,12 @@ def user_inputs(torch, text, batch, device):
         inputs = function(batch)
     if isinstance(inputs, torch.Tensor):
         inputs = (inputs,)
+    if isinstance(inputs, Mapping):
+        inputs = keywords(torch, inputs, f"--inputs '{text}'")
     if not isinstance(inputs, (tuple, list, dict)):
         raise UsageError(f"--inputs '{text}' gave {_a(inputs)}, expected a tuple or a dict of the model's inputs")
     with told_as(PassError, f"moving the inputs to {device}"):
-        return _moved(torch, inputs, device)
-
-
-def _moved(torch, value, device):
-    if isinstance(value, torch.Tensor):
-        return value.to(device)
-    if isinstance(value, dict):
-        return {key: _moved(torch, part, device) for key, part in value.items()}
-    if type(value) in (tuple, list):
-        return type(value)(_moved(torch, part, device) for part in value)
-    return value
+        return moved(torch, inputs, device)
 
 
 def call(model, inputs):
@@ -157,7 +153,7 @@ class DefaultLoss:
     any other the cross entropy against random classes.
 
     Classes lie along the last dimension (logits, tokens), or along the second of four or more
-    (images). Tensors deeper inside the output, such as caches, are no part of the loss.
+    (images). Tensors deeper inside the output, such as caches, count only where none lies above them.
     """
 
     def __init__(self, torch):
@@ -165,27 +161,26 @@ class DefaultLoss:
         self._targets = {}  # made in the first pass, so that later ones do not time it
 
     def __call__(self, output):
-        torch = self._torch
-        own = output.get("loss") if isinstance(output, dict) else getattr(output, "loss", None)
-        if isinstance(own, torch.Tensor):
-            return own
-        if isinstance(output, torch.Tensor):
-            parts = [output]
-        elif isinstance(output, dict):
-            parts = list(output.values())
-        else:
-            parts = list(output) if isinstance(output, (tuple, list)) else []
-        terms = [
-            self._term(index, part)
-            for index, part in enumerate(parts)
-            if isinstance(part, torch.Tensor) and part.requires_grad and part.is_floating_point()
-        ]
+        own = output.get("loss") if isinstance(output, Mapping) else getattr(output, "loss", None)
+        if isinstance(own, self._torch.Tensor):
+            return own if own.numel() == 1 else own.mean()
+        terms = [self._term(index, tensor) for index, tensor in enumerate(self._outermost(output))]
         if not terms:
             raise UsageError(
                 f"the model's output is {_a(output)} without a tensor to make a loss of; "
                 "give --loss package.module:function"
             )
         return sum(terms[1:], terms[0])
+
+    def _outermost(self, output):
+        """The tensors with gradients on the first level of the output that has any."""
+        tensor, parts = self._torch.Tensor, [output]
+        for _ in range(_DEEPEST + 1):
+            found = [p for p in parts if isinstance(p, tensor) and p.requires_grad and p.is_floating_point()]
+            if found:
+                return found
+            parts = [inner for part in parts if not isinstance(part, tensor) for inner in parts_of(part)]
+        return []
 
     def _term(self, index, tensor):
         if tensor.dim() == 0:
