@@ -158,46 +158,53 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
 void add_measuring_options(CLI::App& command, CalibrateArguments& arguments) {
   command
       .add_option("--largest", arguments.largest,
-                  "Largest size; of an all-gather, of all that is gathered")
+                  "Largest message size; for an all-gather, the total gathered size")
       ->capture_default_str();
-  command.add_option("--budget", arguments.budget, "Stop in time, e.g. 60s or 10m")
+  command.add_option("--budget", arguments.budget, "Time limit, e.g. 60s or 10m")
       ->capture_default_str();
-  command.add_option("--device", arguments.device, "Where: see `mergewise list devices`")
+  command
+      .add_option("--device", arguments.device,
+                  "Device to measure on, see `mergewise list devices`")
       ->check(CLI::IsMember(device_ids()))
       ->capture_default_str();
   add_link_option(command, arguments.link);
-  command.add_option("--buffers", arguments.buffers, "With copy the profile has costs of copies")
+  command
+      .add_option("--buffers", arguments.buffers,
+                  "With copy, the profile includes the cost of packing buckets")
       ->check(CLI::IsMember({"slice", "copy"}))
       ->capture_default_str();
-  command.add_option("--collectives", arguments.collectives, "Which ones")
+  command.add_option("--collectives", arguments.collectives, "Collectives to measure")
       ->delimiter(',')
       ->capture_default_str();
   command
       .add_option("--variants", arguments.variants,
-                  "Under which conditions; plans use the last of these that was measured")
+                  "Conditions to measure under (beside_compute: overlapped with compute); plans "
+                  "use the last one that was measured")
       ->delimiter(',')
       ->capture_default_str();
   add_compressor_option(command, arguments.compressors,
-                        "Measure compressing and decompressing too; may be repeated, or all");
-  command.add_option("--seed", arguments.seed, "Of the order of sizes, and of draws")
+                        "Also measure this compressor (may be repeated, or all)");
+  command
+      .add_option("--seed", arguments.seed,
+                  "Random seed for the order of message sizes and for sampling")
       ->capture_default_str();
 }
 
 }  // namespace
 
 void add_calibrate_command(CLI::App& app, Action& action) {
-  auto* command = app.add_subcommand(
-      "calibrate",
-      "Measure what collectives, copies, compressors and a network's layers cost on these ranks; "
-      "write a profile");
+  auto* command = app.add_subcommand("calibrate",
+                                     "Measure the cost of collectives, copies, compressors and a "
+                                     "model's layers on these ranks, and write a profile");
   const auto arguments = std::make_shared<CalibrateArguments>();
   add_model_options(*command, arguments->network,
-                    "The network of the profile, see `mergewise list models`",
-                    "Take its layer times (see `mergewise list accelerators`) instead of measuring "
-                    "the network's real work here");
+                    "Built-in model to profile, see `mergewise list models`",
+                    "Use this GPU's modeled layer times instead of timing the model's GEMMs, see "
+                    "`mergewise list accelerators`");
   command
-      ->add_option("-o,--out,--output", arguments->out,
-                   "The profile; the record goes beside it as NAME.calibration.json")
+      ->add_option(
+          "-o,--out,--output", arguments->out,
+          "Profile to write; the measurements are saved next to it as NAME.calibration.json")
       ->capture_default_str();
   add_measuring_options(*command, *arguments);
   add_format_option(*command, arguments->format);

@@ -39,13 +39,14 @@ ExitCode check_here(CheckArguments arguments) {
 void add_check_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
       "check",
-      "Look at the ranks, hosts and links that a launcher gives, and say what to change; exit code "
-      "3 when something needs mending");
+      "Check a cluster for slow links and mismatched hosts; exits with 3 if it finds a problem");
   const auto arguments = std::make_shared<CheckArguments>();
-  command->add_option("--device", arguments->request.device, "With cuda: GPUs, and links by NCCL")
+  command
+      ->add_option("--device", arguments->request.device,
+                   "With cuda, check the GPUs too and measure the links with NCCL")
       ->check(CLI::IsMember(device_ids()))
       ->capture_default_str();
-  command->add_option("--budget", arguments->budget, "Stop in time, e.g. 60s or 10m")
+  command->add_option("--budget", arguments->budget, "Time limit, e.g. 60s or 10m")
       ->capture_default_str();
   add_format_option(*command, arguments->request.format);
   add_rank_options(*command, arguments->rank, "Start this many local ranks (default: 1)");

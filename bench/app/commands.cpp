@@ -15,13 +15,12 @@ namespace mergewise {
 namespace {
 
 constexpr const char* kDescription =
-    "Mergewise measures how well merging gradients hides communication in data-parallel training.\n"
-    "It replays the layer shapes of real networks, merges their gradients by every known "
-    "strategy,\n"
-    "sends them over real collectives, and shows how far each is from the provable optimum.";
+    "Mergewise benchmarks gradient bucketing (tensor fusion) for data-parallel training.\n"
+    "It replays a model's layers, buckets the gradients with each strategy, and all-reduces them.\n"
+    "It compares each strategy with the optimal contiguous buckets under its performance model.";
 
 constexpr const char* kFooter =
-    "Exit codes: 0 fine, 1 regression found, 2 bad input or usage, 3 a run or a verification "
+    "Exit codes: 0 success, 1 regression found, 2 bad input or usage, 3 run or verification "
     "failed.\n"
     "Start with: mergewise run quickstart";
 
@@ -87,7 +86,7 @@ std::string unknown_command(const CLI::App& app, std::span<const char* const> wo
 }  // namespace
 
 void add_format_option(CLI::App& command, std::string& format) {
-  command.add_option("--format", format, "How to print: table or json")
+  command.add_option("--format", format, "Output format")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
 }

@@ -62,43 +62,42 @@ ExitCode describe(const DescribeArguments& arguments) {
 }  // namespace
 
 void add_describe_command(CLI::App& app, Action& action) {
-  auto* command = app.add_subcommand("describe",
-                                     "Show a network's layers, shapes, multiply-accumulates and "
-                                     "times; --format yaml makes a model "
-                                     "file");
+  auto* command = app.add_subcommand(
+      "describe",
+      "Show a model's layers, shapes, multiply-accumulates and times, or print it as a model file");
   // The networks know their own limits.
   const CLI::Range positive(std::int64_t{1}, std::int64_t{1} << 40);
   const auto arguments = std::make_shared<DescribeArguments>();
   command
       ->add_option("MODEL", arguments->model,
-                   "A model's id, see `mergewise list models`, or a model file (.yaml, .json)")
+                   "Built-in model (see `mergewise list models`) or model file (.yaml, .json)")
       ->required();
   // What a file has already said cannot be chosen again.
   std::vector<CLI::Option*> of_networks{
       command
           ->add_option("--image-size", arguments->sizes.image_size,
-                       "Height and width of the input image (default: the network's own)")
+                       "Height and width of the input image (default: the model's own)")
           ->check(positive),
       command
           ->add_option("--sequence-length", arguments->sizes.sequence_length,
-                       "Tokens of the input (default: the network's own)")
+                       "Tokens per input sequence (default: the model's own)")
           ->check(positive),
-      command->add_option("--batch", arguments->batch, "Samples an iteration")
+      command->add_option("--batch", arguments->batch, "Batch size per rank")
           ->check(positive)
           ->capture_default_str(),
       command
           ->add_option("--accelerator", arguments->accelerator,
-                       "Whose layer times, see `mergewise list accelerators`")
+                       "GPU whose layer times are modeled, see `mergewise list accelerators`")
           ->capture_default_str()};
   command
       ->add_option("--format", arguments->format,
-                   "How to print: table, json, or yaml (a model file that configs can name)")
+                   "Output format; yaml is a model file that a config can use")
       ->check(CLI::IsMember({"table", "json", "yaml"}))
       ->capture_default_str();
   add_grad_dtype_option(*command, arguments->grad_dtype);
   command->add_flag("--measure", arguments->measure,
-                    "Run each layer's real work here, and show what it reaches of this machine's "
-                    "rates for matrix products and copies");
+                    "Time each layer's GEMMs and memory passes on this machine, and compare them "
+                    "with its GEMM and copy rates");
   command->callback([&action, arguments, of_networks] {
     for (const CLI::Option* option : of_networks) {
       if (is_file(arguments->model) && option->count() > 0) {

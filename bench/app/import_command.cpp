@@ -17,7 +17,7 @@ namespace mergewise {
 namespace {
 
 constexpr const char* kTraceFooter =
-    "Record the trace in your training, some steps after its start:\n"
+    "Record the trace in your training script, after a few warm-up steps:\n"
     "  from torch.profiler import ProfilerActivity, profile, schedule\n"
     "  with profile(activities=[ProfilerActivity.CPU, ProfilerActivity.CUDA], record_shapes=True,\n"
     "               schedule=schedule(wait=1, warmup=2, active=5),\n"
@@ -25,18 +25,19 @@ constexpr const char* kTraceFooter =
     "      for batch in ...:\n"
     "          ...  # one training step\n"
     "          p.step()\n"
-    "and then: mergewise import torch-trace trace.json -o my_model.yaml\n"
-    "The model serves in a run config as {file: my_model.yaml}. with_stack=True names tensors\n"
-    "after their modules. Ready times are those of the device where there is one. One rank alone,\n"
-    "without DistributedDataParallel, gives the best times: nothing interferes with them.";
+    "Then run: mergewise import torch-trace trace.json -o my_model.yaml\n"
+    "Use the model in a run config as {file: my_model.yaml}.\n"
+    "With with_stack=True, tensors are named after their modules.\n"
+    "Ready times come from the GPU's events if the trace has them.\n"
+    "One rank without DistributedDataParallel gives the cleanest times, as nothing interferes.";
 
 constexpr const char* kTimingsFooter =
-    "Two kinds of file, with name, batch_size, forward_us (or _ms, _ns) and\n"
+    "The file contains name, batch_size, forward_us (or _ms, _ns) and either\n"
     "  \"layers\": [{\"parameters\": 9472, \"backward_us\": 15143.7}, ...]  in definition order, "
     "or\n"
     "  \"model\": \"resnet50\", \"ready_ms\": {\"fc.bias\": 1.69, ...}  from the start of the "
     "backward pass\n"
-    "                 until each gradient was complete, for every tensor of a built-in model.";
+    "                 until each gradient was ready, for every tensor of a built-in model.";
 
 struct ImportArguments {
   std::string file;
@@ -75,9 +76,9 @@ ExitCode deliver(const ImportedModel& imported, const std::string& out) {
 CLI::App* add_kind(CLI::App& import, const std::string& name, const std::string& description,
                    const std::shared_ptr<ImportArguments>& arguments) {
   auto* command = import.add_subcommand(name, description);
-  command->add_option("FILE", arguments->file, "The file to read")->required();
+  command->add_option("FILE", arguments->file, "Input file")->required();
   command->add_option("-o,--out,--output", arguments->out,
-                      "Where to write the model (YAML); default, and -: to standard output");
+                      "Model file to write, in YAML (default, or -: standard output)");
   return command;
 }
 
@@ -85,13 +86,14 @@ CLI::App* add_kind(CLI::App& import, const std::string& name, const std::string&
 
 void add_import_command(CLI::App& app, Action& action) {
   auto* import = app.add_subcommand(
-      "import", "Make a model file from measured times: a PyTorch trace, or published timings");
+      "import", "Create a model file from a PyTorch profiler trace or from published layer times");
   import->require_subcommand(1);
   const auto arguments = std::make_shared<ImportArguments>();
-  auto* trace = add_kind(*import, "torch-trace",
-                         "From a Chrome trace that torch.profiler wrote, with shapes", arguments);
-  trace->add_option("--name", arguments->name, "The model's name (default: the file's)");
-  trace->add_option("--batch", arguments->batch, "Samples in a step, where the trace does not tell")
+  auto* trace =
+      add_kind(*import, "torch-trace",
+               "Import a Chrome trace that torch.profiler recorded with shapes", arguments);
+  trace->add_option("--name", arguments->name, "Name of the model (default: the name of the file)");
+  trace->add_option("--batch", arguments->batch, "Batch size, if the trace does not contain it")
       ->check(CLI::Range(std::int64_t{1}, kMaxBatch));
   trace->footer(kTraceFooter);
   trace->callback([&action, arguments] {
@@ -101,10 +103,12 @@ void add_import_command(CLI::App& app, Action& action) {
                      arguments->out);
     };
   });
-  auto* timings = add_kind(*import, "timings",
-                           "From JSON with the backward time of each layer or tensor", arguments);
-  timings->add_option("--model", arguments->model,
-                      "The built-in model whose tensors became ready (default: the file's)");
+  auto* timings =
+      add_kind(*import, "timings",
+               "Import a JSON file with the backward time of each layer or tensor", arguments);
+  timings->add_option(
+      "--model", arguments->model,
+      "Built-in model that the ready times belong to (default: the one named in the file)");
   timings->footer(kTimingsFooter);
   timings->callback([&action, arguments] {
     action = [arguments] {

@@ -13,7 +13,8 @@ namespace mergewise {
 
 void add_link_option(CLI::App& command, std::string& link) {
   command.add_option("--link", link,
-                     "A_US,GBPS: hold each collective to this emulated link (ranks of one host)");
+                     "Emulate a link between ranks on one host: A_US,GBPS is its latency per "
+                     "collective in microseconds and its bandwidth in Gbit/s");
 }
 
 std::optional<LinkModel> parse_link(const std::string& text) {

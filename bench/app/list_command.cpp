@@ -130,10 +130,10 @@ ExitCode list(const std::string& kind, const std::string& format) {
 void add_list_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
       "list",
-      "Show the strategies, models, accelerators, clusters, compressors, back ends and configs");
+      "List the strategies, models, accelerators, clusters, compressors, backends and configs");
   const auto kind = std::make_shared<std::string>("all");
   const auto format = std::make_shared<std::string>("table");
-  command->add_option("KIND", *kind, "Only this kind")
+  command->add_option("KIND", *kind, "List only this kind")
       ->check(CLI::IsMember({"all", "strategies", "models", "accelerators", "clusters",
                              "compressors", "devices", "collectives", "configs"}))
       ->capture_default_str();

@@ -17,18 +17,19 @@ namespace mergewise {
 void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype) {
   const auto set = [&dtype](const std::string& name) { dtype = grad_dtypes().at(name); };
   command
-      .add_option_function<std::string>(
-          "--grad-dtype", set, "The type of the gradients; beats what a config or file says")
+      .add_option_function<std::string>("--grad-dtype", set,
+                                        "Gradient dtype; overrides the config or model file")
       ->check(CLI::IsMember(grad_dtypes()));
 }
 
 void add_model_options(CLI::App& command, ModelOptions& arguments, const std::string& model_is,
                        const std::string& accelerator_does) {
   auto* model = command.add_option("--model", arguments.model, model_is);
-  auto* batch = command.add_option("--batch", arguments.batch, "Its samples an iteration (1)")
+  auto* batch = command.add_option("--batch", arguments.batch, "Batch size per rank (default: 1)")
                     ->check(CLI::Range(std::int64_t{1}, std::int64_t{1} << 20));
-  auto* file = command.add_option("--file", arguments.file,
-                                  "A model file instead: it says its batch itself");
+  auto* file =
+      command.add_option("--file", arguments.file,
+                         "Model file to use instead of --model; it specifies its own batch size");
   auto* accelerator = command.add_option("--accelerator", arguments.accelerator, accelerator_does);
   file->excludes(model)->excludes(batch)->excludes(accelerator);
   add_grad_dtype_option(command, arguments.grad_dtype);

@@ -163,8 +163,7 @@ ExitCode plan(const PlanArguments& arguments) {
 
 void add_plan_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
-      "plan",
-      "Plan the merging of a profile's gradients by one strategy and predict the iteration");
+      "plan", "Bucket a profile's gradients with one strategy and predict the iteration time");
   const auto arguments = std::make_shared<PlanArguments>();
   command->add_option("--profile", arguments->profile, "Profile file (mergewise/profile/1)")
       ->required();
@@ -173,22 +172,22 @@ void add_plan_command(CLI::App& app, Action& action) {
                    "Strategy id, see `mergewise list strategies`")
       ->required();
   command->add_option("--option", arguments->options,
-                      "An option of the strategy, name=value; may be repeated; beats the profile");
-  add_compressor_option(*command, arguments->compressor, "Compressor; beats the profile's");
+                      "Strategy option as name=value; may be repeated; overrides the profile");
+  add_compressor_option(*command, arguments->compressor,
+                        "Compressor to use instead of the profile's");
   add_format_option(*command, arguments->format);
-  command->add_flag(
-      "--explain", arguments->explain,
-      "Say for each border what decided it, and how far the plan is from the optimum");
+  command->add_flag("--explain", arguments->explain,
+                    "Explain each bucket boundary, and show the gap to the optimal plan");
   command->add_option("-o,--out,--output", arguments->output,
                       "Also write the plan as JSON to this file, for mergewise_torch");
   command
       ->add_option("--export", arguments->export_for,
-                   "Print the groups in another program's form instead of the plan; ddp: as "
-                   "PyTorch's bucket_cap_mb_list")
+                   "Print the buckets for a framework instead of the plan: ddp gives PyTorch's "
+                   "bucket_cap_mb_list, horovod gives tensor groups")
       ->check(CLI::IsMember({"ddp", "horovod"}));
   command->add_flag("--find-unused-parameters", arguments->find_unused,
-                    "Plan for a DDP with this argument, which takes the tensors in reverse order "
-                    "of registration");
+                    "Plan for DDP with find_unused_parameters=True, which buckets the tensors in "
+                    "reverse order of registration");
   command->callback([&action, arguments] { action = [arguments] { return plan(*arguments); }; });
 }
 

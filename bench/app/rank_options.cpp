@@ -44,30 +44,34 @@ Rendezvous place_of(const RankArguments& arguments, const RankIdentity& identity
 
 void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help) {
   command.add_option("--ranks", arguments.ranks, ranks_help)->check(CLI::Range(1, 1024));
-  command.add_option(
-      "--deadline", arguments.deadline,
-      "How long a rank may be silent before it counts as failed (default: the config's, "
-      "else 60s)");
-  constexpr const char* kLauncher = "Started by hand or by a launcher, one process per rank";
-  command.add_option("--rank", arguments.identity.rank, "This process's rank (default: RANK, ...)")
+  command.add_option("--deadline", arguments.deadline,
+                     "Timeout after which a silent rank counts as failed (default: the config's "
+                     "deadline, else 60s)");
+  constexpr const char* kLauncher = "With one process per rank, started by a launcher or by hand";
+  command
+      .add_option("--rank", arguments.identity.rank,
+                  "Rank of this process (default: RANK, or the value from Open MPI, PMI or Slurm)")
       ->group(kLauncher);
   command
       .add_option("--world-size", arguments.identity.world_size,
-                  "How many ranks there are (default: WORLD_SIZE, Open MPI's, PMI's or Slurm's)")
+                  "Number of ranks (default: WORLD_SIZE, or the value from Open MPI, PMI or Slurm)")
       ->group(kLauncher);
-  command.add_option("--local-rank", arguments.identity.local_rank, "The rank on this host")
+  command
+      .add_option("--local-rank", arguments.identity.local_rank, "Rank of this process on its host")
       ->group(kLauncher);
   command
       .add_option("--rendezvous", arguments.rendezvous,
-                  "Where ranks meet: file:DIR or tcp:HOST:PORT (default: MASTER_ADDR and "
-                  "MASTER_PORT, else what mpirun or srun knows)")
+                  "Rendezvous: file:DIR or tcp:HOST:PORT (default: MASTER_ADDR and MASTER_PORT, "
+                  "else derived from mpirun or srun)")
       ->group(kLauncher);
   command
       .add_option("--interface", arguments.interface,
-                  "Network interface to use, e.g. eth0. NCCL takes it unless NCCL_SOCKET_IFNAME is "
-                  "set, but still sends data over InfiniBand unless NCCL_IB_DISABLE=1")
+                  "Network interface, e.g. eth0. NCCL uses it unless NCCL_SOCKET_IFNAME is set, "
+                  "but still sends data over InfiniBand unless NCCL_IB_DISABLE=1")
       ->group(kLauncher);
-  command.add_option("--address", arguments.address, "Own address to use instead of an interface")
+  command
+      .add_option("--address", arguments.address,
+                  "Address of this host, as an alternative to --interface")
       ->group(kLauncher);
 }
 

@@ -162,35 +162,35 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
 void add_recommend_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
       "recommend",
-      "Say whether and how to merge a network's gradients on these ranks: calibrate, try every "
-      "strategy in the model, replay the best three against PyTorch DDP's defaults and sending "
-      "every tensor alone");
+      "Recommend buckets for a model on these ranks: calibrate, predict the strategies, then "
+      "measure the best three against PyTorch DDP's default and one all-reduce per tensor");
   const auto arguments = std::make_shared<RecommendArguments>();
-  add_model_options(*command, arguments->network,
-                    "The network to train, see `mergewise list models`",
-                    "Hold its layer times (see `mergewise list accelerators`) instead of doing the "
-                    "network's real work here");
+  add_model_options(*command, arguments->network, "Built-in model, see `mergewise list models`",
+                    "Use this GPU's modeled layer times instead of running the model's GEMMs, see "
+                    "`mergewise list accelerators`");
   add_link_option(*command, arguments->link);
-  command->add_option("--budget", arguments->budget, "Stop in time, e.g. 60s or 10m")
+  command->add_option("--budget", arguments->budget, "Time limit, e.g. 60s or 10m")
       ->capture_default_str();
   command
       ->add_option("-o,--out,--output", arguments->out,
-                   "Folder for plan.json, profile.json, result.json, trace.json and report.html")
+                   "Directory for plan.json, profile.json, result.json, trace.json and report.html")
       ->capture_default_str();
-  command->add_option("--seed", arguments->seed, "Of the order of blocks, and of intervals")
+  command
+      ->add_option("--seed", arguments->seed,
+                   "Random seed for the order of measurements and for the confidence intervals")
       ->capture_default_str();
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,
                    fmt::format("Start this many local ranks (default: {})", kDefaultRanks));
   command->footer(
-      "Prints what its plan saves against DDP, then \"merge as X\", \"do not merge\" or \"it makes "
-      "no difference\", with the margin and "
-      "its 95 % interval; exit code 0 for each of them.\n"
-      "Try it here: mergewise recommend --model resnet50 --batch 64 --accelerator v100 --ranks 4 "
-      "--link 50,10\n"
-      "On a cluster: start the same line without --ranks and --link by your launcher, one process "
-      "per rank.");
+      "Prints the time that the recommended plan saves compared with DDP.\n"
+      "The verdict is \"merge as X\", \"do not merge\" or \"it makes no difference\".\n"
+      "It comes with the margin and its 95 % confidence interval. All three verdicts exit with 0.\n"
+      "On one machine: mergewise recommend --model resnet50 --batch 64 --accelerator v100 --ranks "
+      "4 --link 50,10\n"
+      "On a cluster: start the same command without --ranks and --link under your launcher, one "
+      "process per rank.");
   command->callback(
       [&action, arguments] { action = [arguments] { return recommend_here(*arguments); }; });
 }

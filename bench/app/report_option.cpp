@@ -20,7 +20,7 @@ void add_report_option(CLI::App& command, bool& wanted) {
   wanted = setting == nullptr || ::strcasecmp(setting, "off") != 0;
   command.add_flag_callback(
       "--no-report", [&wanted] { wanted = false; },
-      "Leave report.html out, as MERGEWISE_REPORT=off does");
+      "Do not write report.html (same as MERGEWISE_REPORT=off)");
 }
 
 std::vector<std::filesystem::path> report_command_folders() {

@@ -105,17 +105,18 @@ ExitCode reproduce_papers(const ReproduceArguments& arguments) {
 
 void add_reproduce_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
-      "reproduce", "Compute what papers publish and show it beside what they claim");
+      "reproduce",
+      "Recompute results of published papers and compare them with the published values");
   const auto arguments = std::make_shared<ReproduceArguments>();
   command->add_option("paper", arguments->paper, fmt::format("{} or {}", join(paper_ids()), kAll))
       ->required();
   command
       ->add_option("--reference", arguments->reference,
-                   "Folder with published measurements: published/*.csv, traces/*.json")
+                   "Directory with published measurements: published/*.csv, traces/*.json")
       ->envname("MERGEWISE_REFERENCE");
   command->add_option(
       "-o,--out,--output", arguments->out,
-      "FOLDER/ for result.json and report.html (default: out/reproduce/), or a JSON file");
+      "DIRECTORY/ for result.json and report.html (default: out/reproduce/), or a JSON file");
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   command->callback(

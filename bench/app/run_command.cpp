@@ -122,7 +122,7 @@ ExitCode run(const RunArguments& arguments) {
 
 void add_run_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
-      "run", "Replay the cases of a config over real ranks, measure them and write the result");
+      "run", "Benchmark the cases of a config on real ranks and write the result");
   const auto arguments = std::make_shared<RunArguments>();
   command
       ->add_option("CONFIG", arguments->config,
@@ -130,30 +130,31 @@ void add_run_command(CLI::App& app, Action& action) {
       ->required();
   command->add_option(
       "-o,--out,--output", arguments->out,
-      "Folder for result.json, trace.json and report.html (default: out/<name of the config>)");
+      "Directory for result.json, trace.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
-                        "Compressor instead of the config's; may be repeated");
+                        "Compressor to use instead of the config's (may be repeated)");
   add_grad_dtype_option(*command, arguments->grad_dtype);
   command->add_option("--budget", arguments->budget,
-                      "Stop in time, e.g. 150s or 10m; beats the config");
+                      "Time limit, e.g. 150s or 10m; overrides the config");
   command->add_option("--nvtx", arguments->nvtx,
-                      "Show profilers what runs: off, groups or layers; beats the config "
-                      "(docs/profiling.md)");
+                      "NVTX ranges for profilers: off, groups (buckets) or layers; overrides the "
+                      "config (docs/profiling.md)");
   command
       ->add_option("--launches", arguments->launches,
-                   "Repeat the whole run in this many launches and show the spread between them")
+                   "Repeat the whole run this many times in new processes, and show the run-to-run "
+                   "variation")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
   command
-      ->add_flag("--resume", arguments->resume,
-                 "Go on after the finished cases of the result in --out, if there is one "
-                 "(docs/faults.md)")
+      ->add_flag(
+          "--resume", arguments->resume,
+          "Resume the run in --out, if there is one, and skip its finished cases (docs/faults.md)")
       ->excludes("--launches");
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,
-                   "Start and measure this many local ranks; a config that lists several numbers "
-                   "is measured with those (default: its largest)");
+                   "Start this many local ranks (default: the config's largest number); if the "
+                   "config lists several numbers, those are measured");
   command->callback([&action, arguments] { action = [arguments] { return run(*arguments); }; });
 }
 

@@ -76,17 +76,18 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
 
 void add_simulate_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand("simulate",
-                                     "Predict the cases of a config in virtual time, on clusters "
-                                     "of any size, and write the result");
+                                     "Predict the cases of a config on simulated clusters, without "
+                                     "starting ranks, and write the result");
   const auto arguments = std::make_shared<SimulateArguments>();
   command
       ->add_option("CONFIG", arguments->config,
                    "Simulation config (YAML), or one of `mergewise list configs`")
       ->required();
-  command->add_option("-o,--out,--output", arguments->out,
-                      "Folder for result.json and report.html (default: out/<name of the config>)");
+  command->add_option(
+      "-o,--out,--output", arguments->out,
+      "Directory for result.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
-                        "Compressor instead of the config's; may be repeated");
+                        "Compressor to use instead of the config's (may be repeated)");
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   command->callback(

@@ -12,9 +12,9 @@ namespace mergewise {
 namespace {
 
 constexpr std::pair<const char*, const char*> kTrackingCommands[] = {
-    {"compare", "Say which cases got slower between two sets of results, or which plans changed"},
-    {"ab", "Run two commands in random pairs, and say which cases the new one made slower"},
-    {"history", "Keep results over time in one file, and find steps and slow drift"}};
+    {"compare", "Compare two sets of results and report regressions or changed plans"},
+    {"ab", "Run two commands interleaved in random order and report regressions"},
+    {"history", "Store results over time and detect step changes and slow drift"}};
 
 }  // namespace
 

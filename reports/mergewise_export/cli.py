@@ -44,37 +44,37 @@ def main(arguments=None):
 def _parser():
     parser = argparse.ArgumentParser(
         prog="mergewise-export",
-        description="Measures training steps of a PyTorch model and writes a Mergewise model file: tensors in the "
-        "order in which their gradients are ready, and when.",
-        epilog="Exit codes: 0 fine, 2 bad usage, 3 a training pass failed.",
+        description="Times the forward and backward passes of a PyTorch model and writes a Mergewise model file. "
+        "The file lists the gradient tensors in the order in which they become ready, with their times.",
+        epilog="Exit codes: 0 success, 2 bad usage, 3 a training pass failed.",
     )
     add = parser.add_argument
-    add("--model", required=True, metavar="MODULE:FACTORY", help="makes the model, say torchvision.models:resnet18")
-    add("--kwargs", type=_json_object, default={}, metavar="JSON", help="its arguments, say '{\"num_classes\": 10}'")
-    add("--batch", type=_batch, required=True, metavar="N", help="samples a step")
-    add("--input-shape", type=_shape, metavar="D,D,..", help="of one sample (default: 3,224,224)")
+    add("--model", required=True, metavar="MODULE:FACTORY", help="model factory, e.g. torchvision.models:resnet18")
+    add("--kwargs", type=_json_object, default={}, metavar="JSON", help="its arguments, e.g. '{\"num_classes\": 10}'")
+    add("--batch", type=_batch, required=True, metavar="N", help="batch size per rank")
+    add("--input-shape", type=_shape, metavar="D,D,..", help="shape of one sample (default: 3,224,224)")
     add("--input-dtype", choices=["float", "long"], help="random numbers (default) or token ids, which need --vocab")
-    add("--vocab", type=_positive, metavar="N", help="token ids are 0 to N-1")
-    add("--inputs", metavar="MODULE:FUNCTION", help="called with the batch, returns the tuple or dict of all inputs")
+    add("--vocab", type=_positive, metavar="N", help="vocabulary size: token ids are 0 to N-1")
+    add("--inputs", metavar="MODULE:FUNCTION", help="takes the batch size, returns a tuple or dict of all inputs")
     add(
         "--loss",
         metavar="MODULE:FUNCTION",
-        help="called with the model's output, returns the loss (default: the output's .loss, else the sum of the cross "
+        help="takes the model's output, returns the loss (default: the output's .loss, else the sum of the cross "
         "entropies of its tensors against random classes)",
     )
     add(
         "--grad-dtype",
         choices=list(TORCH_NAMES),
         type=str.lower,
-        help="converts the model, and so its gradients, to this type (default: it stays as it is made)",
+        help="convert the model, and so its gradients, to this dtype (default: no conversion)",
     )
-    add("--device", metavar="DEVICE", help="cpu, cuda or cuda:N (default: cuda where torch has it)")
-    add("--threads", type=_positive, metavar="N", help="of torch on the processor (default: torch's own)")
-    add("--passes", type=_positive, default=10, metavar="N", help="that are measured (default: 10)")
-    add("--warmup", type=_positive, default=3, metavar="N", help="passes before them (default: 3)")
-    add("--name", help="of the model (default: the factory's)")
-    add("-o", "--output", "--out", metavar="PATH", help="a file or FOLDER/ (default: NAME.yaml); - is standard output")
-    add("--debug", action="store_true", help="show where an error comes from")
+    add("--device", metavar="DEVICE", help="cpu, cuda or cuda:N (default: cuda if available)")
+    add("--threads", type=_positive, metavar="N", help="CPU threads (default: PyTorch's own setting)")
+    add("--passes", type=_positive, default=10, metavar="N", help="measured passes (default: 10)")
+    add("--warmup", type=_positive, default=3, metavar="N", help="warm-up passes (default: 3)")
+    add("--name", help="name of the model (default: the name of the factory)")
+    add("-o", "--output", "--out", metavar="PATH", help="file or DIR/ (default: NAME.yaml); - is standard output")
+    add("--debug", action="store_true", help="print a traceback on errors")
     add("--version", action="version", version=f"mergewise-export {__version__}")
     return parser
 

@@ -11,7 +11,7 @@ from mergewise_report.outputs import refuse_input, write_atomically
 from mergewise_report.results import load, result_from
 from mergewise_track import cli as tracking
 
-_FORMS = {"csv": "cases.csv and samples.csv", "svg": "every figure as SVG", "pdf": "every figure as PDF"}
+_FORMS = {"csv": "write cases.csv and samples.csv", "svg": "write SVG figures", "pdf": "write PDF figures"}
 
 
 def main(arguments=None):
@@ -21,24 +21,24 @@ def main(arguments=None):
     if arguments and arguments[0] in tracking.COMMANDS:
         return tracking.main(arguments)
     parser = argparse.ArgumentParser(
-        prog="mergewise-report", description="Reports from Mergewise result files.",
+        prog="mergewise-report", description="Creates reports from Mergewise result files.",
         epilog="It also runs compare, ab and history, as `mergewise` does: see docs/tracking.md.",
     )
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     html = commands.add_parser(
         "html",
-        help="one self-contained HTML page",
-        description="Writes one HTML page that needs "
-        "nothing else: no network, no scripts. Several results become sections of one report.",
+        help="write a self-contained HTML report",
+        description="Writes one HTML file that works "
+        "offline and without JavaScript. Several results become sections of one report.",
     )
     html.add_argument(
         "results",
         nargs="+",
         metavar="RESULT",
-        help="result.json of `mergewise run`, `simulate` or `recommend`, or the file of `reproduce --out`",
+        help="result.json of `mergewise run`, `simulate` or `recommend`, or the output of `reproduce`",
     )
     _add_measured(html)
-    html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="the page to write")
+    html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="HTML file to write")
     _add_export(commands)
     options = parser.parse_args(arguments)
     try:
@@ -56,15 +56,15 @@ def _add_measured(command: argparse.ArgumentParser) -> None:
         nargs="+",
         default=[],
         metavar="RESULT",
-        help="measured results whose errors of prediction the curves of simulated ones carry over",
+        help="measured results whose prediction errors are drawn as error bands around simulated curves",
     )
 
 
 def _add_export(commands: argparse._SubParsersAction) -> None:
     export = commands.add_parser(
         "export",
-        help="tables and figures as files, for papers",
-        description="Writes tables and stand-alone figures into a folder; all three forms unless some are named.",
+        help="write tables and figures as separate files, e.g. for papers",
+        description="Writes tables and stand-alone figures into a directory. The default is all three formats.",
     )
     export.add_argument(
         "results", nargs="+", metavar="RESULT", help="result.json of `mergewise run`, `simulate` or `recommend`"
@@ -73,7 +73,7 @@ def _add_export(commands: argparse._SubParsersAction) -> None:
         export.add_argument(f"--{form}", action="store_true", help=what)
     _add_measured(export)
     export.add_argument(
-        "-o", "--output", "--out", metavar="FOLDER", help="where to write (default: export, beside the first result)"
+        "-o", "--output", "--out", metavar="DIR", help="directory (default: export, next to the first result)"
     )
 
 

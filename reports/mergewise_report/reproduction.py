@@ -58,10 +58,10 @@ class Paper:
 def main(arguments: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
         prog="python -m mergewise_report.reproduction",
-        description="One HTML page of papers' claims beside what Mergewise gets.",
+        description="Writes an HTML page that compares published results with those of Mergewise.",
     )
-    parser.add_argument("results", metavar="REPRODUCTION", help="the file of `mergewise reproduce --out`")
-    parser.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="the page to write")
+    parser.add_argument("results", metavar="REPRODUCTION", help="output of `mergewise reproduce`")
+    parser.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="HTML file to write")
     options = parser.parse_args(arguments)
     try:
         papers = load(options.results)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs two commands in random pairs, 5 to 12 times each, and says which cases the new one made slower."""
+"""Runs two commands interleaved in random order, 5 to 12 times each, and reports regressions of the new one."""
 
 import argparse
 import random
@@ -32,14 +32,14 @@ def _duration(text: str) -> float:
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--base", metavar="COMMAND", help="the old side, run by sh -c; {out} in it becomes an empty "
-                        "folder for its results, and without {out} its standard output is read")
-    parser.add_argument("--new", metavar="COMMAND", help="the new side")
-    parser.add_argument("-o", "--out", "--output", type=Path, default=Path("out/ab"), metavar="FOLDER",
-                        help="where every launch's files are kept (default: out/ab)")
-    parser.add_argument("--resume", action="store_true", help="go on with the launches in that folder")
-    parser.add_argument("--timeout", type=_duration, default="6h", help="for one launch (default: 6h)")
-    parser.add_argument("--seed", type=int, help="of the order (default: a new one)")
+    parser.add_argument("--base", metavar="COMMAND", help="baseline command, run by sh -c; {out} is replaced by an "
+                        "empty directory for its results; without {out}, its standard output is read")
+    parser.add_argument("--new", metavar="COMMAND", help="command to compare with the baseline")
+    parser.add_argument("-o", "--out", "--output", type=Path, default=Path("out/ab"), metavar="DIR",
+                        help="directory for the files of all runs (default: out/ab)")
+    parser.add_argument("--resume", action="store_true", help="resume from the runs in that directory")
+    parser.add_argument("--timeout", type=_duration, default="6h", help="timeout for one run (default: 6h)")
+    parser.add_argument("--seed", type=int, help="random seed for the order of runs (default: a new one)")
     publishing.add_pairing(parser)
     publishing.add_outputs(parser)
     parser.set_defaults(threshold=None)  # So that --resume can tell whether one was given.

@@ -13,7 +13,7 @@ from mergewise_track.cases import printable
 from mergewise_track.errors import BadInput, NotMeasured
 
 COMMANDS = ("compare", "ab", "history")
-_EXIT_CODES = ("Exit codes: 0 fine; 1 a case is slower, differs or went missing; 2 bad input or usage; 3 nothing was "
+_EXIT_CODES = ("Exit codes: 0 success; 1 a case is slower, differs or is missing; 2 bad input or usage; 3 nothing was "
                "measured or decided. See docs/tracking.md.")
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Says which cases got slower from BASE to NEW. Each is a result, or a folder in which every result is a launch."""
+"""Reports the cases that got slower from BASE to NEW. Each is a result, or a directory with one result per run."""
 
 import argparse
 from pathlib import Path
@@ -13,11 +13,11 @@ from mergewise_track.verdicts import Comparison
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("base", type=Path, metavar="BASE", help=f"the old side: {MEASUREMENTS}")
-    parser.add_argument("new", type=Path, metavar="NEW", help="the new side")
+    parser.add_argument("base", type=Path, metavar="BASE", help=f"the baseline: {MEASUREMENTS}")
+    parser.add_argument("new", type=Path, metavar="NEW", help="the results to compare with the baseline")
     parser.add_argument("--exact", action="store_true",
-                        help="compare what has no noise: the plans and predictions of `plan` and `simulate`")
-    parser.add_argument("--save", metavar="FILE", help="with --exact: write NEW as a small file that serves as a BASE")
+                        help="compare the deterministic plans and predictions of `plan` and `simulate`")
+    parser.add_argument("--save", metavar="FILE", help="with --exact: save NEW as a small file for later use as BASE")
     publishing.add_pairing(parser)
     publishing.add_outputs(parser)
 

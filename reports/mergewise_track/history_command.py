@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps measurements over time in one SQLite file, and finds steps and slow drift in them."""
+"""Stores measurements over time in one SQLite file, and detects step changes and slow drift."""
 
 import argparse
 import difflib
@@ -38,7 +38,7 @@ def _no_anchor(options: argparse.Namespace, label: str) -> str:
 
 
 def _add(options: argparse.Namespace) -> int:
-    """Add a result, or the median of a folder's launches."""
+    """Add a result, or the median of the runs in a directory."""
     if not (label := printable(options.label.strip())):
         raise BadInput("--label is empty, expected a commit or a date: is its variable set?")
     readings = [reading for result in options.results for reading in read_side(result, options.machine)]
@@ -87,7 +87,7 @@ def _show(options: argparse.Namespace) -> int:
 
 
 def _anchor(options: argparse.Namespace) -> int:
-    """Hold all later entries against this one."""
+    """Set the baseline (the anchor) that later entries are compared with."""
     labels, given = store.read(options.db).labels, printable(options.label.strip())
     found = [given] if given in labels else [label for label in labels if len(given) > 5 and label.startswith(given)]
     if len(found) != 1:
@@ -112,14 +112,14 @@ def _checked(options: argparse.Namespace) -> tuple[Comparison, Callable[[Compari
 
 
 def _check(options: argparse.Namespace) -> int:
-    """Hold the newest entry against the anchor and the entries before."""
+    """Compare the newest entry with the baseline and with earlier entries."""
     publishing.check_outputs(options, [options.db])
     comparison, html = _checked(options)
     return publishing.publish(comparison, options, html)
 
 
 def _html(options: argparse.Namespace) -> int:
-    """Write a page with a line for each case."""
+    """Write an HTML page that plots each case over time."""
     publishing.check_output(options.out, [options.db])
     comparison, html = _checked(options)
     publishing.write(options.out, html(comparison))
@@ -171,18 +171,18 @@ def declare(parser: argparse.ArgumentParser) -> None:
         (publishing.add_outputs if action is _check else publishing.add_format)(below[name])
     for each in (parser, *below.values()):
         each.add_argument("--db", type=Path, default=argparse.SUPPRESS, metavar="FILE",
-                          help="the history (default: MERGEWISE_HISTORY, else mergewise-history.db)")
+                          help="history file (default: MERGEWISE_HISTORY, else mergewise-history.db)")
     parser.set_defaults(db=Path(os.environ.get("MERGEWISE_HISTORY") or "mergewise-history.db"))
     below["check"].epilog = parser.epilog
-    below["add"].add_argument("results", type=Path, nargs="+", metavar="RESULT", help=f"a folder, or {MEASUREMENTS}")
-    below["add"].add_argument("--label", required=True, help="what to call the entry: a commit or a date")
+    below["add"].add_argument("results", type=Path, nargs="+", metavar="RESULT", help=f"a directory, or {MEASUREMENTS}")
+    below["add"].add_argument("--label", required=True, help="name of the entry, e.g. a commit or a date")
     publishing.add_machine(below["add"])
-    below["show"].add_argument("case", metavar="CASE", help="its name, or words of it")
-    below["anchor"].add_argument("label", metavar="LABEL", help="as `list` shows it, or its first 6 or more letters")
+    below["show"].add_argument("case", metavar="CASE", help="case name, or words from it")
+    below["anchor"].add_argument("label", metavar="LABEL", help="a label from `list`, or its first 6 or more letters")
     publishing.add_threshold(below["html"])
     for name, default, said in (("html", "history.html", "history.html"), ("export", "-", "standard output")):
         below[name].add_argument("-o", "--out", "--output", default=default, metavar="FILE", help=f"default: {said}")
-    below["import"].add_argument("source", type=Path, metavar="FILE")
+    below["import"].add_argument("source", type=Path, metavar="FILE", help="another history, or a JSON export")
 
 
 def run(options: argparse.Namespace) -> int:

@@ -13,7 +13,7 @@ from mergewise_track import page, texts
 from mergewise_track.errors import BadInput
 from mergewise_track.verdicts import Comparison
 
-_FORMS = {"html": "a page", "markdown": "Markdown", "junit": "JUnit XML"}
+_FORMS = {"html": "HTML", "markdown": "Markdown", "junit": "JUnit XML"}
 
 
 def _threshold(text: str) -> float:
@@ -29,21 +29,21 @@ def _threshold(text: str) -> float:
 
 
 def add_format(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--format", type=str.lower, choices=("table", "json"), default="table", help="how to print")
+    parser.add_argument("--format", type=str.lower, choices=("table", "json"), default="table", help="output format")
 
 
 def add_threshold(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--threshold", type=_threshold, default=0.05, metavar="PERCENT",
-                        help="the least change that counts (default: 5%%; 5 and 0.05 mean the same)")
+                        help="smallest change that counts (default: 5%%; 5 and 0.05 mean the same)")
 
 
 def add_machine(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--machine", metavar="NAME", help="the machine of files that name none (default: this host)")
+    parser.add_argument("--machine", metavar="NAME", help="machine name for files without one (default: this host)")
 
 
 def add_pairing(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--match", action="append", default=[], metavar="FIELD=OLD:NEW",
-                        help="pair what differs on purpose, as in strategy=ddp:optimal; may be repeated")
+                        help="pair cases that differ on purpose, e.g. strategy=ddp:optimal; may be repeated")
     add_machine(parser)
 
 

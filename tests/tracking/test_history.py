@@ -70,7 +70,7 @@ def test_without_an_anchor_it_ends_with_3_and_names_the_command(mergewise):
 def test_the_help_of_check_has_the_exit_codes(mergewise, capsys):
     with pytest.raises(SystemExit):
         mergewise("history check --help")
-    assert "Exit codes: 0 fine" in capsys.readouterr().out
+    assert "Exit codes: 0 success" in capsys.readouterr().out
 
 
 def test_a_vanished_case_fails_until_the_anchor_moves(mergewise, add):
