@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/untimed.hpp"
+#include "bench/session/disturbance.hpp"
 #include "bench/session/sweep_table.hpp"
 
 #include <fmt/format.h>
@@ -135,6 +136,7 @@ std::string ranking(const std::vector<CaseRecord>& cases) {
     const std::vector<std::string> labels = labels_of(set);
     for (std::size_t i = 0; i < set.size(); ++i) set[i].strategy = labels[i];
     const auto untimed = why_untimed(set[0].flags);
+    if (!untimed) text += disturbance_line(set);
     text += fmt::format("{}, {}, compressor {} ({})\n{}\n", workload_label(set[0]),
                         counted(set[0].ranks, "rank"), set[0].compressor,
                         untimed.value_or("times in ms"),

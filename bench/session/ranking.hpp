@@ -10,7 +10,7 @@
 namespace mergewise {
 
 /// One table per (workload, ranks, compressor), fastest first; cases without timing at the end with
-/// their reason.
+/// their reason. A table whose times cannot be trusted has a sentence above it that says why.
 [[nodiscard]] std::string ranking(const std::vector<CaseRecord>& cases);
 
 }  // namespace mergewise
