@@ -6,6 +6,7 @@ mergewise_library(traces
     torch_trace_events.cpp
     torch_trace_file.cpp
     torch_trace_inputs.cpp
+    torch_trace_layers.cpp
     torch_trace_mending.cpp
     torch_trace_names.cpp
     torch_trace_notes.cpp
@@ -13,5 +14,6 @@ mergewise_library(traces
     torch_trace_passes.cpp
     torch_trace_processes.cpp
     torch_trace_steps.cpp
+    torch_trace_trunk.cpp
   DEPENDS mergewise::workloads
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json ZLIB::ZLIB)

@@ -27,8 +27,8 @@ struct TorchTraceOptions {
 ///   never NCCL's kernels) that the pass had launched by the end of the AccumulateGrad, from the
 ///   start of the first such work. The host runs ahead, so its own times would be too early.
 /// - Forward: from the start of the first to the end of the last operation that autograd recorded
-///   for this pass; on a GPU of the work that these launched. Loading data, zeroing gradients and
-///   the optimizer are not in it.
+///   for this pass; on a GPU of the work that these launched. Frozen or no_grad layers directly
+///   before them are part of it. Loading data, zeroing gradients and the optimizer are not.
 ///
 /// Names: a trace has none. With with_stack=True the module's ("Conv2d_3.weight"), else the
 /// operation's, counted in forward order ("conv_4.weight").

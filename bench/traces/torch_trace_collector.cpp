@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/traces/torch_trace_collector.hpp"
 
+#include "bench/traces/torch_trace_layers.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -74,12 +76,17 @@ void TraceCollector::add_operation(const TraceEvent& event) {
   if (event.name == "aten::add_" || event.name == "aten::addcdiv_") {
     events_.additions.push_back(op_of(event, event.name));
   }
+  if (is_layer(event.name) || is_product(event.name)) {
+    events_.layers.push_back(op_of(event, event.name));
+  }
   if (event.name == kGradient) {
     events_.gradients.push_back(op_of(event, event.name));
   } else if (event.name.starts_with("ProfilerStep#")) {
     events_.steps.push_back(op_of(event, event.name));
   } else if (event.name.starts_with("Optimizer.step#")) {
     events_.updates.push_back(op_of(event, event.name));
+  } else if (event.name.starts_with("enumerate(Data") || event.name.starts_with("[pl][profile]")) {
+    events_.phases.push_back(op_of(event, event.name));
   } else if (event.name == "aten::ones_like" && !event.shapes.empty() && event.shapes[0] == 0) {
     events_.seeds.push_back(op_of(event, event.name));
   } else if (event.name.starts_with(kEvaluate) || event.category == "user_annotation" ||

@@ -62,6 +62,8 @@ struct TraceEvents {
   std::vector<TraceOp> updates;    ///< steps of an optimizer
   std::vector<TraceOp> seeds;      ///< ones_like of a loss, with which backward() begins
   std::vector<TraceOp> additions;  ///< in place, as optimizers change a parameter
+  std::vector<TraceOp> layers;     ///< layers and matrix products, with or without autograd
+  std::vector<TraceOp> phases;     ///< a DataLoader's work, and the hooks that Lightning calls
   std::vector<TraceLaunch> launches;
   std::vector<TraceWork> work;
   std::vector<std::int64_t> shapes;   ///< of all operations: how many, then rank and sizes of each
@@ -73,7 +75,8 @@ struct TraceEvents {
   std::size_t first_mended_line = 0;  ///< 0: the file is valid JSON
 
   [[nodiscard]] std::vector<std::vector<TraceOp>*> host_lists() {
-    return {&forward, &nodes, &gradients, &modules, &steps, &updates, &seeds, &additions};
+    return {&forward, &nodes, &gradients, &modules, &steps,
+            &updates, &seeds, &additions, &layers,  &phases};
   }
   [[nodiscard]] const std::string& name_of(const TraceOp& op) const { return names[op.name]; }
   [[nodiscard]] std::vector<std::vector<std::int64_t>> inputs_of(const TraceOp& op) const;

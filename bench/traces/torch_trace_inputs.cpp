@@ -2,6 +2,7 @@
 #include "bench/traces/torch_trace_inputs.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/traces/torch_trace_layers.hpp"
 #include "bench/traces/torch_trace_origins.hpp"
 
 #include <fmt/format.h>
@@ -9,9 +10,7 @@
 #include <algorithm>
 #include <map>
 #include <numeric>
-#include <optional>
 #include <set>
-#include <string_view>
 #include <utility>
 
 namespace mergewise::detail {
@@ -22,31 +21,6 @@ double element_count(const TraceShape& shape) {
   return std::accumulate(shape.begin(), shape.end(), 1.0, [](double count, std::int64_t size) {
     return count * static_cast<double>(size);
   });
-}
-
-/// Which of a layer's arguments its data is.
-std::optional<std::size_t> data_argument(std::string_view name) {
-  static const std::set<std::string_view> kDataFirst{
-      "aten::linear",        "aten::batch_norm", "aten::layer_norm", "aten::group_norm",
-      "aten::instance_norm", "aten::rms_norm",   "aten::lstm",       "aten::gru",
-      "aten::rnn_tanh",      "aten::rnn_relu"};
-  if (name == "aten::addmm" || name == "aten::embedding") return 1;
-  if (name.starts_with("aten::conv") || kDataFirst.contains(name)) return 0;
-  return std::nullopt;
-}
-
-struct LayerArguments {
-  TraceShape data;
-  std::vector<TraceShape> weights;
-};
-
-/// Both are empty where the operation is no layer.
-LayerArguments layer_arguments(const TraceEvents& events, const TraceOp& op) {
-  const auto index = data_argument(events.name_of(op));
-  if (!index) return {};
-  LayerArguments arguments{{}, events.inputs_of(op)};
-  if (*index < arguments.weights.size()) arguments.data.swap(arguments.weights[*index]);
-  return arguments;
 }
 
 std::set<TraceShape> weight_shapes(const TraceEvents& events, const TracePass& pass) {

@@ -25,6 +25,7 @@ struct TracePass {
   std::int64_t lowest_sequence = 0;
   std::int64_t highest_sequence = 0;
   std::vector<const TraceOp*> forward;  ///< by start; empty: not in the trace
+  const TraceOp* trunk = nullptr;       ///< the first of the untrained layers before `forward`
   /// Backward passes over the same forward pass before this one, which count as forward time.
   int earlier_passes = 0;
   Nanoseconds earlier_end = 0;

@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/traces/torch_trace_origins.hpp"
+#include "bench/traces/torch_trace_trunk.hpp"
 
 #include <fmt/format.h>
 
@@ -100,6 +101,52 @@ void keep_those_in_steps(const TraceEvents& events, std::vector<TracePass>& pass
   }
 }
 
+/// How many of its functions are older than the first operation of the trace. Copies of weights
+/// do not count, since autocast may have kept them.
+std::ptrdiff_t made_before_recording(const TraceEvents& events, const TracePass& pass) {
+  const auto first =
+      std::find_if(events.forward.begin(), events.forward.end(), [&](const TraceOp& op) {
+        return pass.forward.empty() || op.thread == pass.forward.front()->thread;
+      });
+  if (first == events.forward.end()) return std::ssize(pass.nodes);
+  return std::count_if(pass.nodes.begin(), pass.nodes.end(), [&](const TraceOp* node) {
+    return node->forward_thread == pass.nodes.front()->forward_thread &&
+           node->sequence < first->sequence && !passes_on(events.name_of(*node));
+  });
+}
+
+/// Whether all that the trace has of its forward pass is the scaling of the loss.
+bool has_only_scalars(const TraceEvents& events, const TracePass& pass) {
+  return std::all_of(pass.forward.begin(), pass.forward.end(), [&](const TraceOp* op) {
+    const auto inputs = events.inputs_of(*op);
+    return !inputs.empty() && std::all_of(inputs.begin(), inputs.end(),
+                                          [](const TraceShape& shape) { return shape.empty(); });
+  });
+}
+
+/// Lightning steps the profiler between the forward and the backward pass, so that its traces begin
+/// with the last operations of a forward pass.
+void keep_whole_passes(const TraceEvents& events, std::vector<TracePass>& passes,
+                       std::vector<std::string>& notes) {
+  const auto is_cut = [&](const TracePass& pass) {
+    return made_before_recording(events, pass) > 0;
+  };
+  const auto whole = std::find_if_not(passes.begin(), passes.end(), is_cut);
+  if (whole == passes.begin()) return;
+  if (whole != passes.end()) {
+    notes.push_back(fmt::format(
+        "backward passes whose forward pass began before the recording are left out: {} of {}",
+        whole - passes.begin(), passes.size()));
+    passes.erase(passes.begin(), whole);
+  } else if (has_only_scalars(events, passes.front())) {
+    passes.front().forward.clear();  // The caller refuses it.
+  } else if (2 * made_before_recording(events, passes.back()) >= std::ssize(passes.back().nodes)) {
+    notes.emplace_back(
+        "most of the forward pass ran before the recording, and is not in the forward time: record "
+        "whole steps");
+  }
+}
+
 /// `starts` are those of the passes that complete no gradient.
 void note_grad_calls(const std::vector<Nanoseconds>& starts, const std::vector<TracePass>& passes,
                      std::vector<std::string>& notes) {
@@ -160,13 +207,21 @@ void keep_last_of_each_forward(std::vector<TracePass>& passes, std::vector<std::
                   most + 1));
 }
 
+/// Lightning runs a step's last micro-batch as the optimizer's closure.
+bool is_in_update(const TraceEvents& events, const TracePass& pass) {
+  const std::size_t begun = begun_by(events.updates, pass.start);
+  return begun > 0 && pass.start < events.updates[begun - 1].end;
+}
+
 /// That of most passes, since a recording can begin and end within a step. The optimizer's steps go
 /// first: people call the profiler's step() after each micro-batch, too.
 std::size_t passes_a_step(const TraceEvents& events, const std::vector<TracePass>& passes) {
   const auto& borders = events.updates.empty() ? events.steps : events.updates;
   if (borders.empty()) return 1;
   std::map<std::size_t, std::size_t> by_step;
-  for (const TracePass& pass : passes) ++by_step[begun_by(borders, pass.start)];
+  for (const TracePass& pass : passes) {
+    ++by_step[begun_by(borders, pass.start) - (is_in_update(events, pass) ? 1 : 0)];
+  }
   std::map<std::size_t, std::size_t> by_length;
   for (const auto& [step, length] : by_step) by_length[length] += length;
   return std::max_element(by_length.rbegin(), by_length.rend(),
@@ -189,12 +244,14 @@ std::vector<TracePass> training_passes(const TraceEvents& events, const std::str
   }
   find_forwards(events, passes);
   keep_those_in_steps(events, passes, notes);
+  keep_whole_passes(events, passes, notes);
   for (std::size_t i = 0; i < passes.size(); ++i) {
     if (passes[i].forward.empty()) {
       throw InputError(fmt::format("{}: the forward pass of its backward pass {} is not in it{}",
                                    where, i + 1, kRecipe));
     }
   }
+  find_trunks(events, passes, notes);
   note_grad_calls(grad_calls, passes, notes);
   return passes;
 }
@@ -204,10 +261,11 @@ void make_iterations(const TraceEvents& events, std::vector<TracePass>& passes,
   require_equal(events, passes, where);
   keep_last_of_each_forward(passes, notes);
   if (const std::size_t count = passes_a_step(events, passes); count > 1) {
+    const bool part = events.updates.size() == 1 && is_in_update(events, passes.back());
     notes.push_back(
         fmt::format("{0} backward passes a step, each with a forward pass of its own: batch and "
-                    "times are those of one, so say `accumulation: {0}` in the config",
-                    count));
+                    "times are those of one, so say `accumulation: {0}` in the config{1}",
+                    count, part ? " (or more: the trace may hold only the end of a step)" : ""));
   }
 }
 

@@ -10,7 +10,8 @@
 namespace mergewise::detail {
 
 /// The passes that complete gradients, each with its forward pass; where the trace has steps, those
-/// inside them. Never empty. Throws InputError "WHERE: ...".
+/// inside them. Those whose forward pass began before the recording are left out. Never empty.
+/// Throws InputError "WHERE: ...".
 [[nodiscard]] std::vector<TracePass> training_passes(const TraceEvents& events,
                                                      const std::string& where,
                                                      std::vector<std::string>& notes);

@@ -54,6 +54,23 @@ class TorchTraceTrainings : public testing::Test {
     trace_.event("user_annotation", "Optimizer.step#SGD.step", at, 5, 1, "");
   }
 
+  /// A layer under no_grad, which has no sequence number; it takes 10 us.
+  void untrained(double at, const std::string& name = "aten::linear",
+                 const std::string& dims = "[[4, 8], [8, 8]]", int thread = 1) {
+    trace_.event("cpu_op", name, at, 10, thread, R"("Input Dims": )" + dims);
+  }
+  /// The one trained layer; its forward pass is from 100 to 110.
+  void head() {
+    linear(100, 5);
+    linear_backward(120, 5);
+  }
+  /// Lightning divides the loss after it has stepped the profiler.
+  void divided_backward(double at, int sequence) {
+    trace_.forward("aten::div", at, 1, sequence + 1, "[[], []]");
+    trace_.node("DivBackward0", at + 2, 1, sequence + 1, 1, "[[]]");
+    linear_backward(at + 4, sequence);
+  }
+
   TemporaryFolder folder_;
   TraceWriter trace_;
 };
@@ -125,6 +142,97 @@ TEST_F(TorchTraceTrainings, WhatIsOutsideTheStepsIsLeftOut) {
   trace_.step(2, 100, 100);
   trace_.iteration(100, 5);
   EXPECT_THAT(told(), AllOf(HasSubstr("4 tensors"), HasSubstr("left out: 1 of 2")));
+}
+
+TEST_F(TorchTraceTrainings, FrozenDetachedAndNoGradLayersAreForwardTime) {
+  head();
+  trace_.forward("aten::copy_", 0, 10, 4);
+  untrained(10, "aten::linear", "[[4, 8], [8, 8]]", 2);
+  EXPECT_THAT(told(), AllOf(HasSubstr("forward 10,"), Not(HasSubstr("frozen"))));
+  linear(80, 5, "[[4, 8], [8, 8]]");
+  EXPECT_THAT(told(), AllOf(HasSubstr("batch 4, forward 30,"), HasSubstr("includes 1 frozen")));
+  linear(60, 4, "[[4, 8], [8, 8]]");
+  EXPECT_THAT(told(), HasSubstr("forward 50,"));
+  untrained(40, "aten::convolution");
+  untrained(40, "aten::conv2d");
+  EXPECT_THAT(told(), AllOf(HasSubstr("forward 70,"), HasSubstr("includes 3 frozen")));
+}
+
+TEST_F(TorchTraceTrainings, ATrunkOnAGpuCountsByItsKernels) {
+  on_device(100, 20);
+  untrained(50);
+  trace_.launch(51, 3);
+  trace_.work(53, 60, 3);
+  EXPECT_THAT(told(), HasSubstr("forward 80, backward 20;"));
+}
+
+TEST_F(TorchTraceTrainings, ATrunkEndsAtLoadingTheOptimizerAndTheStep) {
+  for (const char* name : {"enumerate(DataLoader)#_SingleProcessDataLoaderIter.__next__",
+                           "[pl][profile][Strategy]DDPStrategy.validation_step",
+                           "Optimizer.step#Muon.step", "ProfilerStep#1"}) {
+    trace_ = TraceWriter();
+    trace_.event("user_annotation", name, 10, 30, 1, "");
+    untrained(20);
+    untrained(60);
+    head();
+    EXPECT_THAT(told(), HasSubstr("forward 50,")) << name;
+  }
+}
+
+TEST_F(TorchTraceTrainings, AnEvaluationIsNoTrunk) {
+  untrained(20);
+  untrained(40, "aten::linear", "[[16, 8], [2, 8]]");
+  head();
+  EXPECT_THAT(told(), AllOf(HasSubstr("forward 10,"), HasSubstr("taken for an evaluation")));
+  untrained(60);
+  EXPECT_THAT(told(), HasSubstr("forward 50,"));
+}
+
+TEST_F(TorchTraceTrainings, ATrunkMayBeCopiesOfTheTrainedBlock) {
+  untrained(60);
+  untrained(80);
+  linear(100, 5, "[[4, 8], [8, 8]]");
+  trace_.node("MmBackward0", 120, 5, 5);
+  trace_.gradient(126, 4, "[8, 8]");
+  EXPECT_THAT(told(), AllOf(HasSubstr("forward 50,"), Not(HasSubstr("evaluation"))));
+}
+
+TEST_F(TorchTraceTrainings, BareProductsAreATrunkOnlyWhereThereAreSeveral) {
+  head();
+  untrained(80, "aten::matmul");
+  EXPECT_THAT(told(), AllOf(HasSubstr("forward 10,"), HasSubstr("leaves out matrix products")));
+  untrained(60, "aten::mm");
+  untrained(40, "aten::mm");
+  EXPECT_THAT(told(), AllOf(HasSubstr("forward 70,"), Not(HasSubstr("leaves out"))));
+}
+
+TEST_F(TorchTraceTrainings, APassThatBeganBeforeTheRecordingIsLeftOut) {
+  divided_backward(0, 3);
+  EXPECT_THAT(told(), HasSubstr("the forward pass of its backward pass 1 is not in it"));
+  linear(100, 5);
+  divided_backward(120, 5);
+  linear(200, 7);
+  EXPECT_THAT(told(), AllOf(HasSubstr("batch 4, forward 21,"), HasSubstr("1 iteration"),
+                            HasSubstr("before the recording are left out: 1 of 2")));
+}
+
+TEST_F(TorchTraceTrainings, AnOnlyPassThatLacksItsBeginningIsNoted) {
+  trace_.node("MmBackward0", 140, 5, 4);
+  head();
+  EXPECT_THAT(told(), HasSubstr("most of the forward pass ran before the recording"));
+}
+
+TEST_F(TorchTraceTrainings, ARecordingMayBeginWithinABackwardPass) {
+  linear_backward(0, 2);
+  trace_.iteration(100, 5);
+  EXPECT_THAT(told(), AllOf(HasSubstr("4 tensors"), HasSubstr("left out: 1 of 2")));
+}
+
+TEST_F(TorchTraceTrainings, AMicroBatchInAClosureBelongsToThatStep) {
+  trace_.iteration(0, 5);
+  trace_.event("user_annotation", "Optimizer.step#SGD.step", 100, 100, 1, "");
+  trace_.iteration(100, 8);
+  EXPECT_THAT(told(), HasSubstr("`accumulation: 2` in the config (or more"));
 }
 
 TEST_F(TorchTraceTrainings, AnInputThatNeedsAGradientIsNoParameterUnlessItIsUpdated) {
