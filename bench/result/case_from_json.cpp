@@ -103,6 +103,7 @@ CaseRecord case_from_json(const json& document) {
     if (document.at("status") == name_of(status)) record.status = status;
   }
   record.reason = document.at("reason");
+  record.stopped = document.at("stopped");
   record.profile = document.at("profile");
   record.flags = document.at("flags").get<std::vector<std::string>>();
   record.sweep = document.value("sweep", "");

@@ -89,6 +89,14 @@ def test_a_whole_result_is_not_measured_again_where_memory_differs_a_little(prog
     assert result_of(folder)["complete"]
 
 
+def test_a_kept_case_that_the_budget_cut_short_still_asks_for_more(program: Any, folder: Path) -> None:
+    result = result_of(folder)
+    result["cases"][0].update(stopped="budget", flags=["few_samples"])
+    (folder / "result.json").write_text(json.dumps(result))
+    done = program.run("run", folder / "config.yaml", "--out", folder, "--resume")
+    assert "on an idle machine with a larger --budget" in done.stdout, done.stderr
+
+
 @pytest.mark.parametrize(("key", "value", "words"), [
     ("processor", "Z80", 'the processor was "Z80"'), ("cores", 999, "the number of cores was 999"),
     ("gpu", "V100", 'the GPU was "V100" and is now null'), ("memory_bytes", 65536, "the memory in bytes was 65536"),
