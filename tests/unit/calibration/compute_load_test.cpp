@@ -25,19 +25,6 @@ std::unique_ptr<Compute> make_work() {
   return make_gemm_compute(work.layers, work.backward_layers);
 }
 
-TEST(ComputeLoad, WorksUntilItIsStopped) {
-  const auto device = make_host_device();
-  const auto work = make_work();
-  ComputeLoad load(*device, *work);
-  load.stop();  // never started
-  for (int i = 0; i < 2; ++i) {
-    load.start();
-    load.start();
-    load.stop();
-  }
-  load.start();  // its end stops it, with passes queued that must not outlive their events
-}
-
 // A host whose streams count what is enqueued, and refuse it from some task on.
 class CountingDevice : public Device {
  public:
@@ -81,6 +68,44 @@ class CountingDevice : public Device {
   std::unique_ptr<Device> host_ = make_host_device();
   std::atomic<int> left_;
 };
+
+// Counts the passes that are enqueued.
+class CountedPasses : public Compute {
+ public:
+  [[nodiscard]] std::string id() const override { return work_->id(); }
+  void resume(Stream& stream) override {
+    work_->resume(stream);
+    ++passes_;
+  }
+  [[nodiscard]] std::size_t forward_steps() const override { return work_->forward_steps(); }
+  void forward(Stream& stream, std::size_t begin, std::size_t end) override {
+    work_->forward(stream, begin, end);
+  }
+  void backward(Stream& stream, std::size_t tensor) override { work_->backward(stream, tensor); }
+  [[nodiscard]] int passes() const { return passes_; }
+
+ private:
+  std::unique_ptr<Compute> work_ = make_work();
+  std::atomic<int> passes_{0};
+};
+
+TEST(ComputeLoad, WorksUntilItIsStopped) {
+  const auto device = make_host_device();
+  CountedPasses work;
+  ComputeLoad load(*device, work);
+  load.stop();  // never started
+  for (int i = 0, stopped_at = 0; i < 2; ++i) {
+    ASSERT_EQ(work.passes(), stopped_at);
+    load.start();
+    load.start();
+    ASSERT_GT(work.passes(), stopped_at);
+    // Two passes are queued at most, so the third one shows that finished ones are replaced.
+    while (work.passes() < stopped_at + 3) std::this_thread::yield();
+    load.stop();
+    stopped_at = work.passes();
+  }
+  load.start();  // its end stops it, with passes queued that must not outlive their events
+}
 
 TEST(ComputeLoad, HasWorkOnItsStreamOnceItHasStarted) {
   CountingDevice device(1'000'000);

@@ -77,11 +77,28 @@ TEST_F(CudaGraphs, HaveTheStampsOfTheirLatestLaunch) {
 TEST_F(CudaGraphs, StartBehindWhatTheirStreamsWereToWaitFor) {
   const auto earlier = device_->create_event(EventUse::kOrder);
   communication_->record(*earlier);
+  const int communication = gpus_.calls().back().stream;
   const auto graph = capture([&] {
     compute_->wait(*earlier);
     compute_->record(*earlier);
   });
+  const auto before = static_cast<std::ptrdiff_t>(gpus_.calls().size());
   graph->launch();
+  std::vector<Call> calls = gpus_.calls();
+  calls.erase(calls.begin(), calls.begin() + before);
+  ASSERT_EQ(calls.size(), 5U);
+  const int compute = calls[2].stream;
+  EXPECT_NE(compute, communication);
+  const auto is = [](const std::string& name, int stream, int event) {
+    return testing::AllOf(testing::Field(&Call::name, name), testing::Field(&Call::stream, stream),
+                          testing::Field(&Call::event, event));
+  };
+  EXPECT_THAT(calls,
+              testing::ElementsAre(is("cudaEventRecord", communication, calls[0].event),
+                                   is("cudaStreamWaitEvent", compute, calls[0].event),
+                                   is("cudaGraphLaunch", compute, 0),
+                                   is("cudaEventRecord", compute, calls[3].event),
+                                   is("cudaStreamWaitEvent", communication, calls[3].event)));
   communication_->wait(*earlier);
   communication_->record(*earlier);
   communication_->wait(*earlier);

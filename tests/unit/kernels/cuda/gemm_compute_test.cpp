@@ -10,6 +10,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <array>
 #include <set>
 #include <stdexcept>
 #include <string>
@@ -64,9 +66,31 @@ TEST(CudaGemmCompute, AnIterationCanBeCaptured) {
   const auto compute =
       make_cuda_gemm_compute(*device, some_layers(), {{2, 1, 0}}, GemmPrecision::kBf16);
   const auto stream = device->create_stream(StreamRole::kCompute);
+  const auto products = [] {
+    std::vector<std::array<int, 3>> sizes;
+    for (const auto& one : fake_cublas::take_products()) sizes.push_back({one.m, one.n, one.k});
+    return sizes;
+  };
+  static_cast<void>(products());
+  iterate(*compute, *stream);
+  const auto enqueued = products();
+  ASSERT_EQ(enqueued.size(), 3U);
+  gpus.forget_calls();
   const auto graph = device->capture({stream.get()}, [&] { iterate(*compute, *stream); });
+  EXPECT_EQ(products(), enqueued);
+  // Only what goes to the capturing stream becomes part of the graph.
+  const std::vector<fake_cuda::Call> calls = gpus.calls();
+  const auto begin = std::ranges::find(calls, "cudaStreamBeginCapture", &fake_cuda::Call::name);
+  const auto end = std::ranges::find(calls, "cudaStreamEndCapture", &fake_cuda::Call::name);
+  ASSERT_LT(begin, end);
+  EXPECT_EQ(std::count_if(begin, end,
+                          [&](const fake_cuda::Call& call) {
+                            return call.name == "cublasGemmEx" && call.stream == begin->stream;
+                          }),
+            3);
   graph->launch();
   stream->synchronize();
+  EXPECT_THAT(products(), testing::IsEmpty());
 }
 
 TEST(CudaGemmCompute, WhatDoesNotFitIntoTheGpuIsRefusedBeforeAnythingRuns) {
