@@ -10,18 +10,20 @@ declare -A beside_jobs=()
 # beside NAME COMMAND...: starts it and keeps its output. It has a process group of its own, so that all of it
 # can be ended with the script.
 beside() {
+  : >"$beside_logs/$1"
   set -m
   chrt --idle 0 "${@:2}" >"$beside_logs/$1" 2>&1 </dev/null &
   beside_jobs[$1]=$!
   set +m
 }
 
-# await NAME: waits for it, prints its output and returns its status. Not for use in a pipeline or subshell.
+# await NAME: prints its output, also what is still to come, and returns its status. Not for use in a pipeline or subshell.
 await() {
   local status=0
+  tail -n +1 -f -s 0.2 --pid="${beside_jobs[$1]}" "$beside_logs/$1" &
   wait "${beside_jobs[$1]}" || status=$?
   unset "beside_jobs[$1]"
-  cat "$beside_logs/$1"
+  wait $!
   return "$status"
 }
 

@@ -24,9 +24,26 @@ if ! configure || { grep -q 'require your cache to be deleted' "$log" && ! confi
 fi
 grep -A 2 'or later is needed' "$log" >&2 || true
 echo "build: $preset -> build/$preset"
-quiet=()
-if ! [ -t 1 ]; then quiet=(-- --quiet); fi
-if ! cmake --build --preset "$preset" "${targets[@]}" "${quiet[@]}"; then
+# Without a terminal Ninja prints a line for each step. One in ten seconds shows the progress, and hides no warning.
+show_progress() {
+  local line shown=-10
+  while IFS= read -r line; do
+    if ! [[ $line =~ ^\[([0-9]+)/([0-9]+)\]\  ]]; then
+      echo "$line"
+    elif [ $((SECONDS - shown)) -ge 10 ] && [[ $line != *"Re-checking globbed"* ]]; then
+      shown=$SECONDS
+      echo "build: $preset: step ${BASH_REMATCH[1]} of ${BASH_REMATCH[2]} after $SECONDS s"
+    fi
+  done
+}
+build() {
+  if [ -t 1 ]; then
+    cmake --build --preset "$preset" "${targets[@]}"
+  else
+    NINJA_STATUS='[%f/%t] ' cmake --build --preset "$preset" "${targets[@]}" | show_progress
+  fi
+}
+if ! build; then
   echo "build: $preset failed" >&2
   exit 1
 fi

@@ -3,8 +3,8 @@
 """Checks that need the compiler: `check_cpp.py tidy` (clang-tidy on every source, .clang-tidy at the root) and
 `check_cpp.py headers` (every header compiles alone).
 
-Both work from build/clang/compile_commands.json, on all processors, and remember in build/lint-cache what passed: a
-file is looked at again only when it, a header of ours that it includes, its command or the tool has changed.
+Both work from build/clang/compile_commands.json, on all processors, and remember next to the compiler cache what passed, for
+every checkout: a file is looked at again only when it, a header of ours that it includes, its command or the tool has changed.
 """
 
 import hashlib
@@ -25,7 +25,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build/clang"
-CACHE = ROOT / "build/lint-cache"
+CACHE = Path(os.environ.get("CCACHE_DIR") or os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "mergewise-lint"
 FOLDERS = ("bench", "kernels", "workloads", "tests")
 QUOTED = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 ANGLED = re.compile(r"^#include <([^>]+)>", re.MULTILINE)
@@ -62,9 +62,9 @@ def own_includes(path):
 def key_of(paths, *more):
     digest = hashlib.sha256()
     for part in more:
-        digest.update(part.encode() + b"\0")
+        digest.update(part.replace(str(ROOT), "").encode() + b"\0")
     for file in sorted(frozenset().union(*map(own_includes, paths))):
-        digest.update(str(file).encode() + b"\0" + file.read_bytes())
+        digest.update(str(file).replace(str(ROOT), "").encode() + b"\0" + file.read_bytes())
     return digest.hexdigest()
 
 

@@ -6,6 +6,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 out=out/quickstart
+echo "demo: this compiles Mergewise and measures the quickstart. It takes about 7 minutes on two cores the first time."
+ci/setup.sh --describe
 ci/setup.sh
 MERGEWISE_ONE_GPU_TARGET=ON ci/build.sh release mergewise
 MERGEWISE_REPORT=on build/release/bin/mergewise run configs/quickstart.yaml --ranks 4 --out "$PWD/$out"

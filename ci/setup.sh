@@ -1,19 +1,35 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs what is missing on Debian or Ubuntu, and the report's Python environment in .venv.
-# Usage: ci/setup.sh [--tests]     (--tests: also what the tests and checks need, a browser, PyTorch and Slurm among them)
+# Usage: ci/setup.sh [--describe] [--cpu-tests | --tests | --nightly]
+# Each option adds to the one before it, for a tier of ci/test.sh. --describe says what that is, and installs nothing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 say() { echo "setup: $*"; }
 die() { echo "setup: $*" >&2; exit 1; }
 
-tests=no
-case "${1:-}" in
-  --tests) tests=yes ;;
-  '') ;;
-  *) die "unknown argument '$1'; usage: ci/setup.sh [--tests]" ;;
-esac
+describe=no tests=no nightly=no extra=''
+for argument in "$@"; do
+  case $argument in
+    --describe) describe=yes ;;
+    --cpu-tests) extra=${extra:-[cpu-test]} ;;
+    --tests) tests=yes extra='[test]' ;;
+    --nightly) tests=yes nightly=yes extra='[test]' ;;
+    *) die "unknown argument '$argument'; usage: ci/setup.sh [--describe] [--cpu-tests | --tests | --nightly]" ;;
+  esac
+done
+
+if [ "$describe" = yes ]; then
+  say "where they are missing, apt installs a C++ compiler, CMake, ccache, Gloo, OpenBLAS and small libraries. That needs root"
+  say "or sudo; docs/install.md has a way without. pip installs matplotlib, SciPy${extra:+, pytest} and a few others into .venv."
+  if [ "$tests" = yes ]; then
+    say "these tests also need clang, Slurm, Open MPI, Chromium and the distribution's PyTorch from apt, and a current"
+    say "PyTorch with Transformers and Lightning in .venv-torch (about 2 GB)."
+  fi
+  if [ "$nightly" = yes ]; then say "the nightly tests also need PyTorch's CUDA wheel in .venv-cuda-torch (5.5 GB)."; fi
+  exit
+fi
 
 # "a|b": the first that the distribution has. "a?": left out where the distribution has none.
 packages=(
@@ -123,12 +139,30 @@ install_new_torch() {
   rm -rf "$folder"
   if command -v micromamba >/dev/null; then
     micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge \
-      'pytorch-cpu>=2.11' 'torchvision=*=cpu*' numpy >/dev/null
+      'pytorch-cpu>=2.11' 'torchvision=*=cpu*' numpy pip >/dev/null
   else
     /usr/bin/python3 -m venv "$folder"
     "$folder/bin/python" -m pip --quiet --disable-pip-version-check install \
       --index-url https://download.pytorch.org/whl/cpu 'torch>=2.11' torchvision numpy
   fi
+  echo "$folder" >"$folder/stamp"
+}
+
+install_training_frameworks() {
+  local list=tests/torch/requirements.txt copy=.venv-torch/requirements.txt
+  if [ -n "${MERGEWISE_NEW_TORCH_PYTHON:-}" ] || ! [ -f "$list" ] || cmp -s "$list" "$copy"; then return; fi
+  say "installing $list into .venv-torch"
+  .venv-torch/bin/python -m pip --quiet --disable-pip-version-check install --root-user-action=ignore -r "$list"
+  cp "$list" "$copy"
+}
+
+# The newest PyTorch, as most people install it. Its CUDA code runs on a stand-in for the driver.
+install_cuda_torch() {
+  local folder=$PWD/.venv-cuda-torch
+  if [ -n "${MERGEWISE_CUDA_TORCH_PYTHON:-}" ] || [ "$(cat "$folder/stamp" 2>/dev/null)" = "$folder" ]; then return; fi
+  say "installing PyTorch's CUDA wheel into .venv-cuda-torch (5.5 GB)"
+  /usr/bin/python3 -m venv --clear "$folder"
+  "$folder/bin/python" -m pip --quiet --disable-pip-version-check install torch numpy
   echo "$folder" >"$folder/stamp"
 }
 
@@ -159,12 +193,16 @@ if command -v apt-get >/dev/null; then
 else
   say "no apt-get here; expected to be installed by hand, under their Debian names: ${packages[*]}"
 fi
+# An environment that has more than was asked for keeps it.
+if [ -e '.venv/reports[test].stamp' ]; then
+  extra='[test]'
+elif [ -z "$extra" ] && [ -e '.venv/reports[cpu-test].stamp' ]; then
+  extra='[cpu-test]'
+fi
+install_reports "$extra"
 if [ "$tests" = yes ]; then
-  install_reports '[test]'
   install_browser
   install_new_torch
-elif ! [ -e '.venv/reports[test].stamp' ]; then
-  install_reports ''
-else
-  install_reports '[test]'
+  install_training_frameworks
 fi
+if [ "$nightly" = yes ]; then install_cuda_torch; fi

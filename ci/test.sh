@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Installs what is missing, builds, and runs every test; all parts run, then the verdict.
-# Usage: ci/test.sh [PART...]     (parts: release asan tsan python; default: all of them)
-#        ci/test.sh quick         (between commits: the unit tests, and the commands that start no ranks)
-#        ci/test.sh pretended     (those tests of release and python that run on the pretended GPUs of tests/ptx)
+# Installs what is missing, builds, and runs a tier of tests (ci/README.md). All parts run before the verdict is given.
+# Usage: ci/test.sh              the first tier: C++ for the CPU, the program, reports and tracking (also called cpu)
+#        ci/test.sh extended     emulated GPUs, PyTorch, the browser, launchers, sanitizers (gpu integration asan tsan)
+#        ci/test.sh nightly      the long seeded and exhaustive runs
+#        ci/test.sh all          all three tiers
+#        ci/test.sh quick        between commits: the unit tests for the CPU, and the commands that start no ranks
+#        ci/test.sh release      the C++ tests of the first two tiers; python: their Python tests
+#        ci/test.sh pretended    the tests of those tiers that run on the emulated GPUs of tests/ptx
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 source ci/beside.sh
@@ -25,31 +29,53 @@ export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-suppressions=$PWD/ci/tsan.supp:second_deadlock_stack=1}
 
 jobs=$(nproc)
-pytest=(env "PATH=$PWD/.venv/bin:$PATH" .venv/bin/python -m pytest -q --import-mode=importlib -p no:cacheprovider)
+pytest=(env "PATH=$PWD/.venv/bin:$PATH" .venv/bin/python -m pytest -c pytest.ini -q -rfEs)
+# The program's tests mostly wait for budgets and timeouts, so more of them run at once than there are cores. A file
+# stays in one worker, which shares its fixtures.
+overlapped=(-n 4 --dist loadfile)
+first_tier=(-m 'not extended and not nightly')
+not_nightly=(-m 'not nightly')
 pytest_verdict='(passed|failed|error).* in '
 ctest_verdict='% tests passed'
+logs=$beside_logs/runners
+mkdir "$logs"
 summary=()
 failed=no
 
 # report PART STATUS LINE: keeps a runner's own last words for the end.
 report() {
-  summary+=("$(printf '%-8s %s' "$1" "$3")")
+  summary+=("$(printf '%-11s %s' "$1" "$3")")
   if [ "$2" -ne 0 ]; then failed=yes; fi
 }
 
 # run PART PATTERN COMMAND...: runs it, shows its output but for ctest's lines about tests that start and pass, reports
-# its last line that matches PATTERN. In the scheduler's batch class a thread that wakes does not displace the one that
+# its last line that matches PATTERN. COMMAND may be `await NAME`, which cannot stand in a pipeline.
+# In the scheduler's batch class a thread that wakes does not displace the one that
 # woke it. Gloo's would, and then spin on that one's lock, which doubles the time of tests with more ranks than processors.
 run() {
-  local part=$1 pattern=$2 log line status
+  local part=$1 pattern=$2 log=$logs/${#summary[@]} line status
   shift 2
-  log=$(mktemp)
-  chrt --batch 0 "$@" 2>&1 | tee "$log" |
-    grep --line-buffered -vE '^ +Start +[0-9]+: |^ *[0-9]+/[0-9]+ Test .* Passed +[0-9.]+ sec$'
-  status=${PIPESTATUS[0]}
+  if [ "$1" = await ]; then
+    "$@" >"$log"
+    status=$?
+    cat "$log"
+  else
+    chrt --batch 0 "$@" 2>&1 | tee "$log" |
+      grep --line-buffered -vE '^ +Start +[0-9]+: |^ *[0-9]+/[0-9]+ Test .* Passed +[0-9.]+ sec$'
+    status=${PIPESTATUS[0]}
+  fi
   line=$(grep -E "$pattern" "$log" | tail -n 1)
-  rm -f "$log"
   report "$part" "$status" "${line:-FAILED: $*}"
+}
+
+python_tests() { run "$1" "$pytest_verdict" "${pytest[@]}" "${@:2}"; }
+
+# cpp_tests PART PRESET ARGUMENT...: only ctest's own log has the reasons for which tests were skipped.
+cpp_tests() {
+  local whole=build/$2/Testing/Temporary/LastTest.log
+  rm -f "$whole"
+  run "$1" "$ctest_verdict" ctest --preset "$2" -j "$jobs" --no-label-summary "${@:3}"
+  if [ -f "$whole" ]; then cp "$whole" "$logs/${#summary[@]}.ctest"; fi
 }
 
 # built PART COMMAND...: runs a build, and reports it if it fails.
@@ -73,61 +99,110 @@ start_sanitized_build() {
 sanitized() {
   local folder names=''
   for folder in ${sanitized_folders[$1]}; do names+="${names:+|}$folder"; done
-  run "$1" "$ctest_verdict" ctest --preset "$1" -j "$jobs" --no-label-summary -L "^tests/($names)(/|\$)"
+  cpp_tests "$1" "$1" -L "^tests/($names)(/|\$)"
 }
 
-release_part() {
-  built release ci/build.sh release || return
-  run release "$ctest_verdict" ctest --preset release -j "$jobs"
+# The C++ tests are compiled in the time that the program's tests spend waiting.
+cpu_part() {
+  built cpu ci/build.sh release mergewise micro_planners || return
+  beside cpu_build ci/build.sh release cpu_tests
+  python_tests cpu "${first_tier[@]}" "${overlapped[@]}" tests/program tests/tracking
+  beside reports "${pytest[@]}" "${first_tier[@]}" reports/tests
+  if built cpu await cpu_build; then cpp_tests cpu release -L '^cpu\.'; fi
+  run cpu "$pytest_verdict" await reports
 }
-# The program's own tests once more, with the sanitized program; but for those of `recommend`, which mostly wait: unit/app
-# has what it decides. Those of the manual and of older files go no way through the code that the others do not.
+gpu_part() {
+  built gpu ci/build.sh release all pretended || return
+  cpp_tests gpu release -L '^extended\.'
+  python_tests gpu "${not_nightly[@]}" tests/pretended
+}
+integration_part() {
+  built integration ci/build.sh release mergewise || return
+  python_tests integration -m 'extended and not nightly' tests/program tests/tracking reports/tests
+  # PyTorch's second thread would mostly spin.
+  OMP_NUM_THREADS=1 python_tests integration "${not_nightly[@]}" tests ci/tests \
+    --ignore=tests/{program,tracking,pretended}
+}
+# The sanitized program reads people's files, which no sanitized unit test does, and goes once through each kind of session.
 asan_part() {
   built asan await asan || return
   sanitized asan
-  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise run asan "$pytest_verdict" "${pytest[@]}" tests/program \
-    --ignore=tests/program/test_{recommend,manual,compatibility}.py
+  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests asan -m 'sanitized and not nightly' tests/program
 }
 tsan_part() {
   built tsan await tsan || return
   sanitized tsan
 }
+nightly_part() {
+  built nightly ci/build.sh release all pretended || return
+  cpp_tests nightly release -L '^nightly\.'
+  OMP_NUM_THREADS=1 python_tests nightly -m nightly tests reports/tests ci/tests
+  built nightly ci/build.sh asan mergewise || return
+  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests nightly tests/program
+}
+release_part() {
+  built release ci/build.sh release || return
+  cpp_tests release release -LE '^nightly\.'
+}
 python_part() {
   built python ci/build.sh release mergewise micro_planners pretended || return
-  # PyTorch's second thread would mostly spin.
-  OMP_NUM_THREADS=1 run python "$pytest_verdict" "${pytest[@]}" reports/tests tests/browser tests/torch
-  run python "$pytest_verdict" "${pytest[@]}" tests/program tests/launchers tests/pretended tests/tracking ci/tests
+  python_tests python "${first_tier[@]}" "${overlapped[@]}" tests/program tests/tracking
+  python_tests python -m 'extended and not nightly' tests/program tests/tracking
+  OMP_NUM_THREADS=1 python_tests python "${not_nightly[@]}" reports/tests tests ci/tests --ignore=tests/{program,tracking}
 }
 pretended_part() {
   built pretended ci/build.sh release pretended || return
-  run pretended "$ctest_verdict" ctest --preset release -j "$jobs" -L pretended
-  run pretended "$pytest_verdict" "${pytest[@]}" tests/pretended
+  cpp_tests pretended release -L '^extended\.pretended'
+  python_tests pretended "${not_nightly[@]}" tests/pretended
 }
 quick_part() {
-  built quick ci/build.sh release || return
-  run quick "$ctest_verdict" ctest --preset release -j "$jobs" -L unit
-  run quick "$pytest_verdict" "${pytest[@]}" tests/program/test_{commands,manual,plan_export,simulate}.py
+  built quick ci/build.sh release mergewise cpu_tests || return
+  cpp_tests quick release -L '^cpu\.unit'
+  python_tests quick "${first_tier[@]}" tests/program/test_{commands,manual,plan_export,simulate}.py
 }
 
-mapfile -t parts < <(printf '%s\n' "$@" | awk '!seen[$0]++')
-if [ $# -eq 0 ]; then parts=(release python asan tsan); fi
+extended=(gpu integration asan tsan)
+asked=()
+for part in "${@:-cpu}"; do
+  case $part in
+    extended) asked+=("${extended[@]}") ;;
+    all) asked+=(cpu "${extended[@]}" nightly) ;;
+    *) asked+=("$part") ;;
+  esac
+done
+mapfile -t parts < <(printf '%s\n' "${asked[@]}" | awk '!seen[$0]++')
 for part in "${parts[@]}"; do
   declare -F "${part}_part" >/dev/null || {
-    echo "test: no part '$part'; there are: release asan tsan python quick pretended" >&2
+    echo "test: no part '$part'; there are: cpu extended nightly all, and release asan tsan python quick pretended" \
+      "gpu integration" >&2
     exit 2
   }
 done
-ci/setup.sh --tests || exit
-if [[ " ${parts[*]} " == *" asan "* ]]; then start_sanitized_build asan mergewise; fi
-if [[ " ${parts[*]} " == *" tsan "* ]]; then start_sanitized_build tsan; fi
+runs() { [[ " ${parts[*]} " == *" $1 "* ]]; }
+
+needs=--cpu-tests
 for part in "${parts[@]}"; do
-  SECONDS=0
+  if [[ $part != @(cpu|quick) ]]; then needs=--tests; fi
+done
+if runs nightly; then needs=--nightly; fi
+case "${*:-cpu}" in
+  cpu) echo "test: this is the first tier of tests (ci/README.md). It takes about 15 minutes on two cores the first time." ;;
+  extended) echo "test: this is the second tier of tests (ci/README.md). It takes about 25 minutes on two cores the first time." ;;
+esac
+ci/setup.sh --describe "$needs"
+ci/setup.sh "$needs" || exit
+if runs asan; then start_sanitized_build asan mergewise; fi
+if runs tsan; then start_sanitized_build tsan; fi
+for part in "${parts[@]}"; do
+  begin=$SECONDS
   "${part}_part"
-  echo "test: $part took $SECONDS s"
+  echo "test: $part took $((SECONDS - begin)) s"
 done
 
 echo
 printf '%s\n' "${summary[@]}"
+python3 ci/count_skips.py "$logs"
+echo "test: took $SECONDS s"
 if [ "$failed" = yes ]; then
   echo "test: FAILED"
   exit 1

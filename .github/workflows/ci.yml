@@ -23,8 +23,9 @@ jobs:
       matrix:
         include:
           - {name: lint, command: ci/lint.sh}
-          - {name: release, command: ci/test.sh release}
-          - {name: python, command: ci/test.sh python}
+          - {name: cpu, command: ci/test.sh}
+          - {name: gpu, command: ci/test.sh gpu}
+          - {name: integration, command: ci/test.sh integration}
           - {name: asan, command: ci/test.sh asan}
           - {name: tsan, command: ci/test.sh tsan}
           # These two compile each source by itself.
@@ -39,12 +40,12 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/cache@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
         with:
-          path: |
-            /var/cache/ccache
-            build/lint-cache
+          path: /var/cache/ccache
           key: ${{ matrix.name }}-${{ github.sha }}
           restore-keys: ${{ matrix.name }}-
+      # The first tier must do with what it installs itself.
       - run: ci/setup.sh --tests
+        if: matrix.name != 'cpu'
       - run: ${{ matrix.command }}
 
   demo:

@@ -11,7 +11,7 @@ function(mergewise_benchmark name)
              COMMAND ${name} --benchmark_min_time=0.001 "--benchmark_filter=${arg_SMOKE}")
     # A benchmark that fails, and an expression that names none, leave the exit status at 0.
     set_tests_properties(Benchmarks.Run.${name} PROPERTIES
-      LABELS unit TIMEOUT 60 FAIL_REGULAR_EXPRESSION "ERROR;Failed to match")
+      LABELS extended.unit TIMEOUT 60 FAIL_REGULAR_EXPRESSION "ERROR;Failed to match")
   endif()
 endfunction()
 

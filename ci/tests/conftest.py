@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A small repository with the project's own ci/ in it, where every check passes until a test seeds a fault."""
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -71,7 +72,8 @@ class Repository:
         self.write(name, text.replace(old, new))
 
     def lint(self, *checks):
-        return subprocess.run(["ci/lint.sh", *checks], cwd=self.root, capture_output=True, text=True)
+        return subprocess.run(["ci/lint.sh", *checks], cwd=self.root, capture_output=True, text=True,
+                              env={**os.environ, "CCACHE_DIR": str(self.root.parent / "cache")})
 
 
 @pytest.fixture

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every check of ci/lint.sh passes on a clean tree and fails, naming the file, on one seeded fault."""
 
+import shutil
+
 import pytest
 
 # Written in two pieces, so that the checks do not find them here.
@@ -91,9 +93,13 @@ def test_size_is_said_but_does_not_fail(repository):
 
 def test_tidy_remembers_what_passed_and_looks_again_when_a_header_changes(repository):
     assert repository.lint("tidy").returncode == 0
-    records = set((repository.root / "build/lint-cache").iterdir())
+    cache = repository.root.parent / "cache/mergewise-lint"
+    records = set(cache.iterdir())
+    assert records
+    shutil.rmtree(repository.root / "build")
+    repository.root = repository.root.rename(repository.root.with_name("another_checkout"))
     assert repository.lint("tidy").returncode == 0
-    assert set((repository.root / "build/lint-cache").iterdir()) == records
+    assert set(cache.iterdir()) == records
     repository.replace("bench/core/thing.hpp", "name_of_thing();", "name_of_thing();\nvoid Bad();")
     assert repository.lint("tidy").returncode == 1
     assert repository.lint("tidy").returncode == 1, "what failed is not remembered"

@@ -2,6 +2,7 @@
 """What ci/test.sh makes of its parts, and that ci/setup.sh has nothing to do the second time."""
 
 import os
+import re
 import subprocess
 
 import pytest
@@ -15,10 +16,10 @@ RUNNER = "#!/usr/bin/env bash\n"
 def stubbed(repository):
     """The repository with runners that say what they were asked and succeed."""
     runners = {
-        "ci/setup.sh": "",
+        "ci/setup.sh": 'echo "setup $*"\n',
         "ci/build.sh": 'echo "built $*"\n',
         "bin/ctest": 'echo "ctest $*"; echo "100% tests passed, 0 tests failed out of 7"\n',
-        ".venv/bin/python": 'echo "5 passed in 0.10s"\n',
+        ".venv/bin/python": 'echo "python $*"; echo "5 passed in 0.10s"\n',
     }
     for name, body in runners.items():
         repository.write(name, RUNNER + body).chmod(0o755)
@@ -31,44 +32,84 @@ def run_tests(repository, *parts):
                           env={**os.environ, "PATH": path})
 
 
-def test_all_parts_run_and_the_runners_summaries_come_last(stubbed):
-    done = run_tests(stubbed)
+def summary(done):
+    return [line.split(maxsplit=1) for line in done.stdout.split("\n\n")[-1].splitlines()]
+
+
+@pytest.mark.parametrize("asked, parts, needs", [
+    ([], {"cpu"}, "--cpu-tests"),
+    (["extended"], {"gpu", "integration", "asan", "tsan"}, "--tests"),
+    (["nightly"], {"nightly"}, "--nightly"),
+    (["all"], {"cpu", "gpu", "integration", "asan", "tsan", "nightly"}, "--nightly"),
+    (["release", "python", "asan", "tsan"], {"release", "python", "asan", "tsan"}, "--tests"),
+    (["quick", "pretended"], {"quick", "pretended"}, "--tests"),
+])
+def test_a_tier_runs_its_parts_and_installs_only_what_they_need(stubbed, asked, parts, needs):
+    done = run_tests(stubbed, *asked)
     assert done.returncode == 0, done.stderr
-    last = done.stdout.split("\n\n")[-1].splitlines()
-    assert last[0] == "release  100% tests passed, 0 tests failed out of 7"
-    assert last[1:3] == ["python   5 passed in 0.10s"] * 2
-    assert {line.split()[0] for line in last} == {"release", "asan", "tsan", "python"}
+    *runners, skipped, _ = summary(done)
+    assert {part for part, _ in runners} == parts and skipped == ["skipped", "0"]
+    assert {line for _, line in runners} == {"100% tests passed, 0 tests failed out of 7", "5 passed in 0.10s"}
+    assert f"setup --describe {needs}\nsetup {needs}\n" in done.stdout
 
 
 @pytest.mark.parametrize("name, body, line", [
     ("bin/ctest", 'echo "90% tests passed, 1 tests failed out of 10"; exit 8\n',
-     "release  90% tests passed, 1 tests failed out of 10"),
-    (".venv/bin/python", 'echo "1 failed, 4 passed in 0.1s"; exit 1\n', "python   1 failed, 4 passed in 0.1s"),
-    (".venv/bin/python", '[[ $* != *tests/browser* ]] || { echo "1 failed in 1s"; exit 1; }\n', "python   1 failed in 1s"),
-    ("ci/build.sh", '[ "$1" != tsan ]\n', "tsan     FAILED: the build"),
+     ["cpu", "90% tests passed, 1 tests failed out of 10"]),
+    (".venv/bin/python", 'echo "1 failed, 4 passed in 0.1s"; exit 1\n', ["gpu", "1 failed, 4 passed in 0.1s"]),
+    (".venv/bin/python", '[[ $* != *"nightly reports/tests" ]] || { echo "1 failed in 1s"; exit 1; }\n',
+     ["cpu", "1 failed in 1s"]),
+    ("ci/build.sh", '[ "$1" != tsan ]\n', ["tsan", "FAILED: the build"]),
+    ("ci/build.sh", '[ "$2" != cpu_tests ]\n', ["cpu", "FAILED: the build"]),
 ])
 def test_a_part_that_fails_fails_all_but_the_rest_runs(stubbed, name, body, line):
     stubbed.write(name, RUNNER + body)
-    done = run_tests(stubbed)
+    done = run_tests(stubbed, "all")
     assert done.returncode == 1
-    assert line in done.stdout.splitlines()
-    assert "test: python took" in done.stdout
+    assert line in summary(done)
+    assert "test: nightly took" in done.stdout
     assert done.stdout.endswith("test: FAILED\n")
 
 
-def test_quick_builds_nothing_sanitized(stubbed):
+def test_skipped_tests_are_counted_by_reason(stubbed):
+    stubbed.write(".venv/bin/python", RUNNER + 'echo "SKIPPED [2] a/test_a.py:7: no data: set X"; echo "2 skipped in 1s"\n')
+    stubbed.write("log", 3 * "a.cpp:9: Skipped\nno GPU\n[  SKIPPED ] A.B (0 ms)\n" + "b.cpp:1: Skipped\n[  SKIPPED ] B.C\n")
+    stubbed.write("bin/ctest", RUNNER + "install -D log build/release/Testing/Temporary/LastTest.log\n")
+    assert summary(run_tests(stubbed))[-5:-1] == [
+        ["skipped", "8"], ["4", "no data: set X"], ["3", "no GPU"], ["1", "no reason was given"]]
+
+
+@pytest.mark.parametrize("asked, built", [
+    (["quick"], "release mergewise cpu_tests\n"), ([], "release mergewise micro_planners\nrelease cpu_tests\n")])
+def test_the_first_tier_builds_only_its_own_tests(stubbed, asked, built):
     stubbed.write("ci/build.sh", RUNNER + 'echo "$*" >>builds\n')
-    assert run_tests(stubbed, "quick").returncode == 0
-    assert (stubbed.root / "builds").read_text() == "release\n"
+    assert run_tests(stubbed, *asked).returncode == 0
+    assert (stubbed.root / "builds").read_text() == built
 
 
-@pytest.mark.parametrize("lint, test", [(0, 0), (1, 0), (0, 1)])
-def test_continuous_integration_shows_and_counts_both_checks_and_tests(stubbed, lint, test):
+@pytest.mark.parametrize("script", ["ci/test.sh", "ci/demo.sh"])
+def test_the_readmes_commands_say_first_how_long_they_take_and_what_they_install(repository, script):
+    repository.replace("ci/setup.sh", "if command -v apt-get", "exit 1\nif command -v apt-get")
+    said = subprocess.run([script], cwd=repository.root, capture_output=True, text=True).stdout
+    assert re.search(r"about \d+ minutes", said) and "apt installs" in said and ".venv" in said
+    assert "Slurm" not in said and "PyTorch" not in said
+
+
+def test_a_build_shows_its_progress_and_its_errors_without_a_terminal(repository):
+    repository.replace("bench/core/thing.cpp", 'return "thing";', "return no_such_name;")
+    done = subprocess.run(["ci/build.sh"], cwd=repository.root, capture_output=True, text=True)
+    assert done.returncode == 1
+    assert "build: release: step 1 of 2" in done.stdout and "no_such_name" in done.stdout
+
+
+@pytest.mark.parametrize("lint, first, second", [(0, 0, 0), (1, 0, 0), (0, 1, 0), (0, 0, 1)])
+def test_continuous_integration_shows_and_counts_lint_and_both_tiers(stubbed, lint, first, second):
+    stubbed.write("ci/setup.sh", RUNNER)
     stubbed.write("ci/lint.sh", f"{RUNNER}echo linted; exit {lint}\n")
-    stubbed.write("ci/test.sh", f"{RUNNER}echo tested; exit {test}\n")
+    stubbed.write("ci/test.sh", f'{RUNNER}echo tested $1; [ $# = 0 ] && exit {first}; exit {second}\n')
     done = subprocess.run([".ci/run"], cwd=stubbed.root, capture_output=True, text=True)
-    assert done.returncode == max(lint, test)
-    assert done.stdout.startswith("tested\nlinted\n")
+    assert done.returncode == max(lint, first, second)
+    assert done.stdout.startswith("tested\ntested extended\nlinted\n")
 
 
 def test_work_in_the_background_ends_with_its_script(repository):

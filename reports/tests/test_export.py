@@ -10,6 +10,8 @@ import sys
 import pytest
 from export_run import TESTS, export, in_torch, mergewise, need, read
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module", autouse=True)
 def torch():

@@ -4,5 +4,6 @@ mergewise_test(multirank_convergence
   SOURCES convergence_test.cpp
   DEPENDS mergewise::collective mergewise::kernels mergewise::stats
   LABELS multirank
+  TIER nightly
   TIMEOUT 300
   PROCESSORS 2)

@@ -12,6 +12,7 @@ LINK = {"a_us": 20, "gbps": 400, "ranks": 8}
 WAYS = pytest.mark.parametrize(("mode", "order"), [("timed", "forward"), ("gemm", "reverse")])
 
 
+@pytest.mark.nightly
 @WAYS
 def test_every_strategy_is_verified_with_every_compressor(machine, mode, order):
     compressors = machine.compressors()
@@ -19,6 +20,12 @@ def test_every_strategy_is_verified_with_every_compressor(machine, mode, order):
                 compute={"mode": mode}, PTX_ORDER=order)
     # DeAR scatters gradients, which a compressed message cannot be.
     assert machine.verified() >= {("dear", "none"), *product(REPLAYABLE - {"dear"}, compressors)}
+
+
+def test_every_compressor_is_verified(machine):
+    compressors = machine.compressors()
+    machine.run(strategies=["omgs"], compressors=compressors, link=LINK, nccl={"max_ctas": 1})
+    assert machine.verified() == set(product(["omgs"], compressors))
 
 
 @WAYS

@@ -86,6 +86,7 @@ def test_every_collective_is_measured_under_every_condition(program, tmp_path, m
         assert words in done.stdout
 
 
+@pytest.mark.sanitized
 def test_its_profile_has_the_costs_that_the_record_says(program, tmp_path, model):
     profile = tmp_path / "profile.json"
     done = program.run("calibrate", "--file", model, "--ranks", "2", "--out", profile, *QUICK)
@@ -93,10 +94,13 @@ def test_its_profile_has_the_costs_that_the_record_says(program, tmp_path, model
     document = json.loads(profile.read_text())
     assert document["ranks"] == 2
     assert [tensor["name"] for tensor in document["tensors"]] == ["t0", "t1", "t2", "t3"]
-    for calibration in record_of(profile)["calibrations"]:
-        if calibration["used"] == "nothing":  # a machine so busy that it had no time
-            continue
-        cost = document[calibration["collective"]]["variants"][calibration["variant"]]
+    # A busy machine may have had no time for some of them.
+    used = [calibration for calibration in record_of(profile)["calibrations"] if calibration["used"] != "nothing"]
+    assert used
+    for calibration in used:
+        cost = document[calibration["collective"]]
+        if sum(other["collective"] == calibration["collective"] for other in used) > 1:  # A single one is written bare.
+            cost = cost["variants"][calibration["variant"]]
         if calibration["used"] == "line":
             assert cost["a_ns"] == calibration["fit"]["a_ns"]
         elif calibration["used"] == "points":
@@ -121,6 +125,9 @@ def test_an_emulated_link_is_found_again(program, tmp_path):
     # Held to the model or, where the machine is slower, longer: never shorter.
     for point in calibration["points"]:
         assert point["ns"] >= 20e6 + 8 * point["bytes"]
+    # The bounds leave room for a busy machine, but not for a wrong unit, or a factor of two in the bytes.
+    assert 0.9 * 20e6 < calibration["fit"]["a_ns"] < 1.5 * 20e6
+    assert 0.6 * 8 < calibration["fit"]["b_ns_per_byte"] < 1.6 * 8
 
 
 def test_copies_are_in_the_profile_where_merging_copies(program, tmp_path, model):
@@ -242,13 +249,13 @@ def test_a_killed_rank_is_named_once(program, tmp_path):
     assert "calibrating all_reduce" in kill_a_rank(process, 3, 1)
 
 
-@pytest.mark.parametrize("sent", [signal.SIGINT, signal.SIGTERM, signal.SIGUSR1], ids=lambda s: s.name)
-def test_a_signal_keeps_what_was_measured(program, tmp_path, model, sent):
+def test_a_signal_keeps_what_was_measured(program, tmp_path, model):
+    """All commands have the same handler for all signals: test_ranks.py sends each."""
     profile = tmp_path / "profile.json"
     process = program.start("calibrate", *LONG, "--file", model, "--out", profile)
     lines_until(process, "round 1 of")  # of copies
     lines_until(process, "measuring all_reduce, round 1 of")
-    process.send_signal(sent)
+    process.send_signal(signal.SIGTERM)
     code, errors = end(process, 60)
     assert code == 3
     assert "stopped by a signal" in errors

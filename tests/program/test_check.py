@@ -80,12 +80,14 @@ def test_bad_input_is_refused(program, arguments):
     assert done.returncode == 2 and arguments[1] in done.stderr and not done.stdout
 
 
+@pytest.mark.extended
 def test_check_names_the_host_that_sends_slowly(on_three_hosts):
     code, printed = on_three_hosts("check")
     assert code == 3 and "3 ranks on 3 hosts" in printed and "Links of 3 pairs" in printed
     assert "\nMend: n1 sends at 0." in printed
 
 
+@pytest.mark.extended
 def test_a_run_warns_of_it_and_records_links_and_arrivals(on_three_hosts, make_config, tmp_path):
     config = make_config(tensors=[(400, 0.5), (400, 0.2)], ranks=[3], strategies=["wfbp", "single"])
     code, printed = on_three_hosts("run", config, "--out", tmp_path / "out")
@@ -100,6 +102,7 @@ def test_a_run_warns_of_it_and_records_links_and_arrivals(on_three_hosts, make_c
         assert len(case["arrivals"]["late_ns"]) == 3 and sum(case["arrivals"]["last"]) == pytest.approx(1)
 
 
+@pytest.mark.extended
 def test_a_calibration_has_it_in_its_verdict(on_three_hosts, tmp_path):
     least = "--largest", "4", "--collectives", "all_reduce", "--variants", "isolated"
     code, printed = on_three_hosts("calibrate", *least,

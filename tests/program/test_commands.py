@@ -9,6 +9,8 @@ import pytest
 from processes import ROOT
 from strategy_ids import BUILT
 
+pytestmark = pytest.mark.sanitized
+
 MODELS = sorted((ROOT / "tests/golden/models").glob("*.json"))
 PROFILES = sorted((ROOT / "tests/golden/planner").glob("*.json"))
 NEXT_FORWARD = {"dear", "bytescheduler"}  # what is sent during the next forward pass may beat the optimum

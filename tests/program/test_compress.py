@@ -59,16 +59,17 @@ def check_compression(case):
     assert compression["planned_compress_ns"] > 0 and compression["planned_decompress_ns"] > 0
 
 
-def test_every_compressor_is_verified_and_measured_by_every_strategy(program, config, tmp_path):
+@pytest.mark.parametrize("strategies", [["omgs"], pytest.param(STRATEGIES, marks=pytest.mark.nightly)], ids=["one", "all"])
+def test_every_compressor_is_verified_and_measured_by_every_strategy(program, config, tmp_path, strategies):
     out = tmp_path / "out"
     compressors = ids(program)
     assert len(compressors) == 12
-    done = program.run("run", config(compressors=compressors), "--out", out, timeout=360)
+    done = program.run("run", config(compressors=compressors, strategies=strategies), "--out", out, timeout=360)
     assert done.returncode == 0, done.stderr
     result = result_of(out)
     assert result["complete"] is True
     cases = {(case["compressor"], case["strategy"]): case for case in result["cases"]}
-    assert set(cases) == {(compressor, strategy) for compressor in compressors for strategy in STRATEGIES}
+    assert set(cases) == {(compressor, strategy) for compressor in compressors for strategy in strategies}
     for (compressor, _), case in cases.items():
         assert case["status"] == "ok" and case["verified"] is True, case["reason"]
         assert sum(case["breakdown"]["labels_ns"].values()) == pytest.approx(case["breakdown"]["iteration_ns"], rel=1e-6)
@@ -80,6 +81,13 @@ def test_every_compressor_is_verified_and_measured_by_every_strategy(program, co
             check_compression(case)
     calibrated = {calibration["collective"] for calibration in result["calibrations"]}
     assert {f"{what} {c}" for what in ("compress", "decompress") for c in compressors if c != "none"} < calibrated
+
+
+def test_every_strategy_is_verified_with_a_gathered_and_a_summed_compressor(program, config, tmp_path):
+    done = program.run("run", config(compressors=["topk", "fp16"], ranks=[2]), "--out", tmp_path)
+    assert done.returncode == 0, done.stderr
+    verified = {(case["compressor"], case["strategy"]) for case in result_of(tmp_path)["cases"] if case["verified"]}
+    assert verified == {(compressor, strategy) for compressor in ("topk", "fp16") for strategy in STRATEGIES}
 
 
 def test_options_make_cases_of_their_own(program, config, tmp_path):

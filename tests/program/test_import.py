@@ -10,6 +10,8 @@ import pytest
 from needs import TORCH_PYTHON, skip_or_fail
 from processes import result_of
 
+pytestmark = pytest.mark.sanitized
+
 RECORDED = Path(__file__).parents[1] / "golden/traces"
 
 

@@ -5,16 +5,19 @@ import os
 import subprocess
 import sys
 
+import pytest
 from needs import skip_or_fail
 from processes import ROOT, end, lines_until, ranks_of, result_of
 
 
+@pytest.mark.nightly
 def test_each_kind_of_interruption_keeps_what_was_measured(program):
     command = [sys.executable, ROOT / "tests/faults/interrupt.py", "9", "--program", program.path]
     done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
     assert done.returncode == 0 and done.stdout.count("0 of 1 failed") == 9, done.stderr
 
 
+@pytest.mark.nightly
 def test_six_seeded_faults_end_all_ranks_and_are_named(program):
     if os.geteuid() != 0:
         skip_or_fail("emulated hosts and a small file system need root")
@@ -37,6 +40,7 @@ def test_a_temporary_folder_that_is_not_there_is_named(program, make_config, tmp
     assert "set TMPDIR" in program.run("run", make_config(), "--out", tmp_path, TMPDIR=str(tmp_path / "no")).stderr
 
 
+@pytest.mark.extended
 def test_a_rank_that_stops_late_does_not_call_rank_0_dead(program, make_config, tmp_path):
     # A large gradient takes long to free.
     config = make_config(tensors=[(64 << 20, 1)], strategies=["single"], iterations={"max": 100000, "target": 1e-9})

@@ -106,6 +106,7 @@ def test_a_port_in_use_is_named(program, make_config, tmp_path):
 
 
 @pytest.mark.parametrize("victim", [0, 1, 2])
+@pytest.mark.sanitized
 def test_a_killed_rank_is_named_once_and_nothing_finished_is_lost(program, make_config, tmp_path, victim):
     out = tmp_path / "out"
     # The first workload is quick, the second takes long enough to be killed in.

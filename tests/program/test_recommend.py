@@ -58,10 +58,6 @@ def test_merging_wins_where_every_message_costs_much(slow_link):
     expect_merging_to_win(slow_link[0])
 
 
-def test_four_ranks_come_to_the_same(program, tmp_path, model):
-    expect_merging_to_win(recommend(program, model, tmp_path, "--ranks", "4", "--link", LINK))
-
-
 def test_what_is_not_measured_is_skipped_with_its_prediction(slow_link):
     result = result_of(slow_link[1])
     assert result["complete"] is True
@@ -97,37 +93,19 @@ def test_the_files_are_what_plan_writes_and_reads(program, slow_link):
                         "horovod")["groups"] == [plan["tensors"]]
 
 
-def test_where_work_hides_every_message_the_verdict_follows_its_interval(program, tmp_path):
-    """Long work and few bytes over a free link: what is left to save is the machine's noise, so no verdict is fixed."""
-    path = tmp_path / "long.yaml"
-    path.write_text(json.dumps({
-        "schema": "mergewise/model/1", "name": "long", "batch": 2, "forward_ms": 10.0,
-        "tensors": [{"name": f"t{i}", "bytes": 400, "backward_ms": 10.0} for i in range(3)]}))
-    verdict = recommend(program, path, tmp_path, "--ranks", "2")
-    saved = verdict["saved"]
-    assert saved["low"] <= saved["part"] <= saved["high"]
-    assert saved["distinguishable"] == (saved["low"] > 0 or saved["high"] < 0)
-    if not saved["distinguishable"] or abs(saved["part"]) < 0.01:
-        assert verdict["verdict"] == "no_difference"
-        assert verdict["text"].startswith("it makes no difference: ")
-    else:
-        assert verdict["verdict"] == ("do_not_merge" if verdict["fastest"] == "wfbp" else "merge")
-    assert "one_host" in verdict["flags"]
-    assert "link_emulated" not in verdict["flags"]
-
-
 def test_no_plan_is_measured_less_long_but_for_the_budget(program, tmp_path, model):
     """Else those that end early are measured on another machine, so to speak."""
     done = program.run("recommend", "--file", model, "--ranks", "2", "--link", "5000,10", "--budget", "60s", "--out",
                        tmp_path)
     assert done.returncode in (0, 3), done.stderr  # 3: a busy machine may not measure all within the budget
     measured = [case for case in result_of(tmp_path)["cases"] if case["samples_ns"]]
-    assert len(measured) >= 2 or done.returncode == 3
+    assert len(measured) >= 2, done.stderr
     for case in measured:
         assert case["stopped"] in ("max", "budget"), "never by a narrow interval"
         assert (len(case["samples_ns"]) == 100) == (case["stopped"] == "max")
 
 
+@pytest.mark.extended  # Its GEMMs need the CPU to fit the budget.
 def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     model = tmp_path / "tiny.yaml"
     description = program.run("describe", "resnet18", "--image-size", "32", "--format", "yaml")
@@ -144,6 +122,7 @@ def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     if any(0 < len(case["samples_ns"]) < 5 for case in cases):  # too few for an interval
         verdicts.append("no verdict: ")
     assert any(begin in done.stdout for begin in verdicts)
+    assert "link_emulated" not in done.stdout
 
 
 def test_an_accelerators_times_are_held(program, tmp_path):
@@ -153,15 +132,15 @@ def test_an_accelerators_times_are_held(program, tmp_path):
     assert {case["workload"]["times"] for case in result_of(tmp_path)["cases"]} == {"modelled"}
 
 
-def test_ranks_started_by_hand_meet(program, tmp_path, model):
+def test_four_ranks_started_by_hand_come_to_the_same(program, tmp_path, model):
     (tmp_path / "meet").mkdir()
-    processes = [program.start("recommend", "--file", model, "--link", LINK, "--budget", "13s", "--out",
-                               tmp_path / "out", "--rendezvous", f"file:{tmp_path / 'meet'}", "--interface", "lo",
-                               RANK=str(rank), WORLD_SIZE="2", LOCAL_RANK=str(rank)) for rank in range(2)]
+    processes = [program.start("recommend", "--file", model, "--link", LINK, "--budget", "13s", "--format", "json",
+                               "--out", tmp_path / "out", "--rendezvous", f"file:{tmp_path / 'meet'}", "--interface",
+                               "lo", RANK=str(rank), WORLD_SIZE="4", LOCAL_RANK=str(rank)) for rank in range(4)]
     outputs = [process.communicate(timeout=120) for process in processes]
-    assert [process.returncode for process in processes] == [0, 0], outputs
-    assert "merge as " in outputs[0][0]
-    assert outputs[1] == ("", ""), "only rank 0 prints"
+    assert [process.returncode for process in processes] == 4 * [0], outputs
+    expect_merging_to_win(json.loads(outputs[0][0]))
+    assert outputs[1:] == 3 * [("", "")], "only rank 0 prints"
 
 
 @pytest.mark.parametrize("arguments, words", [

@@ -12,6 +12,7 @@ from processes import result_of
 from strategy_ids import BUILT, REPLAYABLE
 
 
+@pytest.mark.sanitized
 def test_every_strategy_is_verified_and_measured(program, make_config, tmp_path):
     out = tmp_path / "out"
     done = program.run("run", make_config(), "--out", out)
@@ -287,15 +288,17 @@ def small_disk():
         os.system(f"umount -l {folder}")
 
 
+@pytest.mark.extended
 def test_a_full_disk_is_named(program, make_config, small_disk):
     (small_disk / "filler").write_bytes(b"x" * 60000)
     done = program.run("run", make_config(), "--out", small_disk / "out")
-    assert done.returncode in (2, 3)
+    assert done.returncode == 3
     assert str(small_disk) in done.stderr
     assert "space" in done.stderr
     assert "wfbp" in done.stdout and "Result:" not in done.stdout and "no result was saved" in done.stderr
 
 
+@pytest.mark.extended
 def test_a_disk_that_stays_full_ends_the_run(program, long_config, small_disk):
     (small_disk / "filler").write_bytes(b"x" * 60000)
     done = program.run("run", long_config, "--ranks", 1, "--deadline", "1s", "--out", small_disk, timeout=60)

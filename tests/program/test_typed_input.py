@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from processes import ROOT
 
+pytestmark = pytest.mark.sanitized
+
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path, monkeypatch):

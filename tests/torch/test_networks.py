@@ -41,7 +41,13 @@ def compare(described: dict, recorded: dict) -> None:
     assert Counter(layer["kind"] for layer in described["layers"]) == recorded["kinds"]
 
 
-@pytest.mark.parametrize(("model", "size"), NETWORKS.items(), ids=NETWORKS)
+# One of each family and kind of block. The others differ from these only in their numbers of layers.
+REPRESENTATIVE = {"resnet18", "resnet50", "vgg11", "googlenet", "inception_v3", "densenet121"}
+
+
+@pytest.mark.parametrize(("model", "size"), [
+    pytest.param(model, size, id=model, marks=[] if model in REPRESENTATIVE else pytest.mark.nightly)
+    for model, size in NETWORKS.items()])
 def test_network_is_torchvisions(torch, describe, model: str, size: int):
     compare(describe(model, size), torch.record(model, size))
 
