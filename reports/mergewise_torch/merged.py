@@ -30,6 +30,7 @@ class _Group:
 
     def reset(self):
         self.work = None
+        self.streams = set()
         self.seen = [False] * len(self.names)
         self.left = len(self.names)
 
@@ -145,6 +146,8 @@ class MergedAllReduce:
         if parameter.grad.is_sparse:
             raise RuntimeError(f"'{group.names[index]}' has a sparse gradient, which a flat buffer cannot hold")
         group.slices[index].copy_(parameter.grad.reshape(-1))
+        if group.buffer.is_cuda:
+            group.streams.add(torch.cuda.current_stream(group.buffer.device))
         group.seen[index] = True
         group.left -= 1
         self._ready.append(group.names[index])
@@ -153,6 +156,11 @@ class MergedAllReduce:
     def _send_what_is_ready(self):
         while self._next < len(self._groups) and self._groups[self._next].left == 0:
             group = self._groups[self._next]
+            # A hook runs on the stream of its forward operator, and an all-reduce waits for the current stream only.
+            for stream in group.streams:
+                current = torch.cuda.current_stream(group.buffer.device)
+                if stream != current:
+                    current.wait_stream(stream)
             group.buffer.div_(self._ranks)  # before the sum: no overflow of half precision
             group.work = dist.all_reduce(group.buffer, group=self._process_group, async_op=True)
             self._next += 1
@@ -217,7 +225,19 @@ class MergedAllReduce:
     def _copy_first_rank(self, model):
         first = self._first_rank()
         for tensor in [*model.parameters(), *model.buffers()]:
-            dist.broadcast(tensor.detach(), first, group=self._process_group)
+            _broadcast(tensor.detach(), first, self._process_group)
+
+
+def _broadcast(tensor: torch.Tensor, source: int, process_group: object) -> None:
+    """NCCL rejects a tensor that is not contiguous, and Gloo would take the gaps in one for its elements."""
+    if tensor.layout != torch.strided or tensor.is_contiguous():
+        dist.broadcast(tensor, source, group=process_group)
+        return
+    packed = tensor.contiguous()
+    dist.broadcast(packed, source, group=process_group)
+    # An expanded tensor has one element for a whole dimension, and can be written only through that one.
+    stored = tuple(slice(None) if stride else slice(1) for stride in tensor.stride())
+    tensor[stored].copy_(packed[stored])
 
 
 def match(model, plan):

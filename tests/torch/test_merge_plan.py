@@ -191,3 +191,7 @@ def load(folder: Path, text: str) -> str:
     done = subprocess.run([sys.executable, "-c", code, str(folder / "plan.json")], capture_output=True, text=True,
                           check=True, env={"PYTHONPATH": str(ROOT / "reports/mergewise_torch")})
     return done.stdout
+
+
+def test_buffers_that_are_not_contiguous_become_those_of_rank_0(ranks):
+    assert of(ranks, "buffers_with_gaps") == 2 * [4 * [True]]

@@ -279,6 +279,20 @@ def refusals():
     return told
 
 
+def buffers_with_gaps():
+    """Whether a transposed, a strided and an expanded buffer become those of rank 0, and the gaps stay."""
+    net = model()
+    rank = dist.get_rank()
+    whole = torch.arange(12.0) + 100 * rank
+    net.register_buffer("transposed", whole.clone().view(4, 3).t())
+    net.register_buffer("strided", whole[::2])
+    net.register_buffer("expanded", torch.tensor([float(rank)]).expand(5))
+    MergedAllReduce(net, PLANS["single"])
+    first = torch.arange(12.0)
+    return [torch.equal(net.transposed, first.view(4, 3).t()), torch.equal(net.strided, first[::2]),
+            torch.equal(whole[1::2], first[1::2] + 100 * rank), not net.expanded.any()]
+
+
 def main():
     rank, rendezvous, file = int(sys.argv[1]), sys.argv[2], sys.argv[3]
     torch.set_num_threads(1)
@@ -290,7 +304,7 @@ def main():
     alone = (
         training_is_ddps, sends_beside_the_backward_pass, groups_keep_the_plans_order, unused_parameters_are_named,
         other_parameters_are_those_of_rank_0, after_remove_gradients_are_local, refusals, causes, after_a_failed_pass,
-        names_of_torch_compile, plan_of_a_trace,
+        names_of_torch_compile, plan_of_a_trace, buffers_with_gaps,
     )  # fmt: skip
     scenarios.update({action.__name__: (action,) for action in alone})
     scenarios["file"] = (lambda: same_as_ddp(load_plan(file), 1),)
