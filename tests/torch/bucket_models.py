@@ -2,6 +2,7 @@
 """Models for the tests of find_buckets, each with a step on a batch that differs from rank to rank."""
 
 import random
+import time
 
 import torch
 import torch.distributed as dist
@@ -56,6 +57,22 @@ class Chain(nn.Module):
     def forward(self, x):
         for index in self.order:
             x = x * self.weights[index].float().mean()
+        return x
+
+
+class Waiting(nn.Module):
+    """Each layer's gradient takes `seconds`, in which no processor is used."""
+
+    seconds = 0.0
+
+    def __init__(self, layers, elements):
+        super().__init__()
+        self.weights = nn.ParameterList(torch.ones(elements) for _ in range(layers))
+
+    def forward(self, x):
+        for weight in self.weights:
+            x = x + weight.sum()
+            x.register_hook(lambda _: time.sleep(self.seconds))
         return x
 
 

@@ -5,6 +5,7 @@
 """
 
 import contextlib
+import gc
 import io
 import json
 import os
@@ -12,58 +13,23 @@ import random
 import subprocess
 import sys
 import tempfile
+import time
 import traceback
 from datetime import timedelta
 from functools import partial
-from pathlib import Path
 from unittest import mock
 
+import bucket_failures
+import bucket_harms
 import numpy
 import torch
 import torch.distributed as dist
-from bucket_models import Chain, Gpt, Odd, build, layers, resnet18
-from mergewise_torch import BucketError, find_buckets
-from mergewise_torch.buckets import find, ranks, trial
+from bucket_models import Chain, Gpt, Odd, Waiting, build, layers, resnet18
+from bucket_search import EACH_ALONE, FOLDER, RANK, SIZE, kept, refusal, search, state_of
+from mergewise_torch import find_buckets
+from mergewise_torch.buckets import find, trial
 from mergewise_torch.buckets.planner import Buckets, find_program
 from torch.nn.parallel import DistributedDataParallel
-
-RANK, SIZE, FOLDER = int(sys.argv[1]), int(sys.argv[2]), Path(sys.argv[3])
-EACH_ALONE = 1e-6  # As the user's own cap of a small model, so that other buckets are there to be tried.
-
-
-def search(model, step, handicap=1000, **arguments):
-    """Calls find_buckets with real steps, but multiplies the times of today's buckets, so that no clock decides."""
-    calls, first = [], []
-    real_run, real_block = trial._run, trial._timed_block
-
-    def run(job, ddp, steps):
-        first.append(first[0] if first else id(ddp))
-        real_run(job, ddp, steps)
-
-    def block(job, group, ddp, steps):
-        assert real_block(job, group, ddp, steps) > 0
-        return 1e6 * (handicap if id(ddp) == first[0] else 1)
-
-    def counted(m):
-        calls.append(1)
-        step(m)
-
-    with mock.patch.multiple(trial, _run=run, _timed_block=block, LEAST_BLOCK_NS=1), \
-            contextlib.redirect_stdout(io.StringIO()) as said:
-        found = find_buckets(model, counted, **{"budget": 0, **arguments})
-    return {"found": found, "steps": len(calls), "said": said.getvalue()}
-
-
-def kept():
-    files = Path(os.environ["MERGEWISE_CACHE"]).glob("buckets-" + 16 * "?" + ".json")
-    dist.barrier()
-    return json.loads(next(files).read_text())["answer"]
-
-
-def state_of(model):
-    tensors = [*model.state_dict().values(), *(p.grad for p in model.parameters()), torch.get_rng_state()]
-    return ([None if tensor is None else tensor.detach().numpy().tobytes() for tensor in tensors],
-            [id(p.grad) for p in model.parameters()], random.getstate(), numpy.random.get_state()[1].tobytes())
 
 
 def trained(model, step, arguments):
@@ -121,9 +87,13 @@ def typed(*dtypes):
     return planned(model, build(layers)[1])
 
 
-def sparse():
+def sparse(**arguments):
     model = torch.nn.Sequential(torch.nn.Embedding(50, 64, sparse=True), *layers())
-    return planned(model, lambda m: m(torch.tensor([1, 2])).sum().backward())
+    return planned(model, lambda m: m(torch.tensor([1, 2])).sum().backward(), **arguments)
+
+
+def called_forward():
+    return planned(layers(), lambda m: m.forward(torch.ones(64)).sum().backward())
 
 
 def given_ddp():
@@ -133,23 +103,6 @@ def given_ddp():
     with mock.patch("random.random", return_value=1):
         step(ddp)
     return {**outcome, "trains": model.last.weight.grad is not None}
-
-
-def given_static_ddp():
-    model, step = build(layers)
-    ddp = DistributedDataParallel(model, static_graph=True)
-
-    def averages():
-        ddp.zero_grad()
-        ddp(torch.full((64,), RANK + 1.0)).sum().backward()
-        gradients = [None] * SIZE
-        dist.all_gather_object(gradients, model[0].weight.grad.tolist())
-        return gradients[0] == gradients[1]
-
-    outcome = {"told": [refusal(ddp, step), refusal(model, step)], "averages": [averages() for _ in range(3)]}
-    outcome["steps"] = search(ddp, step, bucket_cap_mb=EACH_ALONE)["steps"]
-    outcome["averages"] += [averages() for _ in range(3)]
-    return outcome
 
 
 def compiled():
@@ -166,6 +119,39 @@ def compiled():
     return {**outcome, "contenders": kept()["contenders"], "graphs": len(graphs)}
 
 
+def slow_to_compile():
+    """The clock is put forward by half a minute for each compilation."""
+    model, step = Chain([3000, 10, 500], 3 * [torch.float32], [0, 1, 2]), build(layers)[1]
+    graphs = []
+
+    def backend(graph, _):
+        graphs.append(graph)
+        return graph.forward
+
+    with mock.patch("mergewise_export.passes.HostClock.stamp", lambda _: time.perf_counter_ns() + 30e9 * len(graphs)):
+        outcome = search(torch.compile(model, backend=backend), step, bucket_cap_mb_list=[EACH_ALONE] * 3 + [1])
+    return {**outcome, "graphs": len(graphs)}
+
+
+def real_gain():
+    """Nothing of the search is mocked. The gradients take as long to compute as to send, so overlap nearly halves the
+    step, and the user's single bucket allows none."""
+    model, step = Waiting(layers=8, elements=1 << 20), build(layers)[1]
+    everything = torch.zeros(8 << 20)
+    times = []
+    for _ in range(7):
+        dist.barrier()
+        began = time.perf_counter()
+        dist.all_reduce(everything)
+        times.append(time.perf_counter() - began)
+    sending = torch.tensor(sorted(times)[3])
+    dist.broadcast(sending, 0)
+    model.seconds = float(sending) / 8
+    with contextlib.redirect_stdout(io.StringIO()) as said:
+        found = find_buckets(model, step, budget=40, bucket_cap_mb=1000)
+    return {"found": found, "said": said.getvalue(), "contenders": kept()["contenders"]}
+
+
 def two_rivals():
     """Where there is time, two plans are tried. The times that `search` gives settle the trial long before its end."""
     real = find.candidates
@@ -180,19 +166,6 @@ def two_rivals():
 
 def left_alone():
     return search(*build(Gpt), handicap=0.5)
-
-
-def remembered():
-    model, step = build(layers)
-    again = partial(search, step=step, bucket_cap_mb=EACH_ALONE)
-    outcome = {"first": again(model), "second": again(model), "other_shapes": again(model[:3])}
-    if RANK == 0:
-        for file in Path(os.environ["MERGEWISE_CACHE"]).iterdir():
-            file.write_text(file.read_text()[:100])
-    outcome["damaged"] = again(model)
-    with mock.patch.dict(os.environ, MERGEWISE_CACHE=f"{__file__}/folder"):
-        outcome["nowhere"] = again(model)
-    return outcome
 
 
 def random_plans():
@@ -220,15 +193,6 @@ def random_plans():
     return pairs
 
 
-def refusal(model, step, **arguments):
-    before = state_of(model)
-    try:
-        search(model, step, **arguments)
-    except BucketError as error:
-        return str(error) if state_of(model) == before else "the state has changed"
-    return "no error"
-
-
 def refusals():
     """All of these leave the process group whole, or the next one would fail."""
     model, step = build(layers)
@@ -249,26 +213,7 @@ def refusals():
     }
     with mock.patch.dict(os.environ, MERGEWISE_PROGRAM="/nowhere/mergewise"):
         told["no program"] = refusal(model, step)
-    return told
-
-
-def fails_later():
-    """The others are inside an all-reduce. This one comes last, since it ends the process group."""
-    model, step = build(layers)
-    calls = []
-
-    def failing(m):
-        calls.append(1)
-        if RANK == 1 and len(calls) == 12:
-            raise MemoryError("out of memory")
-        step(m)
-
-    with mock.patch.object(ranks, "GRACE", 1):
-        told = refusal(model, failing, bucket_cap_mb=EACH_ALONE)
-    # No rank may get its error only because another one's process ended.
-    store = dist.distributed_c10d._get_default_store()
-    store.set(f"told{RANK}", "")
-    store.wait([f"told{rank}" for rank in range(SIZE)], timedelta(seconds=60))
+    told["all frozen on one"] = refusal(layers().requires_grad_(RANK == 0), step)
     return told
 
 
@@ -277,15 +222,23 @@ SCENARIOS = {
     "odd": partial(whole, Odd, find_unused_parameters=True, bucket_cap_mb=EACH_ALONE),
     "fp16": partial(typed, torch.float16), "bf16": partial(typed, torch.bfloat16),
     "mixed": partial(typed, torch.bfloat16, torch.float32),
-    **{action.__name__: action for action in (accumulation, static_graph, sparse, given_ddp, given_static_ddp,
-                                              compiled, left_alone, two_rivals, remembered, random_plans, refusals,
-                                              fails_later)}}
+    "sparse_unused": partial(sparse, find_unused_parameters=True),
+    **{action.__name__: action for action in (accumulation, static_graph, sparse, called_forward, given_ddp, compiled,
+                                              slow_to_compile, real_gain, left_alone, two_rivals, random_plans,
+                                              refusals)},
+    **bucket_harms.SCENARIOS, **bucket_failures.SCENARIOS}
+
+
+def connect(name):
+    dist.init_process_group("gloo", init_method=f"file://{FOLDER}/store-{name}", rank=RANK, world_size=SIZE,
+                            timeout=timedelta(seconds=120))
 
 
 def main():
-    dist.init_process_group("gloo", init_method=f"file://{FOLDER}/store", rank=RANK, world_size=SIZE,
-                            timeout=timedelta(seconds=120))
+    connect("first")
     found = {"takes_list": hasattr(DistributedDataParallel(layers()), "bucket_bytes_cap_list")}
+    gc.collect()
+    gc.freeze()  # Each search collects garbage several times, and would walk through all of PyTorch for it.
     for name in sys.argv[4:]:
         os.environ["MERGEWISE_CACHE"] = str(FOLDER / name)
         try:
@@ -293,6 +246,9 @@ def main():
         except Exception:
             found[name] = {"failed": traceback.format_exc()}
             break  # The other ranks may wait until their time-out.
+        if name in bucket_failures.LOSE_THE_GROUP:
+            dist.destroy_process_group()
+            connect(name)
     print(json.dumps(found))
 
 

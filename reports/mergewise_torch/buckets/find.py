@@ -13,13 +13,17 @@ import torch.distributed as dist
 from mergewise_torch.buckets.answer import Answer, answer_of
 from mergewise_torch.buckets.contender import Arguments
 from mergewise_torch.buckets.costs import all_reduce_costs
-from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.buckets.errors import BucketError, NoTrial
+from mergewise_torch.buckets.given import buffer_arguments, kept_out_of_steps
 from mergewise_torch.buckets.job import Job
-from mergewise_torch.buckets.kept import file_of, keep_answer, key_of, read_answer
-from mergewise_torch.buckets.planner import Profile, candidates, find_program, profile_of
-from mergewise_torch.buckets.probe import probe
+from mergewise_torch.buckets.kept import file_of, is_same_step, keep_answer, key_of, read_answer, read_step_ns
+from mergewise_torch.buckets.memory import is_out_of_memory
+from mergewise_torch.buckets.notes import differences
+from mergewise_torch.buckets.planner import candidates, find_program, profile_of
+from mergewise_torch.buckets.probe import probe, rehearse
 from mergewise_torch.buckets.ranks import Ranks
-from mergewise_torch.buckets.state import model_kept, random_state_kept
+from mergewise_torch.buckets.refusals import check_model
+from mergewise_torch.buckets.state import Snapshot, random_state_kept
 from mergewise_torch.buckets.trial import trial
 
 # Parts of the budget. The trial, which decides, has the rest.
@@ -34,8 +38,8 @@ def find_buckets(model: Any, step: Callable[[Any], object], budget: float = 60, 
 
     All ranks call it, after init_process_group(), and get the same buckets; the first one prints what was found.
     `step(m)` makes one forward and backward pass through the DDP `m` and no optimizer step. It is called for about
-    `budget` seconds, at least 20 times, unless an answer was kept. Weights, buffers, gradients and the state of the
-    random numbers stay as they were. Raises BucketError on all ranks alike.
+    `budget` seconds, at least 20 times, or 5 times if a cached answer still holds. The model, a DDP around it and the
+    state of the random numbers stay as they were. Raises BucketError on all ranks alike.
     """
     if isinstance(budget, bool) or not isinstance(budget, int | float) or not 0 <= budget < math.inf:
         raise BucketError(f"find_buckets: budget is {budget!r}, expected a number of seconds, such as 60")
@@ -43,31 +47,56 @@ def find_buckets(model: Any, step: Callable[[Any], object], budget: float = 60, 
         raise BucketError("find_buckets measures on the job's ranks: call torch.distributed.init_process_group() first")
     end = time.monotonic() + budget
     job = Job(model, step, ddp_arguments)
-    mesh = job.arguments.get("device_mesh")
-    ranks = Ranks(job.arguments.get("process_group") if mesh is None else mesh.get_group(), job.devices[0])
+    ranks = Ranks(job.group, job.devices[0] if job.devices else "cpu")
     if ranks.size == 1:
         print("mergewise: a single rank reduces nothing, so its buckets stay as they are.", flush=True)
         return job.arguments
     # NCCL sends Python objects from the current device, which not every training sets.
     with torch.cuda.device(job.gpus[0]) if job.gpus else contextlib.nullcontext(), ranks.failing_alike():
+        ranks.each(lambda: check_model(job))
+        if job.given is not None:
+            job.arguments = buffer_arguments(job.module, job.arguments, ddp_arguments, ranks)
         key = key_of(job, ranks)
-        answer = ranks.first(lambda: read_answer(key, budget))
-        if answer is not None:
-            where = f"Measured earlier; to measure again, delete {file_of(key)}."
-        else:
-            with random_state_kept(job.gpus), model_kept(job.module):
-                answer, profile = _measure(job, ranks, ranks.largest([budget])[0], end)
-            where = keep_answer(key, budget, answer, profile) if ranks.rank == 0 else ""
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(random_state_kept(job.gpus))
+            snapshot = Snapshot(job.module)
+            fits = ranks.each_unless(lambda: stack.enter_context(snapshot) is snapshot,
+                                     lambda error: isinstance(error, MemoryError) or is_out_of_memory(error))
+            # The ranks agree on an error before the model is put back, which would wait for a GPU that is stuck.
+            with ranks.failing_alike():
+                try:
+                    if not all(fits):
+                        raise NoTrial("the host has no memory for a copy of the weights")
+                    job.use(stack.enter_context(kept_out_of_steps(job.module, job.others, snapshot)))
+                    caps, text = _search(job, ranks, key, snapshot, ranks.largest([budget])[0], end)
+                except NoTrial as reason:
+                    caps, text = {}, f"Your buckets stay as they are, and no others were tried: {reason}."
+            ranks.each(stack.close)
     if ranks.rank == 0:
-        print(f"mergewise: {answer.text} {where}", flush=True)
-    return job.arguments_with(answer.caps)
+        print(f"mergewise: {text}", flush=True)
+    return job.arguments_with(caps)
 
 
-def _measure(job: Job, ranks: Ranks, budget: float, end: float) -> tuple[Answer, Profile]:
+def _search(job: Job, ranks: Ranks, key: dict[str, Any], snapshot: Snapshot, budget: float,
+            end: float) -> tuple[Arguments, str]:
+    """The caps, and the first rank's paragraph."""
+    answer, recorded_ns = ranks.first(lambda: (read_answer(key, budget), read_step_ns(key)))
+    # The compiler would trace the watcher of writes along with the model.
+    sparse = rehearse(job, ranks, contextlib.nullcontext if job.compiled else snapshot.tensors.watching_writes)
+    job.notes += differences(job)
+    if answer is not None and recorded_ns is not None:
+        step_ns = probe(job, ranks, sparse, 0).end
+        if is_same_step(recorded_ns, step_ns):
+            return _told(job, answer, f"Measured earlier; to measure again, delete {file_of(key)}.")
+        job.notes.append(f"The cached answer was not used, since it was for steps of {recorded_ns / 1e6:.1f} ms "
+                         f"without communication, and they now take {step_ns / 1e6:.1f} ms.")
     program = ranks.first(find_program)
-    readiness = probe(job, ranks, FOR_READY_TIMES * budget)
-    costs = all_reduce_costs(job, ranks, FOR_COSTS * budget)
-    profile = profile_of(job, readiness, costs, ranks.size)
+    readiness = probe(job, ranks, sparse, FOR_READY_TIMES * budget)
+    profile = profile_of(job, readiness, all_reduce_costs(job, ranks, FOR_COSTS * budget), ranks.size)
     contenders = trial(job, ranks, ranks.first(lambda: candidates(program, job, profile)), end)
-    job.release_given()
-    return ranks.first(lambda: answer_of(contenders, job.own_caps)), profile
+    answer = ranks.first(lambda: answer_of(contenders, job.own_caps))
+    return _told(job, answer, keep_answer(key, budget, answer, profile, readiness.end) if ranks.rank == 0 else "")
+
+
+def _told(job: Job, answer: Answer, where: str) -> tuple[Arguments, str]:
+    return answer.caps, " ".join([answer.text, *job.notes, where])

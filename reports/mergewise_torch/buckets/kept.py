@@ -23,12 +23,18 @@ from mergewise_torch.buckets.subject import CAPS, Subject
 SCHEMA = "mergewise/buckets/1"
 # These differ from rank to rank, or are objects.
 PLACES = ("device_ids", "output_device", "process_group", "device_mesh")
+# The variables that are left out change no time, and often differ from job to job.
+NCCL_SETTING = re.compile(r"NCCL_(?!DEBUG|COMM_ID|.*DUMP)")
+# The key knows nothing of batches, autocast, TF32, checkpointing or accumulation. All of them show in the step's time.
+TOLERANCE = 0.25
 
 
 def key_of(job: Subject, ranks: Ranks) -> dict[str, Any]:
     """What an answer holds for. Raises BucketError where the ranks' models or arguments differ."""
     own = {"parameters": _digest([[list(p.shape), str(p.dtype)] for p in job.parameters.values()]),
            "arguments": {name: repr(value) for name, value in sorted(job.arguments.items()) if name not in PLACES},
+           "frozen": _digest([[list(p.shape), str(p.dtype)] for p in job.module.parameters() if not p.requires_grad]),
+           "nccl": _digest({name: value for name, value in os.environ.items() if NCCL_SETTING.match(name)}),
            "compiled": job.compiled}
     found = ranks.gather((own, socket.gethostname(), _host_kind(job)))
     for rank, (other, _, _) in enumerate(found):
@@ -55,10 +61,23 @@ def read_answer(key: dict[str, Any], budget: float) -> Answer | None:
         return None
 
 
-def keep_answer(key: dict[str, Any], budget: float, answer: Answer, profile: Profile) -> str:
+def read_step_ns(key: dict[str, Any]) -> float | None:
+    """The time of a step that was recorded with the answer."""
+    try:
+        return float(json.loads(file_of(key).read_text(encoding="utf-8-sig"))["step_ns"])
+    except (OSError, ValueError, KeyError, TypeError):
+        return None
+
+
+def is_same_step(recorded_ns: float, measured_ns: float) -> bool:
+    return 1 - TOLERANCE <= measured_ns / recorded_ns <= 1 + TOLERANCE if recorded_ns > 0 else False
+
+
+def keep_answer(key: dict[str, Any], budget: float, answer: Answer, profile: Profile,
+                step_ns: float | None = None) -> str:
     """Returns a sentence that says where it is, or why it is nowhere: that is no reason to stop a training."""
     file = file_of(key)
-    document = {"schema": SCHEMA, "key": key, "budget": budget, "answer": asdict(answer)}
+    document = {"schema": SCHEMA, "key": key, "budget": budget, "step_ns": step_ns, "answer": asdict(answer)}
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
         for path, content in ((file.with_suffix(".profile.json"), profile), (file, document)):
@@ -67,7 +86,7 @@ def keep_answer(key: dict[str, Any], budget: float, answer: Answer, profile: Pro
             unfinished.write_text(json.dumps(content, indent=1) + "\n", encoding="utf-8")
             unfinished.replace(path)
     except OSError as error:
-        return f"It could not be kept in {file.parent} ({error.strerror}): name another folder in MERGEWISE_CACHE."
+        return f"It could not be kept in {file.parent} ({error.strerror}): set MERGEWISE_CACHE to another directory."
     return f"Kept in {file}."
 
 

@@ -52,8 +52,7 @@ def profile_of(job: Subject, readiness: Readiness, costs: dict[str, Points], ran
         dtype = DTYPES.get(parameter.dtype, str(parameter.dtype))
         tensors.append({"name": name, "bytes": bytes_of(parameter), "shape": list(parameter.shape),
                         "backward_ns": max(readiness.ready[name] - latest, 0.0), "registered": registered[name],
-                        # DDP keeps devices apart as it does types.
-                        "dtype": dtype if len(job.devices) == 1 else f"{dtype} on {parameter.device}"})
+                        "dtype": dtype})
         latest = max(latest, readiness.ready[name])
     total = max(sum(bytes_of(job.parameters[name]) for name in order), 1)
     types = {str(tensor["dtype"]) for tensor in tensors}

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """When each gradient is ready: measured in real steps of a DDP that sends nothing."""
 
-from functools import partial
+import contextlib
+from collections.abc import Callable
 from typing import Any
 
 import torch
 
-from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.buckets.errors import BucketError, NoTrial
 from mergewise_torch.buckets.job import Job
+from mergewise_torch.buckets.memory import is_out_of_memory
 from mergewise_torch.buckets.ranks import Ranks
 from mergewise_torch.buckets.readiness import Readiness, gradient_stamps, readiness_of, ready_order, ready_times
 
@@ -17,9 +19,8 @@ NOTHING_REDUCED = ("find_buckets: nothing was reduced in a step on rank {}, sinc
                    "that it is given, and then backward(), the last time outside no_sync()")
 
 
-def probe(job: Job, ranks: Ranks, seconds: float) -> Readiness:
-    """Takes about so many seconds."""
-    sparse = _rehearse(job, ranks)
+def probe(job: Job, ranks: Ranks, sparse: set[str], seconds: float) -> Readiness:
+    """Takes about so many seconds. `sparse` is what rehearse() returned."""
     names = [name for name in job.parameters if name not in sparse]
     if not names:
         raise BucketError("find_buckets: all gradients are sparse, and DDP puts none of those into a bucket")
@@ -35,37 +36,41 @@ def probe(job: Job, ranks: Ranks, seconds: float) -> Readiness:
     steps: list[list[float]] = []
     with job.ddp(job.arguments) as ddp, gradient_stamps(job) as stamps:
         ddp.register_comm_hook(None, send_nothing)
-        _timed_step(job, ddp, stamps, names)
+        first_ns = ranks.largest(_timed_step(job, ddp, stamps, names))[-1]
         _check_reduced(ranks, bool(reduced))
         order = ranks.first(lambda: ready_order(job, stamps, sparse))
         # The next step still rebuilds the buckets, with a static graph the one after it. The median drops them.
         while len(steps) < LEAST_STEPS or (len(steps) < MOST_STEPS and sum(s[-1] for s in steps) < seconds * 1e9):
             steps.append(ranks.largest(_timed_step(job, ddp, stamps, order)))
-    return readiness_of(order, steps)
+    readiness = readiness_of(order, steps)
+    job.compile_ns = max(first_ns - readiness.end, 0.0) if job.compiled else 0.0
+    return readiness
 
 
-def _rehearse(job: Job, ranks: Ranks) -> set[str]:
-    """One step without any communication, so that a step which fails on some ranks leaves the process group whole.
+def rehearse(job: Job, ranks: Ranks, watched: Callable[[], contextlib.AbstractContextManager[object]]) -> set[str]:
+    """One step, inside `watched()`, in which DDP sends nothing: if it fails on some ranks, the group stays whole.
 
     Returns the parameters whose gradients are sparse.
     """
-    called: list[bool] = []
 
-    def rehearse(ddp: Any) -> tuple[list[str], list[str]]:
-        ddp.register_forward_pre_hook(lambda *_: called.append(True))
-        ddp.require_forward_param_sync = False
-        with ddp.no_sync():
-            job.step(ddp)
-        if not called:
+    def attempt(stack: contextlib.ExitStack) -> tuple[list[str], list[str]]:
+        ddp = stack.enter_context(job.silent_ddp())
+        stamps = stack.enter_context(gradient_stamps(job))
+        with watched():
+            was_called = job.silent_step(ddp)
+        if not was_called:
             raise BucketError(NOTHING_REDUCED.format(ranks.rank, "it never called m"))
         if not stamps:
             raise BucketError(NOTHING_REDUCED.format(ranks.rank, "no parameter got a gradient"))
         return ([name for name in job.parameters if name not in stamps],
                 [name for name, p in job.parameters.items() if p.grad is not None and p.grad.is_sparse])
 
-    plain = {**job.arguments, "find_unused_parameters": False, "static_graph": False}
-    with job.ddp(plain) as ddp, gradient_stamps(job) as stamps:
-        found = ranks.each(partial(rehearse, ddp))
+    with contextlib.ExitStack() as stack:
+        # Next to a DDP of the user's, ours needs memory that the training does not. Alone, it needs none.
+        outcomes = ranks.each_unless(lambda: attempt(stack), lambda e: bool(job.others) and is_out_of_memory(e))
+    found = [outcome for outcome in outcomes if outcome is not None]
+    if len(found) < ranks.size:
+        raise NoTrial("there is no memory for a second DDP next to yours; call find_buckets before you make yours")
     for rank, (unused, _) in enumerate(found):
         if unused and not job.finds_unused and not job.static:
             more = f" and {len(unused) - 1} more" if len(unused) > 1 else ""

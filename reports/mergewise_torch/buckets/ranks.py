@@ -2,16 +2,15 @@
 """How the ranks of a process group agree: on values, and on what went wrong."""
 
 import contextlib
-import time
 import uuid
 from collections.abc import Callable, Iterator, Sequence
-from datetime import timedelta
 from typing import Any, TypeVar
 
 import torch
 import torch.distributed as dist
 
 from mergewise_torch.buckets.errors import BucketError, reason_of
+from mergewise_torch.buckets.failure import Failure
 
 T = TypeVar("T")
 
@@ -28,6 +27,7 @@ class Ranks:
         self.rank: int = dist.get_rank(self.group)
         self.size: int = dist.get_world_size(self.group)
         self.backend = str(dist.get_backend(self.group))
+        self._failure: Failure | None = None
 
     def gather(self, value: T) -> list[T]:
         values = [value] * self.size
@@ -40,14 +40,29 @@ class Ranks:
         return list(tensor.tolist())
 
     def each(self, action: Callable[[], T]) -> list[T]:
-        """What an action that communicates nothing gives on each rank. If it fails on one, all raise BucketError."""
-        failure = None
+        """What an action gives on each rank. If it fails on one, all raise BucketError.
+
+        The action may communicate only within failing_alike().
+        """
+        values: list[Any] = self.each_unless(action, lambda _: False)
+        return values
+
+    def each_unless(self, action: Callable[[], T], is_excused: Callable[[Exception], bool]) -> list[T | None]:
+        """The same, but a rank whose error is excused gives None, provided that it leaves no rank waiting for it."""
+        failure, value, reason = None, None, ""
         try:
-            outcome: tuple[Any, str] = (action(), "")
+            value = action()
         except Exception as error:
             failure = error
-            outcome = (None, reason_of(error, self.rank))
-        outcomes = self.gather(outcome)
+            reason = "" if is_excused(error) else reason_of(error, self.rank)
+        if self._failure is not None:
+            self._failure.report_end(reason)
+            # Another rank may be in a collective of the action, which must not be paired with the one below.
+            if failure is not None and not self._failure.all_end():
+                raise failure
+        if not reason:
+            failure = None  # Its traceback holds the memory of the action.
+        outcomes = self.gather((value, reason))
         for _, reason in outcomes:
             if reason:
                 raise BucketError(reason) from failure
@@ -63,43 +78,22 @@ class Ranks:
     def failing_alike(self) -> Iterator[None]:
         """Turns an error on any rank into the same BucketError on all, also while the others are in a collective.
 
-        The message travels through the job's store, since the process group may be out of step by then.
+        If they are, the process group is closed to wake them.
         """
-        key = f"mergewise/{self.first(lambda: uuid.uuid4().hex)}"
-        try:
-            yield
-        except Exception as error:
-            reason = reason_of(error, self.rank)
-            # Without the store, whose host may be what failed, each rank says what it saw itself.
-            with contextlib.suppress(RuntimeError):
-                store = dist.distributed_c10d._get_default_store()
-                reason = store.compare_set(f"{key}/reason", "", reason).decode()
-                store.add(key, 1)
-                # Ranks that wait for one which has only just been woken are woken by that one, without more grace.
-                if store.add(f"{key}/ended", 0) > 0 or not self._all_come(store, key):
-                    store.add(f"{key}/ended", 1)
-                    self._hang_up()
-                    self._all_come(store, key)
-            if reason == str(error):
-                raise
-            raise BucketError(reason) from error
-
-    def _all_come(self, store: Any, key: str) -> bool:
-        end = time.monotonic() + GRACE
-        while store.add(key, 0) < self.size:
-            if time.monotonic() > end:
-                return False
-            time.sleep(0.02)
-        return True
-
-    def _hang_up(self) -> None:
-        """Ends the collective in which the others wait for this rank. The group is of no use afterwards."""
-        if self.device.type != "cpu" and "nccl" in self.backend:
-            if hasattr(self.group, "abort"):
-                self.group.abort()
-            return
-        # Gloo has no call for it, but closes all connections of a rank whose wait for a message runs out.
-        unused_tag = 0x4D57
-        for peer in set(range(self.size)) - {self.rank}:  # A peer that has hung up already is of no use for this.
-            with contextlib.suppress(RuntimeError):
-                self.group.recv([torch.zeros(1)], peer, unused_tag).wait(timedelta(milliseconds=1))
+        name = self.first(lambda: uuid.uuid4().hex)
+        outer, failure = self._failure, Failure(f"mergewise/{name}", self.group, self.size, GRACE)
+        self._failure = failure
+        with failure.watched():
+            try:
+                yield
+                # No rank may return while another one can still fail. An aborted collective may seem to succeed.
+                self.gather(None)
+                failure.check()
+            except BaseException as error:
+                reason = failure.agree_on(reason_of(error, self.rank), isinstance(error, BucketError))
+                # An interrupt or sys.exit() stays what it is.
+                if reason == str(error) or not isinstance(error, Exception):
+                    raise
+                raise BucketError(reason) from error
+            finally:
+                self._failure = outer

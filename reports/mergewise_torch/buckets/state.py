@@ -2,46 +2,171 @@
 """Leaves a model and the generators of random numbers as they were, to the bit."""
 
 import contextlib
+import io
+import operator
 import random
+import socket
 import sys
-from collections.abc import Iterator
+import threading
+import types
+from collections import deque
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any
 
 import torch
 
+from mergewise_torch.buckets.tensors import KeptTensors
+from mergewise_torch.internals import script_attributes, set_script_attribute
 
-@contextlib.contextmanager
-def model_kept(model: Any) -> Iterator[None]:
-    """Weights, buffers, gradients and training modes. The copies lie in the host's memory, which has more room."""
-    values = [(tensor, tensor.detach().to("cpu", copy=True)) for tensor in (*model.parameters(), *model.buffers())]
-    gradients = [(parameter, parameter.grad) for parameter in model.parameters()]
-    # A forward pass may put a new tensor in a buffer's place instead of writing into it.
-    modules = [(module, module.training, dict(module._buffers)) for module in model.modules()]
-    for parameter, _ in gradients:
-        parameter.grad = None
-    try:
-        yield
-    finally:
-        for module, training, buffers in modules:
-            module.training = training
-            module._buffers.update(buffers)
-        for tensor, value in values:
-            _put_back(tensor, value)
-        for parameter, gradient in gradients:
-            parameter.grad = gradient
+# A module's helper objects are followed this deep. What lies further away belongs to the trainer, not the model.
+DEEPEST = 3
+# An array of more bytes is taken for a data set, and so is a helper's container with more items.
+LARGEST_ARRAY = 64 << 20
+LONGEST = 100_000
+# An object that holds one of these deals with the world outside, where nothing can be undone.
+LIVE = (io.IOBase, socket.socket, threading.Thread, threading.Condition, threading.Event, type(threading.Lock()),
+        type(threading.RLock()))
+SCALARS = (str, bytes, int, float, bool, type(None))
 
 
-def _put_back(tensor: Any, value: Any) -> None:
-    if tensor.shape != value.shape:
-        tensor.data = value.to(tensor.device)  # An observer of quantisation resizes its buffers.
-    elif not _is_expanded(tensor):
-        tensor.data.copy_(value)
+class Snapshot:
+    """Puts back, at the end of a `with`, all that the model's modules hold: parameters, buffers, gradients, modes,
+    hooks and plain attributes. These belong together, as a rotary cache and its length do. Containers and helper
+    objects keep their identity. Inside the `with` there are no gradients."""
+
+    tensors: KeptTensors
+
+    def __init__(self, model: Any) -> None:
+        self._model = model
+        self._seen: dict[int, Any] = {}
+        self._found: list[tuple[str, Any, int]] = []
+        self._containers: list[tuple[Any, list[Any]]] = []
+        self._scripts: list[tuple[Any, dict[str, Any]]] = []
+        self._undo: list[Callable[[], object]] = []
+
+    def __enter__(self) -> "Snapshot":
+        # What the modules hold themselves comes first, so that none of it is taken for a helper's.
+        waiting = deque((module, name, 0) for name, module in self._model.named_modules())
+        while waiting:
+            value, name, depth = waiting.popleft()
+            if id(value) not in self._seen:
+                self._seen[id(value)] = value
+                for inner in self._keep(value, name, depth):
+                    if type(inner[0]) not in SCALARS:
+                        (waiting.appendleft if inner[2] == depth else waiting.append)(inner)
+        parameters = {id(parameter): name for name, parameter in self._model.named_parameters()}
+        written: list[tuple[str, Any]] = []
+        constant: list[tuple[str, Any]] = []
+        for name, tensor, depth in self._found:
+            is_frozen = isinstance(tensor, torch.nn.Parameter) and not tensor.requires_grad
+            (constant if is_frozen or depth else written).append((parameters.get(id(tensor), name), tensor))
+        self.tensors = KeptTensors(written, constant)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for container, before in self._containers:
+            _fill(container, before)
+        for module, attributes in self._scripts:
+            for name, value in attributes.items():
+                set_script_attribute(module, name, value)
+        for undo in self._undo:
+            undo()
+        self.tensors.put_back()
+
+    def substitute(self, others: dict[int, Any]) -> None:
+        """Wherever the model holds an object with one of these ids, it holds the other one until the end."""
+
+        def replaced(value: Any) -> Any:
+            if type(value) is tuple and any(id(part) in others for part in value):
+                return tuple(map(replaced, value))
+            return others.get(id(value), value)
+
+        for container, before in self._containers:
+            _fill(container, list(map(replaced, before)))
+        for module, attributes in self._scripts:
+            for name, value in attributes.items():
+                set_script_attribute(module, name, replaced(value))
+
+    def _keep(self, value: Any, name: str, depth: int) -> list[tuple[Any, str, int]]:
+        """Notes the state of one object, and returns what it holds."""
+        kind = type(value)  # isinstance() would ask a lazy proxy for its class.
+        if issubclass(kind, torch.Tensor):
+            if not torch.nn.parameter.is_lazy(value) and not value.is_meta and not value.is_nested:
+                self._found.append((name, value, depth))
+        elif depth and issubclass(kind, dict | list | set | deque | tuple) and len(value) > LONGEST:
+            pass
+        elif issubclass(kind, dict | list | set | deque):
+            contents = _contents(value)
+            self._containers.append((value, contents))
+            if issubclass(kind, dict):
+                return [(inner, f"{name}.{key}".lstrip(".") if isinstance(key, str) else name, depth)
+                        for key, inner in zip(contents[::2], contents[1::2], strict=True)]
+            return [(inner, name, depth) for inner in contents]
+        elif issubclass(kind, tuple):
+            return [(inner, name, depth) for inner in value]
+        elif undo := _undo_of(value):
+            self._undo.append(undo)
+        elif issubclass(kind, torch.nn.Module):
+            self._scripts.append((value, attributes := script_attributes(value)))
+            children = list(value.children())  # TorchScript holds them outside Python too.
+            return [(inner, name, depth) for inner in (vars(value), *attributes.values(), *children)]
+        elif depth < DEEPEST and _is_helper(kind):
+            slots = {slot: slot.__get__(value) for slot in _slots(value)}
+            attributes = getattr(value, "__dict__", {}) if kind.__dictoffset__ else {}
+            if not any(issubclass(type(inner), LIVE) for inner in (*attributes.values(), *slots.values())):
+                self._undo += [partial(slot.__set__, value, inner) for slot, inner in slots.items()]
+                return [(inner, name, depth + 1) for inner in (attributes, *slots.values())]
+        return []
 
 
-def _is_expanded(tensor: Any) -> bool:
-    """Such a view cannot be written, neither by a step nor here. A buffer of positions often is one."""
-    return tensor.layout == torch.strided and any(
-        size > 1 and stride == 0 for size, stride in zip(tensor.shape, tensor.stride(), strict=True))
+def _contents(container: Any) -> list[Any]:
+    """For a dictionary, keys and values alternate."""
+    return [part for item in list(container.items()) for part in item] if isinstance(container, dict) else [*container]
+
+
+def _fill(container: Any, contents: list[Any]) -> None:
+    """One that is unchanged is not touched, since it may be read-only or in use by another thread."""
+    now = _contents(container)
+    if len(now) == len(contents) and all(map(operator.is_, now, contents)):
+        return
+    container.clear()
+    if isinstance(container, dict):
+        for key, value in zip(contents[::2], contents[1::2], strict=True):
+            container[key] = value
+    elif isinstance(container, set):
+        container.update(contents)
+    else:
+        container.extend(contents)
+
+
+def _undo_of(value: Any) -> Callable[[], object] | None:
+    """For generators of random numbers and for arrays, whose state is in no attribute."""
+    kind, numpy = type(value), sys.modules.get("numpy")
+    if kind is torch.Generator or (numpy and kind is numpy.random.RandomState):
+        return partial(value.set_state, value.get_state())
+    if kind is random.Random:
+        return partial(value.setstate, value.getstate())
+    if numpy and kind is numpy.random.Generator:
+        return partial(setattr, value.bit_generator, "state", value.bit_generator.state)
+    if numpy and kind is numpy.ndarray and value.flags.writeable and value.nbytes <= LARGEST_ARRAY:
+        return partial(numpy.copyto, value, value.copy())
+    return None
+
+
+def _is_helper(kind: type) -> bool:
+    """Instances of the user's and other libraries' classes. Those of Python and PyTorch are machinery."""
+    package = str(kind.__module__).partition(".")[0]
+    foreign = package in sys.stdlib_module_names or package in ("torch", "numpy", "mergewise_torch")
+    return kind is types.SimpleNamespace or not (foreign or issubclass(kind, type | types.ModuleType))
+
+
+def _slots(value: Any) -> Iterator[Any]:
+    """The descriptors of those of its __slots__ that have a value."""
+    for owner in type(value).__mro__:
+        for slot in vars(owner).values() if "__slots__" in vars(owner) else ():
+            if isinstance(slot, types.MemberDescriptorType) and hasattr(value, slot.__name__):
+                yield slot
 
 
 @contextlib.contextmanager

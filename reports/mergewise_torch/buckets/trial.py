@@ -9,12 +9,14 @@ import time
 from typing import Any
 
 from mergewise_torch.buckets.contender import Buckets, Contender
+from mergewise_torch.buckets.errors import NoTrial
 from mergewise_torch.buckets.gain import LEAST_ROUNDS, gain_of
 from mergewise_torch.buckets.job import Job
+from mergewise_torch.buckets.memory import rivals_that_fit
 from mergewise_torch.buckets.ranks import Ranks
 from mergewise_torch.internals import built_buckets
 
-# Each holds a copy of the gradients while it is tried. Two are as much as Adam's state, which is made later.
+# Each holds a copy of the gradients while it is tried.
 MOST_RIVALS = 2
 # The slower of them then leaves, so that the rest of the time narrows the one interval that decides.
 ROUNDS_TO_CHOOSE = 3
@@ -23,6 +25,10 @@ LEAST_STEPS = 15  # With the five that are made before the trial, they are 20.
 # The trial ends before its time once the deciding interval is this narrow, after so many rounds.
 NARROW = 0.005
 ROUNDS_FOR_NARROW = 10
+# After the step that compiles, CUDA graphs are recorded in the next one and first replayed in the third.
+STEPS_TO_COMPILE = 3
+# If compiling would exceed the budget by more than this, the user has to ask for it with a larger one.
+LONGEST_OVERRUN_NS = 60e9
 
 
 def trial(job: Job, ranks: Ranks, candidates: list[Buckets], end: float) -> list[Contender]:
@@ -32,11 +38,10 @@ def trial(job: Job, ranks: Ranks, candidates: list[Buckets], end: float) -> list
     block = math.ceil(LEAST_BLOCK_NS / step_ns)
     # DDP rebuilds its buckets in its second step, with a static graph in its third.
     warm_up = 3 if job.static else 2
-    left_ns = -ranks.largest([time.monotonic() - end])[0] * 1e9
-    has_time = left_ns > (1 + MOST_RIVALS) * (warm_up + LEAST_ROUNDS * block) * step_ns
-    contenders = [Contender(buckets) for buckets in candidates[:1 + (MOST_RIVALS if has_time else 1)]]
     if job.compiled:
         block *= 4  # Each block has to compile first.
+    rivals = _affordable_rivals(job, ranks, len(candidates) - 1, (warm_up + LEAST_ROUNDS * block) * step_ns, end)
+    contenders = [Contender(buckets) for buckets in candidates[:1 + rivals]]
     with contextlib.ExitStack() as stack:
         ddps = []
         for contender in contenders:
@@ -63,6 +68,33 @@ def trial(job: Job, ranks: Ranks, candidates: list[Buckets], end: float) -> list
                 return contenders
 
 
+def _affordable_rivals(job: Job, ranks: Ranks, planned: int, contender_ns: float, end: float) -> int:
+    """As many as time and memory allow. Raises NoTrial where not even one of them can be tried."""
+    left_ns = -ranks.largest([time.monotonic() - end])[0] * 1e9
+    has_time = left_ns > (1 + MOST_RIVALS) * contender_ns + _compilations(MOST_RIVALS) * job.compile_ns
+    wanted = min(planned, MOST_RIVALS if has_time else 1)
+    compiling_ns = _compilations(wanted) * job.compile_ns
+    if job.compiled and wanted and compiling_ns > left_ns:
+        forecast = (f"the trial compiles the model {_compilations(wanted)} times, "
+                    f"which takes about {math.ceil(compiling_ns / 1e9)} s")
+        if compiling_ns > left_ns + LONGEST_OVERRUN_NS:
+            enough = math.ceil((1.5 * compiling_ns + (1 + wanted) * contender_ns) / 1e9)
+            raise NoTrial(f"{forecast} and far exceeds the budget; to run it, pass budget={enough}")
+        if ranks.rank == 0:
+            print(f"mergewise: {forecast} and exceeds the budget.", flush=True)
+    rivals = rivals_that_fit(job, ranks, wanted)
+    if wanted and not rivals:
+        raise NoTrial("there is no memory for the one more copy of the gradients that a trial needs")
+    if rivals < wanted:
+        job.notes.append("There was memory to try only one other plan.")
+    return rivals
+
+
+def _compilations(rivals: int) -> int:
+    """The least that a trial makes: one to try the memory, one to start each DDP, and one for each block."""
+    return 1 + (1 + rivals) * (1 + ROUNDS_TO_CHOOSE) + 2 * (LEAST_ROUNDS - ROUNDS_TO_CHOOSE) if rivals else 1
+
+
 def _is_settled(contenders: list[Contender]) -> bool:
     today, *rivals = contenders
     if not rivals:
@@ -75,16 +107,20 @@ def _run(job: Job, ddp: Any, steps: int) -> None:
     for _ in range(steps):
         job.step(ddp)
         job.clear_gradients()
-    job.clock.settle()
 
 
 def _timed_block(job: Job, ranks: Ranks, ddp: Any, steps: int) -> float:
     if job.finds_unused:
         job.zero_gradients()
-    if job.compiled:
+    if job.compiled and job.living_ddps > 1:
         job.forget_compiled()
-        _run(job, ddp, 1)
+        _run(job, ddp, STEPS_TO_COMPILE)
+    job.clock.settle()
     ranks.largest([0])
-    start = time.perf_counter_ns()
+    if job.gpus:
+        _run(job, ddp, 1)  # In a training the host runs ahead of the GPU, which hides the time of launching kernels.
+    start = job.clock.stamp()
     _run(job, ddp, steps)
-    return ranks.largest([(time.perf_counter_ns() - start) / steps])[0]
+    end = job.clock.stamp()
+    job.clock.settle()
+    return ranks.largest([job.clock.between(start, end) / steps])[0]

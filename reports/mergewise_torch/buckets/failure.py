@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How one rank's failure reaches the others: through the job's store, since the process group may be out of step."""
+
+import contextlib
+import threading
+import time
+from collections.abc import Iterator
+from datetime import timedelta
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.internals import default_store, process_groups
+
+# A first step takes much longer on some ranks than on others, so it gets this many times the grace on top.
+PATIENCE = 2
+WATCH_SECONDS = 0.5
+
+
+class Failure:
+    """What the ranks of a group have in the store under one key. `grace` is the seconds after which a rank that has
+    not reported is taken to be stuck in a collective."""
+
+    def __init__(self, key: str, group: Any, size: int, grace: float) -> None:
+        self._key, self._group, self._size, self._grace = key, group, size, grace
+        self._store = default_store()
+        self._actions = 0
+        self._closed: set[tuple[int, str]] = set()
+        self._aborting: list[threading.Thread] = []
+        self._closing = threading.Lock()
+
+    def report_end(self, reason: str) -> None:
+        """Reports that this rank has ended an action, with the reason if that failed."""
+        self._actions += 1
+        if reason:
+            self._store.compare_set(f"{self._key}/cause", "", reason)
+        self._count(f"ended {self._actions}", 1)
+
+    def all_end(self) -> bool:
+        """Waits for the other ranks to end the same action. False if one of them seems to be stuck."""
+        return self._all_counted(f"ended {self._actions}", PATIENCE * self._grace)
+
+    def agree_on(self, reason: str, is_ours: bool) -> str:
+        """Returns the reason that all ranks report, after waking those that wait for this one."""
+        # Without the store, whose host may be what failed, each rank says what it saw itself.
+        with contextlib.suppress(RuntimeError):
+            if not is_ours:  # It may be a mere consequence, such as a connection that the failed rank closed.
+                reason = self._store.compare_set(f"{self._key}/cause", "", reason).decode()
+            reason = self._store.compare_set(f"{self._key}/reason", "", reason).decode()
+            self._count("failed", 1)
+            # First DDP's group is closed. A rank that is still missing then waits in another group of the user's.
+            for stage in ("closed own", "closed all"):
+                if self._all_counted("failed", self._grace):
+                    break
+                self._count(stage, 1)
+            self._all_counted("failed", self._grace)
+            self._close_what_is_due(self._store, with_gloo=True)
+            for thread in self._aborting:
+                thread.join(self._grace)
+        return reason
+
+    def check(self) -> None:
+        """Raises BucketError if this rank's communicator was aborted for another rank's failure."""
+        if self._closed:
+            raise BucketError(self._store.get(f"{self._key}/reason").decode())
+
+    @contextlib.contextmanager
+    def watched(self) -> Iterator[None]:
+        """Aborting an NCCL communicator wakes no peer. So each rank has a thread that aborts its own when told to."""
+        over = threading.Event()
+
+        def watch() -> None:
+            with contextlib.suppress(RuntimeError):
+                # The main thread holds its connection to the store for as long as it waits for a key.
+                store = self._store.clone() if hasattr(self._store, "clone") else self._store
+                while not over.wait(WATCH_SECONDS):
+                    self._close_what_is_due(store, with_gloo=False)
+
+        if any("nccl" in _backends_of(group) for group in process_groups()):
+            threading.Thread(target=watch, name="mergewise", daemon=True).start()
+        try:
+            yield
+        finally:
+            over.set()
+
+    def _count(self, name: str, more: int = 0) -> int:
+        return int(self._store.add(f"{self._key}/{name}", more))
+
+    def _all_counted(self, name: str, seconds: float) -> bool:
+        end = time.monotonic() + seconds
+        while self._count(name) < self._size:
+            if time.monotonic() > end:
+                return False
+            # Ranks that wait for one which has only just been woken are woken by that one, without more grace.
+            self._close_what_is_due(self._store, with_gloo=True)
+            time.sleep(0.02)
+        return True
+
+    def _close_what_is_due(self, store: Any, with_gloo: bool) -> None:
+        if not store.add(f"{self._key}/closed own", 0):
+            return
+        for group in process_groups() if store.add(f"{self._key}/closed all", 0) else [self._group]:
+            for backend, close in (("nccl", self._abort), ("gloo", _hang_up)):
+                if backend in _backends_of(group) and (with_gloo or backend != "gloo"):
+                    with self._closing:
+                        is_new = (id(group), backend) not in self._closed
+                        self._closed.add((id(group), backend))
+                    if is_new:
+                        close(group)
+
+    def _abort(self, group: Any) -> None:
+        """In a thread of its own, since the call may wait for a kernel of another group that is aborted next."""
+        if hasattr(group, "abort"):
+            thread = threading.Thread(target=group.abort, name="mergewise", daemon=True)
+            thread.start()
+            self._aborting.append(thread)
+
+
+def _backends_of(group: Any) -> str:
+    """A group that was made without naming a backend has one for each type of device, and the name "undefined"."""
+    try:
+        return str(getattr(dist, "get_backend_config", dist.get_backend)(group))
+    except (RuntimeError, ValueError):  # It has been destroyed.
+        return ""
+
+
+def _hang_up(group: Any) -> None:
+    """Gloo has no call for it, but closes all connections of a rank whose wait for a message runs out."""
+    unused_tag = 0x4D57
+    for peer in set(range(group.size())) - {group.rank()}:  # A peer that has hung up already is of no use for this.
+        with contextlib.suppress(RuntimeError):
+            group.recv([torch.zeros(1)], peer, unused_tag).wait(timedelta(milliseconds=1))

@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The user's own DDPs around the model: what they were made with, and how they are kept out of our steps."""
+
+import contextlib
+import gc
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from torch.nn.parallel import DistributedDataParallel
+
+from mergewise_torch import internals
+from mergewise_torch.buckets.contender import Arguments
+from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.buckets.ranks import Ranks
+from mergewise_torch.buckets.state import Snapshot
+from mergewise_torch.buckets.subject import CAPS, SIGNATURE
+from mergewise_torch.buckets.tensors import checksum
+
+MIB = 1 << 20
+DEFAULT_CAP = 25 * MIB
+
+
+def ddps_around(module: Any) -> list[Any]:
+    """All living DDPs that hold a parameter of this module. A parameter has no link to them."""
+    gc.collect()
+    ours = {id(parameter) for parameter in module.parameters()}
+    # isinstance() would ask lazy proxies for their class, which makes some of them import or warn.
+    return [ddp for ddp in gc.get_objects() if issubclass(type(ddp), DistributedDataParallel)
+            and getattr(ddp, "reducer", None) is not None and any(id(other) in ours for other in ddp.parameters())]
+
+
+def arguments_of(ddp: Any) -> Arguments:
+    """What a DDP was made with, but for what is the default."""
+    apart = {"self", "module", "process_group", "device_mesh", "broadcast_buffers", "forward_sync_buffers", *CAPS}
+    found = {name: getattr(ddp, name) for name, argument in SIGNATURE.items()
+             if name not in apart and getattr(ddp, name, argument.default) != argument.default}
+    if not ddp.broadcast_buffers:
+        found["forward_sync_buffers" if "forward_sync_buffers" in SIGNATURE else "broadcast_buffers"] = False
+    if ddp.process_group is not dist.group.WORLD:
+        found["process_group"] = ddp.process_group
+    if getattr(ddp, "bucket_bytes_cap_list", None):
+        found["bucket_cap_mb_list"] = [cap / MIB for cap in ddp.bucket_bytes_cap_list]
+    elif not getattr(ddp, "bucket_bytes_cap_default", ddp.bucket_bytes_cap == DEFAULT_CAP):
+        found["bucket_cap_mb"] = ddp.bucket_bytes_cap / MIB
+    return found
+
+
+def buffer_arguments(module: Any, arguments: Arguments, passed: Arguments, ranks: Ranks) -> Arguments:
+    """A DDP does not record whether it had forward_sync_buffers=False or the deprecated broadcast_buffers=False. Only
+    the latter lets a new DDP leave buffers alone, so it is returned where the ranks have buffers of their own."""
+    if "forward_sync_buffers" in passed or arguments.get("forward_sync_buffers") is not False:
+        return arguments
+    checksums = ranks.each(lambda: [checksum(buffer) for buffer in module.buffers()])
+    if all(other == checksums[0] for other in checksums):
+        return arguments
+    return {"broadcast_buffers" if name == "forward_sync_buffers" else name: value for name, value in arguments.items()}
+
+
+@contextlib.contextmanager
+def kept_out_of_steps(module: Any, ddps: list[Any], snapshot: Snapshot) -> Iterator[dict[int, Any]]:
+    """Hides our backward passes from the user's DDPs, and from hooks that act on a finished gradient.
+
+    A DDP notes every backward pass through its parameters, and with a static graph it would never reduce again. So the
+    model gets other parameters on the same memory, until the snapshot is put back. Yields them by the id() of the
+    user's.
+    """
+    trained = [parameter for parameter in module.parameters() if parameter.requires_grad]
+    if not ddps and not any(map(internals.acts_on_gradient, trained)):
+        yield {}
+        return
+    stand_ins = {id(parameter): internals.stand_in_for(parameter) for parameter in trained}
+    snapshot.substitute(stand_ins)
+    for parameter in trained:
+        parameter.requires_grad_(False)  # The step may have a list of them, for a penalty say.
+    attributes = [dict(vars(ddp)) for ddp in ddps]
+    try:
+        for ddp in ddps:
+            ddp.forward = partial(_only_without_gradients, ddp.forward)
+        yield stand_ins
+    finally:
+        for ddp, before in zip(ddps, attributes, strict=True):
+            vars(ddp).clear()
+            vars(ddp).update(before)
+
+
+def _only_without_gradients(forward: Callable[..., Any], /, *arguments: Any, **named: Any) -> Any:
+    if torch.is_grad_enabled():
+        raise BucketError("find_buckets: step called your own DistributedDataParallel, so it never called m; expected "
+                          "step(m) to call the m that it is given")
+    return forward(*arguments, **named)
