@@ -2,6 +2,7 @@
 """All uses of PyTorch's private names, so that a release which changes one has a single file to fix."""
 
 import contextlib
+import importlib
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -104,3 +105,184 @@ def script_attributes(module: Any) -> dict[str, Any]:
 
 def set_script_attribute(module: Any, name: str, value: Any) -> None:
     module._c.setattr(name, value)
+
+
+def hold_stream() -> None:
+    """Keeps the current CUDA stream busy for about a millisecond, in which the host can enqueue what is to be timed."""
+    torch.cuda._sleep(2_000_000)
+
+
+def after_backward(call: Callable[[], None]) -> None:
+    """From a hook of a backward pass: calls this when the pass has ended and DDP has written back its gradients."""
+    queue = torch.autograd.Variable._execution_engine.queue_callback
+    # DDP may queue its own callback later than this. One that is queued by a callback comes after all of those.
+    queue(lambda: queue(call))
+
+
+def hook_after_steps(call: Callable[..., None]) -> Any:
+    """Registers a hook for all optimizers. torch.optim hides the module that has this function."""
+    return importlib.import_module("torch.optim.optimizer").register_optimizer_step_post_hook(call)
+
+
+def is_last_hook(handle: Any) -> bool:
+    return bool(next(reversed(handle.hooks_dict_ref())) == handle.id)
+
+
+def hook_forward(module: Any, hook: Callable[..., None], after: bool = False) -> Callable[[], None]:
+    """Registers a forward hook that pickles and deep copies of the module do not get. Returns what removes it."""
+    hooks = module._forward_hooks if after else module._forward_pre_hooks
+    handle = module.register_forward_hook(hook) if after else module.register_forward_pre_hook(hook)
+    # Both pickle and copy look for this method on the object before they look at its class.
+    hooks.__reduce_ex__ = lambda _: (
+        type(hooks), (), None, None, iter([item for item in hooks.items() if item[0] != handle.id]))
+
+    def remove() -> None:
+        handle.remove()
+        vars(hooks).pop("__reduce_ex__", None)
+
+    return remove
+
+
+def submodules_of(module: Any) -> dict[str, Any]:
+    """The children by their names, also of a module whose constructor has failed."""
+    return dict(vars(module).get("_modules", {}))
+
+
+def is_in_forward(ddp: Any) -> bool:
+    return ddp._get_active_ddp_module() is ddp
+
+
+def is_joining(ddp: Any) -> bool:
+    return bool(ddp._join_config.enable)
+
+
+def comm_hooks_of(ddp: Any) -> list[tuple[Any, Any]]:
+    """The Python hooks, each with its state."""
+    return list(ddp._comm_hooks)
+
+
+def bypasses_buckets(ddp: Any) -> str:
+    """The setting by which this DDP reduces gradients in some other way than in its reducer's buckets, if any."""
+    found = {"mixed_precision": ddp.mixed_precision is not None,
+             "delay_all_reduce_named_params": delays_all_reduce(ddp),
+             "the Python reducer of torch.compile": ddp._use_python_reducer,
+             "tensor parallelism": any(hasattr(parameter, "_st_info") for parameter in ddp._module_parameters)}
+    return next((name for name, is_set in found.items() if is_set), "")
+
+
+def reduced_parameters(ddp: Any) -> list[Any] | None:
+    """Those of the DDP's reducer. None if some were frozen or unfrozen since, so that a new one would get others."""
+    parameters = list(ddp._build_params_for_reducer()[0])
+    logged = ddp._get_ddp_logging_data()
+    size = sum(parameter.numel() * parameter.element_size() for parameter in parameters)
+    same = (len(parameters), size) == (logged["num_parameter_tensors"], logged["total_parameter_size_bytes"])
+    return parameters if same else None
+
+
+def live_caps(ddp: Any) -> dict[str, Any]:
+    """The arguments that give this DDP's buckets. They are empty for the default."""
+    if ddp.bucket_bytes_cap_list:
+        return {"bucket_cap_mb_list": [cap / 2**20 for cap in ddp.bucket_bytes_cap_list]}
+    return {} if ddp.bucket_bytes_cap_default else {"bucket_cap_mb": ddp.bucket_bytes_cap / 2**20}
+
+
+def is_learning_graph(ddp: Any) -> bool:
+    """Whether this is the first pass of a static graph, which is reduced only at the very end of backward()."""
+    return bool(ddp.static_graph) and not ddp._static_graph_delay_allreduce_enqueued
+
+
+def tensors_in(output: object) -> list[Any]:
+    return [leaf for leaf in torch.utils._pytree.tree_leaves(output) if isinstance(leaf, torch.Tensor)]
+
+
+def is_reducing(ddp: Any) -> bool:
+    """Whether the reducer has taken some gradients of a pass and not yet written all of them back."""
+    # The check reports through an error, which must not get into the logging data of the user's DDP.
+    scratch = dist.Logger(ddp.reducer)
+    ddp.reducer.set_logger(scratch)
+    try:
+        ddp.reducer._check_reducer_finalized()
+    except RuntimeError:
+        return True
+    finally:
+        ddp.reducer.set_logger(ddp.logger)
+    return False
+
+
+class SpareReducer:
+    """A second reducer for a living DDP, with other buckets. Making one sends nothing and leaves the DDP as it is.
+
+    Both reducers have hooks on the parameters, but only the one that the DDP held in its forward pass acts on them.
+    """
+
+    _SWAPPED = ("reducer", "logger", "_has_rebuilt_buckets", "_static_graph_delay_allreduce_enqueued")
+    # `bucket_bytes_cap` stays the user's, because torch.compile splits its graphs by it.
+    _CAPS = ("_bucket_config", "bucket_bytes_cap_list", "bucket_bytes_cap_default")
+
+    def __init__(self, ddp: Any, caps_mb: list[float]) -> None:
+        twin = self._twin = object.__new__(type(ddp))
+        vars(twin).update(vars(ddp), reducer=None, logger=None, _comm_hooks=[], _has_rebuilt_buckets=False,
+                          _static_graph_delay_allreduce_enqueued=False, static_graph=False)
+        twin.bucket_bytes_cap_list = [int(cap * 2**20) for cap in caps_mb]
+        twin.bucket_bytes_cap, twin.bucket_bytes_cap_default = max(twin.bucket_bytes_cap_list), False
+        if hasattr(ddp, "_bucket_config"):
+            twin._bucket_config = ddp._bucket_config.create(None, caps_mb, False)
+        self._parameters, sparse = twin._build_params_for_reducer()
+        names = twin._build_debug_param_to_name_mapping(self._parameters)
+        with self._gradients_hidden():
+            twin._ddp_init_helper(self._parameters, sparse, names, ddp.static_graph)
+        for hook, state in ddp._comm_hooks:
+            twin.register_comm_hook(state, hook)
+        self._is_to_be_static = bool(ddp.static_graph)
+        self.is_in_use = False
+        self.forget_used(ddp)
+
+    def swap(self, ddp: Any) -> None:
+        """Puts this reducer into the DDP, or the DDP's own back."""
+        ours, theirs = vars(self._twin), vars(ddp)
+        if self._is_to_be_static:
+            # Not earlier: a static reducer takes the next backward pass for its first, also one under no_sync().
+            self._twin.reducer._set_static_graph()
+            self._twin.logger._set_static_graph()
+            self._is_to_be_static = False
+        for name in self._SWAPPED:
+            if name in theirs:
+                ours[name], theirs[name] = theirs[name], ours[name]
+        self.is_in_use = not self.is_in_use
+
+    def forget_used(self, ddp: Any) -> None:
+        """A reducer that finds unused parameters notes the used ones also in the other's passes. This ends its step."""
+        if ddp.find_unused_parameters and not ddp.static_graph:
+            self._twin.reducer._reset_state()
+
+    def rebuild(self) -> None:
+        """Orders the buckets as the gradients came, as DDP would in its next forward pass. A collective call."""
+        with self._gradients_hidden():
+            self._twin._has_rebuilt_buckets = self._twin.reducer._rebuild_buckets()
+
+    def built(self) -> list[int]:
+        return built_buckets(self._twin)
+
+    def keep(self, ddp: Any) -> None:
+        """Gives the DDP this reducer for good."""
+        self.swap(ddp)
+        vars(ddp).update({name: value for name, value in vars(self._twin).items() if name in self._CAPS})
+        self.drop()
+
+    def drop(self) -> None:
+        """Ends the reducer that is not in the DDP, even if a traceback still holds it."""
+        reducer, self._twin.reducer, self._twin.logger = self._twin.reducer, None, None
+        with contextlib.suppress(Exception):
+            reducer._remove_autograd_hooks()
+
+    @contextlib.contextmanager
+    def _gradients_hidden(self) -> Iterator[None]:
+        """With gradient_as_bucket_view a reducer would move the gradients into its new buckets."""
+        gradients = [parameter.grad for parameter in self._parameters]
+        try:
+            for parameter in self._parameters:
+                parameter.grad = None
+            yield
+        finally:
+            for parameter, gradient in zip(self._parameters, gradients, strict=True):
+                parameter.grad = gradient

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From the trial to the caps that are returned, and the paragraph that says why."""
+"""From the trial to the caps that are returned, and the paragraph that says why. This file needs no PyTorch."""
 
 import statistics
 from collections import Counter
@@ -7,11 +7,8 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from mergewise_torch.buckets.contender import Arguments, Contender
-from mergewise_torch.buckets.gain import gain_of
-from mergewise_torch.buckets.planner import ALWAYS_SMALL_FIRST
-from mergewise_torch.buckets.subject import TAKES_LIST
+from mergewise_torch.buckets.gain import WORTH, gain_of
 
-WORTH = 0.01  # A smaller gain is no reason to change anything.
 LONGEST_CAPS = 120  # characters in the paragraph
 
 
@@ -23,33 +20,72 @@ class Answer:
     contenders: list[dict[str, Any]]  # for those who want to check
 
 
-def answer_of(contenders: list[Contender], own_caps: bool) -> Answer:
+@dataclass(frozen=True)
+class Wording:
+    """What differs between the searches, and between releases of PyTorch."""
+
+    takes_list: bool = True
+    always_small_first: bool = False
+    more: str = "a larger budget"
+
+
+def answer_of(contenders: list[Contender], own_caps: bool, wording: Wording) -> Answer:
     today, *rivals = contenders
     record = [asdict(contender) for contender in contenders]
     name, yours = ("Your buckets", "your setting") if own_caps else ("DDP's default", "your default")
-    same = {"bucket_cap_mb": 25} if ALWAYS_SMALL_FIRST and not own_caps else {}
-    best_of = "the best there is" if TAKES_LIST else "the best that this PyTorch takes"
+    same = {"bucket_cap_mb": 25} if wording.always_small_first and not own_caps else {}
+    best_of = "the best there is" if wording.takes_list else "the best that this PyTorch takes"
     leave = f"{yours} is within 1 % of {best_of}: leave it."
     if not rivals or rivals[0].built == today.built:
         return Answer(same, f"{name} {_ms(statistics.median(today.step_ns))}; {leave}", True, record)
     rival = rivals[0]
     gain = gain_of(today.step_ns, rival.step_ns, len(rivals))
-    count = f"{len(rival.built)} buckets" if len(rival.built) > 1 else "one bucket"
+    count = _count(rival.built)
     interval = f"{100 * gain.low:.1f} to {100 * gain.high:.1f} %"
     if gain.low > 0 and gain.part >= WORTH:
         these = "these" if len(rival.built) > 1 else "this"
         text = (f"{name} {_ms(gain.before)}, {these} {count} {_ms(gain.after)} ({100 * gain.part:.1f} % faster, "
                 f"{interval}){_as_typed(rival.buckets.caps)}.")
-        if Counter(rival.buckets.sizes) - Counter(rival.built):
-            text += " DDP built other buckets of it than were planned; these are the ones that were measured."
-        return Answer(rival.buckets.caps, text, True, record)
+        return Answer(rival.buckets.caps, text + _if_built_otherwise(rival), True, record)
     text = f"{name} {_ms(gain.before)}, the best other plan ({count}) {_ms(gain.after)} (a gain of {interval}); "
     promised = 1 - min(other.buckets.predicted_ns for other in rivals) / today.buckets.predicted_ns
     if gain.high < WORTH:
         return Answer(same, text + leave, True, record)
     if promised < WORTH:
         return Answer(same, text + "by the model " + leave, True, record)
-    return Answer(same, text + "that cannot be told from noise: leave it, or try a larger budget.", False, record)
+    return Answer(same, text + f"that cannot be told from noise: leave it, or try {wording.more}.", False, record)
+
+
+def forced_answer(contenders: list[Contender], own_caps: bool, strategy: str, types: int) -> Answer:
+    """The second contender's caps, whatever they gain. `types` is the number of the gradients' types."""
+    today, rival = contenders
+    text = f"Training with the plan of {strategy}, {_count(rival.built or rival.buckets.sizes)}"
+    text += f"{_as_typed(rival.buckets.caps)}. "
+    name = "your buckets" if own_caps else "DDP's default"
+    if rival.step_ns:
+        gain = gain_of(today.step_ns, rival.step_ns)
+        part, low, high = 100 * gain.part, 100 * gain.low, 100 * gain.high
+        verdict = (f"{part:.1f} % faster, {low:.1f} to {high:.1f} %" if low > 0 else
+                   f"{-part:.1f} % slower, {-high:.1f} to {-low:.1f} %" if high < 0 else
+                   f"no clear difference: a gain of {low:.1f} to {high:.1f} %")
+        text += f"It takes {_ms(gain.after)} against {_ms(gain.before)} with {name} ({verdict})."
+        text += _if_built_otherwise(rival)
+    else:
+        text += f"There were too few steps to time it against {name}."
+    if types > 1 and strategy != "ddp":
+        text += (f" DDP cannot build the plan of {strategy} itself, since the gradients have {types} types, which "
+                 "share one list of caps: these buckets are the best such list that was found.")
+    return Answer(rival.buckets.caps, text, bool(rival.step_ns), [asdict(contender) for contender in contenders])
+
+
+def _count(sizes: list[int]) -> str:
+    return f"{len(sizes)} buckets" if len(sizes) > 1 else "one bucket"
+
+
+def _if_built_otherwise(rival: Contender) -> str:
+    if Counter(rival.buckets.sizes) - Counter(rival.built):
+        return " DDP built other buckets of it than were planned; these are the ones that were measured."
+    return ""
 
 
 def _ms(nanoseconds: float) -> str:

@@ -10,7 +10,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from mergewise_torch.buckets.answer import Answer, answer_of
+from mergewise_torch.buckets.answer import Answer, Wording, answer_of
 from mergewise_torch.buckets.contender import Arguments
 from mergewise_torch.buckets.costs import all_reduce_costs
 from mergewise_torch.buckets.errors import BucketError, NoTrial
@@ -19,11 +19,12 @@ from mergewise_torch.buckets.job import Job
 from mergewise_torch.buckets.kept import file_of, is_same_step, keep_answer, key_of, read_answer, read_step_ns
 from mergewise_torch.buckets.memory import is_out_of_memory
 from mergewise_torch.buckets.notes import differences
-from mergewise_torch.buckets.planner import candidates, find_program, profile_of
+from mergewise_torch.buckets.planner import ALWAYS_SMALL_FIRST, candidates, find_program, profile_of
 from mergewise_torch.buckets.probe import probe, rehearse
 from mergewise_torch.buckets.ranks import Ranks
 from mergewise_torch.buckets.refusals import check_model
 from mergewise_torch.buckets.state import Snapshot, random_state_kept
+from mergewise_torch.buckets.subject import TAKES_LIST
 from mergewise_torch.buckets.trial import trial
 
 # Parts of the budget. The trial, which decides, has the rest.
@@ -94,7 +95,7 @@ def _search(job: Job, ranks: Ranks, key: dict[str, Any], snapshot: Snapshot, bud
     readiness = probe(job, ranks, sparse, FOR_READY_TIMES * budget)
     profile = profile_of(job, readiness, all_reduce_costs(job, ranks, FOR_COSTS * budget), ranks.size)
     contenders = trial(job, ranks, ranks.first(lambda: candidates(program, job, profile)), end)
-    answer = ranks.first(lambda: answer_of(contenders, job.own_caps))
+    answer = ranks.first(lambda: answer_of(contenders, job.own_caps, Wording(TAKES_LIST, ALWAYS_SMALL_FIRST)))
     return _told(job, answer, keep_answer(key, budget, answer, profile, readiness.end) if ranks.rank == 0 else "")
 
 

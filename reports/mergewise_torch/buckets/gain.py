@@ -7,6 +7,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 LEAST_ROUNDS = 6
+WORTH = 0.01  # A smaller gain is no reason to change anything.
+# A trial ends before its time once the deciding interval is this narrow, after so many rounds.
+NARROW = 0.005
+ROUNDS_FOR_NARROW = 10
 
 
 @dataclass(frozen=True)

@@ -31,7 +31,7 @@ def rivals_that_fit(job: Job, ranks: Ranks, wanted: int) -> int:
     # Without any rival there are the buckets of one DDP, and the gradients unless they lie in those.
     own = 1 if job.arguments.get("gradient_as_bucket_view") else 2
     spare = min(ranks.each(
-        lambda: _spare_on_gpu(job, own * copy) if job.gpus else _free_on_host() / neighbours - own * copy))
+        lambda: _spare_on_gpu(job, own * copy) if job.gpus else free_on_host() / neighbours - own * copy))
     rivals = int(max(min(wanted, USABLE * spare / max(copy, 1)), 0))
     while rivals and not _step_fits(job, ranks, 1 + rivals):
         rivals -= 1
@@ -68,7 +68,7 @@ def _spare_on_gpu(job: Job, least_needed: int) -> float:
     return float(torch.cuda.mem_get_info(gpu)[0] + torch.cuda.memory_reserved(gpu) - peak)
 
 
-def _free_on_host() -> float:
+def free_on_host() -> float:
     """Linux grants memory that it does not have and then kills the process, so trying is not enough on the host."""
     free = _number_in(Path("/proc/meminfo"), r"MemAvailable:\s*(\d+)", float("inf")) * 1024
     groups = [CGROUP]

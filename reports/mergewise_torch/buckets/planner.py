@@ -21,9 +21,10 @@ from mergewise_torch.buckets.subject import SIGNATURE, TAKES_LIST, Subject
 Profile = dict[str, Any]
 
 MIB = 1 << 20
+TIMEOUT = 120  # seconds for one plan
 DTYPES = {torch.float32: "fp32", torch.float16: "fp16", torch.bfloat16: "bf16"}
 # Before the default became None, the first bucket had 1 MiB whatever the user's cap was.
-ALWAYS_SMALL_FIRST = SIGNATURE["bucket_cap_mb"].default is not None
+ALWAYS_SMALL_FIRST = "bucket_cap_mb" in SIGNATURE and SIGNATURE["bucket_cap_mb"].default is not None
 
 
 def find_program() -> str:
@@ -37,7 +38,7 @@ def find_program() -> str:
         if found := shutil.which(place):
             return found
     where = f"at MERGEWISE_PROGRAM={named}" if named else "in this environment or on PATH"
-    raise BucketError(f"find_buckets plans with the program mergewise, which the first rank does not find {where}: "
+    raise BucketError(f"the buckets are planned by the program mergewise, which the first rank does not find {where}: "
                       "install it with `pip install CLONE`, or name it in MERGEWISE_PROGRAM")
 
 
@@ -65,16 +66,22 @@ def profile_of(job: Subject, readiness: Readiness, costs: dict[str, Points], ran
         "unpack": {"model": "linear", "a_ns": 0, "b_ns_per_byte": max(readiness.end - latest, 0.0) / total}}
 
 
-def candidates(program: str, job: Subject, profile: Profile) -> list[Buckets]:
-    """What the user has today, and then other buckets, the most promising first. No two are the same."""
+def candidates(program: str, job: Subject, profile: Profile, strategy: str | None = None) -> list[Buckets]:
+    """What the user has today, and then other buckets, the most promising first. No two are the same.
+
+    With a strategy, its plan is the only other one, even if it is the same.
+    """
     with tempfile.TemporaryDirectory() as folder:
         planner = _Planner(program, Path(folder) / "profile.json", job.finds_unused)
         today = planner.predict(profile, job.arguments)
+        if strategy is not None:
+            forced = planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(profile, strategy)})
+            return [Buckets({}, today.sizes, today.predicted_ns), forced]
         if TAKES_LIST:
             bold = _with_toll(profile, "back_to_back", 0.0005 * today.predicted_ns)
             wary = _with_toll(profile, "isolated", 0.002 * today.predicted_ns)
-            others = [planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(costs, strategy)})
-                      for costs, strategy in ((bold, "optimal"), (wary, "optimal"), (bold, "tuned"))]
+            others = [planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(costs, name)})
+                      for costs, name in ((bold, "optimal"), (wary, "optimal"), (bold, "tuned"))]
         else:
             total = sum(today.sizes)
             caps = [float(f"{2 ** (half / 2):.2g}") for half in range(-12, 36) if 2 ** (half / 2 - 1) * MIB < total]
@@ -121,7 +128,8 @@ class _Planner:
 
     def _plan(self, profile: Profile, strategy: str) -> dict[str, Any]:
         self._file.write_text(json.dumps(profile), encoding="utf-8")
-        done = subprocess.run([*self._command, "--strategy", strategy], capture_output=True, text=True, check=False)
+        done = subprocess.run([*self._command, "--strategy", strategy], stdin=subprocess.DEVNULL, capture_output=True,
+                              text=True, timeout=TIMEOUT, check=False)
         if done.returncode != 0:
             raise BucketError(f"find_buckets: {self._command[0]} could not plan ({done.stderr.strip()}); expected the "
                               "program of the same release as mergewise_torch")

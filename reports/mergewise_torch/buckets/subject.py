@@ -11,7 +11,8 @@ from torch.nn.parallel import DistributedDataParallel
 from mergewise_torch.buckets.contender import Arguments
 
 SIGNATURE = inspect.signature(DistributedDataParallel.__init__).parameters
-TAKES_LIST = "bucket_cap_mb_list" in SIGNATURE
+# A tool that wraps DDP's constructor may hide its arguments.
+TAKES_LIST = "bucket_cap_mb_list" in SIGNATURE if "bucket_cap_mb" in SIGNATURE else torch.__version__ >= "2.11"
 CAPS = ("bucket_cap_mb", "bucket_cap_mb_list")
 
 

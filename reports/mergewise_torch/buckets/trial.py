@@ -10,7 +10,7 @@ from typing import Any
 
 from mergewise_torch.buckets.contender import Buckets, Contender
 from mergewise_torch.buckets.errors import NoTrial
-from mergewise_torch.buckets.gain import LEAST_ROUNDS, gain_of
+from mergewise_torch.buckets.gain import LEAST_ROUNDS, NARROW, ROUNDS_FOR_NARROW, gain_of
 from mergewise_torch.buckets.job import Job
 from mergewise_torch.buckets.memory import rivals_that_fit
 from mergewise_torch.buckets.ranks import Ranks
@@ -22,9 +22,6 @@ MOST_RIVALS = 2
 ROUNDS_TO_CHOOSE = 3
 LEAST_BLOCK_NS = 2e8
 LEAST_STEPS = 15  # With the five that are made before the trial, they are 20.
-# The trial ends before its time once the deciding interval is this narrow, after so many rounds.
-NARROW = 0.005
-ROUNDS_FOR_NARROW = 10
 # After the step that compiles, CUDA graphs are recorded in the next one and first replayed in the third.
 STEPS_TO_COMPILE = 3
 # If compiling would exceed the budget by more than this, the user has to ask for it with a larger one.

@@ -16,10 +16,11 @@ from typing import Any
 
 import torch
 import torch.distributed as dist
-from mergewise_torch import find_buckets
+from mergewise_torch import find_buckets, tune
 from mergewise_torch.buckets.gain import gain_of
 from mergewise_torch.buckets.planner import find_program
 from mergewise_torch.internals import built_buckets
+from mergewise_torch.tuning.search import Search
 from torch.nn.parallel import DistributedDataParallel
 
 SIDES = ("default", "found")
@@ -121,6 +122,36 @@ def row_of(real: list[list[float]], replayed: list[list[dict[str, Any]]], folder
     return row
 
 
+def tuned_row(networks: list[TimedNetwork], options: argparse.Namespace) -> str:
+    """The search's steps are compared with as many default steps. `own work` is the part in which the training
+    stood still for the search: measuring all-reduce, waiting for the planner, building reducers, exchanging times."""
+    ddps = [DistributedDataParallel(network) for network in networks]
+    for ddp in 2 * ddps:
+        timed_step(ddp)
+    go_on, own_ns = Search.go_on, []
+
+    def timed_go_on(search: Search, steps: Any) -> Any:
+        start = time.perf_counter_ns()
+        decision = go_on(search, steps)
+        own_ns.append(time.perf_counter_ns() - start)
+        return decision
+
+    Search.go_on = timed_go_on  # type: ignore[assignment]
+    tuning = tune(ddps[1], options.search_steps)
+    search = []
+    while not tuning.done:
+        search.append(timed_step(ddps[1]))
+    real: list[list[float]] = [[], []]
+    for pair in range(options.steps):
+        for side in (pair % 2, 1 - pair % 2):
+            real[side].append(timed_step(ddps[side]))
+    gain = gain_of(real[0], real[1])
+    untuned = len(search) * gain.before
+    return (f"| {dist.get_world_size()} | x {options.slowdown:g} | {gain.before / 1e6:.0f} | {gain.after / 1e6:.0f} | "
+            f"{len(built_buckets(ddps[1]))} | {1 - gain.part:.3f} ({1 - gain.high:.3f} to {1 - gain.low:.3f}) | "
+            f"{len(search)} | {sum(search) / untuned:.3f} | {100 * sum(own_ns) / untuned:.1f} % |")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("trace", type=Path)
@@ -129,12 +160,21 @@ def main() -> None:
     parser.add_argument("--budget", type=float, default=60, help="seconds for find_buckets")
     parser.add_argument("--turns", type=int, default=2, help="how often real steps and the replay alternate")
     parser.add_argument("--steps", type=int, default=10, help="of each side in a turn")
+    parser.add_argument("--tune", action="store_true", help="compare only the default and tune()")
+    parser.add_argument("--search-steps", type=int, default=100, help="steps for tune()")
     options = parser.parse_args()
     os.environ["MERGEWISE_CACHE"] = str(options.folder)
     torch.set_num_threads(1)
     dist.init_process_group("gloo")
     trace = json.loads(options.trace.read_text())
     networks = [TimedNetwork(trace, options.slowdown) for _ in SIDES]
+    if options.tune:
+        row = tuned_row(networks, options)
+        if dist.get_rank() == 0:
+            (options.folder / "row.md").write_text(row + "\n")
+        dist.barrier()
+        dist.destroy_process_group()
+        return
     ddps = [DistributedDataParallel(networks[0]),
             DistributedDataParallel(networks[1], **find_buckets(networks[1], step, options.budget))]
     for ddp in 3 * ddps:

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds what wraps a model, whoever makes the wrapper and whenever, without putting anything into the model.
+
+A hook in the model would be compiled, scripted and saved with it, and some wrappers never call it.
+"""
+
+import contextlib
+import gc
+from collections.abc import Iterator
+from typing import Any, Protocol
+
+import torch
+
+from mergewise_torch import internals
+
+
+class Observer(Protocol):
+    def on_wrap(self, parent: Any, child: Any) -> None:
+        """`child` is or becomes the module that `parent` wraps. The parent's constructor may still be running."""
+
+    def on_optimizer_step(self, optimizer: Any) -> None: ...
+
+
+WRAPPED = ("module", "_orig_mod", "_fsdp_wrapped_module")
+
+
+def existing_wrappers() -> Iterator[tuple[Any, Any]]:
+    """Each module of this process that wraps another, with that one."""
+    # isinstance() would ask each object for its class, which wakes lazy imports and proxies.
+    for parent in [found for found in gc.get_objects() if issubclass(type(found), torch.nn.Module)]:
+        children = internals.submodules_of(parent)
+        yield from ((parent, children[name]) for name in WRAPPED if children.get(name) is not None)
+
+
+class Lookout:
+    """PyTorch's two global hooks, which are registered only while somebody needs them."""
+
+    def __init__(self) -> None:
+        self.for_wrappers: list[Observer] = []
+        self.for_steps: list[Observer] = []
+        self._wraps: Any = None
+        self._steps: Any = None
+        self._inside = ""
+
+    def update(self) -> None:
+        """Call it after changing either list."""
+        if self.for_wrappers and self._wraps is None:
+            self._wraps = torch.nn.modules.module.register_module_module_registration_hook(self._on_registration)
+        if self.for_steps and self._steps is None:
+            self._steps = internals.hook_after_steps(torch.compiler.disable(self._on_step))
+        if not self.for_wrappers and self._remove(self._wraps, "wraps"):
+            self._wraps = None
+        if not self.for_steps and self._remove(self._steps, "steps"):
+            self._steps = None
+
+    def _remove(self, handle: Any, kind: str) -> bool:
+        # PyTorch's loop over the hooks raises if one but the last is removed in it. Such a hook stays, and is idle.
+        if handle is None or (self._inside == kind and not internals.is_last_hook(handle)):
+            return False
+        handle.remove()
+        return True
+
+    def _on_registration(self, parent: Any, name: str, child: Any) -> None:
+        if name in WRAPPED and child is not None:
+            with self._within("wraps"):
+                for observer in list(self.for_wrappers):
+                    observer.on_wrap(parent, child)
+
+    def _on_step(self, optimizer: Any, *_: object) -> None:
+        with self._within("steps"):
+            for observer in list(self.for_steps):
+                observer.on_optimizer_step(optimizer)
+
+    @contextlib.contextmanager
+    def _within(self, kind: str) -> Iterator[None]:
+        outer, self._inside = self._inside, kind
+        try:
+            yield
+        finally:
+            self._inside = outer
+
+
+LOOKOUT = Lookout()

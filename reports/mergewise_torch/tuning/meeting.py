@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How the ranks of a training exchange their status without ever leaving its process group out of step."""
+
+import contextlib
+import hashlib
+from collections.abc import Callable, Sequence
+from typing import Any, NoReturn, TypeVar
+
+import torch.distributed as dist
+
+from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.buckets.ranks import Ranks
+from mergewise_torch.internals import default_store
+
+T = TypeVar("T")
+
+
+class Failed(Exception):
+    """The search is over, and all ranks know it: nothing more may be sent for it."""
+
+
+def reason_of(error: BaseException, rank: int) -> str:
+    """One line, without a full stop."""
+    text = " ".join(str(error).split()).rstrip(".")
+    if isinstance(error, BucketError | Failed):
+        return text.removeprefix("find_buckets: ")
+    return f"rank {rank} met {type(error).__name__}: {text[:500]}"
+
+
+class Meeting(Ranks):
+    """Every exchange is the same collective, and carries each rank's status.
+
+    So a rank that fails anywhere in a meeting need not know how far the others are: its fail() meets their next
+    exchange, which is close() at the latest, and all raise Failed there.
+    """
+
+    def gather(self, value: T) -> list[T]:
+        return self._exchange("value", value)
+
+    def largest(self, numbers: Sequence[float]) -> list[float]:
+        return [max(column) for column in zip(*self.gather(list(numbers)), strict=True)]
+
+    def smallest(self, numbers: Sequence[float]) -> list[float]:
+        return [-number for number in self.largest([-number for number in numbers])]
+
+    def each(self, action: Callable[[], T]) -> list[T]:
+        return self.gather(action())
+
+    def close(self, decision: str) -> None:
+        """Ends a meeting. It fails unless all ranks have come to this decision."""
+        self._exchange(f"close {decision}", None)
+
+    def fail(self, reason: str) -> NoReturn:
+        self._exchange("fail", reason)
+        raise Failed(reason)
+
+    def _exchange(self, kind: str, value: T) -> list[T]:
+        try:
+            messages = super().gather((kind, value))
+        except Exception as error:
+            raise Failed(reason_of(error, self.rank)) from error
+        for other, reason in messages:
+            if other == "fail":
+                raise Failed(reason)
+        if any(other != kind for other, _ in messages):
+            raise Failed("the ranks came to different decisions")
+        return [value for _, value in messages]
+
+
+class RollCall:
+    """Finds out whether all ranks take part, before anything is sent on the process group.
+
+    A rank signs in at the job's store before a step and reads the list after it. No rank can finish that step's
+    all-reduce before all have begun the step, so all read the same list, and none has to wait for it.
+    """
+
+    _HERE = "here with "
+    _LEFT = "left"
+    _taken: set[str] = set()
+
+    def __init__(self, group: Any, shapes: object, settings: str) -> None:
+        self._rank: int = dist.get_rank(group)
+        members = dist.get_process_group_ranks(group)
+        digest = hashlib.sha256(repr((members, shapes)).encode()).hexdigest()[:16]
+        # Two models of one shape may be tuned at the same time.
+        names = (f"{digest}.{slot}" for slot in range(len(self._taken) + 1))
+        self.name = next(name for name in names if name not in self._taken)
+        self._taken.add(self.name)
+        self._keys = [f"mergewise/tune/{self.name}/{rank}" for rank in range(len(members))]
+        self._here = self._HERE + settings
+        self._is_open = True
+        self.speaker = 0
+
+    def sign_in(self) -> None:
+        self._write(self._here)
+
+    def read(self) -> None:
+        """Raises Failed unless all are here with the same settings."""
+        store = default_store()
+        if store.check(self._keys):
+            entries = [entry.decode() for entry in store.multi_get(self._keys)]
+        else:
+            entries = [store.get(key).decode() if store.check([key]) else "" for key in self._keys]
+        self.speaker = next((rank for rank, entry in enumerate(entries) if entry), 0)
+        for entry in entries:
+            if entry not in ("", self._LEFT) and not entry.startswith(self._HERE):
+                raise Failed(entry)
+        for rank, entry in enumerate(entries):
+            if not entry.startswith(self._HERE):
+                raise Failed(f"rank {rank} does not take part: call tune() on all ranks, before the same step")
+            if entry != self._here:
+                raise Failed(f"rank {rank} is {entry} and rank {self._rank} {self._here}, expected the same on all")
+
+    def sign_out(self, reason: str = "") -> None:
+        """Without this a later search, or a restarted job, would take the entry for its own."""
+        if self._is_open:
+            self._is_open = False
+            with contextlib.suppress(Exception):
+                self._write(reason or self._LEFT)
+
+    def release(self) -> None:
+        self._taken.discard(self.name)
+
+    def _write(self, entry: str) -> None:
+        store, key = default_store(), self._keys[self._rank]
+        store.set(key, entry)
+        store.check([key])  # Unlike set(), this waits for the store's answer.

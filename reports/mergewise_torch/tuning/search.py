@@ -1,0 +1,218 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The search, written as one sequence in which each `yield` lets the training make some steps.
+
+All ranks run it alike, in the meetings of driver.py. It may raise anywhere.
+"""
+
+import statistics
+import threading
+import weakref
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Any
+
+from mergewise_torch import internals
+from mergewise_torch.buckets.answer import Answer, Wording, answer_of, forced_answer
+from mergewise_torch.buckets.contender import Arguments, Buckets, Contender
+from mergewise_torch.buckets.costs import all_reduce_costs, bytes_of
+from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.buckets.gain import LEAST_ROUNDS
+from mergewise_torch.buckets.kept import file_of, is_same_step, keep_answer, key_of, read_answer, read_step_ns
+from mergewise_torch.buckets.planner import Profile, candidates, find_program, profile_of
+from mergewise_torch.buckets.readiness import Readiness, gradient_stamps, readiness_of, ready_order, ready_times
+from mergewise_torch.buckets.subject import Subject
+from mergewise_torch.tuning.meeting import Meeting
+from mergewise_torch.tuning.passes import Passes, Step
+from mergewise_torch.tuning.refusals import STATELESS_HOOKS
+from mergewise_torch.tuning.room import Room
+from mergewise_torch.tuning.trial import Steps, Timing, trial
+
+PROBES = 3
+FOR_COSTS = 0.005  # of the time of the search's steps
+# The planner works during a step. The others then wait this long for it, far below any process group's timeout.
+PLANNER_WAIT = 5.0
+PLANNER_WAITS = 6
+FROZEN = "parameters were frozen or unfrozen after DDP was made"
+WORDING = Wording(more="more steps")
+
+
+@dataclass(frozen=True)
+class Settings:
+    steps: int
+    strategy: str | None
+
+    def __str__(self) -> str:
+        return f"steps={self.steps}, strategy={self.strategy!r}"
+
+
+@dataclass(frozen=True)
+class Outcome:
+    buckets: Arguments  # If there are any, they are the spare reducer's.
+    text: str
+
+
+def least_steps(settings: Settings, static: bool) -> int:
+    """Those to warm up, to probe, to plan, to build one rival, and to time it unless it is forced."""
+    return (2 + static) + PROBES + 1 + (2 + static) + (0 if settings.strategy else 2 * LEAST_ROUNDS)
+
+
+class Search:
+    """It is also the stage of the trial."""
+
+    def __init__(self, ddp: Any, subject: Subject, passes: Passes, ranks: Meeting, settings: Settings,
+                 seed: str) -> None:
+        self._ddp = weakref.ref(ddp)
+        self._subject, self._passes, self._ranks, self._settings, self._seed = subject, passes, ranks, settings, seed
+        self._reduced = [id(parameter) for parameter in internals.reduced_parameters(ddp) or ()]
+        self._hook = internals.comm_hook_name(ddp)
+        self._room = Room(subject)
+        self._has_built = False  # From then on the peak of memory includes our buckets.
+        self._steps: list[Step] = []
+        self._sequence = self._run()
+        self.steps_left = settings.steps
+
+    def go_on(self, steps: list[Step]) -> list[bool] | Outcome:
+        """Takes the steps that were asked for last. Returns the next ones, or the end."""
+        self._steps = steps
+        self.steps_left -= len(steps)
+        self._subject.clock.settle()
+        if not self._has_built:
+            self._room.note_peak()
+        try:
+            return next(self._sequence)
+        except StopIteration as end:
+            outcome: Outcome = end.value
+            return outcome
+
+    def close(self) -> None:
+        self._sequence.close()
+
+    def _run(self) -> Steps[Outcome]:
+        subject, ranks, settings = self._subject, self._ranks, self._settings
+        key = {**key_of(subject, ranks), "search": "tune", "strategy": settings.strategy, "hook": self._hook}
+        if subject.static:
+            yield [False]  # It rebuilds its buckets a step later than others.
+        readiness, step_ns = yield from self._probe()
+        answer, recorded_ns = ranks.first(lambda: (read_answer(key, settings.steps), read_step_ns(key)))
+        if answer is not None and is_same_step(recorded_ns or 0, step_ns):
+            if answer.caps:
+                yield from self.bring(Buckets(answer.caps, [], 0))
+            where = ranks.first(lambda: f"Measured earlier; to measure again, delete {file_of(key)}.")
+        else:
+            seconds = FOR_COSTS * settings.steps * step_ns / 1e9
+            costs = all_reduce_costs(subject, ranks, seconds, parts=8, sent_as=STATELESS_HOOKS.get(self._hook))
+            profile = profile_of(subject, readiness, costs, ranks.size)
+            answer = yield from self._decide(profile, step_ns)
+            where = ranks.first(lambda: keep_answer(key, settings.steps, answer, profile, step_ns))
+        return Outcome(answer.caps, " ".join(filter(None, [answer.text, self._advice(), where])))
+
+    def _probe(self) -> Steps[tuple[Readiness, float]]:
+        """When the gradients are ready in a step's last pass, and what the whole step takes."""
+        subject, ranks = self._subject, self._ranks
+        order: list[str] = []
+        rows, totals = [], []
+        with gradient_stamps(subject) as stamps:
+            for _ in range(PROBES):
+                stamps.clear()
+                yield [False]
+                sparse = {name for name, p in subject.parameters.items() if p.grad is not None and p.grad.is_sparse}
+                order = order or ranks.gather(ready_order(subject, stamps, sparse))[0]
+                if not order:
+                    raise BucketError("all gradients are sparse, and DDP puts none of those into a bucket")
+                *ready, end = ready_times(subject, stamps, order, *self._steps[0].passes[-1])
+                # The ranks begin a step when their batch is there, but end it together. So times count from the end.
+                *early, span = ranks.smallest([*(end - time for time in ready), end])
+                ready = [max(span - time, 0.0) for time in early]
+                # What follows the last gradient here is DDP's wait for the network, which the planner predicts.
+                rows.append([*ready, max(ready)])
+                totals.append(self.timings()[0].step)
+        return readiness_of(order, rows), statistics.median(totals)
+
+    def _decide(self, profile: Profile, step_ns: float) -> Steps[Answer]:
+        subject, strategy = self._subject, self._settings.strategy
+        found = yield from self._plan(lambda: candidates(find_program(), subject, profile, strategy))
+        contenders = [Contender(found[0], [step_ns], self.built(False))]
+        if len(found) > 1 and self.steps_left >= 2 + subject.static + 2 * LEAST_ROUNDS:
+            contenders = yield from trial(self, found, self._seed, forced=strategy is not None)
+        elif strategy is not None:
+            yield from self.bring(found[1])
+            contenders.append(Contender(found[1]))
+        if strategy is None:
+            answer = self._ranks.first(lambda: answer_of(contenders, subject.own_caps, WORDING))
+        else:
+            types = len({tensor["dtype"] for tensor in profile["tensors"]})
+            answer = self._ranks.first(lambda: forced_answer(contenders, subject.own_caps, strategy, types))
+        made = self._settings.steps - self.steps_left
+        return replace(answer, text=f"{answer.text} The search took {made} steps, and its times run from the forward "
+                                    "pass to the reduced gradients.")
+
+    def _plan(self, plan: Callable[[], list[Buckets]]) -> Steps[list[Buckets]]:
+        """The first rank plans in a thread, so that a slow program holds up neither a step nor a collective."""
+        results: list[list[Buckets] | Exception] = []
+
+        def work() -> None:
+            try:
+                results.append(plan())
+            except Exception as error:
+                results.append(error)
+
+        def result() -> list[Buckets] | None:
+            thread.join(PLANNER_WAIT)
+            found = results[0] if results else None
+            if isinstance(found, Exception):
+                raise found
+            return found
+
+        thread = threading.Thread(target=work, name="mergewise-planner", daemon=True)
+        if self._ranks.rank == 0:
+            thread.start()
+        to_spare = self._settings.steps - least_steps(self._settings, self._subject.static)
+        for _ in range(min(1 + to_spare, PLANNER_WAITS)):
+            yield [False]
+            if (found := self._ranks.first(result)) is not None:
+                return found
+        raise BucketError("the program mergewise did not finish planning in time")
+
+    def _advice(self) -> str:
+        if self._subject.finds_unused and not any(self._ranks.gather(self._passes.saw_unused)):
+            return ("find_unused_parameters is on, but no parameter was unused in these steps. If none ever is, turn "
+                    "it off (Trainer: ddp_find_unused_parameters=False), which saves an all-reduce in each step.")
+        return ""
+
+    @property
+    def steps_to_bring(self) -> int:
+        return 3 + self._subject.static
+
+    def bring(self, buckets: Buckets) -> Steps[None]:
+        if self._passes.spare is not None:
+            self._passes.drop_spare()
+            yield [False]  # Gradients that are views of its buckets keep those alive until the next step.
+        self._build(buckets.caps["bucket_cap_mb_list"])
+        # The new reducer learns the ready order. The last step moves such views out of the buckets that it then frees.
+        yield [True] * (1 + self._subject.static) + [False]
+        self._ranks.gather(None)  # A rank that has failed must say so before the others begin another collective.
+        assert self._passes.spare is not None
+        self._passes.spare.rebuild()
+
+    def _build(self, caps: list[float]) -> None:
+        ddp = self._ddp()
+        if [id(parameter) for parameter in internals.reduced_parameters(ddp) or ()] != self._reduced:
+            raise BucketError(FROZEN)
+        size = sum(map(bytes_of, self._subject.parameters.values()))
+        if not self._room.holds(size, self._ranks):
+            raise BucketError(f"rank {self._ranks.rank} has no memory to spare for a second set of buckets "
+                              f"({size / 2**20:.0f} MiB)")
+        self._has_built = True
+        self._passes.spare = internals.SpareReducer(ddp, caps)
+
+    def timings(self) -> list[Timing]:
+        """The rank that begins last has the shortest step: the others' steps include their wait for its batch."""
+        between = self._subject.clock.between
+        totals = [sum(between(*stamps) for stamps in step.passes) for step in self._steps]
+        tails = [between(step.first_gradient, step.passes[-1][1]) for step in self._steps]
+        least = self._ranks.smallest([*totals, *tails])
+        return [Timing(total, total - tail) for total, tail in zip(least, least[len(totals):], strict=False)]
+
+    def built(self, rival: bool) -> list[int]:
+        spare = self._passes.spare
+        return self._ranks.first(spare.built if rival and spare else lambda: internals.built_buckets(self._ddp()))

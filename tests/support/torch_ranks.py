@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Starts the ranks of a script as torchrun would, and collects what each one found."""
+
+import json
+import os
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+from needs import skip_or_fail
+
+ROOT = Path(__file__).resolve().parents[2]
+PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise"))
+
+
+def run_ranks(python, size, folder, script, *arguments, timeout=900):
+    """Each rank writes FOLDER/RANK.json. Returns the contents of these files."""
+    if not Path(python).exists():
+        skip_or_fail(f"there is no {python} with PyTorch: run ci/setup.sh --tests")
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        port = probe.getsockname()[1]
+    shared = {**os.environ, "PYTHONPATH": str(ROOT / "reports"), "OMP_NUM_THREADS": "1", "HF_HUB_OFFLINE": "1",
+              "CUDA_VISIBLE_DEVICES": "", "MERGEWISE_CACHE": str(folder / "cache"), "MASTER_ADDR": "127.0.0.1",
+              "MASTER_PORT": str(port), "WORLD_SIZE": str(size), "LOCAL_WORLD_SIZE": str(size)}
+    started = []
+    for rank in range(size):
+        with open(folder / f"{rank}.log", "w") as log:
+            started.append(subprocess.Popen([python, ROOT / "tests/torch" / script, folder, *arguments], cwd=folder,
+                                            stdout=log, stderr=log,
+                                            env={**shared, "RANK": str(rank), "LOCAL_RANK": str(rank)}))
+    end = time.monotonic() + timeout
+    try:
+        while not any(codes := [process.poll() for process in started]) and None in codes and time.monotonic() < end:
+            time.sleep(0.1)
+    finally:
+        for process in started:
+            process.kill()
+    assert codes == [0] * size, "\n".join((folder / f"{rank}.log").read_text()[-4000:] for rank in range(size))
+    return [json.loads((folder / f"{rank}.json").read_text()) for rank in range(size)]

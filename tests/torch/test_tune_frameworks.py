@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The scripts of examples/ on two real ranks, with and without tune()."""
+
+import pytest
+from needs import NEW_TORCH_PYTHON
+from torch_ranks import run_ranks
+
+QUICK = {"trainer": "gpt2-lora", "accelerate": "t5", "lightning": "vit"}
+CASES = [pytest.param(framework, model, marks=[] if model == quick else [pytest.mark.nightly])
+         for framework, quick in QUICK.items() for model in QUICK.values()]
+
+
+def run(folder, framework, model, strategy):
+    ranks = run_ranks(NEW_TORCH_PYTHON, 2, folder, "train_example.py", f"with_{framework}.py", model, strategy)
+    tuning = ranks[0]["tuned"]["tuning"]
+    for rank in ranks:
+        assert rank["tuned"]["weights"] == ranks[0]["plain"]["weights"] != rank["tuned"]["first_weights"]
+        assert rank["tuned"]["tuning"] == tuning and tuning["done"]
+    assert [rank["tuned"]["said"] for rank in ranks] == [[f"mergewise: {tuning['text']}"], []]
+    assert "The search took" in tuning["text"]
+    return ranks
+
+
+@pytest.mark.parametrize(("framework", "model"), CASES)
+def test_a_forced_plan_arrives_and_the_weights_keep_their_bits(tmp_path, framework, model):
+    for rank in run(tmp_path, framework, model, "wfbp"):
+        plain, tuned = rank["plain"], rank["tuned"]
+        assert sorted(tuned["built"]) == sorted(tuned["gradients"]) != sorted(plain["built"])
+        if (framework, model) == ("trainer", "gpt2-lora"):
+            assert "find_unused_parameters is on, but no parameter was unused" in tuned["tuning"]["text"]
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize(("framework", "model"), QUICK.items())
+def test_the_search_keeps_the_weights_bits(tmp_path, framework, model):
+    for rank in run(tmp_path, framework, model, ""):
+        assert (rank["tuned"]["built"] != rank["plain"]["built"]) == bool(rank["tuned"]["tuning"]["buckets"])
