@@ -12,6 +12,9 @@ import pytest
 TORCH_PYTHON = os.environ.get("MERGEWISE_TORCH_PYTHON", "/usr/bin/python3")
 # One with PyTorch 2.11 or later, which ci/setup.sh --tests makes.
 NEW_TORCH_PYTHON = os.environ.get("MERGEWISE_NEW_TORCH_PYTHON", str(Path(__file__).parents[2] / ".venv-torch/bin/python"))
+# One with PyTorch's newest CUDA wheel, which ci/setup.sh --nightly makes.
+CUDA_TORCH_PYTHON = os.environ.get("MERGEWISE_CUDA_TORCH_PYTHON",
+                                   str(Path(__file__).parents[2] / ".venv-cuda-torch/bin/python"))
 
 
 def skip_or_fail(reason: str) -> NoReturn:

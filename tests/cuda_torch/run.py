@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs one case on two ranks: run.py CASE. Without a case it lists them, for which it needs no PyTorch.
+
+Exit codes: 0 passed, 1 failed, 2 no such case, 77 this machine cannot run the case (it prints why).
+"""
+
+import ast
+import multiprocessing
+import sys
+import tempfile
+from multiprocessing.connection import wait
+from pathlib import Path
+
+
+def cases():
+    """MODULE.FUNCTION for each public function of the files cases_MODULE.py."""
+    return [f"{file.stem.removeprefix('cases_')}.{node.name}"
+            for file in sorted(Path(__file__).parent.glob("cases_*.py"))
+            for node in ast.parse(file.read_text(encoding="utf-8")).body
+            if isinstance(node, ast.FunctionDef) and not node.name.startswith("_")]
+
+
+def run(case):
+    import rank
+    import torch._dynamo  # noqa: F401 (DDP imports it, which takes seconds. The ranks inherit it.)
+
+    # Forking is safe, since nothing has touched CUDA yet.
+    context = multiprocessing.get_context("fork")
+    with tempfile.TemporaryDirectory() as directory:
+        ranks = [context.Process(target=rank.main, args=(case, index, directory)) for index in range(rank.SIZE)]
+        for process in ranks:
+            process.start()
+        wait([process.sentinel for process in ranks])
+        # The other rank gets a moment to say what it saw.
+        for process in ranks:
+            process.join(10)
+            process.kill()
+            process.join()
+    codes = [process.exitcode for process in ranks]
+    if set(codes) in ({0}, {rank.LEFT_OUT}):
+        return codes[0]
+    print(f"{case} failed: the ranks' exit codes are {codes}")
+    return 1
+
+
+if __name__ == "__main__":
+    if len(sys.argv) == 1:
+        print("\n".join(cases()))
+    elif len(sys.argv) == 2 and sys.argv[1] in cases():
+        sys.exit(run(sys.argv[1]))
+    else:
+        print(f"run.py: expected one of {', '.join(cases())}", file=sys.stderr)
+        sys.exit(2)
