@@ -3,12 +3,14 @@
 # Checks and measures what needs a GPU, in at most 8 minutes: tests, NCCL, what the GPU can do at most and its
 # compressors beside that, replays, and the tests once more under NVIDIA's sanitizer where there is one. One JSON has
 # everything, one screen the essence. Runs from a bundle's folder, or in a checkout after ci/build.sh; needs nothing else.
+# Where python3, or MERGEWISE_CUDA_TORCH_PYTHON, has a PyTorch for CUDA, the cases of tests/cuda_torch take up to 6 more.
 # Usage: ci/gpu_check.sh [--out FILE.json]     (default: gpu_check.json)
 # Exit status: 0, 3 when a step failed (the others run nevertheless), 2 when there is no GPU.
 set -uo pipefail
 export LC_ALL=C # for the decimal points that awk reads and writes
 
 limit=460 # seconds for all steps; ending one takes some more
+torch_limit=340 # more seconds for the steps with PyTorch
 
 die() { echo "gpu_check: $*" >&2; exit 2; }
 
@@ -19,7 +21,10 @@ case "$#:${1:-}" in
 esac
 here=$(cd "$(dirname "$0")" && pwd)
 mergewise=$here/bin/mergewise programs=$here/libexec configs=$here/share/mergewise/configs
+# Python imports from the bundle's wheel as it is.
+torch_cases=$here/share/mergewise/cuda_torch/run.py packages=("$here"/mergewise*.whl)
 if ! [ -x "$mergewise" ]; then
+  torch_cases=$here/../tests/cuda_torch/run.py packages=("$here/../reports")
   programs=$here/../build/release/bin mergewise=$here/../build/release/bin/mergewise configs=$here/../configs
 fi
 cupti=$(dirname "$mergewise")/../lib/mergewise_cupti.so
@@ -75,6 +80,7 @@ leave_out() {
 }
 
 # step NAME SECONDS COMMAND...: runs it, for so long at most. Fails unless it ran and passed.
+# A command that this machine cannot run exits with 77, and says why in its last line.
 step() {
   local name=$1 most=$2 begin=$SECONDS status text
   shift 2
@@ -89,6 +95,10 @@ step() {
   if [ "$status" -eq 0 ]; then
     note "$name" ok $((SECONDS - begin)) ""
     return
+  fi
+  if [ "$status" -eq 77 ]; then
+    leave_out "$name" "$(tail -n 1 "$scratch/log")"
+    return 1
   fi
   failed=yes
   # The first line that names a cause, else the last one.
@@ -125,6 +135,25 @@ replay() {
     "${5:-}" "$link" "activity: $activity" "iterations: {block: 5, max: $most, target: 0.02}" "budget: ${budget}s" || return
   awk -v name="$1" '$4 ~ /^\[/ && $3 ~ /^[0-9.]+$/ {times = times "  " $1 " " $3}
                     END {printf "%-15s%s\n", name, times}' "$scratch/log" >>"$scratch/replays"
+}
+
+# The package mergewise_torch in real processes of PyTorch.
+check_torch() {
+  local python=${MERGEWISE_CUDA_TORCH_PYTHON:-python3} cases one
+  local probe='import sys, torch; sys.exit(not (torch.cuda.is_available() and torch.__version__ >= "2.11"))'
+  limit=$((SECONDS + torch_limit))
+  if ! [ -f "$torch_cases" ]; then
+    echo "PyTorch was not checked: there is no $torch_cases" >>"$problems"
+  elif $pretended; then
+    leave_out torch "PyTorch does not run on pretended GPUs"
+  elif ! timeout 60 "$python" -c "$probe" &>/dev/null || ! cases=$("$python" "$torch_cases"); then
+    leave_out torch "$python has no PyTorch 2.11 or later that finds a GPU: set MERGEWISE_CUDA_TORCH_PYTHON"
+  else
+    for one in $cases; do
+      step "torch $one" 130 env MERGEWISE_PROGRAM="$mergewise" PYTHONPATH="${packages[0]}${PYTHONPATH:+:$PYTHONPATH}" \
+        "$python" "$torch_cases" "$one"
+    done
+  fi
 }
 
 # The ceilings and shares in micro_gpu's JSON. Of each benchmark the last size counts, which is the largest.
@@ -190,6 +219,8 @@ for tool in memcheck racecheck; do
     fi
   done
 done
+
+check_torch
 
 {
   driver=$(timeout 5 nvidia-smi --query-gpu=driver_version --format=csv,noheader 2>/dev/null | head -n 1)

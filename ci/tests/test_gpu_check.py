@@ -102,3 +102,40 @@ def test_the_cublas_that_the_program_found_beside_pytorch_serves_the_rates(bundl
     write(bundle, "bin/mergewise", LISTS % "GPU 0: Fake, 1 GiB, GPU-1" + f"LD_PRELOAD={library} /bin/true\n")
     write(bundle, "libexec/micro_gpu", RATES + f'[[ "$LD_LIBRARY_PATH" == *{library.parent} ]]\n')
     assert check(bundle).returncode == 0
+
+
+TORCH = """#!/usr/bin/env bash
+case "$1:${2:-}" in
+  -c:*) exit %d ;;
+  *:) printf '%%s\\n' a.passes a.needs_more a.fails ;;
+  *:a.passes) echo "$PYTHONPATH $MERGEWISE_PROGRAM" ;;
+  *:a.needs_more) echo 'needs 2 GPUs'; exit 77 ;;
+  *) printf 'a.fails failed: on rank 1\\nmore\\n'; exit 1 ;;
+esac
+"""
+
+
+def torch_steps(bundle, monkeypatch, probe_status):
+    write(bundle, "share/mergewise/cuda_torch/run.py", "")
+    write(bundle, "mergewise_report-1.whl", "")
+    write(bundle, "path/trainer", TORCH % probe_status)
+    monkeypatch.setenv("MERGEWISE_CUDA_TORCH_PYTHON", "trainer")
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+    done = check(bundle)
+    steps = json.loads((bundle / "gpu_check.json").read_text())["steps"]
+    return done, [(step["name"], step["verdict"], step["output"]) for step in steps if step["name"].startswith("torch")]
+
+
+def test_each_case_of_pytorch_is_a_step(bundle, monkeypatch):
+    done, steps = torch_steps(bundle, monkeypatch, probe_status=0)
+    assert done.returncode == 3 and "a.fails failed: on rank 1" in done.stdout
+    assert steps == [("torch a.passes", "ok", f"{bundle}/mergewise_report-1.whl {bundle}/bin/mergewise"),
+                     ("torch a.needs_more", "left out", "needs 2 GPUs"),
+                     ("torch a.fails", "FAILED", "a.fails failed: on rank 1\nmore")]
+
+
+def test_the_screen_says_why_pytorch_is_left_out(bundle, monkeypatch):
+    assert "PyTorch was not checked" in check(bundle).stdout
+    done, steps = torch_steps(bundle, monkeypatch, probe_status=1)
+    assert done.returncode == 0 and "trainer has no PyTorch" in done.stdout
+    assert [step[:2] for step in steps] == [("torch", "left out")]
