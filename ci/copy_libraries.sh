@@ -2,13 +2,32 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copies the libraries that an installation needs into its lib/, with their licenses: for the bundle and the wheel.
 # Usage: ci/copy_libraries.sh PREFIX OPENBLAS     (the program loads OpenBLAS only when it multiplies, so ldd misses it)
+# With MERGEWISE_REQUIRE_LICENSES=1, a license that is not found is an error.
 set -euo pipefail
 prefix=$1 blas=$2
+
+# Where the libraries come from: the conda environment that has OpenBLAS, else the system.
+conda=${blas%/lib/*}
+if [ -z "$conda" ] || ! [ -d "$conda/conda-meta" ]; then conda=; fi
+
+# The file, and the pattern by which dpkg knows it.
+copy_license() {
+  local file=$1 pattern=${2:-$1} package
+  if [ -n "$conda" ]; then
+    if python3 "$(dirname "$0")/conda_license.py" "$conda" "$file" "$prefix/share/licenses"; then return; fi
+  elif package=$(dpkg-query --search "$pattern" 2>/dev/null | sed -n '1s/:.*//p') &&
+    install -D -m 644 "/usr/share/doc/$package/copyright" "$prefix/share/licenses/$package"; then
+    return
+  fi
+  echo "copy_libraries: no package has a license text for $file: add it before you pass this build on" \
+    "${conda:+(if the package cache was cleaned, create $conda again)}" >&2
+  [ -z "${MERGEWISE_REQUIRE_LICENSES:-}" ]
+}
 
 # The loader's name for a library, and the file that it takes here. What is not named here belongs to the target.
 # libibverbs, which NCCL uses too, and libudev must fit the target's drivers: ours are for where there are none.
 copy_library() {
-  local name=$1 file=$2 place=lib package
+  local name=$1 file=$2 place=lib
   case $name in
     libc.so.* | libm.so.* | libdl.so.* | librt.so.* | libutil.so.* | libpthread.so.* | libresolv.so.* | ld-linux*) return ;;
     libstdc++.so.* | libgcc_s.so.*) return ;; # Debian's needs a newer libc than all the rest
@@ -17,14 +36,33 @@ copy_library() {
   esac
   install -D -m 755 "$file" "$prefix/$place/$name"
   patchelf --set-rpath "\$ORIGIN:/usr/lib/$(uname -m)-linux-gnu:/usr/lib64:\$ORIGIN/fallback" "$prefix/$place/$name"
-  if package=$(dpkg-query --search "*/$(basename "$(readlink -f "$file")")" 2>/dev/null | sed -n '1s/:.*//p'); then
-    install -D -m 644 "/usr/share/doc/$package/copyright" "$prefix/share/licenses/$package"
-  else
-    echo "copy_libraries: $file is of no Debian package: add its license before you pass this build on" >&2
-  fi
+  copy_license "$file" "*/$(basename "$(readlink -f "$file")")"
 }
 
 shopt -s nullglob # no libexec/ without CUDA
-needed=$(ldd "$prefix"/{bin,lib,libexec}/* "$blas" | awk '$2 == "=>" && $3 ~ "^/" {print $1, $3}' | sort -u)
+ours=("$prefix"/{bin,lib,libexec}/*)
+if [ -n "$conda" ]; then unset LD_LIBRARY_PATH; fi # A cluster's modules must not replace the environment's libraries.
+needed=$(ldd "${ours[@]}" "$blas" | awk '$2 == "=>" && $3 ~ "^/" {print $1, $3}' | sort -u)
 if [ -n "$blas" ]; then copy_library libopenblas.so.0 "$blas"; fi
 while read -r name file && [ -n "$name" ]; do copy_library "$name" "$file"; done <<<"$needed"
+
+# What is compiled into the binary and its modules.
+compiled_in=("${conda:-/usr}"/include/{CLI/CLI.hpp,fmt/format.h,nlohmann/json.hpp,yaml-cpp/yaml.h})
+if [ -n "$conda" ]; then
+  compiled_in+=("$conda/lib/libstdc++.so.6")
+  if [ -e "$prefix/lib/mergewise_gpu.so" ]; then
+    compiled_in+=("$conda"/targets/*/{lib/libcudart_static.[a],include/{cccl/cub/cub.cu[h],nvtx3/nvToolsExt.[h]}})
+  fi
+fi
+for file in "${compiled_in[@]}"; do
+  if [ -e "$file" ]; then copy_license "$file"; fi
+done
+
+# Conda's compiler makes a binary search the environment that built it, even before LD_LIBRARY_PATH. It gets instead the
+# lib/ of the environment that it is installed in, where conda puts cuBLAS and NCCL.
+if [ -n "$conda" ]; then
+  for file in "${ours[@]}"; do
+    patchelf --remove-rpath "$file"
+    patchelf --set-rpath "\$ORIGIN/../lib:\$ORIGIN/../../../..:/usr/local/cuda/lib64" "$file"
+  done
+fi

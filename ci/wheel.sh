@@ -1,22 +1,78 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Makes the wheel of the distribution `mergewise`: the program, its libraries and configs, and the modules of reports/.
-# Usage: ci/wheel.sh [FOLDER]     (default: out)
+# Makes the wheel of the distribution `mergewise`: the program, its libraries, configs and manual, and the modules of
+# reports/. With --portable it is built in the conda environment build/portable-env, for glibc 2.28 (docs/install.md).
+# Usage: ci/wheel.sh [--portable [--no-gpu]] [FOLDER]     (default: out)
 set -euo pipefail
 
 die() { echo "wheel: $*" >&2; exit 1; }
 
-[[ $# -le 1 && "${1:-}" != -* ]] || die "usage: ci/wheel.sh [FOLDER]"
+portable=no gpu=ON
+if [ "${1:-}" = --portable ]; then
+  portable=yes
+  shift
+  if [ "${1:-}" = --no-gpu ]; then gpu=OFF; shift; fi
+fi
+[[ $# -le 1 && "${1:-}" != -* ]] || die "usage: ci/wheel.sh [--portable [--no-gpu]] [FOLDER]"
 folder=$(realpath -m "${1:-$(dirname "$0")/../out}")
 cd "$(dirname "$0")/.."
-[ -x .venv/bin/python ] || ci/setup.sh
-source ci/compiler.sh
-export CXX=${CXX:-c++} # Python's name for the compiler is another one, which the cache would not know.
+environment=$PWD/build/portable-env
+
+# Creates or updates the environment, and sets `inside` to the words that run a command in it.
+prepare_environment() {
+  local tool files=(environment.yml) file stamp
+  [ "$(uname -m)" = x86_64 ] || die "--portable builds on x86_64, not on $(uname -m): run ci/wheel.sh without it"
+  tool=$(type -P micromamba || type -P mamba || type -P conda || echo "${MAMBA_EXE:-${CONDA_EXE:-}}")
+  [ -n "$tool" ] || die "--portable needs micromamba, mamba or conda on PATH: install one (docs/install.md)"
+  if [ "$gpu" = ON ]; then files+=(ci/environment-cuda.yml); fi
+  for file in "${files[@]}"; do
+    stamp=$environment/$(basename "$file").stamp
+    if [ "$(cat "$stamp" 2>/dev/null)" = "$(pwd; cat "$file")" ]; then continue; fi
+    echo "wheel: installing the packages of $file into build/portable-env"
+    local action=create
+    if [ -d "$environment/conda-meta" ]; then action=update; fi
+    # The driver of the machine that builds does not matter.
+    CONDA_OVERRIDE_CUDA=13.0 CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true \
+      "$tool" env "$action" --prefix "$environment" --file "$file" || die "$tool could not install $file"
+    { pwd; cat "$file"; } >"$stamp"
+  done
+  inside=("$tool" run --prefix "$environment")
+}
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-echo "wheel: building in build/wheel"
-.venv/bin/python -m pip --quiet --disable-pip-version-check wheel --no-deps --wheel-dir "$scratch" \
-  --config-settings=build-dir=build/wheel "${options[@]/#-D/--config-settings=cmake.define.}" .
-install -D -m 644 -t "$folder" "$scratch"/*.whl
-echo "wheel: $folder/$(basename "$scratch"/*.whl)"
+if [ "$portable" = yes ]; then
+  prepare_environment
+  # Flags from outside, such as -march=native, would make the wheel depend on this machine.
+  unset CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH CMAKE_ARGS
+  PATH=$environment/bin:$PATH source ci/compiler.sh
+  options=("-DMERGEWISE_CUDA=$gpu")
+  export MERGEWISE_REQUIRE_LICENSES=1
+  build=build/portable python=("${inside[@]}" python)
+else
+  [ -x .venv/bin/python ] || ci/setup.sh
+  source ci/compiler.sh
+  export CXX=${CXX:-c++} # Python's name for the compiler is another one, which the cache would not know.
+  build=build/wheel python=(.venv/bin/python)
+fi
+
+echo "wheel: building in $build; a first build takes some minutes"
+"${python[@]}" -m pip --quiet --disable-pip-version-check wheel --no-deps --wheel-dir "$scratch" \
+  "--config-settings=build-dir=$build" "${options[@]/#-D/--config-settings=cmake.define.}" .
+wheel=$(basename "$scratch"/*.whl)
+
+if [ "$portable" = yes ]; then
+  [ -x "$environment/bin/twine" ] || "${python[@]}" -m pip --quiet install 'auditwheel>=6.8' 'twine>=6.1'
+  audit=$("${python[@]}" -m auditwheel show --json "$scratch/$wheel")
+  [[ "$audit" =~ \"overall_tag\":\ \"manylinux_2_(17|2[0-8])_ ]] ||
+    die "expected a wheel for manylinux_2_28, but auditwheel reports: $audit"
+  "${python[@]}" -m twine --no-color check --strict "$scratch/$wheel"
+  if [ "$gpu" = ON ]; then
+    contents=$("${python[@]}" -m zipfile --list "$scratch/$wheel")
+    for module in mergewise_gpu.so mergewise_cupti.so; do
+      [[ "$contents" == *"/$module"* ]] || die "the wheel lacks $module: remove build/portable* and build again"
+    done
+  fi
+fi
+install -D -m 644 -t "$folder" "$scratch/$wheel"
+echo "wheel: $folder/$wheel"

@@ -1,20 +1,37 @@
 # SPDX-License-Identifier: Apache-2.0
 # Gives the target mergewise_gloo: the distribution's Gloo (libgloo-dev) where there is one, else the same revision
-# built from source.
-find_package(Gloo QUIET CONFIG)
+# built from source. FETCHCONTENT_SOURCE_DIR_GLOO, also as an environment variable, names a copy of that source.
+if(NOT "$ENV{FETCHCONTENT_SOURCE_DIR_GLOO}" STREQUAL "")
+  get_filename_component(gloo_copy "$ENV{FETCHCONTENT_SOURCE_DIR_GLOO}" ABSOLUTE BASE_DIR ${PROJECT_SOURCE_DIR})
+  set(FETCHCONTENT_SOURCE_DIR_GLOO "${gloo_copy}" CACHE PATH "A copy of Gloo's source" FORCE)
+endif()
+if(NOT FETCHCONTENT_SOURCE_DIR_GLOO)
+  find_package(Gloo QUIET CONFIG)
+elseif(NOT EXISTS "${FETCHCONTENT_SOURCE_DIR_GLOO}/gloo/allreduce.h")
+  message(FATAL_ERROR "FETCHCONTENT_SOURCE_DIR_GLOO is ${FETCHCONTENT_SOURCE_DIR_GLOO}, which has no gloo/allreduce.h: "
+                      "set it to the top directory of Gloo's source (docs/install.md)")
+endif()
+
 add_library(mergewise_gloo INTERFACE)
-if(Gloo_FOUND)
-  target_link_libraries(mergewise_gloo INTERFACE gloo)
-else()
-  message(STATUS "libgloo-dev not found: building Gloo from its pinned source")
+if(NOT Gloo_FOUND)
+  if(NOT FETCHCONTENT_SOURCE_DIR_GLOO)
+    message(STATUS "Gloo: downloading its pinned source; without access to GitHub, set FETCHCONTENT_SOURCE_DIR_GLOO "
+                   "(docs/install.md)")
+  endif()
   include(FetchContent)
   set(GLOO_INSTALL OFF CACHE BOOL "" FORCE)
   set(GLOO_STATIC_OR_SHARED STATIC CACHE STRING "" FORCE)
   FetchContent_Declare(gloo
     GIT_REPOSITORY https://github.com/facebookincubator/gloo.git
-    GIT_TAG 5b143513263133af2b95547e97c07cebeb72bf72)
+    GIT_TAG 5b143513263133af2b95547e97c07cebeb72bf72
+    GIT_SUBMODULES "")
+  set(CMAKE_POLICY_VERSION_MINIMUM 3.5)  # It asks for the rules of CMake 2.8, which CMake 4 has dropped.
   FetchContent_MakeAvailable(gloo)
+  unset(CMAKE_POLICY_VERSION_MINIMUM)
   set_target_properties(gloo PROPERTIES UNITY_BUILD OFF)  # It is not written for that.
+  # It relies on headers that libstdc++ 12 and later no longer include by the way.
+  target_compile_options(gloo PRIVATE "SHELL:-include array" "SHELL:-include cstdint")
   target_include_directories(mergewise_gloo SYSTEM INTERFACE ${gloo_SOURCE_DIR} ${gloo_BINARY_DIR})
-  target_link_libraries(mergewise_gloo INTERFACE gloo)
+  install(FILES ${gloo_SOURCE_DIR}/LICENSE DESTINATION share/licenses RENAME gloo)
 endif()
+target_link_libraries(mergewise_gloo INTERFACE gloo)

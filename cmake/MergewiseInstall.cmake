@@ -4,7 +4,9 @@
 include(CMakePackageConfigHelpers)
 
 install(TARGETS mergewise_installed)
-install(DIRECTORY configs DESTINATION share/mergewise)
+# Messages cite the manual as docs/NAME.md. Its table of contents is in README.md.
+install(DIRECTORY configs docs DESTINATION share/mergewise)
+install(FILES README.md DESTINATION share/mergewise)
 
 install(PROGRAMS ci/gpu_check.sh DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL)
 install(DIRECTORY tests/cuda_torch DESTINATION share/mergewise COMPONENT bundle EXCLUDE_FROM_ALL
@@ -14,7 +16,9 @@ install(FILES docs/bundle.md DESTINATION . RENAME README.md COMPONENT bundle EXC
 
 # A wheel (pyproject.toml) takes the libraries along, after all else is installed.
 if(SKBUILD)
-  find_program(MERGEWISE_PATCHELF patchelf REQUIRED)
+  if(mergewise_portable)
+    mergewise_link_portable()
+  endif()
   install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND bash [[${PROJECT_SOURCE_DIR}/ci/copy_libraries.sh]]
                                 \"\${CMAKE_INSTALL_PREFIX}\" [[${BLAS_openblas_LIBRARY}]])" COMPONENT wheel)
 endif()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/app/commands.hpp"
 
+#include "bench/app/manual.hpp"
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
 #include "bench/result/output.hpp"
@@ -110,7 +111,7 @@ int run_program(int argc, const char* const* argv) {
   Action action = tracking_action({argv + 1, argv + argc});
   if (action) return static_cast<int>(run_action(action));
   CLI::App app{kDescription, "mergewise"};
-  app.footer(kFooter);
+  app.footer(manual_line() + kFooter);
   app.set_version_flag("--version", MERGEWISE_VERSION);
   app.require_subcommand(1);
   add_list_command(app, action);

@@ -2,6 +2,7 @@
 #include "bench/backend/gpu_module.hpp"
 
 #include "bench/backend/python_libraries.hpp"
+#include "bench/backend/vendor_libraries.hpp"
 #include "bench/core/error.hpp"
 #include "bench/prepare/data_folder.hpp"
 
@@ -82,6 +83,9 @@ Function* load(const Purpose& purpose, const std::filesystem::path& file, const 
         "{}: there is no {}: build the program {}, and keep lib/ beside bin/ when you move it",
         purpose.consequence, file.string(), purpose.made));
   }
+  for (const char* vendor : unlinked_libraries(file))
+    check_nccl(purpose.consequence,
+               share_symbols(open_module(purpose.consequence, vendor), vendor));
   void* const library = open_module(purpose.consequence, file);
   check_nccl(purpose.consequence, library);
   void* const function = dlsym(library, name);

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -82,7 +83,7 @@ class TemporaryFile {
  private:
   // By thread, since a failure's handler may write while the main thread does.
   static std::string temporary_name(const std::filesystem::path& target) {
-    return fmt::format(".{}.{}.tmp", target.filename().string(), ::gettid());
+    return fmt::format(".{}.{}.tmp", target.filename().string(), ::syscall(SYS_gettid));
   }
 
   std::filesystem::path target_;

@@ -74,7 +74,8 @@ def test_real_work_loads_the_bundles_openblas(bundle):
 
 
 def test_it_holds_what_its_page_promises(bundle):
-    for name in ("README.md", "LICENSE", "gpu_check.sh", "share/mergewise/configs/quickstart.yaml", "share/licenses"):
+    for name in ("README.md", "LICENSE", "gpu_check.sh", "share/mergewise/configs/quickstart.yaml", "share/licenses",
+                 "share/mergewise/docs/install.md"):
         assert (bundle / name).exists(), name
     (wheel,) = bundle.glob("*.whl")
     listed = subprocess.run([sys.executable, "-m", "zipfile", "-l", wheel], capture_output=True, text=True, check=True)
@@ -121,7 +122,7 @@ def test_an_nccl_that_lacks_newer_functions_is_named_as_too_old(bundle, nccl, tm
 
 @pytest.mark.parametrize(("before", "end"), [("/driver", "/lib:/driver"), ("", "/lib")])
 def test_the_pages_library_path_keeps_the_old_one(before, end):
-    (line,) = re.findall("^export LD_LIBRARY_PATH.*", (SOURCE / "docs/bundle.md").read_text(), re.MULTILINE)
+    (line,) = re.findall("^export LD_LIBRARY_PATH.*", (SOURCE / "docs/install.md").read_text(), re.MULTILINE)
     script = f'LD_LIBRARY_PATH={before}; {line}; printf %s "$LD_LIBRARY_PATH"'
     assert subprocess.check_output(["sh", "-c", script], text=True).endswith(end)
 

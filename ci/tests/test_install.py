@@ -3,6 +3,7 @@
 
 import json
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -65,3 +66,51 @@ def test_the_program_knows_no_source_folder(prefix: Path) -> None:
     files = [prefix / "bin/mergewise", *prefix.glob("lib/*.so")]
     assert [file.name for file in files if bytes(SOURCE) + b"\0" in file.read_bytes()
             or bytes(SOURCE / "configs") in file.read_bytes()] == []
+
+
+def assert_help_leads_to_the_cited_pages(program: Path, installation: Path) -> None:
+    (manual,) = map(Path, re.findall(r"^Manual: (.+)", output_of(program, "--help"), re.MULTILINE))
+    assert manual.is_relative_to(installation)
+    cited = output_of("git", "-C", SOURCE, "grep", "-hoE", r"\bdocs/[a-z-]+\.md", "--", "bench", "cmake", "configs",
+                      "kernels", "reports/mergewise*", "workloads").split()
+    assert "docs/torch.md" in cited
+    assert [page for page in cited if not (manual.parent / page).is_file()] == []
+
+
+def test_the_help_leads_to_the_installed_manual(prefix: Path) -> None:
+    assert_help_leads_to_the_cited_pages(prefix / "bin/mergewise", prefix)
+
+
+def failure_of_configuring(build: Path, *options: str) -> str:
+    """The text of the only error."""
+    done = subprocess.run(["cmake", "-S", SOURCE, "-B", build, "-G", "Ninja", "-DMERGEWISE_TESTS=OFF",
+                           "-DMERGEWISE_BENCHMARKS=OFF", *options], capture_output=True, text=True, timeout=600,
+                          check=False)
+    assert done.returncode != 0
+    assert done.stderr.count("CMake Error") == 1, done.stderr
+    return " ".join(done.stderr.split())
+
+
+def test_one_message_names_all_missing_libraries_and_both_ways_to_get_them(tmp_path: Path) -> None:
+    hidden = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ("fmt", "CLI11", "BLAS")]
+    said = failure_of_configuring(tmp_path, *hidden)
+    assert "without: fmt, CLI11, OpenBLAS." in said
+    assert "ci/setup.sh" in said and "environment.yml" in said
+
+
+def test_the_compiler_of_a_conda_environment_gets_no_library_of_the_system(tmp_path: Path) -> None:
+    for name in ("bin", "conda-meta"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "bin/c++").symlink_to(shutil.which("c++"))
+    said = failure_of_configuring(tmp_path / "build", f"-DCMAKE_CXX_COMPILER={tmp_path}/bin/c++")
+    assert "without: fmt, yaml-cpp, nlohmann-json, CLI11, zlib, hwloc, OpenBLAS." in said
+
+
+def test_a_wrong_copy_of_gloo_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FETCHCONTENT_SOURCE_DIR_GLOO", str(tmp_path))
+    assert f"{tmp_path}, which has no gloo/allreduce.h" in failure_of_configuring(tmp_path / "build")
+
+
+def test_the_page_names_the_pinned_gloo() -> None:
+    (revision,) = re.findall(r"GIT_TAG (\w+)", (SOURCE / "cmake/FindOrFetchGloo.cmake").read_text())
+    assert f"checkout {revision}" in (SOURCE / "docs/install.md").read_text()

@@ -2,6 +2,7 @@
 """The wheel, installed into an environment of its own and used from an empty folder."""
 
 import re
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -11,15 +12,13 @@ import pytest
 import tomllib
 
 from .conftest import SOURCE
-from .test_install import output_of
+from .test_install import assert_help_leads_to_the_cited_pages, output_of
 
 
-@pytest.fixture(scope="module")
-def environment(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """It borrows the libraries of the tests' environment, which saves installing them again."""
-    folder = tmp_path_factory.mktemp("wheel")
-    subprocess.run([SOURCE / "ci/wheel.sh", folder], check=True)
-    (wheel,) = folder.glob("mergewise-*-py3-none-linux_*.whl")
+def install_wheel(folder: Path, *options: str) -> Path:
+    """The environment borrows the libraries of the tests' environment, which saves installing them again."""
+    subprocess.run([SOURCE / "ci/wheel.sh", *options, folder], check=True)
+    (wheel,) = folder.glob("mergewise-*-py3-none-*.whl")
     output_of(sys.executable, "-m", "venv", "--without-pip", folder / "venv")
     output_of(sys.executable, "-m", "pip", "--python", folder / "venv/bin/python", "install", "--no-deps", wheel)
     (site,) = folder.glob("venv/lib/*/site-packages")
@@ -29,12 +28,59 @@ def environment(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "venv"
 
 
-def test_a_run_ends_in_a_report_without_any_variable(environment: Path, tmp_path: Path) -> None:
+@pytest.fixture(scope="module")
+def environment(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return install_wheel(tmp_path_factory.mktemp("wheel"))
+
+
+def assert_a_run_ends_in_a_report(environment: Path, tmp_path: Path) -> None:
     (tiny,) = environment.glob("lib/*/site-packages/mergewise/share/mergewise/configs/models/tiny.yaml")
     (tmp_path / "c.yaml").write_text(f"{{name: c, workloads: [{{file: {tiny}}}], strategies: [single], ranks: [2], "
                                      "compute: {mode: gemm}, iterations: {block: 1, max: 2}}")
     (tmp_path / "link").symlink_to(environment / "bin/mergewise")
     assert output_of("env", "-iC", tmp_path, "./link", "run", "c").endswith("Report: out/c/report.html\n")
+
+
+def test_a_run_ends_in_a_report_without_any_variable(environment: Path, tmp_path: Path) -> None:
+    assert_a_run_ends_in_a_report(environment, tmp_path)
+
+
+def test_the_tag_covers_the_glibc_and_libstdcxx_that_the_files_need(environment: Path) -> None:
+    (wheel,) = environment.parent.glob("*.whl")
+    (tag,) = re.findall(r"-manylinux_2_(\d+)_", wheel.name)
+    (package,) = environment.glob("lib/*/site-packages/mergewise")
+    needs = output_of("objdump", "-p", package / "bin/mergewise", *package.glob("lib/**/*.so*"))
+    # The glibc of the first distributions that came with each version of libstdc++.
+    came_with = {"29": 34, "30": 35, "31": 39, "32": 39, "33": 39}
+    needed = max(*map(int, re.findall(r"GLIBC_2\.(\d+)", needs)),
+                 *(came_with.get(version, 0) for version in re.findall(r"GLIBCXX_3\.4\.(\d+)", needs)))
+    assert int(tag) >= needed
+    (info,) = environment.glob("lib/*/site-packages/mergewise-*.dist-info")
+    assert f"Tag: py3-none-manylinux_2_{tag}_" in (info / "WHEEL").read_text()
+
+
+def test_it_has_its_license_and_those_of_its_libraries(environment: Path) -> None:
+    (info,) = environment.glob("lib/*/site-packages/mergewise-*.dist-info")
+    assert "\nLicense-Expression: Apache-2.0\n" in (info / "METADATA").read_text()
+    assert (info / "licenses/LICENSE").read_text() == (SOURCE / "LICENSE").read_text()
+    licensed = " ".join(file.name for file in (info.parent / "mergewise/share/licenses").iterdir())
+    for name in ("cli11", "fmt", "gloo", "hwloc", "nlohmann", "openblas", "yaml"):
+        assert name in licensed
+
+
+def test_the_help_leads_to_the_wheels_manual(environment: Path) -> None:
+    assert_help_leads_to_the_cited_pages(environment / "bin/mergewise", environment)
+
+
+def test_the_portable_build_names_the_tools_that_it_needs(repository, tmp_path: Path) -> None:
+    (tmp_path / "bin").mkdir()
+    for name in ("bash", "dirname", "mktemp", "realpath", "rm"):
+        (tmp_path / "bin" / name).symlink_to(shutil.which(name))
+    repository.write("../bin/uname", "#!/bin/sh\necho x86_64\n").chmod(0o755)
+    done = subprocess.run([repository.root / "ci/wheel.sh", "--portable"], capture_output=True, text=True, check=False,
+                          env={"PATH": str(tmp_path / "bin")})
+    assert done.returncode == 1
+    assert "needs micromamba, mamba or conda" in done.stderr
 
 
 def test_it_has_the_commands_and_its_own_configs(environment: Path) -> None:

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// NVIDIA's libraries in the portable wheel, whose modules are not linked to them
+// (cmake/MergewiseConda.cmake). The program loads them before the module that calls them.
+#pragma once
+
+#include <dlfcn.h>
+
+#include <filesystem>
+#include <vector>
+
+namespace mergewise {
+
+/// What a module calls without being linked to it. In every other build that is nothing.
+[[nodiscard]] inline std::vector<const char*> unlinked_libraries(
+    [[maybe_unused]] const std::filesystem::path& module) {
+#ifdef MERGEWISE_UNLINKED_CUDA
+  if (module.filename() == "mergewise_cupti.so") return {"libcupti.so." MERGEWISE_UNLINKED_CUDA};
+  return {"libnccl.so.2", "libcublas.so." MERGEWISE_UNLINKED_CUDA};
+#else
+  return {};
+#endif
+}
+
+/// Lets modules that are loaded later call `library`, which is loaded as `name`. Returns it.
+inline void* share_symbols(void* library, const char* name) {
+  dlopen(name, RTLD_NOW | RTLD_NOLOAD | RTLD_GLOBAL);
+  return library;
+}
+
+}  // namespace mergewise
