@@ -184,4 +184,7 @@ def test_the_exit_codes_are_those_of_the_help(program: Program) -> None:
 
 def test_the_readme_lists_exactly_the_pages() -> None:
     pages = {f"[{page.name}](docs/{page.name})" for page in ROOT.glob("docs/*.md") if page.name != "README.md"}
-    assert set(rows_of((ROOT / "README.md").read_text(), "page")) == pages
+    manual = (ROOT / "README.md").read_text().partition("\n## The manual\n")[2].split("\n## ")[0]
+    _, *groups = manual.split("\n### ")
+    assert [group.splitlines()[0] for group in groups] == ["Tutorial", "How-to guides", "Reference", "Explanation"]
+    assert sorted(page for group in groups for page in rows_of(group, "page")) == sorted(pages)

@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The measuring steps of ci/figures.sh. Each leaves STEP.json, and only if nothing disturbed it."""
+
+import json
+import os
+import platform
+import re
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import tutorial_page
+from tutorial_page import PAGE, ROOT
+
+Json = dict[str, Any]
+
+PROGRAM = ROOT / "build/release/bin/mergewise"
+MICRO = ROOT / "build/release/bin/micro_compressors"
+TORCH_PYTHON = os.environ.get("MERGEWISE_NEW_TORCH_PYTHON", str(ROOT / ".venv-torch/bin/python"))
+QUICKSTART = "mergewise run quickstart\n"
+DISTURBED = {"few_samples", "machine_bound", "unstable"}
+MOST_BUSY_CORES = 0.25  # before and after a step
+LEAST_CPU_SHARE = 0.9  # of the wall time of a benchmark with one thread
+
+
+class Refused(Exception):
+    pass
+
+
+def output_of(*command: object) -> str:
+    done = subprocess.run(list(map(str, command)), cwd=ROOT, capture_output=True, text=True, timeout=600, check=False)
+    if done.returncode != 0:
+        raise Refused(f"`{' '.join(map(str, command))}` exited with {done.returncode}: {done.stderr.strip()}")
+    return done.stdout
+
+
+def prepare(out: Path) -> None:
+    if not shutil.which(TORCH_PYTHON):
+        raise Refused(f"there is no {TORCH_PYTHON}: name a Python with PyTorch in MERGEWISE_NEW_TORCH_PYTHON")
+    subprocess.run([ROOT / "ci/build.sh", "release", PROGRAM.name, MICRO.name], check=True,
+                   env={"MERGEWISE_ONE_GPU_TARGET": "ON", **os.environ})
+    out.mkdir(parents=True, exist_ok=True)
+
+
+def machine() -> Json:
+    text = Path("/proc/cpuinfo").read_text()
+    cpu = dict(re.findall(r"^(model name|cpu family|model)\s*: (.*)", text, re.MULTILINE))
+    name = cpu.get("model name", platform.machine())
+    if "cpu family" in cpu:  # Virtual machines often hide the exact model in the name.
+        name += f" (family {cpu['cpu family']}, model {cpu['model']})"
+    best = output_of(MICRO, "--benchmark_list_tests", "--benchmark_filter=^top_k/").split()[-1]
+    return {"cpu": name, "cores": len(os.sched_getaffinity(0)), "isa": best.split("/")[1],
+            "virtual": "hypervisor" in text.split()}
+
+
+def check_idle() -> None:
+    def idle_ticks() -> int:
+        rows = [line.split() for line in Path("/proc/stat").read_text().splitlines()]
+        return sum(int(row[4]) + int(row[5]) for row in rows if row[0] in cores)
+
+    cores = {f"cpu{number}" for number in os.sched_getaffinity(0)}
+    begin, ticks = time.monotonic(), idle_ticks()
+    time.sleep(2)
+    busy = len(cores) - (idle_ticks() - ticks) / os.sysconf("SC_CLK_TCK") / (time.monotonic() - begin)
+    if busy > MOST_BUSY_CORES:
+        raise Refused(f"other work keeps {busy:.1f} cores busy: run this on an idle machine")
+
+
+def check_undisturbed(result: Json) -> None:
+    for case in result["cases"]:
+        faults = sorted(DISTURBED.intersection(case["flags"])) + [case["status"]] * (case["status"] != "ok")
+        if faults:
+            raise Refused(f"the quickstart was disturbed ({case['strategy']}: {', '.join(faults)}): measure it again "
+                          "on an idle machine")
+
+
+def check_had_a_core(benchmarks: list[Json]) -> None:
+    for row in benchmarks:
+        if (share := row["cpu_time"] / row["real_time"]) < LEAST_CPU_SHARE:
+            raise Refused(f"{row['name']} had only {share:.0%} of a core: measure it again on an idle machine")
+
+
+@contextmanager
+def _recording(out: Path, step: str) -> Iterator[Json]:
+    """An older record goes first, so that `write` cannot mistake it for the outcome of a step that was refused."""
+    (out / f"{step}.json").unlink(missing_ok=True)
+    record = {"machine": machine()}
+    check_idle()
+    yield record
+    check_idle()
+    (out / f"{step}.json").write_text(json.dumps(record, indent=1) + "\n")
+
+
+@contextmanager
+def _users_directory() -> Iterator[tuple[Path, dict[str, str]]]:
+    with tempfile.TemporaryDirectory() as name:
+        directory = Path(name).resolve()
+        tutorial_page.save_files(PAGE.read_text(), directory)
+        yield directory, tutorial_page.installation(directory, PROGRAM, TORCH_PYTHON)
+
+
+def quickstart(out: Path, existing: Path | None) -> None:
+    with _recording(out, "quickstart") as record, _users_directory() as (directory, environment):
+        command, results = QUICKSTART, directory / "out/quickstart"
+        if existing:
+            check_undisturbed(json.loads((existing / "result.json").read_text()))
+            shutil.copytree(existing, results)
+            # With nothing left to measure this prints the table again. It rejects another config or machine.
+            command = QUICKSTART.strip() + " --resume"
+        printed = tutorial_page.run(command, directory, environment)
+        print(printed)
+        record["result"] = json.loads((results / "result.json").read_text())
+        check_undisturbed(record["result"])
+        for host in {host for case in record["result"]["cases"] for host in case["hosts"]}:
+            printed = re.sub(rf"(?<= on ){re.escape(host)}$", "localhost", printed, flags=re.MULTILINE)
+        record["outputs"] = {QUICKSTART: printed}
+        shutil.copy(results / "report.html", out / "report.html")
+        record["simulated"] = json.loads(output_of(PROGRAM, "simulate", "configs/simulate.yaml", "--no-report",
+                                                   "--format", "json", "--out", directory / "simulate"))
+
+
+def tutorial(out: Path) -> None:
+    with _recording(out, "tutorial") as record, _users_directory() as (directory, environment):
+        commands = [step.command for step in tutorial_page.steps_of(PAGE.read_text()) if step.command != QUICKSTART]
+        record["outputs"] = {command: tutorial_page.run(command, directory, environment) for command in commands}
+
+
+def compressors(out: Path) -> None:
+    with _recording(out, "compressors") as record:
+        pattern = f"^triad/|/resnet50/{record['machine']['isa']}/threads:1/"
+        record["benchmarks"] = json.loads(output_of(MICRO, f"--benchmark_filter={pattern}", "--benchmark_min_time=0.25",
+                                                    "--benchmark_format=json"))["benchmarks"]
+        check_had_a_core(record["benchmarks"])
+        record["top_k"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_top_k.py", "--program", MICRO,
+                                               "--format", "json"))

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures the published figures on this machine, and writes them into the README and the manual."""
+
+import argparse
+import subprocess
+import sys
+from functools import partial
+from pathlib import Path
+
+import figure_pages
+import figure_runs
+from tutorial_page import ROOT, StepFailed
+
+STEPS = ("quickstart", "tutorial", "compressors", "write")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="ci/figures.sh", description=__doc__)
+    parser.add_argument("steps", nargs="*", metavar="STEP", help=f"{', '.join(STEPS)} (default: all)")
+    parser.add_argument("--quickstart", type=Path, metavar="DIR", help="reuse the result that ci/demo.sh left there")
+    options = parser.parse_args()
+    if unknown := set(options.steps) - set(STEPS):
+        parser.error(f"there is no step '{min(unknown)}', expected some of {', '.join(STEPS)}")
+    if options.quickstart and not (options.quickstart / "result.json").is_file():
+        parser.error(f"--quickstart: {options.quickstart} has no result.json: run ci/demo.sh first")
+    out = ROOT / "out/figures"
+    actions = {
+        "quickstart": partial(figure_runs.quickstart, out, options.quickstart),
+        "tutorial": partial(figure_runs.tutorial, out),
+        "compressors": partial(figure_runs.compressors, out),
+        "write": partial(figure_pages.write, out, ROOT),
+    }
+    steps = [step for step in STEPS if step in (options.steps or STEPS)]
+    for index, step in enumerate(steps):
+        try:
+            if index == 0 and step != "write":
+                figure_runs.prepare(out)
+            print(f"figures: {step}", flush=True)
+            actions[step]()
+        except (figure_runs.Refused, StepFailed, OSError, subprocess.SubprocessError) as error:
+            print(f"figures: {error}", file=sys.stderr)
+            print(f"figures: no page was changed; the steps still to do: {' '.join(steps[index:])}", file=sys.stderr)
+            return 3
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

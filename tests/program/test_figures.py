@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The README, its picture, the tutorial and docs/figures.md show one run, and ci/figures.sh takes no disturbed one."""
+
+import re
+import sys
+
+import pytest
+from PIL import Image
+from processes import ROOT
+
+sys.path.insert(0, str(ROOT / "ci/figures"))
+
+import figure_runs  # noqa: E402
+
+FIGURES = (ROOT / "docs/figures.md").read_text(encoding="utf-8")
+README = " ".join((ROOT / "README.md").read_text(encoding="utf-8").partition("## Figures")[2].split("\n## ")[0].split())
+
+
+def table(first_column):
+    (text,) = re.findall(rf"^\| {first_column} \|.*\n(?:\|.*\n)+", FIGURES, re.MULTILINE)
+    head, _, *rows = ([cell.strip().replace("`", "") for cell in line[1:-1].split("|")] for line in text.splitlines())
+    return [dict(zip(head, row, strict=True)) for row in rows]
+
+
+def number(cell):
+    return float(cell.split()[0].replace(",", "").replace("\N{MINUS SIGN}", "-"))
+
+
+def test_the_readme_has_the_measured_figures():
+    rows = {row["strategy"]: row for row in table("strategy")}
+    assert f"takes {rows['optimal']['median iteration']} with the optimal buckets" in README
+    for words, strategy in (("DDP's default", "ddp"), ("MG-WFBP", "mg_wfbp"), ("a single bucket", "single"),
+                            ("one all-reduce per tensor", "wfbp")):
+        assert f" {rows[strategy]['relative to optimal']} for {words}" in README
+    for said in (r"The run measured (.*? latency)", r"from one machine: (.*?)\. The quickstart"):
+        assert re.search(said, " ".join(FIGURES.split()))[1] in README
+
+
+def test_the_readme_has_the_simulated_figures():
+    def span(strategy, *models):
+        cells = sorted({row[strategy] for row in table("model") if row["model"] in models}, key=number)
+        return cells[0] if len(cells) == 1 else f"{cells[0]} to {cells[-1]}"
+
+    assert f"is {span('ddp', 'resnet50')} for ResNet-50 and {span('ddp', 'bert_base')} for BERT-base" in README
+    assert f"MG-WFBP's gap is {span('mg_wfbp', 'resnet50', 'bert_base')}." in README
+
+
+def test_the_readme_has_the_figures_of_top_k():
+    ours, _, torch = (list(row.values()) for row in table("method"))
+    assert f"takes {ours[1]} on one CPU thread. `torch.topk` takes {torch[2]} times as long" in README
+
+
+def test_the_picture_and_the_tutorial_show_the_same_run():
+    with Image.open(ROOT / "docs/report.png") as picture:
+        assert f"started at {picture.info['Run started']}." in " ".join(FIGURES.split())
+    shown = dict(re.findall(r"^(\w+) +\d+ +([\d.]+) \[", (ROOT / "docs/tutorial.md").read_text(), re.MULTILINE))
+    for row in table("strategy"):
+        digits = 0.11 if "." in row["median iteration"] else 0.51
+        assert float(shown[row["strategy"]]) == pytest.approx(number(row["median iteration"]), abs=digits)
+
+
+def test_the_simulated_figures_are_todays(program, tmp_path):
+    cases = program.json("simulate", ROOT / "configs/simulate.yaml", "--out", tmp_path, "--format", "json")["cases"]
+    rows = {(row["model"], int(row["ranks"])): row for row in table("model")}
+    for case in cases:
+        shown = number(rows[case["workload"]["name"].split()[0], case["ranks"]][case["strategy"]])
+        now = case["predicted_ns"] / 1e6 if case["strategy"] == "optimal" else 100 * case["gap"]
+        assert shown == pytest.approx(now, abs=0.51 if 10 <= shown < 100 else 0.051), "run ci/figures.sh"
+
+
+@pytest.mark.parametrize("fault", [{"flags": ["few_samples"]}, {"flags": ["machine_bound"]}, {"flags": ["unstable"]},
+                                   {"status": "partial"}])
+def test_a_disturbed_quickstart_is_refused(fault):
+    healthy = {"strategy": "ddp", "status": "ok", "flags": ["link_emulated", "oversubscribed"]}
+    figure_runs.check_undisturbed({"cases": [healthy]})
+    with pytest.raises(figure_runs.Refused, match="disturbed .wfbp"):
+        figure_runs.check_undisturbed({"cases": [healthy, {**healthy, "strategy": "wfbp", **fault}]})
+
+
+def test_a_benchmark_that_shared_its_core_is_refused():
+    figure_runs.check_had_a_core([{"name": "triad", "cpu_time": 9.9, "real_time": 10}])
+    with pytest.raises(figure_runs.Refused, match="50% of a core"):
+        figure_runs.check_had_a_core([{"name": "triad", "cpu_time": 5, "real_time": 10}])

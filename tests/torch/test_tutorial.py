@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the commands of docs/tutorial.md, taken from the page. The build under test stands in for its installation."""
+
+import os
+import re
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+from needs import NEW_TORCH_PYTHON, skip_or_fail
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "ci/figures"))
+
+import tutorial_page  # noqa: E402
+
+PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise"))
+SHORTER_PAGE = {"budget=30": "budget=1", "--batch 8": "--batch 2 --passes 2", "(8, 3, 64, 64)": "(2, 3, 32, 32)",
+                "(8,)": "(2,)"}
+SHORTER_QUICKSTART = {"resnet50, batch: 64": "googlenet, batch: 1", "ranks: [4]": "ranks: [2]",
+                      "a_us: 3000, gbps: 2.5": "a_us: 100, gbps: 20", "block: 5, max: 50": "block: 1, max: 2"}
+# Lines that no measurement changes, apart from their numbers.
+STEADY = re.compile(r"strategy |Result:|Report:|wrote |next: |  forward |  backward |Trained ")
+
+
+def substituted(text, substitutions):
+    for old, new in substitutions.items():
+        assert old in text, f"'{old}' is gone: adapt the substitution"
+        text = text.replace(old, new)
+    return text
+
+
+def steady_lines(output):
+    return [re.sub(r"[\d.]+", "N", line).split() for line in output.splitlines() if STEADY.match(line)]
+
+
+def follow(page, directory):
+    """The output of the first command."""
+    if not shutil.which(NEW_TORCH_PYTHON):
+        skip_or_fail(f"no PyTorch at {NEW_TORCH_PYTHON}")
+    environment = tutorial_page.installation(directory, PROGRAM, NEW_TORCH_PYTHON)
+    tutorial_page.save_files(page, directory)
+    steps = tutorial_page.steps_of(page)
+    assert len(steps) == page.count("```sh") - 1, "only the installation is left out"
+    outputs = [tutorial_page.run(step.command, directory, environment) for step in steps]
+    for step, output in zip(steps, outputs, strict=True):
+        assert steady_lines(output) == steady_lines(step.shown) != [], f"{step.command}: run ci/figures.sh"
+    for name in re.findall(r"`(out/[\w/.]+)`", page):
+        assert (directory / name).stat().st_size > 0
+    assert "mergewise: DDP's default" in outputs[-1]
+    (cached,) = re.findall(r"~/(\S+\.json)", outputs[-1])
+    assert (directory / cached).is_file()
+    return outputs[0]
+
+
+def test_the_tutorial_with_less_to_measure(tmp_path):
+    # A config in the current directory comes before the shipped one of that name.
+    quickstart = substituted((ROOT / "configs/quickstart.yaml").read_text(), SHORTER_QUICKSTART)
+    (tmp_path / "quickstart.yaml").write_text(quickstart)
+    table = follow(substituted(tutorial_page.PAGE.read_text(), SHORTER_PAGE), tmp_path)
+    assert table.startswith("Do not trust these times: 5 of 5 cases got only 2 samples")
+
+
+@pytest.mark.nightly
+def test_the_tutorial_verbatim(tmp_path):
+    assert "resnet50" in follow(tutorial_page.PAGE.read_text(), tmp_path)
