@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""tune on GPUs. With two ranks, no choice of buckets changes a bit of the weights."""
+
+import gc
+import hashlib
+import json
+from pathlib import Path
+
+import gpus
+import torch
+from gpus import Chain
+from mergewise_torch import tune
+from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
+from torch.nn.parallel import DistributedDataParallel
+
+
+def _train(rank, model, steps, hook=None):
+    """Returns a digest of the weights, and the bytes of DDP's last buckets."""
+    ddp = DistributedDataParallel(model, device_ids=[rank.gpu])
+    if hook is not None:
+        ddp.register_comm_hook(None, hook)
+    # One tensor at a time needs no memory of its own.
+    optimizer = torch.optim.SGD(model.parameters(), lr=1.0, foreach=False)
+    for _ in range(steps):
+        rank.step(ddp)
+        optimizer.step()
+        optimizer.zero_grad()
+    digest = hashlib.sha256()
+    for weight in model.weights:
+        digest.update(weight.detach().cpu().numpy())
+    return digest.hexdigest(), ddp._get_ddp_logging_data()["rebuilt_bucket_sizes"]
+
+
+def _assert_ended_alike(rank, tuning):
+    assert tuning.done
+    rank.assert_same_on_all("buckets", tuning.buckets)
+
+
+def measures_the_gpu_and_keeps_the_weights(rank):
+    rank.join(set_device=False)
+    model = Chain(elements=1 << 20, seconds=0.005).to(rank.gpu)
+    tuning = tune(model, steps=40)
+    tuned, _ = _train(rank, model, 42)
+    _assert_ended_alike(rank, tuning)
+    assert torch.cuda.current_device() == 0
+    assert tuned == _train(rank, Chain(elements=1 << 20, seconds=0).to(rank.gpu), 42)[0]
+    # The GPU is kept busy for 20 and 40 ms, of which the host's clock would see almost nothing.
+    files = list(Path(rank.directory).glob("*.profile.json"))
+    assert len(files) == 1, tuning.text
+    profile = json.loads(files[0].read_text())
+    assert profile["forward_ns"] > 10e6 and sum(tensor["backward_ns"] for tensor in profile["tensors"]) > 20e6, profile
+
+
+def trains_with_a_strategy_and_the_fp16_hook(rank):
+    rank.join()
+    model = Chain().to(rank.gpu)
+    tuning = tune(model, steps=40, strategy="wfbp")
+    tuned, buckets = _train(rank, model, 42, fp16_compress_hook)
+    _assert_ended_alike(rank, tuning)
+    plain, default = _train(rank, Chain(seconds=0).to(rank.gpu), 42, fp16_compress_hook)
+    assert tuned == plain
+    assert buckets == ", ".join([str(1 << 20)] * 4) != default, tuning.text
+
+
+def survives_one_full_gpu(rank):
+    """The second rank has no room for another copy of the gradients, though the first one has."""
+    rank.need_two_gpus()
+    rank.join()
+    model = Chain(elements=gpus.LARGE_LAYER).to(rank.gpu)
+    weights = torch.cuda.memory_allocated()
+    plain, default = _train(rank, model, 30)
+    needed = torch.cuda.max_memory_allocated()
+    del model
+    gc.collect()
+    ballast = gpus.ballast(rank.gpu, needed + weights // 2) if rank.index == 1 else None
+    model = Chain(elements=gpus.LARGE_LAYER).to(rank.gpu)
+    tuning = tune(model, steps=28, strategy="wfbp")
+    assert _train(rank, model, 30) == (plain, default), tuning.text
+    _assert_ended_alike(rank, tuning)
+    assert not tuning.buckets and "memory" in tuning.text.lower(), tuning.text
+    del ballast
