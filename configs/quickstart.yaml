@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # A first run on any machine, in under three minutes on two cores:
 #   mergewise run quickstart
-# Four local processes train a pretended ResNet-50: the layer times are those of a V100, the network is slower than
+# Four local processes train a simulated ResNet-50: the layer times are those of a V100, the network is slower than
 # what joins the processes, and the gradients are really sent.
 name: quickstart
 
