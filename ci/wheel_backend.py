@@ -5,6 +5,7 @@ pip installs a wheel tagged `linux_x86_64` on every Linux, also where the binary
 """
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -25,7 +26,9 @@ def _platform_of(wheel: Path) -> str:
 
     It is not auditwheel's overall verdict, which also counts NVIDIA's libraries: those are needed only for GPUs.
     """
-    return str(json.loads(_output_of("auditwheel", "show", "--json", wheel))["sym_tag"])
+    tag = str(json.loads(_output_of("auditwheel", "show", "--json", wheel))["sym_tag"])
+    # The symbols may allow an older glibc than 2.28, but nothing is built or tested for one.
+    return re.sub(r"(?<=^manylinux_2_)\d+", lambda minor: str(max(int(minor[0]), 28)), tag)
 
 
 def build_wheel(wheel_directory: str, config_settings: dict[str, Any] | None = None,

@@ -40,6 +40,7 @@ macro(mergewise_prepare_portable)
     set(mergewise_portable ON)
     add_compile_definitions(FMT_HEADER_ONLY)
     add_link_options(-nostdlib++ LINKER:--as-needed)
+    string(APPEND CMAKE_CXX_STANDARD_LIBRARIES " -lm")  # g++ leaves it out together with libstdc++.
     file(GLOB cupti_include "${mergewise_conda}/lib/python3*/site-packages/nvidia/cu13/include")
     list(APPEND CMAKE_INCLUDE_PATH ${cupti_include})
   endif()
