@@ -6,6 +6,8 @@ import json
 import pytest
 from export_run import TESTS, export, in_torch, need, read
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module", autouse=True)
 def torch():

@@ -35,6 +35,7 @@ def ready_shapes(described: dict) -> list[list[int]]:
     return [shapes[name] for name in described["ready_order"]]
 
 
+@pytest.mark.extended
 def test_a_real_trace_becomes_the_network_that_was_trained(program, trace, tmp_path):
     out = tmp_path / "model.yaml"
     done = program.run("import", "torch-trace", trace, "-o", out)
@@ -61,6 +62,7 @@ def test_an_imported_model_runs(program, make_config, tmp_path):
     assert [case["verified"] for case in result["cases"]] == [True, True, True]
 
 
+@pytest.mark.extended
 def test_an_imported_trace_of_a_real_network_runs(program, trace, make_config, tmp_path):
     model = tmp_path / "model.yaml"
     assert program.run("import", "torch-trace", trace, "-o", model, "--name", "mine").returncode == 0
@@ -96,6 +98,7 @@ def test_timings_of_a_built_in_network_use_its_tensors(program, tmp_path):
     assert program.json("describe", out, "--format", "json")["ready_order"] == ready
 
 
+@pytest.mark.extended
 def test_what_cannot_be_imported_is_one_line_and_no_file(program, trace, tmp_path):
     compressed = tmp_path / "trace.json.gz"
     compressed.write_bytes(gzip.compress(trace.read_bytes())[:-4])
@@ -110,6 +113,7 @@ def test_what_cannot_be_imported_is_one_line_and_no_file(program, trace, tmp_pat
         assert not (tmp_path / "model.yaml").exists()
 
 
+@pytest.mark.extended
 def test_a_batch_out_of_range_is_refused(program, trace):
     for batch in ("0", "-1", "x", str(2**20 + 1)):
         assert program.run("import", "torch-trace", trace, "--batch", batch).returncode == 2
@@ -137,6 +141,7 @@ def test_a_dash_is_standard_output(program):
     assert not Path("-").exists()
 
 
+@pytest.mark.extended
 def test_a_compressed_trace_gives_the_same_model(program, trace, tmp_path):
     compressed = tmp_path / f"{trace.name}.gz"
     compressed.write_bytes(gzip.compress(trace.read_bytes(), 1))
