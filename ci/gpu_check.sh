@@ -142,10 +142,10 @@ check_torch() {
   local python=${MERGEWISE_CUDA_TORCH_PYTHON:-python3} cases one
   local probe='import sys, torch; sys.exit(not (torch.cuda.is_available() and torch.__version__ >= "2.11"))'
   limit=$((SECONDS + torch_limit))
-  if ! [ -f "$torch_cases" ]; then
+  if $pretended; then
+    leave_out torch "PyTorch does not run on emulated GPUs"
+  elif ! [ -f "$torch_cases" ]; then
     echo "PyTorch was not checked: there is no $torch_cases" >>"$problems"
-  elif $pretended; then
-    leave_out torch "PyTorch does not run on pretended GPUs"
   elif ! timeout 60 "$python" -c "$probe" &>/dev/null || ! cases=$("$python" "$torch_cases"); then
     leave_out torch "$python has no PyTorch 2.11 or later that finds a GPU: set MERGEWISE_CUDA_TORCH_PYTHON"
   else
