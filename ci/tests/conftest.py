@@ -83,7 +83,9 @@ def repository(tmp_path):
     small = Repository(root)
     for name, text in FILES.items():
         small.write(name, text)
-    shutil.copytree(SOURCE / "ci", root / "ci", ignore=shutil.ignore_patterns("tests", "__pycache__"))
+    # The last two import the packages of reports/, which this repository lacks.
+    left_out = shutil.ignore_patterns("tests", "__pycache__", "figures", "beside_ddp.py")
+    shutil.copytree(SOURCE / "ci", root / "ci", ignore=left_out)
     shutil.copytree(SOURCE / ".ci", root / ".ci")
     for name in (".clang-format", ".clang-tidy", "CMakePresets.json", "ruff.toml", "mypy.ini"):
         shutil.copy(SOURCE / name, root / name)

@@ -71,7 +71,7 @@ def little_memory():
 
     outcome = {"one rival": searched(model, to_step=2), "no step": searched(model, to_step=1),
                "no DDP": searched(model, to_make=1)}
-    with mock.patch.object(memory, "_free_on_host", lambda: 1e12 if RANK == 0 else 1e5):
+    with mock.patch.object(memory, "free_on_host", lambda: 1e12 if RANK == 0 else 1e5):
         outcome["host"] = searched(model)
     outcome["next to the user's"] = searched(DDP(model), to_step=0)
     return outcome
