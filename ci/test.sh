@@ -187,7 +187,7 @@ done
 if runs nightly; then needs=--nightly; fi
 case "${*:-cpu}" in
   cpu) echo "test: this is the first tier of tests (ci/README.md). It takes about 15 minutes on two cores the first time." ;;
-  extended) echo "test: this is the second tier of tests (ci/README.md). It takes about 25 minutes on two cores the first time." ;;
+  extended) echo "test: this is the second tier of tests (ci/README.md). After the first tier it takes about 30 minutes on two cores." ;;
 esac
 ci/setup.sh --describe "$needs"
 ci/setup.sh "$needs" || exit
