@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 PLANNING = ["bench/core", "bench/config", "workloads", "bench/cost", "bench/plan", "bench/strategies"]
-REPLAYING = ["bench/device", "bench/control", "bench/collective", "kernels", "bench/replay"]
+REPLAYING = ["bench/device", "bench/net", "bench/control", "bench/collective", "kernels", "bench/replay"]
 
 # Folder -> the folders (or single headers of plain data) it may use, beside itself. Not transitive: what is not named
 # is not allowed.
@@ -25,10 +25,11 @@ ALLOWED = {
     "bench/strategies": ["bench/core", "bench/config", "bench/cost", "bench/plan"],
     "bench/device": ["bench/core", "kernels/cuda/launch.cuh", "kernels/cuda/timer.cuh"],
     "bench/ranges": ["bench/core", "bench/device"],
-    "bench/control": ["bench/core"],
+    "bench/net": ["bench/core"],
+    "bench/control": ["bench/core", "bench/net"],
     "bench/collective": [
-        "bench/core", "bench/control", "bench/device", "kernels/primitives/half.hpp", "kernels/cuda/launch.cuh",
-        "kernels/cuda/timer.cuh",
+        "bench/core", "bench/net", "bench/control", "bench/device", "kernels/primitives/half.hpp",
+        "kernels/cuda/launch.cuh", "kernels/cuda/timer.cuh",
     ],
     "kernels": ["bench/core", "bench/device", "workloads"],
     "bench/replay": [
@@ -41,7 +42,7 @@ ALLOWED = {
     "bench/papers": [*PLANNING, "bench/prepare"],
     "bench/frameworks": [*PLANNING, "bench/prepare"],
     "bench/advice": [*PLANNING, "bench/stats", "bench/prepare", "bench/result", "bench/traces"],
-    "bench/launch": [*PLANNING, "bench/control", "bench/prepare", "bench/result"],
+    "bench/launch": [*PLANNING, "bench/net", "bench/control", "bench/prepare", "bench/result"],
     "bench/backend": ["bench/core", "bench/config", "workloads", *REPLAYING, "bench/prepare", "bench/result"],
     "bench/check": ["bench/core", "bench/stats", *REPLAYING, "bench/result", "bench/backend"],
     "bench/calibration": [

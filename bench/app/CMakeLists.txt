@@ -40,7 +40,7 @@ foreach(program mergewise mergewise_installed)
   target_link_libraries(${program} PRIVATE mergewise::app)
   # Of a template that several libraries use, the linker keeps the first copy: that must be an optimized one.
   foreach(library kernels strategies plan cost stats collective replay device control result workloads config simulation
-                  calibration traces)
+                  calibration traces net)
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
   endforeach()
 

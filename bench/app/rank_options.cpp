@@ -3,12 +3,12 @@
 
 #include "bench/app/commands.hpp"
 #include "bench/config/run_config.hpp"
-#include "bench/control/socket.hpp"
 #include "bench/core/error.hpp"
 #include "bench/launch/job.hpp"
 #include "bench/launch/launcher.hpp"
 #include "bench/launch/meeting_place.hpp"
 #include "bench/launch/slurm.hpp"
+#include "bench/net/socket.hpp"
 #include "bench/session/stop_signals.hpp"
 
 #include <CLI/CLI.hpp>

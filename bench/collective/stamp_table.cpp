@@ -2,8 +2,8 @@
 #include "bench/collective/stamp_table.hpp"
 
 #include "bench/control/message.hpp"
-#include "bench/control/socket.hpp"
 #include "bench/core/error.hpp"
+#include "bench/net/socket.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

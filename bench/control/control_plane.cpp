@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/control_plane.hpp"
 
-#include "bench/control/host_name.hpp"
 #include "bench/control/meeting.hpp"
 #include "bench/control/star_control_plane.hpp"
 #include "bench/core/error.hpp"
+#include "bench/net/host_name.hpp"
 
 #include <fmt/format.h>
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/control/message.hpp"
-#include "bench/control/socket.hpp"
+#include "bench/net/socket.hpp"
 
 #include <optional>
 #include <string>

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rank 0's side of the meeting: takes in connections, sorts out strangers, names who is missing.
 #include "bench/control/disagreement.hpp"
-#include "bench/control/host_name.hpp"
 #include "bench/control/meeting.hpp"
 #include "bench/control/reception.hpp"
 #include "bench/control/wrong_host.hpp"
 #include "bench/core/error.hpp"
+#include "bench/net/host_name.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>

@@ -6,9 +6,9 @@
 #include "bench/control/channel.hpp"
 #include "bench/control/message.hpp"
 #include "bench/control/slowdown.hpp"
-#include "bench/control/socket.hpp"
 #include "bench/control/verdict.hpp"
 #include "bench/core/units.hpp"
+#include "bench/net/socket.hpp"
 
 #include <atomic>
 #include <cstdint>

@@ -2,7 +2,7 @@
 // The hub's judgement: who is lost, who is silent, who keeps the others waiting, and how all are
 // told.
 #include "bench/control/hub.hpp"
-#include "bench/control/link_signs.hpp"
+#include "bench/net/link_signs.hpp"
 
 #include <algorithm>
 

@@ -4,7 +4,7 @@
 
 #include "bench/control/rank.hpp"
 #include "bench/control/rendezvous_file.hpp"
-#include "bench/control/socket.hpp"
+#include "bench/net/socket.hpp"
 
 #include <memory>
 #include <optional>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/star_control_plane.hpp"
 
-#include "bench/control/link_signs.hpp"
 #include "bench/core/error.hpp"
+#include "bench/net/link_signs.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>

@@ -9,8 +9,8 @@
 #include "bench/control/message.hpp"
 #include "bench/control/phase_box.hpp"
 #include "bench/control/rank.hpp"
-#include "bench/control/socket.hpp"
 #include "bench/control/verdict.hpp"
+#include "bench/net/socket.hpp"
 
 #include <atomic>
 #include <condition_variable>

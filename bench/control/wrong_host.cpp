@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/wrong_host.hpp"
 
-#include "bench/control/host_name.hpp"
 #include "bench/control/meeting.hpp"
+#include "bench/net/host_name.hpp"
 
 #include <fmt/format.h>
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "bench/control/rank.hpp"
-#include "bench/control/socket.hpp"
+#include "bench/net/socket.hpp"
 
 #include <optional>
 #include <string>

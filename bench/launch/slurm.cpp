@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/launch/slurm.hpp"
 
-#include "bench/control/host_name.hpp"
-#include "bench/control/socket.hpp"
 #include "bench/core/text.hpp"
+#include "bench/net/host_name.hpp"
+#include "bench/net/socket.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

@@ -2,7 +2,7 @@
 // Starts collective_rank processes and reads what they say.
 #pragma once
 
-#include "bench/control/socket.hpp"
+#include "bench/net/socket.hpp"
 
 #include <sys/types.h>
 

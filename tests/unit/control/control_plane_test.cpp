@@ -2,8 +2,8 @@
 // What a healthy control plane does, with ranks as threads.
 #include "bench/control/control_plane.hpp"
 
-#include "bench/control/host_name.hpp"
 #include "bench/core/error.hpp"
+#include "bench/net/host_name.hpp"
 #include "tests/unit/control/rank_threads.hpp"
 
 #include <gmock/gmock.h>

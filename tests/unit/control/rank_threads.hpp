@@ -4,8 +4,8 @@
 #pragma once
 
 #include "bench/control/control_plane.hpp"
-#include "bench/control/host_name.hpp"
 #include "bench/control/rank.hpp"
+#include "bench/net/host_name.hpp"
 #include "tests/temporary_folder.hpp"
 
 #include <exception>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/control/link_signs.hpp"
+#include "bench/net/link_signs.hpp"
 
-#include "bench/control/socket.hpp"
+#include "bench/net/socket.hpp"
 
 #include <ifaddrs.h>
 #include <netinet/in.h>

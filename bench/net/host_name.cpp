@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/control/host_name.hpp"
+#include "bench/net/host_name.hpp"
 
 #include <unistd.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/control/socket.hpp"
+#include "bench/net/socket.hpp"
 
 #include "bench/core/error.hpp"
 
