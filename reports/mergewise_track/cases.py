@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from statistics import median
+from typing import Literal
 
 Fields = dict[str, str]
 
@@ -19,6 +20,42 @@ _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff\ufffe\u
 
 
 @dataclass(frozen=True)
+class Launch:
+    """Where one run of a benchmark is written down."""
+
+    file: str = ""
+    line: int = 0  # Where it begins, in a file that holds several launches.
+    hosts: tuple[str, ...] = ()  # Sorted, and empty where the file names none.
+
+    def __str__(self) -> str:
+        return printable(f"{self.file}:{self.line}" if self.line else self.file)
+
+
+@dataclass(frozen=True)
+class LeftOut:
+    """A launch or a file that gave no readings."""
+
+    launch: Launch
+    # "died": it began and did not finish. "duplicate": another file has the same run. "unknown": a file of no known
+    # kind. "older": an earlier `run --launches` left it behind.
+    kind: Literal["died", "duplicate", "unknown", "older"]
+    cause: str  # Follows the file's name in a message.
+    error: str = ""  # The benchmark's own line about the failure, if it printed one.
+    test: str = ""  # The collective with which the names of its cases would have begun, if that is known.
+
+    def __str__(self) -> str:
+        return printable(f"{self.launch}: {self.cause}" + (f": {self.error}" if self.error else ""))
+
+
+@dataclass(frozen=True)
+class Former:
+    """The name and the machine that earlier releases gave a case, under which their histories have its series."""
+
+    fields: Fields
+    machine: Fields
+
+
+@dataclass(frozen=True)
 class Reading:
     fields: Fields  # What was measured.
     value: float | None  # The launch's median, above 0; None where `problem` says why there is none.
@@ -27,6 +64,8 @@ class Reading:
     software: Fields = field(default_factory=dict)  # Differences here stand beside the verdict.
     problem: str = ""
     runs: tuple[float, ...] = ()  # Where the value is the median of several processes, as with hyperfine.
+    launch: Launch = Launch()
+    former: Former | None = None  # None where the name and the machine have always been these.
 
     @property
     def failed(self) -> bool:

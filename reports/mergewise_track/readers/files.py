@@ -14,7 +14,7 @@ from typing import TypeVar
 
 import msgspec
 
-from mergewise_track.cases import Reading, name_of, printable
+from mergewise_track.cases import Launch, LeftOut, Reading, name_of, printable
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.readers import google_benchmark, hyperfine, nccl_tests, ours
 
@@ -24,6 +24,7 @@ MEASUREMENTS = "a file of `mergewise run` or `calibrate`, Google Benchmark's or 
 _BYSTANDER = re.compile(rb'\s*(<[!?]|\{\s*"(displayTimeUnit|traceEvents)")')
 # What the program keeps under its time was replaced by the file beside it, and is of another config or cut short.
 _OLDER = re.compile(r"(.+)-\d{8}T\d{6}Z(-\d)?\.json")
+_COMPANIONS = ("launches.json", "ab.json")
 Item = TypeVar("Item")
 
 
@@ -155,7 +156,18 @@ def this_host() -> str:
     return found[1] if found else platform.machine()
 
 
-def read_side(side: Path, machine: str | None = None, inputs: list[Path] | None = None) -> list[Reading]:
-    """All readings of a file or folder. `machine` names that of files which name none."""
+def read_side(side: Path, machine: str | None = None, inputs: list[Path] | None = None,
+              left_out: list[LeftOut] | None = None) -> list[Reading]:
+    """All readings of a file or folder. `machine` names that of files which name none.
+
+    What gave no readings is added to `left_out`. The result is then empty if every launch died.
+    """
+    def read(content: bytes, file: Path) -> list[Reading] | None:
+        readings = _checked_readings(content, file)
+        if readings is None and content and left_out is not None and file.name not in _COMPANIONS:
+            left_out.append(LeftOut(Launch(str(file)), "unknown", "it is of no known kind"))
+        return readings and [replace(one, launch=Launch(str(file), hosts=tuple(one.software.get("host", "").split())))
+                             for one in readings]
+
     return [reading if reading.machine else replace(reading, machine={"machine": machine or this_host()})
-            for reading in read_all(side, _checked_readings, MEASUREMENTS, [] if inputs is None else inputs)]
+            for reading in read_all(side, read, MEASUREMENTS, [] if inputs is None else inputs)]
