@@ -15,7 +15,8 @@ from statistics import fmean
 
 from mergewise_track import ab_folder, launching, looks, publishing
 from mergewise_track.ab_folder import SIDES, State
-from mergewise_track.cases import Reading
+from mergewise_track.accounting import Note, notes_of
+from mergewise_track.cases import LeftOut, Reading
 from mergewise_track.compare import as_one, by_case, compare
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.readers.files import read_side
@@ -62,6 +63,10 @@ class _Session:
     def __init__(self, options: argparse.Namespace, state: State) -> None:
         self.options, self.state = options, state
         self.readings: dict[str, list[Reading]] = {side: [] for side in SIDES}
+        # A command may write several launches. The test takes their median, and these keep each of them.
+        self.unpooled: dict[str, list[Reading]] = {side: [] for side in SIDES}
+        self.left_out: dict[str, list[LeftOut]] = {side: [] for side in SIDES}
+        self.outliers: list[Note] = []  # Of the last look.
         self.read = 0  # How many launches they hold.
 
     def look(self, pairs: int, alpha: float) -> list[Row]:
@@ -69,10 +74,11 @@ class _Session:
             side = self.state.order[index]
             folder = self.options.out / side / f"{index // 2 + 1:02}"
             if index < len(self.state.seconds):
-                found = read_side(folder, self.options.machine)
+                found = read_side(folder, self.options.machine, left_out=self.left_out[side])
             else:
                 self._announce(index, pairs)
                 found = self._measure(side, folder)
+            self.unpooled[side] += found
             self.readings[side] += map(as_one, by_case(found).values())
             if index == 1:
                 self._rows(alpha)  # A --match that pairs nothing is refused now, not after an hour.
@@ -80,7 +86,14 @@ class _Session:
         return self._rows(alpha)
 
     def _rows(self, alpha: float) -> list[Row]:
-        return compare(self.readings["base"], self.readings["new"], self.state.threshold, self.state.match, alpha)
+        self.outliers = []
+        return compare(self.readings["base"], self.readings["new"], self.state.threshold, self.state.match, alpha,
+                       self.outliers)
+
+    def notes(self) -> list[Note]:
+        return [note for side, other in (SIDES, SIDES[::-1])
+                for note in notes_of(side, self.unpooled[side], self.left_out[side], self.unpooled[other])
+                ] + self.outliers
 
     def _announce(self, index: int, pairs: int) -> None:
         line = f"pair {index // 2 + 1} of {pairs}, {self.state.order[index]}"
@@ -103,7 +116,7 @@ class _Session:
         begin = time.monotonic()
         try:
             failure = launching.launch(command, folder, stdout, stderr, self.options.timeout)
-            found = [] if failure else read_side(folder, self.options.machine)
+            found = [] if failure else read_side(folder, self.options.machine, left_out=self.left_out[side])
         except (BadInput, NotMeasured) as error:
             failure = f"left no result ({error})"
         except KeyboardInterrupt:
@@ -130,6 +143,8 @@ def run(options: argparse.Namespace) -> int:
             signal.signal(number, signal.default_int_handler)
     with ab_folder.claimed(options.out):
         state = _state(options, commands, resumes)
-        rows = looks.decide(_Session(options, state).look)
-    comparison = Comparison(str(options.out / "base"), str(options.out / "new"), rows, state.threshold)
+        session = _Session(options, state)
+        rows = looks.decide(session.look)
+    comparison = Comparison(str(options.out / "base"), str(options.out / "new"), rows, state.threshold,
+                            notes=session.notes())
     return publishing.publish(comparison, options)

@@ -13,8 +13,8 @@ from mergewise_track.cases import printable
 from mergewise_track.errors import BadInput, NotMeasured
 
 COMMANDS = ("compare", "ab", "history")
-_EXIT_CODES = ("Exit codes: 0 success; 1 a case is slower, differs or is missing; 2 bad input or usage; 3 nothing was "
-               "measured or decided. See docs/tracking.md.")
+_EXIT_CODES = ("Exit codes: 0 success; 1 a case is slower, differs or is missing, or a new run died; 2 bad input or "
+               "usage; 3 too little was measured or decided, or some hosts are far slower. See docs/tracking.md.")
 
 
 def _end(message: object, code: int) -> int:

@@ -7,11 +7,13 @@ from dataclasses import replace
 from statistics import median
 
 from mergewise_track import inference
-from mergewise_track.cases import Reading, changes, direction, joined, name_of, printable, without_ranks
+from mergewise_track.accounting import Note, listed, note_on
+from mergewise_track.cases import Launch, Reading, changes, direction, joined, name_of, printable, without_ranks
 from mergewise_track.matching import match
 from mergewise_track.verdicts import Row
 
 GAIN_ADVICE = "check that it still does the same work"
+_LACKING, _ONLY_NEW = "the new side lacks it", "only the new side has it"
 
 
 def by_case(readings: list[Reading]) -> dict[str, list[Reading]]:
@@ -64,13 +66,15 @@ def _row(name: str, old: list[Reading], new: list[Reading]) -> Row:
     row = Row(name, "", unit=(old or new)[0].unit, base_launches=_launches(old), new_launches=_launches(new))
     row.base, row.new = (median(values) if values else None for values in (row.base_launches, row.new_launches))
     if not new or not as_one(new).value:
-        why = f"on the new side, {printable(as_one(new).problem)}" if new else "the new side lacks it"
-        return replace(row, verdict="missing", fails=bool(row.base), advice=why)
+        why = f"on the new side, {printable(as_one(new).problem)}" if new else _LACKING
+        return replace(row, verdict="missing", fails=bool(row.base), advice=why,
+                       due=bool(row.base) or any(one.failed for one in new))
     if not row.base or not row.new:
-        why = f"on the old side, {printable(as_one(old).problem)}" if old else "only the new side has it"
-        return replace(row, verdict="missing", advice=why)
+        why = f"on the old side, {printable(as_one(old).problem)}" if old else _ONLY_NEW
+        return replace(row, verdict="missing", advice=why, due=any(one.failed for one in old))
     row.changed = changes(joined(one.software for one in old), joined(one.software for one in new))
     if why := _machines_differ(old, new):
+        row.new = row.new if new[0].unit == row.unit else None
         return replace(row, verdict="not comparable", advice=why)
     lacking = inference.LEAST_LAUNCHES - min(len(row.base_launches), len(row.new_launches))
     if lacking > 0:
@@ -90,22 +94,50 @@ def _advice(row: Row, threshold: float) -> str:
     return advice.strip()
 
 
+def _advise_match(rows: list[Row]) -> None:
+    """A case that vanished and one that appeared may be one case under two names."""
+    gone, come = ([row for row in rows if row.advice == advice] for advice in (_LACKING, _ONLY_NEW))
+    for row in gone if come else []:
+        partner = f"it is now {come[0].name}" if len(come) == 1 else "a new case replaces it"
+        row.advice += f"; if {partner}, pair them with --match"
+
+
+def _strays(case: list[Reading], logs: list[float], kept: list[float]) -> list[Launch]:
+    launches = [one.launch for one in case if one.value]
+    if len(launches) < len(logs):  # The runs of hyperfine are in one file.
+        launches *= len(logs)
+    return [launch for launch, log in zip(launches, logs, strict=True) if log not in kept]
+
+
 def compare(base: list[Reading], new: list[Reading], threshold: float, rules: list[str],
-            alpha: float = inference.FALSE_ALARMS) -> list[Row]:
-    """`alpha` is the chance of any false alarm that this look may spend; `rules` are those of --match."""
-    if rules:
+            alpha: float = inference.FALSE_ALARMS, notes: list[Note] | None = None) -> list[Row]:
+    """`alpha` is the chance of any false alarm that this look may spend; `rules` are those of --match.
+
+    The launches whose values were left out as outliers are added to `notes`.
+    """
+    if rules and base and new:
         base, new = ([replace(one, fields=dict(one.fields), machine=dict(one.machine)) for one in side]
                      for side in (base, new))
         match(rules, [(one.fields, one.machine) for one in base], [(one.fields, one.machine) for one in new])
-    rows = [_row(*pair) for pair in _pairs(base, new)]
-    to_test = [row for row in rows if not row.verdict]
+    cases = [(_row(name, old, now), (old, now)) for name, old, now in _pairs(base, new)]
+    to_test = [(row, readings) for row, readings in cases if not row.verdict]
     logs = [([direction(row.unit) * math.log(value) for value in row.base_launches],
-             [direction(row.unit) * math.log(value) for value in row.new_launches]) for row in to_test]
+             [direction(row.unit) * math.log(value) for value in row.new_launches]) for row, _ in to_test]
     kept = [inference.without_strays(*case) for case in logs]
-    for row, sides, finding in zip(to_test, kept, inference.judge(kept, threshold, alpha), strict=True):
+    outliers: dict[tuple[str, Launch], list[str]] = {}
+    for (row, readings), whole, sides, finding in zip(to_test, logs, kept, inference.judge(kept, threshold, alpha),
+                                                      strict=True):
         row.take(finding)
         row.advice = _advice(row, threshold)
         if strays := len(row.base_launches + row.new_launches) - sum(map(len, sides)):
             row.base, row.new = (math.exp(direction(row.unit) * median(side)) for side in sides)
             row.advice = f"{row.advice} (stray launches left out: {strays})".strip()
+            for at, side in enumerate(("base", "new")):
+                for launch in _strays(readings[at], whole[at], sides[at]):
+                    outliers.setdefault((side, launch), []).append(row.name)
+    if notes is not None:
+        notes += [note_on(launch, side, "outlier", f"an outlier in {listed(names, 1)}")
+                  for (side, launch), names in outliers.items()]
+    rows = [row for row, _ in cases]
+    _advise_match(rows)
     return rows

@@ -55,7 +55,7 @@ def _differences(old: Facts, new: Facts) -> Iterator[str]:
 def _row(name: str, old: Facts, new: Facts) -> Row:
     if old.problem or new.problem:
         why = f"on the new side, {new.problem}" if new.problem else f"on the old side, {old.problem}"
-        return Row(name, "missing", printable(why), fails=not old.problem)
+        return Row(name, "missing", printable(why), fails=not old.problem, due=not old.problem)
     if old.unpinned or new.unpinned or old.costs != new.costs:
         return Row(name, "not comparable", old.unpinned or new.unpinned or "the costs differ: give both one profile")
     said = printable("; ".join(_differences(old, new)))
@@ -74,7 +74,7 @@ def compare(base: list[Facts], new: list[Facts], rules: list[str]) -> list[Row]:
     for name, (olds, news) in cases.items():
         if not olds or not news:
             why = "the new side lacks it" if olds else "only the new side has it"
-            rows.append(Row(name, "missing", why, fails=any(not old.problem for old in olds)))
+            rows.append(Row(name, "missing", why, fails=any(not old.problem for old in olds), due=False))
             continue
         # Where several files hold the case, they pair in their order, and the worst pair speaks.
         pairs = [_row(name, olds[at % len(olds)], news[at % len(news)]) for at in range(max(len(olds), len(news)))]

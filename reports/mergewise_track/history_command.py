@@ -2,29 +2,24 @@
 """Stores measurements over time in one SQLite file, and detects step changes and slow drift."""
 
 import argparse
-import difflib
 import json
 import os
-import shlex
 from collections.abc import Callable
-from datetime import datetime, timezone
+from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 
 import msgspec
 
-from mergewise_track import publishing, texts
-from mergewise_track.cases import Reading, changes, joined, name_of, printable
-from mergewise_track.compare import as_one
+from mergewise_track import accounting, publishing, texts
+from mergewise_track.cases import LeftOut, changes, printable
 from mergewise_track.errors import BadInput, NotMeasured
-from mergewise_track.history import check, page, store
-from mergewise_track.history.records import Addition, Anchor, History, Series
+from mergewise_track.history import anchoring, check, corrections, finding, growing, outcome, page, store
+from mergewise_track.history.records import History
 from mergewise_track.readers.files import MEASUREMENTS, content_of, read_side
 from mergewise_track.verdicts import Comparison
 
-
-def _now() -> str:
-    return datetime.now(timezone.utc).isoformat(timespec="microseconds")
+_LABEL = "a label from `list`, its first 6 or more letters, or the commit's hash"
 
 
 def _say(options: argparse.Namespace, text: str, **data: object) -> int:
@@ -32,34 +27,57 @@ def _say(options: argparse.Namespace, text: str, **data: object) -> int:
     return 0
 
 
-def _no_anchor(options: argparse.Namespace, label: str) -> str:
-    command = shlex.join(["mergewise", "history", "anchor", label, "--db", str(options.db)])
-    return printable(f"There is no anchor yet: set it once, with `{command}`")
+def _label(text: str) -> str:
+    if not (label := printable(text.strip())):
+        raise BadInput("the label is empty, expected a commit or a date: is its variable set?")
+    return label
+
+
+def _place(history: History, name: str, options: argparse.Namespace) -> None:
+    if options.date:
+        corrections.set_date(history, name, options.date)
+    elif options.after is not None:
+        corrections.put_after(history, name, finding.entry(history, options.after))
+
+
+def _position(history: History, name: str) -> str:
+    labels = history.labels
+    if (at := labels.index(name)) == len(labels) - 1:
+        return f"{name} is the newest entry."
+    where = f"after {labels[at - 1]}" if at else "first"
+    return f"{name} stands {where}, so `check` judges {labels[-1]}."
 
 
 def _add(options: argparse.Namespace) -> int:
     """Add a result, or the median of the runs in a directory."""
-    if not (label := printable(options.label.strip())):
-        raise BadInput("--label is empty, expected a commit or a date: is its variable set?")
-    readings = [reading for result in options.results for reading in read_side(result, options.machine)]
-    cases: dict[Series, list[Reading]] = {}
-    for one in readings:
-        cases.setdefault(Series(name_of(one.fields), one.unit, tuple(joined([one.machine]).items())), []).append(one)
-    values = {index: one.value or printable(one.problem) for index, one in enumerate(map(as_one, cases.values()))}
-    with store.changing(options.db) as db:
-        addition = Addition(label, _now(), joined(reading.software for reading in readings), values)
-        added, anchors = store.merge(db, History(list(cases), [addition], [])), store.anchors(db)
-    text = f"Added {len(cases)} case{'s' * (len(cases) > 1)} to {label}." if added else f"{label} has this already."
-    return _say(options, text if anchors else f"{text} {_no_anchor(options, label)}", label=label, added=bool(added))
+    label = _label(options.label)
+    left_out: list[LeftOut] = []
+    readings = [reading for result in options.results
+                for reading in read_side(result, options.machine, left_out=left_out)]
+    notes = accounting.notes_of("new", readings, left_out)
+    with store.editing(options.db, create=True) as history:
+        addition, added, said = growing.add(history, label, readings, notes)
+        _place(history, name := history.entry_of(addition), options)
+    count = len(addition.values)
+    first = [f"Added {count} case{'s' * (count != 1)} to {name}." if added else f"{name} has this already.",
+             accounting.counted(notes), _position(history, name) * (name != history.labels[-1]),
+             "" if history.anchors else outcome.no_anchor(options.db, label)]
+    return _say(options, "\n".join([" ".join(filter(None, first)), *texts.note_lines(notes), *said]), label=label,
+                added=added, entry=name, left_out=[asdict(note) for note in notes])
 
 
 def _list(options: argparse.Namespace) -> int:
     """List the entries, the oldest first."""
     history = store.read(options.db)
     entries = [{"added": additions[0].added[:19] + "Z", "cases": sum(len(one.values) for one in additions),
-                "label": label} for label, additions in history.entries.items()]
-    rows = [[*map(str, entry.values()), "anchor" * (entry["label"] == history.anchor)] for entry in entries]
-    return _say(options, texts.table([["added", "cases", "label", ""], *rows]), anchor=history.anchor, entries=entries)
+                "label": label, "date": date[:19] + "Z"} for label, date, additions in history.dated]
+    remarks = {label: ["anchor"] * (label == history.anchor) for label in history.labels}
+    for name, label in history.case_anchors.items():
+        remarks.get(label, []).append(printable(f"anchor of {name}"))
+    rows = [[*(str(entry[key]) for key in ("date", "cases", "label")), accounting.listed(remark, 3)]
+            for entry, remark in zip(entries, remarks.values(), strict=True)]
+    return _say(options, texts.table([["date", "cases", "label", ""], *rows]), anchor=history.anchor, entries=entries,
+                case_anchors=history.case_anchors)
 
 
 def _show(options: argparse.Namespace) -> int:
@@ -70,12 +88,12 @@ def _show(options: argparse.Namespace) -> int:
     found = [line for line in lines if options.case in (line.name, line.series.name)] or [
         line for line in lines if all(word in line.name.lower() for word in words)]
     if not found:
-        nearest = difflib.get_close_matches(options.case, [line.name for line in lines], cutoff=0)
-        raise BadInput(f"{options.db} has no case '{options.case}'; the nearest are: {'; '.join(nearest)}")
-    remarks = ["; ".join(["anchor"] * (label == history.anchor) + changes(software[max(at - 1, 0)], software[at]))
-               for at, label in enumerate(labels)]
+        raise finding.no_case(history, options.case)
+    changed = [changes(software[max(at - 1, 0)], software[at]) for at in range(len(labels))]
     tables, cases = [], []
     for line in found:
+        anchor = history.anchor_of(line.series.name)
+        remarks = ["; ".join(["anchor"] * (label == anchor) + changed[at]) for at, label in enumerate(labels)]
         values = dict(zip(line.entries, line.values, strict=True))
         entries = sorted([*values, *line.problems])
         tables.append(f"Case: {line.name}\n" + texts.table(
@@ -87,27 +105,79 @@ def _show(options: argparse.Namespace) -> int:
 
 
 def _anchor(options: argparse.Namespace) -> int:
-    """Set the baseline (the anchor) that later entries are compared with."""
-    labels, given = store.read(options.db).labels, printable(options.label.strip())
-    found = [given] if given in labels else [label for label in labels if len(given) > 5 and label.startswith(given)]
-    if len(found) != 1:
-        raise BadInput(f"{options.db} has no single entry '{given}', expected a label of `mergewise history list`")
-    with store.changing(options.db) as db:
-        before = next((anchor.label for anchor in reversed(store.anchors(db))), None)
-        store.move_anchor(db, Anchor(found[0], _now()))
-    text = f"The anchor is now {found[0]}; before, " + (f"it was {before}." if before else "there was none.")
-    return _say(options, text, anchor=found[0], before=before)
+    """Set the baseline (the anchor) of all cases or of some, and list the regressions that this accepts."""
+    with store.editing(options.db) as history:
+        label = finding.entry(history, options.label)
+        names = list(dict.fromkeys(name for text in options.case for name in finding.cases(history, text, True)))
+        before = history.anchor_of(names[0]) if names else history.anchor
+        accepted = anchoring.move(history, label, names, options.threshold)
+    whose = printable(f" of {accounting.listed(names, 3)}") * bool(names)
+    lines = [f"The anchor{whose} is now {label}; before, " + (f"it was {before}." if before else "there was none.")]
+    if accepted:
+        lines += [f"This accepts {len(accepted)} change{'s' * (len(accepted) > 1)}:",
+                  *(f"  {texts.finding(row)}" for row in accepted)]
+        if not names:
+            lines.append("To accept only some, move the anchor back and use `anchor --case` or `rename`.")
+    else:
+        lines.append("This accepts no regression.")
+    if history.case_anchors and not names:
+        lines.append(printable(f"These keep their own, later anchor: {accounting.listed(list(history.case_anchors))}."))
+    return _say(options, "\n".join(lines), anchor=label, before=before, cases=names,
+                accepted=[asdict(row) for row in accepted])
+
+
+def _remove(options: argparse.Namespace) -> int:
+    """Remove an entry, a case, or a case's value in one entry."""
+    if options.label is None and not options.case:
+        raise BadInput("expected the LABEL of an entry to remove, or --case CASE, or both")
+    with store.editing(options.db) as history:
+        if not options.case and not finding.entries_like(history, options.label) and finding.family(
+                history, options.label):
+            raise BadInput(f"'{options.label}' is a case, expected an entry: remove a case with --case")
+        label = None if options.label is None else finding.entry(history, options.label)
+        names = list(dict.fromkeys(name for text in options.case for name in finding.cases(history, text, False)))
+        if label and not names:
+            own = history.entries[label][0].label
+            corrections.remove_entry(history, label)
+            repeated = any(addition.label == own for addition in history.additions)
+            text = f"Removed the entry {label}." + f" Other entries of the label {own} remain." * repeated
+        elif count := corrections.remove_values(history, names, label):
+            text = f"Removed {count} value{'s' * (count > 1)} of {'; '.join(names)}{f' from {label}' * bool(label)}."
+        else:
+            raise BadInput(f"{label} has no value of {names[0]}, expected an entry of `mergewise history show`")
+    return _say(options, printable(text), label=label, cases=names)
+
+
+def _rename(options: argparse.Namespace) -> int:
+    """Rename a case, so that results under the new name continue its series; or rename an entry."""
+    if not options.new.strip() or options.new.strip() == options.old.strip():
+        raise BadInput(f"the new name is '{options.new}', expected one that is neither empty nor the old name")
+    with store.editing(options.db) as history:
+        is_entry = options.label or (printable(options.old.strip()) in history.labels
+                                     and not finding.family(history, options.old))
+        if not is_entry and (names := corrections.new_names(history, options.old, options.new)):
+            corrections.rename_cases(history, names)
+        elif is_entry or finding.entries_like(history, options.old):
+            label = finding.entry(history, options.old)
+            names = {label: corrections.rename_entry(history, label, _label(options.new))}
+        else:
+            raise finding.no_case(history, options.old)
+    return _say(options, "\n".join(printable(f"Renamed {old} to {new}.") for old, new in names.items()), renamed=names)
+
+
+def _move(options: argparse.Namespace) -> int:
+    """Give an entry another place in the order."""
+    with store.editing(options.db) as history:
+        _place(history, name := finding.entry(history, options.label), options)
+    return _say(options, _position(history, name), labels=history.labels)
 
 
 def _checked(options: argparse.Namespace) -> tuple[Comparison, Callable[[Comparison], str]]:
     """The verdicts, and what makes their page."""
     history = store.read(options.db)
-    if not (labels := history.labels):
+    if not history.additions:
         raise NotMeasured(f"{options.db} has no entry: add one with `mergewise history add`")
-    rows, lines = check.check(history, options.threshold)
-    anchored = history.anchor in labels
-    comparison = Comparison(f"the anchor {history.anchor}" if anchored else labels[0], labels[-1], rows,
-                            options.threshold, "" if anchored else _no_anchor(options, labels[0]))
+    comparison, lines = outcome.outcome(history, options.db, options.threshold)
     return comparison, partial(page.build, history, lines)
 
 
@@ -154,17 +224,17 @@ def _import(options: argparse.Namespace) -> int:
     other = store.read(options.source) if is_database else _exported(options.source)
     with store.changing(options.db) as db:
         added = store.merge(db, other)
-        for anchor in [] if store.anchors(db) else other.anchors:
-            store.move_anchor(db, anchor)
         held = next((anchor.label for anchor in reversed(store.anchors(db))), None)
     text = f"Added {added} of {len(other.additions)} results; the anchor is {held or 'not set'}."
+    if added < len(other.additions):
+        text += " The others are here already, or were removed here."
     return _say(options, text, added=added, anchor=held)
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
     actions = parser.add_subparsers(required=True, metavar="ACTION")
     below = {}
-    for action in (_add, _list, _show, _anchor, _check, _html, _export, _import):
+    for action in (_add, _list, _show, _anchor, _remove, _rename, _move, _check, _html, _export, _import):
         name = action.__name__.lstrip("_")
         below[name] = actions.add_parser(name, help=action.__doc__, description=action.__doc__)
         below[name].set_defaults(action=action)
@@ -178,8 +248,21 @@ def declare(parser: argparse.ArgumentParser) -> None:
     below["add"].add_argument("--label", required=True, help="name of the entry, e.g. a commit or a date")
     publishing.add_machine(below["add"])
     below["show"].add_argument("case", metavar="CASE", help="case name, or words from it")
-    below["anchor"].add_argument("label", metavar="LABEL", help="a label from `list`, or its first 6 or more letters")
-    publishing.add_threshold(below["html"])
+    for name in ("anchor", "move"):
+        below[name].add_argument("label", metavar="LABEL", help=_LABEL)
+    below["remove"].add_argument("label", nargs="?", metavar="LABEL", help=_LABEL)
+    for name, verb in (("anchor", "move the anchor of"), ("remove", "remove")):
+        below[name].add_argument("--case", action="append", default=[], metavar="CASE",
+                                 help=f"{verb} only this case, given by name or by words from it; may be repeated")
+    below["rename"].add_argument("old", metavar="OLD", help="a case's name, whole words from several names, or a label")
+    below["rename"].add_argument("new", metavar="NEW", help="what replaces it")
+    below["rename"].add_argument("--label", action="store_true", help="OLD is a label, although a case has that name")
+    for name in ("add", "move"):
+        place = below[name].add_mutually_exclusive_group(required=name == "move")
+        place.add_argument("--date", type=finding.date, help="its place in time, e.g. the commit's date, or now")
+        place.add_argument("--after", metavar="LABEL", help="put the entry directly after this one")
+    for name in ("anchor", "html"):
+        publishing.add_threshold(below[name])
     for name, default, said in (("html", "history.html", "history.html"), ("export", "-", "standard output")):
         below[name].add_argument("-o", "--out", "--output", default=default, metavar="FILE", help=f"default: {said}")
     below["import"].add_argument("source", type=Path, metavar="FILE", help="another history, or a JSON export")

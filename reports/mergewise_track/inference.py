@@ -79,16 +79,21 @@ def _launches_to_settle(change: float, spread: float, limits: tuple[float, float
     return 2 * (normal * spread / room) ** 2 + normal**2 / 4  # Guenther's correction for a t test (1981).
 
 
+def stray_distance(*sides: list[float]) -> float:
+    """How far from its side's median a launch may lie: 8 sigma of normal noise."""
+    middles = [(side, median(side)) for side in sides if side]
+    return max(_LEAST_STRAY, 12 * median(abs(value - middle) for side, middle in middles for value in side))
+
+
 def without_strays(old: list[float], new: list[float]) -> tuple[list[float], list[float]]:
     """Without launches that lie very far from their side's median, as a cold first one does, unless they are many.
 
     One of them would raise the spread, and with it the threshold, above any real change.
     """
-    distances = [np.abs(np.subtract(side, median(side))).tolist() for side in (old, new)]
-    limit = max(_LEAST_STRAY, 12 * median(distances[0] + distances[1]))  # That is 8 sigma of normal noise.
-    sides = []
-    for side, away in zip((old, new), distances, strict=True):
-        kept = [value for value, distance in zip(side, away, strict=True) if distance <= limit]
+    limit, sides = stray_distance(old, new), []
+    for side in (old, new):
+        middle = median(side)
+        kept = [value for value in side if abs(value - middle) <= limit]
         sides.append(kept if 4 * len(kept) >= 3 * len(side) else side)
     return sides[0], sides[1]
 

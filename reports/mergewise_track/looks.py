@@ -4,7 +4,7 @@
 import math
 from collections.abc import Callable
 
-from mergewise_track.verdicts import Row
+from mergewise_track.verdicts import Comparison, Row
 
 FIRST, SECOND, CONFIRMED = 5, 7, 12  # Pairs of launches.
 _ALPHAS = {FIRST: 0.01, SECOND: 0.01, CONFIRMED: 0.03}
@@ -21,4 +21,6 @@ def decide(look: Callable[[int, float], list[Row]]) -> list[Row]:
     rows = look(FIRST, _ALPHAS[FIRST])
     if any(row.verdict in ("slower", "unclear") for row in rows):
         rows = look(SECOND, _ALPHAS[SECOND])
-    return look(CONFIRMED, _ALPHAS[CONFIRMED]) if any(map(is_suspect, rows)) else rows
+    # On a noisy machine, more launches are better than no answer.
+    unsettled = any(row.verdict == "unclear" for row in rows) and Comparison("", "", rows, 0).exit_code == 3
+    return look(CONFIRMED, _ALPHAS[CONFIRMED]) if unsettled or any(map(is_suspect, rows)) else rows

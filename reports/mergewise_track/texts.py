@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 from mergewise_report import units
 
+from mergewise_track.accounting import SLOW_HOSTS, Note
 from mergewise_track.cases import printable
 from mergewise_track.verdicts import Comparison, Row
 
@@ -37,11 +38,29 @@ def sentence(row: Row) -> str:
     return f"{name}: {advice}" if row.verdict == "differs" else f"{name}: {figures}; {advice}".removesuffix("; ")
 
 
+def finding(row: Row) -> str:
+    """What happened to a case, without the advice on what to do about it."""
+    _, name, base, new, ratio, _, advice = cells(row)
+    figures = f", {base} -> {new}, ratio {ratio}" if row.ratio else ""
+    return f"{name}: {row.verdict}{figures}" + (f", since {row.began}" if row.began else
+                                                f" ({advice.rpartition('; ')[0]})" * (row.verdict == "not comparable"))
+
+
+def note_lines(notes: list[Note]) -> list[str]:
+    """Slow hosts come first, and their launches are not listed again as outliers."""
+    slow = [note for note in notes if note.kind == SLOW_HOSTS]
+    named = {(note.side, kind, note.launch) for note in slow for kind in (SLOW_HOSTS, "outlier")}
+    return [f"Slow hosts: {note}" for note in slow] + [
+        f"Left out: {note}" for note in notes if (note.side, note.kind, note.launch) not in named]
+
+
 def context(comparison: Comparison) -> list[str]:
     """The lines between the verdict and the rows."""
     how = "exactly" if comparison.threshold is None else f"with a threshold of {100 * comparison.threshold:g} %"
     lines = [printable(f"Base: {comparison.base}. New: {comparison.new}. Compared {how}.")]
-    return lines + [f"Changed: {'; '.join(comparison.changed)}"] * bool(comparison.changed)
+    lines += [f"Changed: {'; '.join(comparison.changed)}"] * bool(comparison.changed)
+    # A launch that fails the comparison has a row of its own.
+    return lines + comparison.remarks + note_lines([note for note in comparison.notes if not note.fails])
 
 
 def table(rows: list[list[str]]) -> str:
@@ -74,7 +93,7 @@ def markdown(comparison: Comparison) -> str:
         lines.append(f"\n{len(rows) - len(lines)} more cases are left out here.")
     if rows:
         lines.insert(1, "| --- " * len(rows[0]) + "|")
-    head = [f"**{_plain(comparison.headline)}**", *map(_plain, context(comparison))]
+    head = [f"**{_plain(comparison.headline)}**", *map(_plain, context(comparison)[:_MOST_MARKDOWN_ROWS])]
     return "\n\n".join([*head, "\n".join(lines)]) + "\n"
 
 
@@ -91,6 +110,7 @@ def junit(comparison: Comparison) -> str:
     if comparison.exit_code == 3:  # A suite of skipped tests would be green.
         case = ElementTree.SubElement(suite, "testcase", classname="mergewise", name="something was decided")
         ElementTree.SubElement(case, "error", message=comparison.headline)
+    ElementTree.SubElement(suite, "system-out").text = "\n".join([comparison.headline, *context(comparison)])
     for count, tag in (("tests", "testcase"), ("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         suite.set(count, str(len(list(suite.iter(tag)))))
     ElementTree.indent(root)
@@ -101,6 +121,7 @@ def as_json(comparison: Comparison) -> str:
     return json.dumps({"schema": "mergewise/comparison/1", "text": comparison.headline, "base": comparison.base,
                        "new": comparison.new, "exit_code": comparison.exit_code, "threshold": comparison.threshold,
                        "counts": comparison.counts, "changed": comparison.changed,
+                       "left_out": [asdict(note) for note in comparison.notes],
                        "cases": [asdict(row) for row in comparison.rows]}, indent=1) + "\n"
 
 
@@ -108,5 +129,7 @@ def annotations(comparison: Comparison) -> str:
     errors = [sentence(row) for row in comparison.rows if row.fails]
     errors += [comparison.headline] * (comparison.exit_code == 3)
     gains = [sentence(row) for row in comparison.rows if row.verdict == "faster"]
+    kinds = (("error", errors), ("warning", note_lines([note for note in comparison.notes if not note.fails])),
+             ("notice", gains))
     return "".join(f"::{kind} title=Mergewise::{text.replace('%', '%25')}\n"
-                   for kind, texts in (("error", errors), ("notice", gains)) for text in texts[:_MOST_ANNOTATIONS])
+                   for kind, texts in kinds for text in texts[:_MOST_ANNOTATIONS])

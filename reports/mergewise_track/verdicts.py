@@ -5,11 +5,13 @@ import math
 from collections import Counter
 from dataclasses import dataclass, field
 
+from mergewise_track.accounting import FAR_SLOWER, SLOW_HOSTS, Note, counted, listed
 from mergewise_track.cases import direction
 from mergewise_track.inference import Finding
 
 ORDER = ("slower", "differs", "missing", "not comparable", "unclear", "faster", "same")
 _DECIDED = ("slower", "differs", "faster", "same")
+_TOO_WIDE = math.log(1.2)  # An unclear case whose interval reaches this far could hide a regression that matters.
 
 
 @dataclass
@@ -32,11 +34,27 @@ class Row:
     base_launches: list[float] = field(default_factory=list)
     new_launches: list[float] = field(default_factory=list)
     changed: list[str] = field(default_factory=list)
+    due: bool = True  # False where no verdict can be expected: of a new case, a skipped one, or a young series.
 
     @property
     def slowdown(self) -> float:
         """The logarithm of the ratio, turned so that above 0 is slower for rates too."""
         return direction(self.unit) * math.log(self.ratio or 1)
+
+    @property
+    def apparent_slowdown(self) -> float:
+        """Like `slowdown`, but also where the values are not compared, such as those of two machines."""
+        return direction(self.unit) * math.log(self.new / self.base) if self.base and self.new else 0
+
+    @property
+    def looks_far_slower(self) -> bool:
+        return self.verdict in ("unclear", "not comparable") and self.apparent_slowdown >= FAR_SLOWER - 1e-12
+
+    @property
+    def judged(self) -> bool:
+        if self.verdict == "unclear" and self.low and self.high:
+            return max(direction(self.unit) * math.log(end) for end in (self.low, self.high)) < _TOO_WIDE
+        return self.verdict in _DECIDED or self.fails
 
     def take(self, finding: Finding) -> None:
         sign = direction(self.unit)
@@ -53,8 +71,12 @@ class Comparison:
     rows: list[Row]
     threshold: float | None  # None in an exact comparison.
     obstacle: str = ""  # Why it cannot end well, whatever the rows say.
+    notes: list[Note] = field(default_factory=list)
+    remarks: list[str] = field(default_factory=list)  # Lines below the first that do not bear on the exit code.
 
     def __post_init__(self) -> None:
+        self.rows = self.rows + [Row(f"the launch {note.launch}", "missing", note.why, fails=True, due=False)
+                                 for note in self.notes if note.fails]
         self.rows.sort(key=lambda row: (not row.fails, ORDER.index(row.verdict), -abs(row.slowdown)))
 
     @property
@@ -62,17 +84,45 @@ class Comparison:
         return Counter(row.verdict for row in self.rows)
 
     @property
+    def doubts(self) -> list[str]:
+        """The sentences that say why it cannot pass although no case fails."""
+        doubts = [self.obstacle] * bool(self.obstacle)
+        slow = [note for note in self.notes if note.kind == SLOW_HOSTS]
+        for side in ("new", "base"):
+            if hosts := list(dict.fromkeys(" + ".join(note.hosts[:4]) + " + ..." * (len(note.hosts) > 4)
+                                           for note in slow if note.side == side)):
+                doubts.append(f"Far slower than the other hosts of the {side} side: {listed(hosts)}.")
+        if far := [row for row in self.rows if row.looks_far_slower]:
+            worst = max(far, key=lambda row: row.apparent_slowdown)
+            others = f", and {len(far) - 1} more by half or more" * (len(far) > 1)
+            doubts.append(f"Undecided, but {worst.name} looks {math.exp(worst.apparent_slowdown):.1f} times as "
+                          f"slow{others}.")
+        due = [row for row in self.rows if row.due]
+        if 2 * (unjudged := sum(not row.judged for row in due)) > len(due) and self.decided:
+            doubts.append(f"{unjudged} of {len(due)} cases could not be judged.")
+        return doubts
+
+    @property
+    def decided(self) -> bool:
+        return any(row.verdict in _DECIDED for row in self.rows)
+
+    @property
     def exit_code(self) -> int:
         if any(row.fails for row in self.rows):
             return 1
-        return 0 if any(row.verdict in _DECIDED for row in self.rows) and not self.obstacle else 3
+        return 0 if self.decided and not self.doubts else 3
 
     @property
     def headline(self) -> str:
+        return " ".join(self.sentences)
+
+    @property
+    def sentences(self) -> list[str]:
+        """Those of the first line."""
         words = ("No regression", "Regression") if self.threshold is not None else ("No difference", "Difference")
-        first = "Nothing decided" if self.exit_code == 3 else words[self.exit_code]
+        first = words[code] if (code := self.exit_code) < 2 else "Inconclusive" if self.decided else "Nothing decided"
         counts = ", ".join(f"{count} {verdict}" for verdict, count in self.counts.items())
-        return f"{first}: {counts or 'no case'}. {self.obstacle}".strip()
+        return list(filter(None, [f"{first}: {counts or 'no case'}.", counted(self.notes), *self.doubts]))
 
     @property
     def changed(self) -> list[str]:

@@ -61,10 +61,14 @@ class _Check:
     def __init__(self, history: History, lines: list[Line]) -> None:
         self.labels, self.software = history.labels, software_of(history)
         self.newest = len(self.labels) - 1
-        self.anchor = self.labels.index(history.anchor) if history.anchor in self.labels else 0
+        self.places = {label: place for place, label in enumerate(self.labels)}
+        self.history = history
         self.kin: dict[str, list[Line]] = {}
         for line in lines:
             self.kin.setdefault(without_ranks(line.series.name), []).append(line)
+
+    def anchor_of(self, line: Line) -> int:
+        return self.places.get(self.history.anchor_of(line.series.name) or "", 0)
 
     def _succeeds(self, new: Line, old: Line) -> bool:
         """Whether the newest entry has the old line's case on another machine, rather than beside it."""
@@ -72,39 +76,45 @@ class _Check:
 
     def absent(self, line: Line) -> Row | None:
         """None for a case that ended before the anchor, or ran on another machine this time."""
-        expected = bool(line.entries) and line.entries[-1] >= self.anchor
+        expected = bool(line.entries) and line.entries[-1] >= self.anchor_of(line)
         if problem := line.problems.get(self.newest):
-            return Row(line.name, "missing", problem, expected, line.series.unit)
+            return Row(line.name, "missing", problem, expected, line.series.unit,
+                       due=expected or problem.startswith("failed"))
         if not expected or any(self._succeeds(other, line) for other in self.kin[without_ranks(line.series.name)]):
             return None
-        advice = f"last measured at {self.labels[line.entries[-1]]}: measure it again, or move the anchor"
+        advice = (f"last measured at {self.labels[line.entries[-1]]}: measure it again, `history rename` it, or end it "
+                  "with `history anchor --case`")
         return Row(line.name, "missing", advice, True, line.series.unit, base=line.values[-1])
 
     def moved(self, line: Line) -> Row | None:
         """Where the anchor knows the case only from another machine."""
+        anchor = self.anchor_of(line)
         for other in self.kin[without_ranks(line.series.name)]:
-            if line.entries[0] > self.anchor and self.anchor in other.entries and self._succeeds(line, other):
+            if line.entries[0] > anchor and anchor in other.entries and self._succeeds(line, other):
                 differing = changes(dict(other.series.machine), dict(line.series.machine))
                 advice = printable("; ".join([*differing, "move the anchor to accept this machine"]))
-                return Row(line.name, "not comparable", advice, unit=line.series.unit, new=line.values[-1])
+                return Row(line.name, "not comparable", advice, unit=line.series.unit, new=line.values[-1],
+                           base=other.values[other.at(anchor)] if other.series.unit == line.series.unit else None,
+                           changed=changes(self.software[anchor], self.software[-1]))
         return None
 
     def young(self, line: Line) -> Row:
         advice = f"it has {len(line.entries)} of the {levels.LEAST_ENTRIES} entries that tell its noise"
-        base, new = line.values[line.at(self.anchor)], line.values[-1]
-        return Row(line.name, "unclear", advice, unit=line.series.unit, base=base, new=new, ratio=new / base)
+        base, new = line.values[line.at(self.anchor_of(line))], line.values[-1]
+        return Row(line.name, "unclear", advice, unit=line.series.unit, base=base, new=new, ratio=new / base,
+                   due=False)
 
     def judged(self, line: Line, trend: levels.Trend) -> Row:
         row = Row(line.name, "", unit=line.series.unit, base=math.exp(direction(line.series.unit) * trend.reference))
         row.take(trend.finding)
         row.new = math.exp(direction(row.unit) * (trend.reference + trend.finding.change))
-        row.changed = changes(self.software[self.anchor], self.software[-1])
+        row.changed = changes(self.software[self.anchor_of(line)], self.software[-1])
         if trend.began is not None:
             before, at = line.entries[trend.began - 1:trend.began + 1]
             row.began = self.labels[at]
             beside = changes(self.software[before], self.software[at]) if trend.kind != "drift" else []
             row.advice = _CAUSES[trend.kind].format(row.began) + f" ({'; '.join(beside)})" * bool(beside)
-            row.advice += ": mend it, or accept it by moving the anchor" if row.fails else f": {GAIN_ADVICE}"
+            row.advice += ": fix it, or accept it by moving the anchor" if row.fails else f": {GAIN_ADVICE}"
         elif row.verdict == "unclear":
             row.advice = "the newest entry alone is off: the next one settles it" if trend.kind else (
                 "too noisy, or too near the threshold: more entries may settle it")
@@ -123,7 +133,8 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
             rows.append(judge.moved(line) or judge.young(line))
         else:
             ripe.append(line)
-    series = [(direction(line.series.unit) * np.log(line.values), line.at(judge.anchor)) for line in ripe]
+    series = [(direction(line.series.unit) * np.log(line.values), line.at(judge.anchor_of(line)))
+              for line in ripe]
     for line, trend in zip(ripe, levels.trends(series, threshold), strict=True):
         borders = trend.borders
         if trend.kind == "drift" and trend.began:  # Its levels are only the stairs that approximate it.

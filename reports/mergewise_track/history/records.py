@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """A history as data. `history export` writes just this."""
 
+import hashlib
 from itertools import count
 from typing import Annotated
 
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, msgpack
 
+from mergewise_track.accounting import Note
 from mergewise_track.cases import Fields
+
+# Counts the releases that gave some cases other names or machines than the release before them.
+NAMING = 2
 
 
 class Series(Struct, frozen=True, order=True):
@@ -17,7 +22,7 @@ class Series(Struct, frozen=True, order=True):
     machine: tuple[tuple[str, str], ...]
 
 
-class Addition(Struct):
+class Addition(Struct, omit_defaults=True):
     """What one `history add` brought."""
 
     label: str
@@ -25,6 +30,10 @@ class Addition(Struct):
     software: Fields
     # By index into History.series: the value, or why there is none.
     values: dict[int, Annotated[float, Meta(ge=1e-30, le=1e30)] | str]
+    date: str = ""  # Its place in time, where one was given, in the form of `added`.
+    naming: int = 1
+    origin: str = ""  # Its fingerprint before it was first corrected, by which an import recognizes older copies.
+    left_out: list[Note] = []
 
 
 class Anchor(Struct):
@@ -32,13 +41,19 @@ class Anchor(Struct):
     moved: str
 
 
-class History(Struct, tag_field="schema", tag="mergewise/history/1"):
+class History(Struct, omit_defaults=True, tag_field="schema", tag="mergewise/history/1"):
     series: list[Series]
     additions: list[Addition]  # The oldest first.
     anchors: list[Anchor]  # The last one holds.
+    case_anchors: dict[str, str] = {}  # The labels for the cases that have an anchor of their own, by name.
+    renamed: dict[str, str] = {}  # The present name for each that `history rename` replaced.
+    removed: list[str] = []  # The fingerprints of removed additions, which an import does not bring back.
 
-    @property
-    def entries(self) -> dict[str, list[Addition]]:
+    def fingerprint(self, addition: Addition) -> str:
+        values = sorted((msgpack.encode(self.series[index]), value) for index, value in addition.values.items())
+        return hashlib.sha256(msgpack.encode([addition.label, values])).hexdigest()[:32]
+
+    def _grouped(self) -> dict[str, list[Addition]]:
         """Additions of one label are an entry, until one measures a case again: that begins "LABEL (2)"."""
         entries: dict[str, list[Addition]] = {}
         rounds: dict[str, int] = {}
@@ -53,9 +68,36 @@ class History(Struct, tag_field="schema", tag="mergewise/history/1"):
         return entries
 
     @property
+    def dated(self) -> list[tuple[str, str, list[Addition]]]:
+        """The entries in their order, each with its label and date.
+
+        Without a given date, an entry has that of its label's previous entry, so that a retried job of an old commit
+        does not become the newest. A new label has the time at which it was added.
+        """
+        dates: dict[str, str] = {}
+        firsts: dict[tuple[str, str], int] = {}
+        entries = []
+        for index, (name, additions) in enumerate(self._grouped().items()):
+            label = additions[0].label
+            given = next((addition.date for addition in additions if addition.date), "")
+            date = dates[label] = given or dates.get(label, additions[0].added)
+            entries.append((date, firsts.setdefault((label, date), index), index, name, additions))
+        return [(name, date, additions) for date, _, _, name, additions in sorted(entries)]
+
+    @property
+    def entries(self) -> dict[str, list[Addition]]:
+        return {name: additions for name, _, additions in self.dated}
+
+    def entry_of(self, addition: Addition) -> str:
+        return next(name for name, additions in self.entries.items() if any(one is addition for one in additions))
+
+    @property
     def labels(self) -> list[str]:
         return list(self.entries)
 
     @property
     def anchor(self) -> str | None:
         return self.anchors[-1].label if self.anchors else None
+
+    def anchor_of(self, name: str) -> str | None:
+        return self.case_anchors.get(name, self.anchor)

@@ -10,7 +10,9 @@ from pathlib import Path
 
 import msgspec
 
+from mergewise_track.accounting import Note
 from mergewise_track.errors import BadInput, NotMeasured
+from mergewise_track.history import growing
 from mergewise_track.history.records import Addition, Anchor, History, Series
 
 _APPLICATION_ID = int.from_bytes(b"MWhi", "big")
@@ -25,6 +27,13 @@ MIGRATIONS = [[
     "CREATE TABLE points (addition INTEGER REFERENCES additions, series INTEGER REFERENCES series, "
     "value REAL CHECK (value > 0), problem TEXT, PRIMARY KEY (addition, series)) WITHOUT ROWID",
     "CREATE TABLE anchors (id INTEGER PRIMARY KEY, label TEXT NOT NULL, moved TEXT NOT NULL)",
+], [
+    "ALTER TABLE additions ADD COLUMN place INTEGER NOT NULL DEFAULT 0",
+    "ALTER TABLE additions ADD COLUMN date TEXT NOT NULL DEFAULT ''",
+    "ALTER TABLE additions ADD COLUMN naming INTEGER NOT NULL DEFAULT 1",
+    "ALTER TABLE additions ADD COLUMN origin TEXT NOT NULL DEFAULT ''",
+    "ALTER TABLE additions ADD COLUMN left_out TEXT NOT NULL DEFAULT '[]'",
+    "CREATE TABLE corrections (name TEXT PRIMARY KEY, value TEXT NOT NULL)",
 ]]
 
 
@@ -61,24 +70,36 @@ def changing(file: Path) -> Iterator[sqlite3.Connection]:
         db.execute("COMMIT")
 
 
-def read(file: Path) -> History:
-    """An older file is migrated in a copy, so that reading needs no right to write."""
+def _expect(file: Path) -> None:
     if not file.exists():
         raise NotMeasured(f"there is no history {file}: name it with --db, or begin one with `mergewise history add`")
+
+
+def read(file: Path) -> History:
+    """An older file is migrated in a copy, so that reading needs no right to write."""
+    _expect(file)
     with _connected(file) as source, closing(sqlite3.connect(":memory:")) as db:
         # This takes the lock with a time-out; the copying by itself would wait for ever.
         source.execute("BEGIN")
         source.execute("SELECT count(*) FROM sqlite_master").fetchone()
         source.backup(db)
         _migrate(db, file)
-        series = {key: Series(name, unit, tuple(json.loads(machine).items()))
-                  for key, name, unit, machine in db.execute("SELECT id, name, unit, machine FROM series ORDER BY id")}
-        index = {key: place for place, key in enumerate(series)}
-        additions = {key: Addition(label, added, json.loads(software), {}) for key, label, added, software
-                     in db.execute("SELECT id, label, added, software FROM additions ORDER BY added, id")}
-        for addition, key, value in db.execute("SELECT addition, series, coalesce(value, problem) FROM points"):
-            additions[addition].values[index[key]] = value
-        return History(list(series.values()), list(additions.values()), anchors(db))
+        return load(db)
+
+
+def load(db: sqlite3.Connection) -> History:
+    series = {key: Series(name, unit, tuple(json.loads(machine).items()))
+              for key, name, unit, machine in db.execute("SELECT id, name, unit, machine FROM series ORDER BY id")}
+    index = {key: place for place, key in enumerate(series)}
+    rows = db.execute("SELECT id, label, added, software, date, naming, origin, left_out FROM additions "
+                      "ORDER BY added, place, id")
+    additions = {key: Addition(label, added, json.loads(software), {}, date, naming, origin,
+                               msgspec.json.decode(left_out, type=list[Note]))
+                 for key, label, added, software, date, naming, origin, left_out in rows}
+    for addition, key, value in db.execute("SELECT addition, series, coalesce(value, problem) FROM points"):
+        additions[addition].values[index[key]] = value
+    corrections = {name: json.loads(value) for name, value in db.execute("SELECT name, value FROM corrections")}
+    return History(list(series.values()), list(additions.values()), anchors(db), **corrections)
 
 
 def anchors(db: sqlite3.Connection) -> list[Anchor]:
@@ -89,20 +110,55 @@ def move_anchor(db: sqlite3.Connection, anchor: Anchor) -> None:
     db.execute("INSERT INTO anchors (label, moved) VALUES (?, ?)", (anchor.label, anchor.moved))
 
 
-def merge(db: sqlite3.Connection, history: History) -> int:
-    """Adds the additions that are not there yet, by label and content. Returns how many they were."""
+def save(db: sqlite3.Connection, history: History) -> None:
+    """Makes the file hold just this history. The values of additions that did not change are not written again."""
     rows = [(series.name, series.unit, json.dumps(dict(series.machine), sort_keys=True)) for series in history.series]
     db.executemany("INSERT OR IGNORE INTO series (name, unit, machine) VALUES (?, ?, ?)", rows)
-    keys = {tuple(row): key for key, *row in db.execute("SELECT id, name, unit, machine FROM series")}
-    count = 0
-    for addition in history.additions:
-        values = sorted({keys[rows[index]]: value for index, value in addition.values.items()}.items())
-        digest = hashlib.sha256(msgspec.msgpack.encode([addition.label, values])).hexdigest()
-        done = db.execute("INSERT OR IGNORE INTO additions (label, added, software, digest) VALUES (?, ?, ?, ?)",
-                          (addition.label, addition.added, json.dumps(addition.software), digest))
-        if done.rowcount:
-            count += 1
+    ids = {tuple(row): key for key, *row in db.execute("SELECT id, name, unit, machine FROM series")}
+    keys = [ids[row] for row in rows]
+    stale = dict(db.execute("SELECT digest, id FROM additions"))
+    digests: set[str] = set()
+    used: set[int] = set()
+    for place, addition in enumerate(history.additions):
+        values = sorted({keys[index]: value for index, value in addition.values.items()}.items())
+        used.update(addition.values)
+        if (digest := hashlib.sha256(msgspec.msgpack.encode([addition.label, values])).hexdigest()) in digests:
+            continue
+        digests.add(digest)
+        if (key := stale.pop(digest, None)) is None:
+            key = db.execute("INSERT INTO additions (label, added, software, digest) VALUES (?, '', '', ?)",
+                             (addition.label, digest)).lastrowid
             db.executemany("INSERT INTO points (addition, series, value, problem) VALUES (?, ?, ?, ?)",
-                           [(done.lastrowid, key, *((None, value) if isinstance(value, str) else (value, None)))
-                            for key, value in values])
+                           [(key, series, *((None, value) if isinstance(value, str) else (value, None)))
+                            for series, value in values])
+        db.execute("UPDATE additions SET added = ?, software = ?, place = ?, date = ?, naming = ?, origin = ?, "
+                   "left_out = ? WHERE id = ?",
+                   (addition.added, json.dumps(addition.software), place, addition.date, addition.naming,
+                    addition.origin, msgspec.json.encode(addition.left_out).decode(), key))
+    for statement in ("DELETE FROM points WHERE addition = ?", "DELETE FROM additions WHERE id = ?"):
+        db.executemany(statement, [(key,) for key in stale.values()])
+    db.executemany("DELETE FROM series WHERE id = ?", [(key,) for key in {*ids.values()} - {keys[at] for at in used}])
+    db.execute("DELETE FROM anchors")
+    for anchor in history.anchors:
+        move_anchor(db, anchor)
+    db.executemany("INSERT OR REPLACE INTO corrections (name, value) VALUES (?, ?)",
+                   [(name, json.dumps(getattr(history, name))) for name in ("case_anchors", "renamed", "removed")])
+
+
+@contextmanager
+def editing(file: Path, create: bool = False) -> Iterator[History]:
+    """The history of a file, which is saved with its changes unless an error ends the block."""
+    if not create:
+        _expect(file)
+    with changing(file) as db:
+        history = load(db)
+        yield history
+        save(db, history)
+
+
+def merge(db: sqlite3.Connection, other: History) -> int:
+    """Adds the additions that are not there yet, by label and content. Returns how many they were."""
+    history = load(db)
+    count = growing.merge(history, other)
+    save(db, history)
     return count

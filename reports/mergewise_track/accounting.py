@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Accounts for every launch that a verdict does not rest on, and finds the hosts that are slower than the others."""
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+from statistics import median
+
+from mergewise_track import inference
+from mergewise_track.cases import Launch, LeftOut, Reading, direction, name_of, printable
+
+FAR_SLOWER = math.log(1.5)
+SLOW_HOSTS = "slow hosts"
+# How the first line counts each kind, in the singular and in the plural.
+_COUNTED = {"died": ("launch that died", "launches that died"),
+            "incomplete": ("incomplete launch", "incomplete launches"),
+            "outlier": ("launch with outliers", "launches with outliers"),
+            "duplicate": ("duplicate", "duplicates"),
+            "unknown": ("file of no known kind", "files of no known kind"),
+            "older": ("older launch", "older launches")}
+_LEAST_FOR_NOISE = 4  # Fewer launches cannot show which of them is the unusual one, unless it is far slower.
+_LEAST_IN_A_ROW = 6  # Three sizes of nccl-tests. Healthy hosts have spikes in one or two.
+_MOST_HOSTS = 8  # That a sentence lists.
+
+Hosts = tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Note:
+    """docs/tracking.md explains the fields, which are those of `left_out` in the JSON."""
+
+    side: str
+    kind: str
+    launch: str
+    hosts: Hosts
+    why: str
+
+    @property
+    def fails(self) -> bool:
+        return (self.side, self.kind) == ("new", "died")
+
+    def __str__(self) -> str:
+        return printable(f"{self.launch}{f' ({listed(self.hosts)})' * bool(self.hosts)}: {self.why}")
+
+
+def listed(names: Sequence[str], most: int = _MOST_HOSTS) -> str:
+    return ", ".join(names[:most]) + f" and {len(names) - most} more" * (len(names) > most)
+
+
+def counted(notes: Iterable[Note]) -> str:
+    """The sentence of the first line about what was left out."""
+    counts = Counter(note.kind for note in notes)
+    parts = [f"{counts[kind]} {words[counts[kind] > 1]}" for kind, words in _COUNTED.items() if counts[kind]]
+    return f"Left out: {', '.join(parts)}." if parts else ""
+
+
+def note_on(launch: Launch, side: str, kind: str, why: str) -> Note:
+    return Note(side, kind, str(launch), tuple(map(printable, launch.hosts)), printable(why))
+
+
+def _incomplete(cases: list[list[Reading]], side: str) -> list[Note]:
+    """The launches without a value for a case that other launches measured."""
+    gaps: dict[Launch, list[Reading]] = {}
+    for case in cases:
+        if any(one.value for one in case) and not any(one.failed for one in case):
+            for one in case:
+                if not one.value:
+                    gaps.setdefault(one.launch, []).append(one)
+    return [note_on(launch, side, "incomplete", f"no value for {listed([name_of(one.fields) for one in lacking], 1)} "
+                    f"({lacking[0].problem})") for launch, lacking in gaps.items()]
+
+
+def _logs(case: list[Reading]) -> list[float]:
+    return [direction(one.unit) * math.log(one.value) for one in case if one.value]
+
+
+def _slow_from(logs: list[float], beside: list[float]) -> float:
+    """Launches above this are far slower than the others. `beside` is the other side, which only tells the noise."""
+    ordered = sorted(logs)
+    # A wide gap also shows slow launches that are too many to be outliers.
+    limit = next((low for low, high in zip(ordered[1:], ordered[2:], strict=False) if high - low >= FAR_SLOWER),
+                 math.inf)
+    if len(logs) >= _LEAST_FOR_NOISE:
+        limit = min(limit, median(logs) + inference.stray_distance(logs, beside))
+    return limit
+
+
+def _slow_hosts(cases: list[tuple[list[Reading], list[Reading]]], side: str) -> list[Note]:
+    """Each case comes with its readings on the other side."""
+    # For each set of hosts and each of its cases: how much slower it was, or 0 if it was not far slower.
+    slowdowns: dict[Hosts, list[float]] = {}
+    launches: dict[Hosts, dict[Launch, None]] = {}
+    for case, beside in cases:
+        measured, logs = [one.launch for one in case if one.value], _logs(case)
+        if len({launch.hosts for launch in measured}) < 2:
+            continue
+        limit = _slow_from(logs, _logs(beside))
+        usual = median(log for log in logs if log <= limit)
+        by_hosts: dict[Hosts, list[float]] = {}
+        for launch, log in zip(measured, logs, strict=True):
+            by_hosts.setdefault(launch.hosts, []).append(log)
+            launches.setdefault(launch.hosts, {})[launch] = None
+        for hosts, own in by_hosts.items():
+            # Hosts that also gave a usual launch are not the cause.
+            slowdowns.setdefault(hosts, []).append(median(own) - usual if min(own) > limit else 0)
+    notes = []
+    for hosts, all_cases in slowdowns.items():
+        slow = [slowdown for slowdown in all_cases if slowdown]
+        runs = [len(list(run)) for far, run in groupby(all_cases, lambda slowdown: slowdown >= FAR_SLOWER) if far]
+        if hosts and (4 * len(slow) >= len(all_cases) or max(runs, default=0) >= _LEAST_IN_A_ROW):
+            why = (f"{math.exp(median(slow)):.2f} times as slow as the other hosts, in {len(slow)} of "
+                   f"{len(all_cases)} case{'s' * (len(all_cases) > 1)}")
+            notes += [note_on(launch, side, SLOW_HOSTS, why) for launch in launches[hosts]]
+    return notes
+
+
+def _cases(readings: Sequence[Reading]) -> dict[object, list[Reading]]:
+    cases: dict[object, list[Reading]] = {}
+    for one in readings:
+        cases.setdefault((frozenset(one.fields.items()), one.unit, frozenset(one.machine.items())), []).append(one)
+    return cases
+
+
+def notes_of(side: str, readings: Sequence[Reading], left_out: Sequence[LeftOut],
+             other_side: Sequence[Reading] = ()) -> list[Note]:
+    """All that is to be said of one side's launches, but for the outliers, which the comparison finds."""
+    cases, others = _cases(readings), _cases(other_side)
+    notes = [note_on(one.launch, side, one.kind, one.cause + f": {one.error}" * bool(one.error)) for one in left_out]
+    return (notes + _incomplete(list(cases.values()), side)
+            + _slow_hosts([(case, others.get(key, [])) for key, case in cases.items()], side))

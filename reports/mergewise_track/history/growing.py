@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Brings new results, or another history, into a history, so that they continue its series."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from msgspec import structs
+
+from mergewise_track.accounting import Note
+from mergewise_track.cases import Fields, Reading, joined, name_of, printable
+from mergewise_track.compare import as_one
+from mergewise_track.history import corrections, finding
+from mergewise_track.history.records import NAMING, Addition, History, Series
+
+_POOLED = "pooled: "
+
+
+def _series(fields: Fields, unit: str, machine: Fields) -> Series:
+    return Series(name_of(fields), unit, tuple(joined([machine]).items()))
+
+
+def _present(history: History, all_series: Iterable[Series]) -> list[Series]:
+    """With the names that `history rename` gave them, unless the old and the new name are both in use."""
+    all_series = list(all_series)
+    names = {series.name for series in all_series}
+    renamed = {old: new for old, new in history.renamed.items() if new not in names}
+    return [structs.replace(series, name=renamed.get(series.name, series.name)) for series in all_series]
+
+
+def _continue_series(history: History, cases: dict[Series, list[Reading]]) -> list[str]:
+    """Gives the series of earlier releases the names and machines that their cases have now. Says what it did.
+
+    A series that pooled several cases fits none of them. It goes on beside them, and `cases` gains it.
+    """
+    old, current = ({index for addition in history.additions if (addition.naming < NAMING) == earlier
+                     for index in addition.values} for earlier in (True, False))
+    stored = {structs.replace(history.series[index], name=printable(history.series[index].name)): index
+              for index in old}
+    heirs: dict[Series, dict[Series, list[Reading]]] = {}
+    for series, readings in cases.items():
+        for one in readings:
+            former = series
+            if one.former:
+                former = _series(one.former.fields, one.unit, one.former.machine)
+                former = structs.replace(former, name=history.renamed.get(former.name, former.name))
+            heirs.setdefault(former, {}).setdefault(series, []).append(one)
+    moves = {}
+    for former, found in heirs.items():
+        pooled = structs.replace(former, name=_POOLED + former.name)
+        heir = pooled if len(found) > 1 or pooled in stored else next(iter(found))
+        if (index := stored.get(former)) is not None and index not in current and history.series[index] != heir:
+            moves[index] = corrections.index_of(history, [heir])[0]
+        if heir == pooled and (pooled in stored or index in moves):
+            # As the earlier release did, this takes the median of all their launches.
+            cases[pooled] = [replace(one, former=None) for readings in found.values() for one in readings]
+    while moves and (clash := corrections.collision(history, moves)):
+        del moves[clash[1]]
+    if not moves:
+        return []
+    corrections.move_series(history, moves)
+    pairs = [(history.series[old].name, history.series[new].name) for old, new in moves.items()]
+    said = [f"{old} held several cases, which now have their own series. It continues beside them as '{new}'."
+            for old, new in pairs if new.startswith(_POOLED)]
+    if plain := [(old, new) for old, new in pairs if not new.startswith(_POOLED)]:
+        said.append(f"{len(plain)} series of an earlier release continue under a corrected name or machine, such as "
+                    f"'{plain[0][0]}' as '{plain[0][1]}'.")
+    return [printable(line) for line in said]
+
+
+def add(history: History, label: str, readings: list[Reading], notes: list[Note]) -> tuple[Addition, bool, list[str]]:
+    """Returns the addition, whether it is new, and what is to be said about older series."""
+    by_series: dict[Series, list[Reading]] = {}
+    for one in readings:
+        by_series.setdefault(_series(one.fields, one.unit, one.machine), []).append(one)
+    cases: dict[Series, list[Reading]] = {}
+    for series, found in zip(_present(history, by_series), by_series.values(), strict=True):
+        cases.setdefault(series, []).extend(found)
+    said = _continue_series(history, cases)
+    values = {index: one.value or printable(one.problem) for index, one
+              in zip(corrections.index_of(history, list(cases)), map(as_one, cases.values()), strict=True)}
+    for other in history.additions:
+        if (other.label, other.values) == (label, values):
+            other.left_out = notes
+            return other, False, said
+    addition = Addition(label, finding.now(), joined(reading.software for reading in readings), values, naming=NAMING,
+                        left_out=notes)
+    history.additions.append(addition)
+    return addition, True, said
+
+
+def merge(history: History, other: History) -> int:
+    """Adds what the history neither has nor had before a correction. Returns how many additions that were."""
+    known = {*history.removed, *map(history.fingerprint, history.additions),
+             *(addition.origin for addition in history.additions if addition.origin)}
+    count = 0
+    for addition in other.additions:
+        if known.isdisjoint({other.fingerprint(addition), addition.origin}):
+            present = _present(history, (other.series[index] for index in addition.values))
+            values = dict(zip(corrections.index_of(history, present), addition.values.values(), strict=True))
+            own = structs.replace(addition, values=values)
+            if (fingerprint := history.fingerprint(own)) not in known:
+                known.add(fingerprint)
+                history.additions.append(own)
+                count += 1
+    history.additions.sort(key=lambda addition: addition.added)
+    history.removed = list(dict.fromkeys(history.removed + other.removed))
+    in_use = {history.series[index].name for addition in history.additions for index in addition.values}
+    history.renamed = {old: new for old, new in other.renamed.items() if old not in in_use} | history.renamed
+    if not history.anchors:
+        history.anchors = other.anchors
+        history.case_anchors = other.case_anchors | history.case_anchors
+    return count

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The outcome of `history check`: its rows, with all else that its first lines say."""
+
+import math
+import shlex
+from pathlib import Path
+
+from mergewise_track.accounting import FAR_SLOWER, Note, listed
+from mergewise_track.cases import direction, printable
+from mergewise_track.history import check
+from mergewise_track.history.records import Addition, History
+from mergewise_track.verdicts import Comparison
+
+
+def no_anchor(file: Path, label: str) -> str:
+    command = shlex.join(["mergewise", "history", "anchor", label, "--db", str(file)])
+    return printable(f"There is no anchor yet: set it once, with `{command}`")
+
+
+def _notes(additions: list[Addition]) -> list[Note]:
+    """A job of which every launch died is made good by a later one of its label."""
+    return [note for addition in additions if addition.values or addition is additions[-1]
+            for note in addition.left_out]
+
+
+def _repetition(history: History, lines: list[check.Line]) -> tuple[str, str]:
+    """An obstacle and a remark about an entry that was added last but is not the newest.
+
+    A retried job looks just like a label that is used again for new code, which must not hide a regression.
+    """
+    last, labels = history.additions[-1], history.labels
+    name = history.entry_of(last)
+    if name == labels[-1]:
+        return "", ""
+    remark = f"{name} was added last, but stands before {labels[-1]}."
+    if last.date or name == last.label:
+        return "", remark
+    remark += " If it is newer, give it a date with `mergewise history move`."
+    at = labels.index(name)
+    for line in lines:
+        values = dict(zip(line.entries, line.values, strict=True))
+        if {at - 1, at, len(labels) - 1} <= values.keys():
+            slowdown = min(direction(line.series.unit) * math.log(values[at] / values[other])
+                           for other in (at - 1, len(labels) - 1))
+            if slowdown >= FAR_SLOWER:
+                return f"In {name}, {line.name} is {math.exp(slowdown):.1f} times as slow as before.", remark
+    return "", remark
+
+
+def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison, list[check.Line]]:
+    labels = history.labels
+    rows, lines = check.check(history, threshold)
+    obstacle, remark = _repetition(history, lines)
+    remarks = [remark] * bool(remark)
+    if own := [f"{name} at {label}" for name, label in history.case_anchors.items()]:
+        remarks.append(printable(f"Cases with their own anchor: {listed(own)}."))
+    anchored = history.anchor in labels
+    return Comparison(f"the anchor {history.anchor}" if anchored else labels[0], labels[-1], rows, threshold,
+                      obstacle if anchored else no_anchor(file, labels[0]), _notes(history.entries[labels[-1]]),
+                      remarks), lines
