@@ -78,6 +78,11 @@ def printable(text: str) -> str:
     return _UNPRINTABLE.sub(lambda found: ascii(found[0])[1:-1], text)
 
 
+def defused(text: str) -> str:
+    """GitHub and Azure obey ##[error] and ##vso[...] anywhere in a job's log. In JSON the escape reads as before."""
+    return re.sub(r"(?i)(?<=#)#(?=(vso)?\[)", r"\\u0023", text)
+
+
 def name_of(fields: Fields) -> str:
     options = "".join(f" {key}={value}" for key, value in sorted(fields.items()) if key not in PARTS)
     parts = [form.format(fields[key]) for key, form in PARTS.items() if key in fields]

@@ -56,6 +56,7 @@ def nccl_table(factor=1, unit="us"):
 def nccl_json(factor=1):
     return json.dumps({
         "version": 1, "args": ["build/all_reduce_perf"], "env": ["TOKEN=secret"], "nccl_version": 22809,
+        "out_of_bounds": {"count": 0, "okay": "true"}, "errors": [""],
         "config": {"ngpus": 2, "devices": [{"hostname": "n01", "device_info": "A100"}]},
         "results": [{"size": size, "count": size // 4, "type": "float", "redop": "sum", "root": "    -1",
                      **dict.fromkeys(("out_of_place", "in_place"), {"time": factor * time, "nwrong": 0})}

@@ -134,7 +134,7 @@ def test_launches_that_an_earlier_run_left_hide_no_regression(mergewise):
     Path("b/launches.json").write_text('{"schema": "mergewise/launches/1", "launches": 3}')
     done = mergewise(COMPARE)
     assert done.verdicts == {name("ddp"): "slower"} and len(done.cases[name("ddp")]["new_launches"]) == 3
-    assert "b: launches that are older than launch-1 are left out: 7" in done.err
+    assert "Left out: 7 older launches" in done.out
 
 
 @pytest.mark.parametrize(("sizes", "code"), [("25MiB:1.5MB", 1), ("26214400:1.5e6", 1), ("25MB:1.5MB", 2)])

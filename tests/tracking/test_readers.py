@@ -3,10 +3,12 @@
 
 import json
 import math
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
+from mergewise_track.errors import BadInput
 from mergewise_track.readers.files import read_side
 from samples import google, hyperfine, nccl_json, nccl_table, result, side
 
@@ -45,7 +47,7 @@ def test_a_file_is_read_as_windows_or_a_log_keeps_it(form):
     assert values_of(f"A title\n{form()}\nDone\n".replace("\n", "\r\n"), "utf-16") == values_of(form())
 
 
-@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize("form", [google, hyperfine, FORMS[-1]])
 @pytest.mark.parametrize("part", [0.1, 0.5, 0.8, 0.95])
 def test_a_truncated_launch_is_refused_in_one_sentence(mergewise, form, part):
     side("a", form)
@@ -56,7 +58,8 @@ def test_a_truncated_launch_is_refused_in_one_sentence(mergewise, form, part):
 
 @pytest.mark.parametrize(("text", "code", "said"), [
     ('{"benchmarks": []}', 3, "no case"), ('{"results": []}', 3, "no case"), (result({}), 3, "no case"),
-    ('{"nccl_version": 1, "results": []}', 3, "no case"), ("# nThread 1 nGpus 1\n# Avg bus bandwidth", 3, "no case"),
+    ('{"nccl_version": 1, "results": [], "out_of_bounds": {}}', 3, "no case"),
+    ("# nThread 1 nGpus 1\n# Avg bus bandwidth", 3, "no case"),
     ("hello", 2, "no known kind"), (google(unit="weeks"), 2, "weeks"), (nccl_table(unit="weeks"), 2, "line 6"),
     (google().replace('version": 1', 'version": 2'), 2, "version is 2"), (hyperfine(-1), 2, "measured value"),
     (result({}).replace("/1", "/2"), 2, "result/2"), (result({"a": 1}, ranks="x"), 2, "cases[0].ranks"),
@@ -108,7 +111,93 @@ def test_real_programs_write_what_is_read(command, case):
     assert case in [one.fields["name"] for one in read_side(Path())]
 
 
-@pytest.mark.parametrize(("file", "collective"), [("AllReduce_0.log", "all_reduce"), ("all-gather", "all_gather")])
-def test_an_older_table_takes_its_collective_from_its_files_name(file, collective):
-    Path(file).write_text(nccl_table())
-    assert read_side(Path(file))[0].fields["name"].startswith(f"{collective} of")
+def names_in(path):
+    return {one.fields["name"]: one for one in read_side(Path(path))}
+
+
+def benchmarks(*runs, **context):
+    return json.dumps({"context": context, "benchmarks": [{"name": "encode", **run} for run in runs]})
+
+
+@pytest.mark.parametrize("runs", [
+    [{"real_time": time, "family_index": family} for time, family in ((900, 1), (40, 0), (40, 0), (900, 1))],
+    [{"real_time": time, "repetition_index": index} for time in (40, 900) for index in (0, 1)],
+    [{"real_time": time, "name": f"encode{end}"} for time in (40, 900) for end in ("", "", "_mean", "_median")],
+    [{"real_time": time, "run_name": "encode", "aggregate_name": kind} for time in (40, 900)
+     for kind in ("mean", "median")]], ids=["interleaved", "1.5", "1.4", "aggregates"])
+def test_two_benchmarks_of_one_name_are_two_cases(runs):
+    Path("file").write_text(benchmarks(*runs))
+    found = names_in("file")
+    assert {name: one.value for name, one in found.items()} == {"encode": 40, "encode (2)": 900}
+    assert found["encode (2)"].former.fields == {"name": "encode"} and found["encode"].former is None
+
+
+@pytest.mark.parametrize(("programs", "names"), [
+    (["out/fast", "out/slow"], {"encode (fast)", "encode (slow)"}), (["1/speed", "2/speed"], {"encode"})])
+def test_two_programs_do_not_share_a_case(programs, names):
+    for index, program in enumerate(programs):
+        Path(str(index)).write_text(benchmarks({"real_time": 40 + index}, executable=program))
+    assert names_in(".").keys() == names
+
+
+def test_hyperfines_commands_pair_by_their_parameters(mergewise):
+    def levels(name, *values):
+        return json.dumps({"results": [{"command": name.format(level), "parameters": {"level": str(level)},
+                                        "times": [level, 1.01 * level, 0.99 * level]} for level in values]})
+
+    Path("a").write_text(levels("pack", 1, 3))
+    Path("b").write_text(levels("pack", 3, 2, 1))
+    assert mergewise("compare a b --format json").verdicts == {
+        "pack, level=1": "same", "pack, level=3": "same", "pack, level=2": "missing"}
+    assert [one.former.fields["name"] for one in names_in("a").values()] == ["pack", "pack (2)"]
+    Path("c").write_text(levels("pack -l{}", 1, 3))
+    assert {name: one.former for name, one in names_in("c").items()} == {"pack -l1": None, "pack -l3": None}
+
+
+def test_pytest_benchmark_is_not_taken_for_google_benchmark():
+    Path("file").write_text(json.dumps({"machine_info": {"node": "n01", "cpu": {"brand_raw": "Xeon"}}, "benchmarks": [
+        {"name": "test_sort", "fullname": "a.py::test_sort", "stats": {"median": 0.002, "mean": 1}}]}))
+    one = names_in("file")["a.py::test_sort"]
+    assert (one.value, one.machine, one.launch.hosts) == (2e6, {"processor": "Xeon"}, ("n01",))
+
+
+def test_a_name_gives_no_command_to_a_ci_system(mergewise):
+    name = "##[error]a ###vso[task.complete]"
+    Path("a").write_text(hyperfine(1, name))
+    Path("b").write_text(hyperfine(2, name))
+    Path("c").write_text(hyperfine(-1, name))
+    for done in map(mergewise, ("compare a b", "compare a c", "compare a b --format json")):
+        assert "[error]" in done.out + done.err and not re.search(r"##(vso)?\[", done.out + done.err)
+    assert done.verdicts == {name: "slower"}
+
+
+def left_out_of(path):
+    left_out = []
+    readings = read_side(path, left_out=left_out)
+    return {one.launch.file for one in readings}, {one.launch.file: one.kind for one in left_out}
+
+
+@pytest.mark.parametrize("form", [
+    *FORMS[:-1], lambda factor=1: result({"ddp": factor}).replace("{", '{"started": "1",', 1)])
+def test_a_copy_is_no_further_launch(form):
+    for file, factor in (("a", 1), ("b", 1.001), ("c", 1)):
+        Path(file).write_text(form(factor))
+    assert left_out_of(Path()) == left_out_of([*map(Path, "abc")]) == ({"a", "b"}, {"c": "duplicate"})
+
+
+def test_equal_values_of_another_start_are_another_launch():
+    for file in "ab":
+        Path(file).write_text(benchmarks({"real_time": 40}, date=file))
+    assert left_out_of(Path()) == ({"a", "b"}, {})
+
+
+def test_every_file_that_may_be_a_launch_is_accounted_for():
+    files = {"good": google(), "crashed": benchmarks({"real_time": 40})[:-2], "empty": "", "notes": "hello",
+             "packed.gz": "\x1f\0", "no-cases": '{"results": []}', "report.html": "<!doctype html>",
+             "plan.json": '{"schema": "mergewise/plan/1"}', "killed": "srun: error: n01: task 3: Killed\n"}
+    for name, text in files.items():
+        Path(name).write_text(text)
+    assert left_out_of(Path()) == ({"good"}, {"crashed": "died", "killed": "died"} | dict.fromkeys(
+        ["empty", "notes", "packed.gz", "no-cases"], "unknown"))
+    with pytest.raises(BadInput, match="crashed: its JSON is cut off"):
+        read_side(Path())

@@ -6,25 +6,40 @@ import os
 import platform
 import re
 import sys
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import TypeVar
 
 import msgspec
 
-from mergewise_track.cases import Launch, LeftOut, Reading, name_of, printable
+from mergewise_track.cases import Former, Launch, LeftOut, Reading, defused, name_of, printable
 from mergewise_track.errors import BadInput, NotMeasured
-from mergewise_track.readers import google_benchmark, hyperfine, nccl_tests, ours
+from mergewise_track.readers import (
+    google_benchmark,
+    hyperfine,
+    launches,
+    log_lines,
+    nccl_json,
+    nccl_log,
+    nccl_tests,
+    ours,
+    pytest_benchmark,
+)
+from mergewise_track.readers.launches import Measured
+from mergewise_track.readers.nccl_run import Run
 
 MOST_BYTES = 1 << 30
-MEASUREMENTS = "a file of `mergewise run` or `calibrate`, Google Benchmark's or hyperfine's JSON, or nccl-tests' output"
+MEASUREMENTS = ("a file of `mergewise run` or `calibrate`, the JSON of Google Benchmark, pytest-benchmark or "
+                "hyperfine, or nccl-tests' output")
 # What our own commands, and profilers, leave beside results.
 _BYSTANDER = re.compile(rb'\s*(<[!?]|\{\s*"(displayTimeUnit|traceEvents)")')
 # What the program keeps under its time was replaced by the file beside it, and is of another config or cut short.
 _OLDER = re.compile(r"(.+)-\d{8}T\d{6}Z(-\d)?\.json")
-_COMPANIONS = ("launches.json", "ab.json")
+_COMPANION_NAMES = re.compile(r"launches\.json|ab\.json|.*\.(html|svg|png|pdf|csv|md|xml|ya?ml|db|tex)")
+_COMPANION = re.compile(rb'\s*\{\s*"(displayTimeUnit|traceEvents|schema"\s*:\s*"mergewise/)')
 Item = TypeVar("Item")
 
 
@@ -41,20 +56,29 @@ def _run_in(file: Path) -> _Run:
         return _Run()
 
 
-def _left_over(folder: Path, below: list[str]) -> set[str]:
+def _note(left_out: list[LeftOut]) -> None:
+    older = Counter(str(Path(one.launch.file).parent) for one in left_out if one.kind == "older")
+    notes = [f"{folder}: launches that are older than launch-1 are left out: {older[folder]}" for folder in older]
+    for note in notes + [f"left out {one}" for one in left_out if one.kind != "older"]:
+        print(f"mergewise: note: {defused(printable(note))}", file=sys.stderr)
+
+
+def _left_over(folder: Path, below: list[str], left_out: list[LeftOut] | None) -> set[str]:
     """The launches of an earlier `run --launches` that a shorter or interrupted one in its folder did not replace."""
     starts = {name: _run_in(folder / name / "result.json").started
               for name in below if re.fullmatch(r"launch-\d+", name)}
     first, count = starts.get("launch-1", ""), _run_in(folder / "launches.json").launches
     older = {name for name, start in starts.items()
              if start and (start < first or (start == first and 0 < count < int(name.removeprefix("launch-"))))}
-    if older:
-        print(f"mergewise: note: {printable(str(folder))}: launches that are older than launch-1 are left out: "
-              f"{len(older)}", file=sys.stderr)
+    found = [LeftOut(Launch(str(folder / name)), "older", "it is older than launch-1") for name in sorted(older)]
+    if left_out is None:
+        _note(found)
+    else:
+        left_out += found
     return older
 
 
-def files_of(side: Path) -> list[Path]:
+def files_of(side: Path, left_out: list[LeftOut] | None = None) -> list[Path]:
     if not side.exists():
         raise NotMeasured(f"{side} does not exist, so there is nothing to judge: measure it first")
     if not side.is_dir():
@@ -62,7 +86,7 @@ def files_of(side: Path) -> list[Path]:
     found: list[Path] = []
     seen = {side.resolve()}
     for folder, below, names in os.walk(side, followlinks=True):
-        left_over = _left_over(Path(folder), below) if "launches.json" in names else set()
+        left_over = _left_over(Path(folder), below, left_out) if "launches.json" in names else set()
         below[:] = [name for name in below if not name.startswith(".") and name not in left_over
                     and Path(folder, name).resolve() not in seen]
         seen.update(Path(folder, name).resolve() for name in below)
@@ -78,21 +102,30 @@ def content_of(file: Path) -> bytes:
     with file.open("rb") as stream:
         head = stream.read(4096)
         encoding = json.detect_encoding(head)
-        if b"\0" in head.decode(encoding, "ignore").encode() or _BYSTANDER.match(head):
+        start = head.decode(encoding, "ignore")
+        # A log on a network file system can have a gap of zeros.
+        if ("\0" in start and not nccl_log.is_log(start)) or _BYSTANDER.match(head):
             return b""
         if file.stat().st_size > MOST_BYTES or len(content := head + stream.read(MOST_BYTES)) > MOST_BYTES:
             raise ValueError("it is larger than 1 GiB, the most that is read; split it")
     return content if encoding == "utf-8" else content.decode(encoding, "replace").encode()
 
 
+def _is_companion(file: Path) -> bool:
+    """Whether a file without cases is one of those that our own commands leave beside results."""
+    with file.open("rb") as stream:
+        head = stream.read(4096)
+    return bool(_COMPANION_NAMES.fullmatch(file.name) or (_COMPANION.match(head) and ours.RESULT.encode() not in head))
+
+
 def read_all(side: Path, read: Callable[[bytes, Path], list[Item] | None], expected: str,
-             inputs: list[Path]) -> list[Item]:
+             inputs: list[Path], left_out: list[LeftOut] | None = None) -> list[Item]:
     """`read` gives None for a file of another kind, which a folder may hold, and throws ValueError for damage.
 
-    The files that it knew are added to `inputs`.
+    The files that it knew are added to `inputs`, and those that may have been meant as results to `left_out`.
     """
     items: list[Item] = []
-    for file in files_of(side):
+    for file in files_of(side, left_out):
         try:
             found = read(content_of(file), file)
         except json.JSONDecodeError as error:
@@ -105,6 +138,9 @@ def read_all(side: Path, read: Callable[[bytes, Path], list[Item] | None], expec
         if found is not None:
             items += found
             inputs.append(file)
+        if not found and left_out is not None and not _is_companion(file):
+            cause = "it holds no case" if found is not None else "it is of no known kind"
+            left_out.append(LeftOut(Launch(str(file)), "unknown", cause if file.stat().st_size else "it is empty"))
     if not items:
         raise NotMeasured(f"{side} holds no case, so there is nothing to judge: expected {expected}, with cases")
     return items
@@ -116,36 +152,71 @@ def document_in(text: str) -> dict[str, object]:
     begin, end = re.compile(r'^[ \t]*(\{)\s*("|\Z)', re.MULTILINE), 0
     while found := begin.search(text, end):
         document, end = json.JSONDecoder().raw_decode(text, found.start(1))
-        if document.keys() & {"schema", "benchmarks", "results"}:
+        if document.keys() & {"schema", "benchmarks", "results", "nccl_version"}:
             documents.append(document)
     if len(documents) > 1:
         raise ValueError(f"it holds {len(documents)} results, expected one; write each to a file of its own")
     return documents[0] if documents else {}
 
 
-def _readings_in(content: bytes, file: Path) -> list[Reading] | None:
-    if result := ours.clean_result(content):
-        return ours.readings(result)
-    text = content.decode(errors="replace")
-    if nccl_tests.is_table(text):
-        return nccl_tests.from_table(text, file.name)
-    document = document_in(text)
+def nccl_runs_in(text: str) -> list[Run] | None:
+    """None unless nccl-tests or rccl-tests wrote the text."""
+    if (runs := nccl_json.runs_in(text)) is not None:
+        return runs
+    if nccl_log.is_log(text) or (nccl_log.has_failure(text) and not text.lstrip().startswith("{")):
+        return nccl_log.runs_in(text)
+    document = document_in(text) if '"nccl_version"' in text else {}
+    return [nccl_json.run_of(document)] if "nccl_version" in document and "schema" not in document else None
+
+
+def _of_document(document: dict[str, object], file: Path) -> list[Measured | LeftOut] | None:
+    context = document.get("context")
+    about = context if isinstance(context, dict) else {}
     if "schema" in document:
-        return ours.from_document(document)
-    if "benchmarks" in document:
-        return google_benchmark.readings(document)
-    if "nccl_version" in document:
-        return nccl_tests.from_json(document)
-    return hyperfine.readings(document) if "results" in document else None
+        readings = ours.from_document(document)
+    elif "benchmarks" in document:
+        readings = (pytest_benchmark if pytest_benchmark.wrote(document) else google_benchmark).readings(document)
+    else:
+        readings = hyperfine.readings(document) if "results" in document else None
+    mark = document.get("started") or document.get("datetime") or about.get("date") or ""
+    return None if readings is None else [_launch(file, readings, str(mark), str(about.get("executable") or ""))]
 
 
-def _checked_readings(content: bytes, file: Path) -> list[Reading] | None:
-    readings = _readings_in(content, file)
-    for reading in readings or []:
-        if reading.value is not None and not 0 <= reading.value < 1e30:
-            raise ValueError(f"{name_of(reading.fields)} is {reading.value} {reading.unit}, expected a measured value")
-    return readings and [replace(one, value=None, problem="too short to be timed")
-                         if one.value is not None and one.value < 1e-30 else one for one in readings]
+def _launch(file: Path, readings: list[Reading], mark: str, program: str = "") -> Measured:
+    host = readings[0].software.get("host") if readings else None
+    launch = Launch(str(file), hosts=(host,) if host else ())
+    return Measured(launch, [replace(one, launch=launch) for one in readings], mark, program=program)
+
+
+def _launches_in(content: bytes, file: Path, side: Path) -> list[Measured | LeftOut] | None:
+    if result := ours.clean_result(content):
+        # Our results always have their start. Without it, nothing shows that two are the same run.
+        return [_launch(file, ours.readings(result), result.started or str(file))]
+    text = content.decode(errors="replace")
+    if (runs := nccl_runs_in(text)) is not None:
+        return nccl_tests.launches_of(runs, str(file), [*reversed(file.relative_to(side).parts)] or [file.name])
+    try:
+        found = _of_document(document_in(text), file)
+    except json.JSONDecodeError:
+        if not google_benchmark.died(text):
+            raise
+        return [LeftOut(Launch(str(file)), "died", "its JSON is cut off between two benchmarks")]
+    if found is None and not _is_companion(file) and (error := log_lines.launcher_error(text)):
+        return [LeftOut(Launch(str(file)), "died", "it holds an error and no result", error)]
+    return found
+
+
+def _checked(one: Reading) -> Reading:
+    if one.value is not None and not 0 <= one.value < 1e30:
+        raise ValueError(f"{name_of(one.fields)} is {one.value} {one.unit}, expected a measured value")
+    is_timed = one.value is None or one.value >= 1e-30
+    return one if is_timed else replace(one, value=None, problem="too short to be timed")
+
+
+def _checked_launches(side: Path, content: bytes, file: Path) -> list[Measured | LeftOut] | None:
+    found = _launches_in(content, file, side)
+    return found and [one if isinstance(one, LeftOut) else replace(one, readings=list(map(_checked, one.readings)))
+                      for one in found if isinstance(one, LeftOut) or one.readings]
 
 
 @cache
@@ -156,18 +227,32 @@ def this_host() -> str:
     return found[1] if found else platform.machine()
 
 
-def read_side(side: Path, machine: str | None = None, inputs: list[Path] | None = None,
+def _on_machine(one: Reading, name: str | None) -> Reading:
+    if one.machine and (not one.former or one.former.machine):
+        return one
+    machine = {"machine": name or this_host()}
+    former = one.former and Former(one.former.fields, one.former.machine or machine)
+    return replace(one, machine=one.machine or machine, former=former)
+
+
+def read_side(side: Path | Sequence[Path], machine: str | None = None, inputs: list[Path] | None = None,
               left_out: list[LeftOut] | None = None) -> list[Reading]:
-    """All readings of a file or folder. `machine` names that of files which name none.
+    """All readings of a file or folder, or of several. `machine` names that of files which name none.
 
-    What gave no readings is added to `left_out`. The result is then empty if every launch died.
+    What gave no readings is added to `left_out`. The result is then empty if every launch died. A caller that does not
+    ask for that list gets BadInput for a launch that died.
     """
-    def read(content: bytes, file: Path) -> list[Reading] | None:
-        readings = _checked_readings(content, file)
-        if readings is None and content and left_out is not None and file.name not in _COMPANIONS:
-            left_out.append(LeftOut(Launch(str(file)), "unknown", "it is of no known kind"))
-        return readings and [replace(one, launch=Launch(str(file), hosts=tuple(one.software.get("host", "").split())))
-                             for one in readings]
-
-    return [reading if reading.machine else replace(reading, machine={"machine": machine or this_host()})
-            for reading in read_all(side, read, MEASUREMENTS, [] if inputs is None else inputs)]
+    omitted: list[LeftOut] = []
+    found = [one for path in ([side] if isinstance(side, Path) else side)
+             for one in read_all(path, partial(_checked_launches, path), MEASUREMENTS,
+                                 [] if inputs is None else inputs, omitted)]
+    omitted += [one for one in found if isinstance(one, LeftOut)]
+    measured = launches.without_duplicates([one for one in found if isinstance(one, Measured)], omitted)
+    launches.name_programs(measured)
+    if left_out is not None:
+        left_out += omitted
+    elif died := [one for one in omitted if one.kind == "died"]:
+        raise BadInput(f"{died[0]}; run it again")
+    else:
+        _note(omitted)
+    return [_on_machine(reading, machine) for one in measured for reading in one.readings]

@@ -1,10 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Google Benchmark's JSON. Its repetitions share a process, so a file is one launch."""
 
+import json
+import re
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+
 import msgspec
 from msgspec import Struct
 
-from mergewise_track.cases import Fields, Reading, known, median_of
+from mergewise_track.cases import Fields, Former, Reading, known, median_of
 
 NANOSECONDS = {"ns": 1.0, "us": 1e3, "ms": 1e6, "s": 1e9}
 _RATES = {"bytes_per_second": "B/s", "items_per_second": "items/s"}
@@ -27,6 +33,9 @@ class Run(Struct):
     name: str
     run_name: str = ""
     aggregate_name: str = ""
+    family_index: int | None = None
+    per_family_instance_index: int = 0
+    repetition_index: int | None = None
     real_time: float | None = None
     time_unit: str = "ns"
     bytes_per_second: float | None = None
@@ -42,17 +51,30 @@ class Document(Struct):
     context: Context = msgspec.field(default_factory=Context)
 
 
-def _by_benchmark(runs: list[Run]) -> dict[str, list[Run]]:
-    """The repetitions of each, or their median or mean where only aggregates were written."""
-    found: dict[str, dict[str, list[Run]]] = {}
+def _by_benchmark(runs: list[Run]) -> Iterator[tuple[str, int, list[Run]]]:
+    """Each name, its number among the benchmarks of that name, and its repetitions, or their median or mean where only
+    aggregates were written."""
+    found: dict[str, dict[tuple[int, int], dict[str, list[Run]]]] = {}
+    seen: Counter[tuple[str, str, int | None]] = Counter()
     for run in runs:
         name, kind = run.run_name or run.name, run.aggregate_name
         # Before version 1.5 only the end of its name told an aggregate.
         if not run.run_name and name.endswith(("_mean", "_median", "_stddev", "_cv", "_BigO", "_RMS")):
             name, _, kind = name.rpartition("_")
-        if kind in ("", "median", "mean"):
-            found.setdefault(name, {}).setdefault(kind, []).append(run)
-    return {name: kinds.get("") or kinds.get("median") or kinds["mean"] for name, kinds in found.items()}
+        if kind not in ("", "median", "mean"):
+            continue
+        if run.family_index is not None:
+            identity = (run.family_index, run.per_family_instance_index)
+        elif kind or run.repetition_index is not None:
+            # Before version 1.5.4 a namesake shows only by counting its repetitions from 0 again.
+            identity = (seen[name, kind, run.repetition_index], 0)
+            seen[name, kind, run.repetition_index] += 1
+        else:
+            identity = (seen[name, "mean", None], 0)
+        found.setdefault(name, {}).setdefault(identity, {}).setdefault(kind, []).append(run)
+    for name, namesakes in found.items():
+        for number, (_, kinds) in enumerate(sorted(namesakes.items()), 1):
+            yield name, number, kinds.get("") or kinds.get("median") or kinds["mean"]
 
 
 def _nanoseconds(run: Run) -> float:
@@ -83,5 +105,19 @@ def readings(raw: dict[str, object]) -> list[Reading]:
     machine = {"processor": f"{context.num_cpus} CPUs, caches of {caches} KiB"} if context.num_cpus else {}
     software = known({"host": context.host_name, "Google Benchmark": context.library_version,
                       "build": context.library_build_type})
-    return [reading for name, runs in _by_benchmark(document.benchmarks).items()
-            for reading in _of_benchmark(name, runs, machine, software)]
+    found = []
+    for name, number, runs in _by_benchmark(document.benchmarks):
+        for one in _of_benchmark(name, runs, machine, software):
+            numbered = {"name": f"{name} ({number}){one.fields['name'].removeprefix(name)}"}
+            found.append(one if number == 1 else replace(one, fields=numbered, former=Former(one.fields, machine)))
+    return found
+
+
+def died(text: str) -> bool:
+    """Whether a text that is no JSON ends where the program leaves it between two benchmarks."""
+    if not re.match(r'\s*\{\s*"context"', text):
+        return False
+    try:
+        return "benchmarks" in json.loads(text + "]}")
+    except json.JSONDecodeError:
+        return False

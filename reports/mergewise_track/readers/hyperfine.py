@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The JSON of `hyperfine --export-json`, which counts seconds and names no machine."""
 
+import re
 from collections import Counter
+from dataclasses import replace
 
 import msgspec
 from msgspec import Struct
 
-from mergewise_track.cases import Reading, median_of
+from mergewise_track.cases import Former, Reading, median_of
 
 
 class Command(Struct):
@@ -15,6 +17,7 @@ class Command(Struct):
     median: float | None = None
     mean: float | None = None
     exit_codes: list[int | None] = []
+    parameters: dict[str, str | int | float] = {}
 
 
 class Document(Struct):
@@ -32,12 +35,27 @@ def _reading(name: str, command: Command) -> Reading:
     return Reading({"name": name}, 1e9 * seconds, runs=runs)
 
 
-def readings(raw: dict[str, object]) -> list[Reading]:
-    found = []
+def _name(command: Command, with_all: bool = False) -> str:
+    """With the parameters that the command does not show, because it has a name or only its preparation uses them."""
+    return command.command + "".join(
+        f", {key}={value}" for key, value in sorted(command.parameters.items())
+        if with_all or not re.search(rf"(?<!\d){re.escape(str(value))}(?!\d)", command.command))
+
+
+def _numbered(names: list[str]) -> list[str]:
+    """One command may be timed twice, with different preparations."""
     seen: Counter[str] = Counter()
-    for command in msgspec.convert(raw, Document).results:
-        # One command may be timed twice, with different preparations.
-        seen[command.command] += 1
-        number = seen[command.command]
-        found.append(_reading(command.command + (f" ({number})" if number > 1 else ""), command))
+    found = []
+    for name in names:
+        seen[name] += 1
+        found.append(name + (f" ({seen[name]})" if seen[name] > 1 else ""))
     return found
+
+
+def readings(raw: dict[str, object]) -> list[Reading]:
+    commands = msgspec.convert(raw, Document).results
+    counts = Counter(map(_name, commands))
+    names = _numbered([_name(command, with_all=counts[_name(command)] > 1) for command in commands])
+    former_names = _numbered([command.command for command in commands])
+    return [replace(_reading(name, command), former=None if former == name else Former({"name": former}, {}))
+            for command, name, former in zip(commands, names, former_names, strict=True)]

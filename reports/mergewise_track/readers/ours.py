@@ -69,6 +69,7 @@ class Result(Struct):
     schema: str
     cases: list[Case]
     simulated: bool = False
+    started: str = ""
     environment: Environment = msgspec.field(default_factory=Environment)
     config: Config = msgspec.field(default_factory=Config)
 

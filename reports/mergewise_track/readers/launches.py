@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps the launches of a side apart: one run that was saved twice, and two programs whose cases share a name."""
+
+from collections import defaultdict
+from dataclasses import dataclass, field, replace
+from pathlib import PurePosixPath
+
+from mergewise_track.cases import Former, Launch, LeftOut, Reading
+
+
+@dataclass
+class Measured:
+    """A launch that finished."""
+
+    launch: Launch
+    readings: list[Reading]
+    mark: str = ""  # Its start or its process ids. Launches with different marks are not the same run.
+    rounding: list[float] = field(default_factory=list)  # Relative, of each reading, where a table has rounded them.
+    program: str = ""  # The path of a program that has its own names for its cases.
+
+
+def _same_run(one: Measured, other: Measured) -> bool:
+    for own, others in ((one.mark, other.mark), (one.launch.hosts, other.launch.hosts)):
+        if own and others and own != others:
+            return False
+    for index, (first, second) in enumerate(zip(one.readings, other.readings, strict=True)):
+        if not first.value or not second.value:
+            if first.value != second.value:
+                return False
+            continue
+        # Two tables of one run have the same digits. A table and the JSON differ by the table's rounding.
+        roundings = {side.rounding[index] if side.rounding else 0.0 for side in (one, other)}
+        slack = max(roundings) if max(roundings) > 2 * min(roundings) else 0
+        if abs(first.value / second.value - 1) > 1.02 * slack + 1e-12 or first.runs != second.runs:
+            return False
+    return True
+
+
+def without_duplicates(launches: list[Measured], left_out: list[LeftOut]) -> list[Measured]:
+    kept: list[Measured] = []
+    alike: dict[tuple[object, ...], list[Measured]] = defaultdict(list)
+    for one in launches:
+        others = alike[tuple(tuple(reading.fields.values()) for reading in one.readings)]
+        has_values = any(reading.value for reading in one.readings)
+        if first := next((other for other in others if has_values and _same_run(one, other)), None):
+            left_out.append(LeftOut(one.launch, "duplicate", f"it is the same run as {first.launch}"))
+        else:
+            others.append(one)
+            kept.append(one)
+    return kept
+
+
+def name_programs(launches: list[Measured]) -> None:
+    """Adds the program's name to each case that another program of the side has too."""
+    named = [one for one in launches if one.program]
+    cases: dict[str, set[str]] = defaultdict(set)
+    for one in named:
+        cases[one.program].update(reading.fields["name"] for reading in one.readings)
+    labels = {}
+    for program, names in cases.items():
+        path = PurePosixPath(program.replace("\\", "/"))
+        # Builds of one program in several directories have the same cases.
+        twins = [other for other in cases if PurePosixPath(other.replace("\\", "/")).name == path.name]
+        is_alone = all(cases[other] <= names or names <= cases[other] for other in twins)
+        labels[program] = path.name if is_alone else "/".join(path.parts[-2:])
+    owners: dict[str, set[str]] = defaultdict(set)
+    for program, names in cases.items():
+        for name in names:
+            owners[name].add(labels[program])
+    for one in named:
+        one.readings = [reading if len(owners[reading.fields["name"]]) == 1 else
+                        replace(reading, fields={"name": f"{reading.fields['name']} ({labels[one.program]})"},
+                                former=reading.former or Former(reading.fields, reading.machine))
+                        for reading in one.readings]

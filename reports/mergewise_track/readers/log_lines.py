@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Undoes what launchers and CI systems do to a program's output: colors, tags, prefixes, and mixing several outputs."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+
+Line = tuple[int, str]  # With its number in the file.
+
+_LONGEST = 4000
+_COLOR = re.compile(r"\x1b\[[\d;]*[mK]|\0")
+_CTIME = r"[A-Z][a-z]{2} [A-Z][a-z]{2} +\d\d? \d\d:\d\d:\d\d \d{4}"
+# Open MPI tags each piece of output that it forwards, also in the middle of a line.
+_TAG = re.compile(rf"(?:\[?{_CTIME}\]?)?((?:\[[^][]{{1,200}}\]){{0,3}}<std(?:out|err|diag)>:)")
+_TIME = re.compile(rf"{_CTIME}|(?:\d{{4}}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?")
+_DEATH = re.compile(
+    r"(?:mpirun|mpiexec|prterun) (?:detected that one or more|noticed that process|was unable to)"
+    r"|srun: error: .*(?:tasks? \d|Unable to)|slurmstepd.*error: \*\*\* (?:JOB|STEP) |BAD TERMINATION OF ONE OF YOUR"
+    r"|Segmentation fault|error while loading shared libraries")
+
+
+def lines_of(text: str) -> Iterator[Line]:
+    """Each tagged line whole, with one tag."""
+    begun: dict[str, str] = {}
+    number = 0
+    for number, raw in enumerate(_COLOR.sub("", text).splitlines(), 1):
+        line = raw[:_LONGEST]
+        if line.count("<std") < 2 and not begun:
+            yield number, line
+            continue
+        before, *parts = _TAG.split(line)
+        for tag, piece in zip(parts[::2], parts[1::2], strict=True):
+            begun[tag] = begun.get(tag, "")[:_LONGEST] + piece
+        yield number, before + (parts[-2] + begun.pop(parts[-2]) if parts else "")
+    yield from ((number, tag + piece) for tag, piece in begun.items())
+
+
+def by_sender(lines: list[Line], head: re.Pattern[str]) -> list[list[Line]]:
+    """Separates programs that ran side by side, as under pdsh, by what precedes the `head` that each prints once."""
+    senders = {_TIME.sub("", line[:found.start()]) for _, line in lines if (found := head.search(line))}
+    if len(senders) < 2:
+        return [lines]
+    known = re.compile("|".join(re.escape(sender) for sender in sorted(senders, key=len, reverse=True)))
+    found_senders = [found[0] if (found := known.match(_TIME.sub("", line))) else None for _, line in lines]
+    counts = Counter(found_senders)
+    # A prefix that changes from line to line is a counter or a clock.
+    if min(counts[sender] for sender in senders) < 3:
+        return [lines]
+    streams: dict[str | None, list[Line]] = {}
+    current = next(sender for sender in found_senders if sender is not None)
+    for line, sender in zip(lines, found_senders, strict=True):
+        current = current if sender is None else sender
+        streams.setdefault(current, []).append(line)
+    return list(streams.values())
+
+
+def prefix_like(example: str) -> re.Pattern[str]:
+    """Matches the prefix of the other lines, in which times and counters differ, or else the empty text."""
+    def widened(found: re.Match[str]) -> str:
+        return r"\d+" if found[0].isdigit() else r"\s*" if found[0].isspace() else re.escape(found[0])
+
+    parts = [re.sub(r"\d+|\s+|.", widened, part) for part in _TIME.split(example.strip())]
+    return re.compile(rf"(?:\s*{f'(?:{_TIME.pattern})'.join(parts)})?")
+
+
+def launcher_error(text: str) -> str:
+    """The first line in which a launcher or a shell says that its program died."""
+    found = _DEATH.search(text)
+    if not found:
+        return ""
+    begin = max(text.rfind("\n", 0, found.start()) + 1, found.start() - 100)
+    return text[begin:found.end() + 200].partition("\n")[0].strip()

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The JSON of pytest-benchmark, which counts seconds. Its rounds share a process, so a file is one launch."""
+
+from typing import Any
+
+import msgspec
+from msgspec import Struct
+
+from mergewise_track.cases import Reading, known
+
+
+class Stats(Struct):
+    median: float
+
+
+class Benchmark(Struct):
+    name: str
+    stats: Stats
+    fullname: str = ""
+
+
+class Document(Struct):
+    benchmarks: list[Benchmark]
+    machine_info: dict[str, Any] = {}
+    version: str | None = None
+
+
+def wrote(raw: dict[str, object]) -> bool:
+    """Google Benchmark calls its list "benchmarks" too."""
+    benchmarks = raw.get("benchmarks")
+    first = benchmarks[0] if isinstance(benchmarks, list) and benchmarks else None
+    return "machine_info" in raw or (isinstance(first, dict) and "stats" in first)
+
+
+def readings(raw: dict[str, object]) -> list[Reading]:
+    document = msgspec.convert(raw, Document)
+    info, cpu = document.machine_info, document.machine_info.get("cpu")
+    machine = known({"processor": cpu.get("brand_raw") or cpu.get("brand") if isinstance(cpu, dict) else None})
+    software = known({"host": info.get("node"), "kernel": info.get("release"), "Python": info.get("python_version"),
+                      "pytest-benchmark": document.version})
+    return [Reading({"name": one.fullname or one.name}, 1e9 * one.stats.median, "ns", machine, software)
+            for one in document.benchmarks]
