@@ -172,6 +172,22 @@ void check_chunking(const MergePlan& plan) {
   }
 }
 
+void check_sharding(const MergePlan& plan) {
+  const std::size_t count = plan.groups.size();
+  for (std::size_t index = 0; index < count; ++index) {
+    const Group& group = plan.groups[index];
+    const Group& twin = plan.groups[count - 1 - index];
+    const bool gathers = index >= count / 2;
+    if (group.collective == (gathers ? Collective::kAllGather : Collective::kReduceScatter) &&
+        is_before_forward(group) == gathers && group.begin == twin.begin && count % 2 == 0) {
+      continue;
+    }
+    reject(plan, index,
+           "is sharded, expected reduce-scatters in ready order and then all-gathers of the same "
+           "groups in forward order");
+  }
+}
+
 }  // namespace
 
 std::vector<std::size_t> MergePlan::ends() const {
@@ -223,6 +239,7 @@ void check(const MergePlan& plan, std::size_t tensor_count) {
   }
   check_forward_phase(plan);
   if (plan.chunking) check_chunking(plan);
+  if (plan.sharded) check_sharding(plan);
 }
 
 std::uint64_t hash(const MergePlan& plan, const std::vector<Bytes>& tensor_bytes,
@@ -235,7 +252,10 @@ std::uint64_t hash(const MergePlan& plan, const std::vector<Bytes>& tensor_bytes
     digest.add(std::uint64_t{group.end});
     digest.add(static_cast<std::uint64_t>(group.collective));
     add(digest, group.release);
+    if (group.padding > 0) digest.add(static_cast<std::uint64_t>(group.padding));
+    if (group.again_in_backward) digest.add(std::string_view("again"));
   }
+  if (plan.sharded) digest.add(std::string_view("sharded"));
   digest.add(std::uint64_t{tensor_bytes.size()});
   for (const Bytes bytes : tensor_bytes) digest.add(static_cast<std::uint64_t>(bytes));
   digest.add(std::string_view(wire.compressor()));
@@ -267,12 +287,15 @@ nlohmann::json to_json(const MergePlan& plan) {
     document["collective"] = name_of(plan.groups.front().collective);
     return document;
   }
+  if (plan.sharded) document["sharded"] = true;
   nlohmann::json& sends = document["sends"];
   for (const Group& group : plan.groups) {
     sends.push_back({{"begin", group.begin},
                      {"end", group.end},
                      {"collective", name_of(group.collective)},
                      {"release", to_json(group.release)}});
+    if (group.padding > 0) sends.back()["padding_bytes"] = group.padding;
+    if (group.again_in_backward) sends.back()["again_in_backward"] = true;
   }
   return document;
 }

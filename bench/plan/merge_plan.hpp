@@ -45,6 +45,12 @@ struct Group {
   std::size_t end = 0;
   Collective collective = Collective::kAllReduce;
   Release release;
+  /// Bytes that a framework sends in addition to the tensors', so that all ranks get equal shards.
+  /// Only predictions of plans that reach into the next forward pass count them.
+  Bytes padding = 0;
+  /// Of an all-gather of a sharded plan: the parameters are freed after the forward pass, so it is
+  /// sent again before the group's backward work.
+  bool again_in_backward = false;
   friend bool operator==(const Group&, const Group&) = default;
 };
 
@@ -67,6 +73,9 @@ struct MergePlan {
   std::string strategy;
   std::vector<Group> groups;
   std::optional<Chunking> chunking;  ///< the order above is then that of ready order only
+  /// The ranks keep only their shards of the parameters (`fsdp`, simulated only), so that every
+  /// micro-batch sends all groups: reduce-scatters, and then all-gathers of the same groups.
+  bool sharded = false;
 
   /// How many tensors are covered at the end of each group of the first phase: the short form that
   /// people read and files show.

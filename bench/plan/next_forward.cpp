@@ -24,7 +24,7 @@ class NextForward {
       : model_(model),
         plan_(plan),
         sink_(sink),
-        backward_start_(model.accumulating()),
+        backward_start_(plan.sharded ? 0 : model.accumulating()),
         compute_end_(backward_start_),
         ready_(plan.groups.size(), backward_start_),
         arrived_(plan.groups.size()),
@@ -38,6 +38,7 @@ class NextForward {
   }
 
   Nanoseconds run() {
+    if (plan_.sharded) return run_sharded();
     backward();
     if (plan_.chunking) {
       arrived_ = send_chunks(model_, plan_, ready_, sink_);
@@ -83,6 +84,44 @@ class NextForward {
     }
   }
 
+  /// Without whole parameters no micro-batch can do without communication.
+  Nanoseconds run_sharded() {
+    for (int left = model_.micro_batches(); left > 0; --left) {
+      updates_ = left == 1;
+      std::fill(forward_begin_.begin(), forward_begin_.end(), std::nullopt);
+      backward_sharded();
+      forward();
+    }
+    return compute_end_;
+  }
+
+  /// As FSDP's hooks: a group waits for its parameters, issues the all-gather of the next group,
+  /// computes, and issues its reduce-scatter. The collectives run in the order of issue.
+  void backward_sharded() {
+    const std::size_t count = plan_.groups.size() / 2;
+    const auto gather_for = [&](std::size_t index) {
+      const std::size_t gather = 2 * count - 1 - index;
+      if (index == count || !plan_.groups[gather].again_in_backward) return compute_end_;
+      return transfer(gather, compute_end_);
+    };
+    Nanoseconds gathered = gather_for(0);
+    for (std::size_t index = 0; index < count; ++index) {
+      const Group& group = plan_.groups[index];
+      compute_end_ = std::max(compute_end_, gathered);
+      gathered = gather_for(index + 1);
+      const Nanoseconds before = group.begin == 0 ? 0 : model_.ready(group.begin - 1);
+      compute(Activity::kBackward, index, model_.ready(group.end - 1) - before);
+      compute(Activity::kPack, index, model_.before_send(group.begin, group.end));
+      transfer(index, compute_end_);
+    }
+    to_send_ = count;
+  }
+
+  void compute(Activity activity, std::size_t index, Nanoseconds duration) {
+    sink_(activity, index, compute_end_, compute_end_ + duration, duration);
+    compute_end_ += duration;
+  }
+
   /// The forward pass from the last layer, whose gradient is ready last, to the first.
   void forward() {
     const Phase phase = phase_of(plan_.groups.size() - 1);
@@ -112,18 +151,21 @@ class NextForward {
   void receive(std::size_t index) {
     for (; to_send_ <= index; ++to_send_) send(to_send_);
     const Group& group = plan_.groups[index];
-    const Nanoseconds start = std::max(compute_end_, arrived_[index]);
-    const Nanoseconds unpack = model_.after_send(group.begin, group.end);
-    compute_end_ = start + unpack;
-    sink_(Activity::kUnpack, index, start, compute_end_, unpack);
+    compute_end_ = std::max(compute_end_, arrived_[index]);
+    compute(Activity::kUnpack, index, updates_ ? model_.after_send(group.begin, group.end) : 0);
   }
 
   void send(std::size_t index) {
-    const Nanoseconds start = std::max({sent_, ready_[index], released(index)});
-    const Nanoseconds transfer = transfer_time(index);
-    sent_ = start + transfer;
-    arrived_[index] = sent_;
-    sink_(Activity::kTransfer, index, start, sent_, transfer);
+    arrived_[index] = transfer(index, std::max(ready_[index], released(index)));
+  }
+
+  /// Sends the group as soon as the lane is free, and returns when it has arrived.
+  Nanoseconds transfer(std::size_t index, Nanoseconds earliest) {
+    const Nanoseconds start = std::max(sent_, earliest);
+    const Nanoseconds duration = transfer_time(index);
+    sent_ = start + duration;
+    sink_(Activity::kTransfer, index, start, sent_, duration);
+    return sent_;
   }
 
   [[nodiscard]] Nanoseconds released(std::size_t index) const {
@@ -145,7 +187,7 @@ class NextForward {
   /// An all-gather is given what one rank contributes, the others all bytes of the group.
   [[nodiscard]] Nanoseconds transfer_time(std::size_t index) const {
     const Group& group = plan_.groups[index];
-    const Bytes bytes = model_.bytes(group.begin, group.end);
+    const Bytes bytes = model_.bytes(group.begin, group.end) + group.padding;
     if (group.collective != Collective::kAllGather) {
       return model_.collective_time(group.collective, bytes);
     }
@@ -156,6 +198,7 @@ class NextForward {
   const MergePlan& plan_;
   const SpanSink& sink_;
   Bytes ranks_ = 1;
+  bool updates_ = true;  // this forward pass follows the iteration's last backward pass
   Nanoseconds backward_start_;
   Nanoseconds compute_end_;  // of the compute lane so far
   Nanoseconds sent_ = 0;     // end of the communication lane so far

@@ -3,6 +3,7 @@
 #include "bench/plan/time_model.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/plan/blocks.hpp"
 
 #include <fmt/format.h>
 
@@ -68,6 +69,12 @@ std::vector<std::size_t> layer_runs(const std::vector<ProfileTensor>& tensors) {
   return ends;
 }
 
+Bytes padding_of(const ProfileTensor& tensor, Bytes element, int ranks) {
+  const std::int64_t rows = tensor.shape.empty() ? tensor.bytes / element : tensor.shape.front();
+  if (rows <= 0) return 0;
+  return (ranks - rows % ranks) % ranks * (tensor.bytes / rows);
+}
+
 }  // namespace
 
 TimeModel::TimeModel(const Profile& profile)
@@ -80,7 +87,8 @@ TimeModel::TimeModel(const Profile& profile)
       forward_(profile.forward_ns),
       accumulation_(profile.accumulation),
       tensor_forward_(forward_times(profile)),
-      layer_ends_(layer_runs(profile.tensors)) {
+      layer_ends_(layer_runs(profile.tensors)),
+      block_ends_(find_block_ends(profile.tensors)) {
   for (const Collective collective : kCollectives) {
     const std::optional<CollectiveCost>& cost = cost_of(profile, collective);
     if (cost) costs_[static_cast<std::size_t>(collective)] = cost->planning();
@@ -108,6 +116,8 @@ TimeModel::TimeModel(const Profile& profile)
   offset_.push_back(0);
   counted_.push_back(0);
   vectors_.push_back(0);
+  shard_padding_.reserve(count + 1);
+  shard_padding_.push_back(0);
   Nanoseconds ready = 0;
   for (const ProfileTensor& tensor : profile.tensors) {
     ready += tensor.backward_ns;
@@ -117,6 +127,8 @@ TimeModel::TimeModel(const Profile& profile)
     offset_.push_back(offset_.back() + tensor.bytes);
     counted_.push_back(counted_.back() + (tensor.bytes > 0 ? 1 : 0));
     vectors_.push_back(vectors_.back() + (tensor.shape.size() == 1 ? tensor.bytes : 0));
+    shard_padding_.push_back(shard_padding_.back() +
+                             padding_of(tensor, wire_.element_bytes(), ranks_.value_or(1)));
   }
 }
 
@@ -128,7 +140,9 @@ TimeModel TimeModel::merged(const std::vector<std::size_t>& ends) const {
   coarse.offset_ = {0};
   coarse.counted_ = {0};
   coarse.vectors_ = {0};
+  coarse.shard_padding_ = {0};
   coarse.layer_ends_.clear();
+  coarse.block_ends_.clear();
   std::size_t begin = 0;
   std::size_t layer = 0;
   for (const std::size_t end : ends) {
@@ -142,6 +156,10 @@ TimeModel TimeModel::merged(const std::vector<std::size_t>& ends) const {
     coarse.offset_.push_back(offset_[end]);
     coarse.counted_.push_back(counted_[end]);
     coarse.vectors_.push_back(vectors_[end]);
+    coarse.shard_padding_.push_back(shard_padding_[end]);
+    if (std::binary_search(block_ends_.begin(), block_ends_.end(), end)) {
+      coarse.block_ends_.push_back(coarse.bytes_.size());
+    }
     // A layer ends with the run that holds the end of its last tensor.
     while (layer < layer_ends_.size() && layer_ends_[layer] < end) ++layer;
     if (layer_ends_[layer] == end) coarse.layer_ends_.push_back(coarse.bytes_.size());

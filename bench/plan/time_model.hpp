@@ -53,6 +53,17 @@ class TimeModel {
   /// its own): the units of `unit: layer`, and the layers of a forward pass, which runs from the
   /// last to the first.
   [[nodiscard]] const std::vector<std::size_t>& layer_ends() const { return layer_ends_; }
+  /// Where each block of the model ends, in ready order: see find_block_ends().
+  [[nodiscard]] const std::vector<std::size_t>& block_ends() const { return block_ends_; }
+  /// Bytes that the group grows by when the first dimension of each of its tensors is padded to a
+  /// multiple of the ranks. A tensor of unknown shape counts as a vector.
+  [[nodiscard]] Bytes shard_padding(std::size_t begin, std::size_t end) const {
+    return shard_padding_[end] - shard_padding_[begin];
+  }
+  /// All bytes of the group are in tensors that are known to have one dimension.
+  [[nodiscard]] bool only_vectors(std::size_t begin, std::size_t end) const {
+    return vectors_[end] - vectors_[begin] == bytes(begin, end);
+  }
   /// The same model with each of these runs of tensors as one tensor; costs of its groups are
   /// equal.
   [[nodiscard]] TimeModel merged(const std::vector<std::size_t>& ends) const;
@@ -117,7 +128,9 @@ class TimeModel {
   std::vector<Bytes> offset_;          // offset_[i]: bytes of tensors before i; one longer
   std::vector<std::int64_t> counted_;  // tensors before i that have bytes; one longer
   std::vector<Bytes> vectors_;         // bytes of tensors before i of one dimension; one longer
+  std::vector<Bytes> shard_padding_;   // of tensors before i; one longer
   std::vector<std::size_t> layer_ends_;
+  std::vector<std::size_t> block_ends_;
 };
 
 }  // namespace mergewise

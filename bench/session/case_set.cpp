@@ -140,7 +140,8 @@ std::vector<Collective> collectives_of(const std::vector<ChoiceConfig>& strategi
     add(wire.collective());
     if (!wire.dense()) continue;  // only those that send as the compressor wants do with others
     for (const ChoiceConfig& choice : strategies) {
-      for (const Collective collective : make_strategy(choice.id)->collectives(model)) {
+      for (const Collective collective :
+           make_strategy(choice.id)->collectives(model, choice.options)) {
         add(collective);
       }
     }

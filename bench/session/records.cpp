@@ -131,7 +131,7 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   record.predicted = strategy.planned.timeline;
   record.predicted_ns = strategy.planned.timeline.iteration_ns;
   record.optimal_ns = strategy.planned.optimal_ns;
-  record.within_optimal = make_strategy(strategy.strategy)->within_optimal();
+  record.within_optimal = make_strategy(strategy.strategy)->within_optimal(record.options);
   record.probes = strategy.probes;
   record.not_used = set.not_used;
   if (set.sweeps) record.sweep = kUnswept;

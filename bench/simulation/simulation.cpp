@@ -100,7 +100,7 @@ CaseRecord blank_record(const Set& set, const ChoiceConfig& strategy) {
   record.strategy = strategy.id;
   const auto planner = make_strategy(strategy.id);
   record.options = planner->recorded(strategy.options);
-  record.within_optimal = planner->within_optimal();
+  record.within_optimal = planner->within_optimal(record.options);
   record.compressor = label_of(*set.compressor);
   record.ranks = set.ranks;
   record.accelerator = workload.accelerator;
@@ -124,7 +124,8 @@ void require_optimum(const TimeModel& model, std::optional<Nanoseconds> optimal)
 // In words of the cluster's description, where that is what lacks a cost.
 void require_published(const CaseRecord& record, const Set& set, const TimeModel& model) {
   if (set.network == nullptr || !set.network->cluster.published()) return;
-  for (const Collective collective : make_strategy(record.strategy)->collectives(model)) {
+  for (const Collective collective :
+       make_strategy(record.strategy)->collectives(model, record.options)) {
     if (model.has_cost(collective)) continue;
     throw UnsupportedError(fmt::format(
         "cluster '{0}' has no published cost of '{1}' between {2} GPUs, which strategy '{3}' "

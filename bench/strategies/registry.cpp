@@ -7,15 +7,20 @@
 #include "bench/strategies/bytescheduler.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/dear.hpp"
+#include "bench/strategies/deepspeed.hpp"
+#include "bench/strategies/fsdp.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/horovod.hpp"
+#include "bench/strategies/megatron.hpp"
 #include "bench/strategies/mergecomp.hpp"
 #include "bench/strategies/mg_wfbp.hpp"
 #include "bench/strategies/omgs.hpp"
 #include "bench/strategies/optimal.hpp"
+#include "bench/strategies/saturation.hpp"
 #include "bench/strategies/single.hpp"
 #include "bench/strategies/tuned.hpp"
 #include "bench/strategies/wfbp.hpp"
+#include "bench/strategies/xla.hpp"
 
 namespace mergewise {
 namespace {
@@ -28,8 +33,10 @@ std::unique_ptr<Strategy> make() {
 }
 
 constexpr Factory kFactories[] = {
-    make<Wfbp>,      make<Single>, make<Ddp>,           make<Horovod>, make<MgWfbp>,  make<Omgs>,
-    make<Mergecomp>, make<Dear>,   make<Bytescheduler>, make<Tuned>,   make<Optimal>,
+    make<Wfbp>,          make<Single>, make<Ddp>,        make<Horovod>,
+    make<MgWfbp>,        make<Omgs>,   make<Mergecomp>,  make<Dear>,
+    make<Bytescheduler>, make<Tuned>,  make<Optimal>,    make<Megatron>,
+    make<Deepspeed>,     make<Xla>,    make<Saturation>, make<Fsdp>,
 };
 
 }  // namespace

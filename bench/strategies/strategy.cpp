@@ -66,6 +66,12 @@ std::vector<OptionSpec> Strategy::options() const {
   return specs;
 }
 
+std::vector<Collective> Strategy::collectives(const TimeModel& model, const Options& given) const {
+  if (!do_sends_halves(given)) return do_collectives(model);
+  model.require_dense(fmt::format("strategy '{}'", id()));
+  return {Collective::kReduceScatter, Collective::kAllGather};
+}
+
 TimeModel model_of_units(const TimeModel& model, const Options& complete) {
   return by_layer(complete) ? model.merged(model.layer_ends()) : model;
 }
@@ -73,7 +79,7 @@ TimeModel model_of_units(const TimeModel& model, const Options& complete) {
 MergePlan Strategy::plan_units(const TimeModel& model, const Options& given,
                                PlanEvaluator* evaluator, Decisions* decisions) const {
   const Options options = resolve_for(*this, given);
-  for (const Collective collective : do_collectives(model)) {
+  for (const Collective collective : collectives(model, options)) {
     model.require_cost(collective, fmt::format("strategy '{}'", id()));
   }
   const auto finish = [&](MergePlan plan) {

@@ -54,17 +54,19 @@ class Strategy {
   /// The options as results and plans show them: with their defaults, but for those that an older
   /// release did not show. Plans are made from what was given, not from these. Throws as resolve().
   [[nodiscard]] Options recorded(const Options& given) const { return do_recorded(given); }
-  /// Its plans are among those that `optimal` is the best of. The others may beat it.
-  [[nodiscard]] bool within_optimal() const { return do_within_optimal(); }
+  /// Its plans with these options are among those that `optimal` is the best of. The others may
+  /// beat it.
+  [[nodiscard]] bool within_optimal(const Options& given = {}) const {
+    return do_within_optimal() && !do_sends_halves(given);
+  }
   /// Its plans can be replayed; else it is simulated only.
   [[nodiscard]] bool replayable() const { return do_replayable(); }
   /// It compares plans by their iteration times, which `run` measures: see search().
   [[nodiscard]] bool searches() const { return do_searches(); }
 
-  /// The collectives it sends with.
-  [[nodiscard]] std::vector<Collective> collectives(const TimeModel& model) const {
-    return do_collectives(model);
-  }
+  /// The collectives it sends with, given these options.
+  [[nodiscard]] std::vector<Collective> collectives(const TimeModel& model,
+                                                    const Options& given = {}) const;
 
   /// Completes `given` with defaults, plans, and checks the plan. Throws InputError for an option
   /// it does not know or a bad value, UnsupportedError when the model has not what it needs (naming
@@ -98,6 +100,9 @@ class Strategy {
   [[nodiscard]] virtual bool do_within_optimal() const { return true; }
   [[nodiscard]] virtual bool do_replayable() const { return true; }
   [[nodiscard]] virtual bool do_searches() const { return false; }
+  /// With these options, which need not be complete, it sends dense gradients by reduce-scatter and
+  /// all-gather, whatever do_collectives() and do_within_optimal() say.
+  [[nodiscard]] virtual bool do_sends_halves(const Options& /*given*/) const { return false; }
   /// The collectives it sends with.
   [[nodiscard]] virtual std::vector<Collective> do_collectives(const TimeModel& model) const {
     return {model.collective()};

@@ -11,6 +11,7 @@ from mergewise_report.figures.canvas import SERIES
 LETTERS = {
     "wfbp": "W", "single": "S", "ddp": "D", "horovod": "H", "mg_wfbp": "M", "mergecomp": "C",
     "dear": "E", "bytescheduler": "B", "tuned": "T", "optimal": "O", "omgs": "G", "plan": "P",
+    "megatron": "K", "deepspeed": "Z", "xla": "X", "saturation": "A", "fsdp": "F",
 }
 
 

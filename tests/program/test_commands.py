@@ -13,7 +13,7 @@ pytestmark = pytest.mark.sanitized
 
 MODELS = sorted((ROOT / "tests/golden/models").glob("*.json"))
 PROFILES = sorted((ROOT / "tests/golden/planner").glob("*.json"))
-NEXT_FORWARD = {"dear", "bytescheduler"}  # what is sent during the next forward pass may beat the optimum
+NEXT_FORWARD = {"dear", "bytescheduler", "fsdp"}  # what is sent during the next forward pass may beat the optimum
 
 
 def test_every_command_explains_itself(program):

@@ -26,7 +26,8 @@ from mergewise_torch.tuning.meeting import reason_of
 from mergewise_torch.tuning.search import Outcome, Settings
 
 # Those that `mergewise plan --export ddp` takes. Only the first rank has the program, and all must raise alike.
-STRATEGIES = ("wfbp", "single", "ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal")
+STRATEGIES = ("wfbp", "single", "ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal",
+              "megatron", "deepspeed", "xla", "saturation")
 
 
 @dataclass

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/strategies/deepspeed.hpp"
+
+namespace mergewise {
+
+SizeRule deepspeed_rule(const TimeModel& model, const Options& complete) {
+  return {.closing = Closing::kHard,
+          .cap = complete.integer(kDeepspeedSize) * model.wire().element_bytes(),
+          .cap_name = "reduce_bucket_size in bytes"};
+}
+
+std::vector<OptionSpec> Deepspeed::do_options() const {
+  return {{.name = kDeepspeedSize,
+           .kind = OptionKind::kInteger,
+           .summary = "a bucket is closed before a tensor that would exceed this many elements",
+           .default_value = std::int64_t{500'000'000},
+           .minimum = 1,
+           .maximum = kMostBucketElements,
+           .choices = {}}};
+}
+
+MergePlan Deepspeed::do_plan(const Task& task) const {
+  const SizeRule rule = deepspeed_rule(task.model, task.options);
+  return plan_from_ends(id(), fill_buckets(task.model, rule, task.decisions).ends,
+                        task.model.collective());
+}
+
+}  // namespace mergewise

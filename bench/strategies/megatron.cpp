@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/strategies/megatron.hpp"
+
+#include <algorithm>
+#include <numeric>
+
+namespace mergewise {
+namespace {
+
+// All of these count elements.
+constexpr std::int64_t kMegatronLeast = 40'000'000;
+constexpr std::int64_t kMegatronPerRank = 1'000'000;
+constexpr std::int64_t kTensorAlignment = 64;
+constexpr std::int64_t kBucketAlignment = 128;
+constexpr std::int64_t kHighBandwidthAlignment = 1 << 16;
+
+}  // namespace
+
+SizeRule megatron_rule(const TimeModel& model, const Options& complete) {
+  const Bytes element = model.wire().element_bytes();
+  const std::int64_t size =
+      complete.is_word(kMegatronSize, "auto")
+          ? std::max(kMegatronLeast, kMegatronPerRank * model.ranks().value_or(1))
+          : complete.integer(kMegatronSize);
+  return {.closing = Closing::kSoft,
+          .cap = size * element,
+          .cap_name = "bucket_size in bytes",
+          .alignment =
+              complete.is_word(kDistributedOptimizer, "true") ? kTensorAlignment * element : 1};
+}
+
+std::vector<OptionSpec> Megatron::do_options() const {
+  return {
+      {.name = kMegatronSize,
+       .kind = OptionKind::kInteger,
+       .summary = "a bucket is closed once it has this many elements, as --ddp-bucket-size; "
+                  "auto: 40 million, or a million for each rank if that is more",
+       .default_value = std::string("auto"),
+       .minimum = 1,
+       .maximum = kMostBucketElements,
+       .choices = {"auto"}},
+      {.name = kDistributedOptimizer,
+       .kind = OptionKind::kWord,
+       .summary = "true: reduce-scatter in the backward pass, all-gather in the next forward pass",
+       .default_value = std::string("false"),
+       .choices = {"false", "true"}},
+      {.name = kPadForBandwidth,
+       .kind = OptionKind::kWord,
+       .summary = "true: the distributed optimizer pads buckets to multiples of 65536 elements",
+       .default_value = std::string("false"),
+       .choices = {"false", "true"}}};
+}
+
+bool Megatron::do_sends_halves(const Options& given) const {
+  return resolve(options(), given).is_word(kDistributedOptimizer, "true");
+}
+
+MergePlan Megatron::do_plan(const Task& task) const {
+  const TimeModel& model = task.model;
+  const FilledBuckets filled =
+      fill_buckets(model, megatron_rule(model, task.options), task.decisions);
+  // Megatron pads nothing without its distributed optimizer, whatever the flag for padding says.
+  if (!do_sends_halves(task.options)) return plan_from_ends(id(), filled.ends, model.collective());
+  const std::int64_t ranks = model.require_ranks("strategy 'megatron'");
+  const bool wide = task.options.is_word(kPadForBandwidth, "true");
+  const Bytes multiple = model.wire().element_bytes() *
+                         std::lcm(ranks, wide ? kHighBandwidthAlignment : kBucketAlignment);
+  std::vector<Bytes> padding;
+  for (std::size_t i = 0; i < filled.ends.size(); ++i) {
+    const std::size_t begin = i == 0 ? 0 : filled.ends[i - 1];
+    padding.push_back(padded_to(filled.sizes[i], multiple) - model.bytes(begin, filled.ends[i]));
+  }
+  return plan_of_halves(id(), filled.ends, padding);
+}
+
+}  // namespace mergewise

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// The buckets of PyTorch's compiler: as large as it takes to saturate the network.
+#pragma once
+
+#include "bench/strategies/strategy.hpp"
+
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// torch/_inductor/fx_passes/fsdp.py, with the profile's costs in place of PyTorch's table of
+/// interconnects. Option: cap_bytes. O(L).
+class Saturation final : public Strategy {
+ private:
+  [[nodiscard]] std::string do_id() const override { return "saturation"; }
+  [[nodiscard]] std::string do_summary() const override {
+    return "PyTorch's compiler: buckets up to the size at which latency is a tenth of the time";
+  }
+  [[nodiscard]] std::vector<OptionSpec> do_options() const override;
+  [[nodiscard]] MergePlan do_plan(const Task& task) const override;
+};
+
+}  // namespace mergewise

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+// The example of docs/time-model.md, worked out by hand, and what changes it.
+#include "bench/strategies/fsdp.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/plan/blocks.hpp"
+#include "bench/plan/timeline.hpp"
+
+#include <gmock/gmock.h>
+
+#include <string>
+#include <tuple>
+#include <vector>
+
+namespace mergewise {
+namespace {
+
+using ::testing::ElementsAre;
+using FsdpSpan = std::tuple<std::size_t, double, double>;  // group, begin, end
+
+Profile fsdp_example() {
+  return load_profile(MERGEWISE_SOURCE_DIR "/tests/golden/planner/edge_fsdp.json");
+}
+
+Timeline fsdp_timeline(const Profile& profile, const Options& options = {}) {
+  const TimeModel model(profile);
+  return predict(model, Fsdp().plan(model, options));
+}
+
+std::vector<FsdpSpan> fsdp_spans(const Timeline& timeline, Activity activity) {
+  std::vector<FsdpSpan> spans;
+  for (const Span& span : timeline.spans) {
+    if (span.activity == activity) spans.emplace_back(span.index, span.begin, span.end);
+  }
+  return spans;
+}
+
+std::vector<std::size_t> blocks_of_names(const std::vector<std::string>& names) {
+  std::vector<ProfileTensor> tensors(names.size());
+  for (std::size_t i = 0; i < names.size(); ++i) tensors[i].name = names[i];
+  return find_block_ends(tensors);
+}
+
+// Groups 0 to 3 are the reduce-scatters of head, block 1, block 0 and embedding. Groups 4 to 7 are
+// their all-gathers in forward order. A block takes 14, and head and embedding take 18, padded.
+TEST(Fsdp, HasTheTimelineThatWasWorkedOutByHand) {
+  const Timeline timeline = fsdp_timeline(fsdp_example());
+  const std::vector<FsdpSpan> transfers{{6, 0, 14},    {0, 14, 32},   {5, 32, 46},  {1, 46, 60},
+                                        {4, 60, 78},   {2, 78, 92},   {3, 92, 110}, {4, 110, 128},
+                                        {5, 128, 142}, {6, 142, 156}, {7, 156, 174}};
+  const std::vector<FsdpSpan> backward{{0, 0, 10}, {1, 14, 34}, {2, 46, 66}, {3, 78, 83}};
+  const std::vector<FsdpSpan> forward{{4, 128, 133}, {5, 142, 152}, {6, 156, 166}, {7, 174, 179}};
+  EXPECT_EQ(fsdp_spans(timeline, Activity::kTransfer), transfers);
+  EXPECT_EQ(fsdp_spans(timeline, Activity::kBackward), backward);
+  EXPECT_EQ(fsdp_spans(timeline, Activity::kForward), forward);
+  EXPECT_EQ(timeline.iteration_ns, 179);
+  EXPECT_EQ(timeline.compute_ns, 85);
+  EXPECT_EQ(timeline.exposed_ns, 94);
+}
+
+// The reduce-scatters end at 28, 44, 64 and 82, and the all-gathers take 64 more.
+TEST(Fsdp, GathersOnceWithoutResharding) {
+  const Options kept({{"reshard_after_forward", std::string("false")}});
+  EXPECT_EQ(fsdp_timeline(fsdp_example(), kept).iteration_ns, 151);
+}
+
+// The embedding's reduce-scatter ends at 98 instead of 110: block 0's starts when it is ready,
+// at 66.
+TEST(Fsdp, KeepsAnEmbeddingThatTheHeadUses) {
+  Profile tied = fsdp_example();
+  tied.tensors[0].shape = {16};
+  tied.tensors[0].bytes = 64;
+  EXPECT_EQ(fsdp_timeline(tied).iteration_ns, 167);
+}
+
+TEST(Fsdp, CommunicatesInEveryMicroBatchAndUpdatesOnce) {
+  Profile profile = fsdp_example();
+  profile.update = LinearCost{100, 0};
+  const Nanoseconds with_update = fsdp_timeline(profile).iteration_ns;
+  profile.accumulation = 3;
+  const Timeline timeline = fsdp_timeline(profile);
+  EXPECT_EQ(timeline.iteration_ns, 2 * 179 + with_update);
+  EXPECT_EQ(timeline.comm_busy_ns, 3 * 174);
+  EXPECT_EQ(timeline.compute_ns, 3 * 85 + 400);
+  EXPECT_EQ(fsdp_spans(timeline, Activity::kBackward).size(), 12U);
+}
+
+TEST(Fsdp, IsSimulatedOnlyAndNeedsTheRanks) {
+  EXPECT_FALSE(Fsdp().replayable());
+  Profile profile = fsdp_example();
+  profile.ranks.reset();
+  EXPECT_THROW(static_cast<void>(fsdp_timeline(profile)), UnsupportedError);
+}
+
+TEST(Fsdp, AShardedPlanMustGatherWhatItScatters) {
+  MergePlan plan = plan_from_ends("mine", {1, 2});
+  plan.sharded = true;
+  EXPECT_THROW(check(plan, 2), InputError);
+}
+
+TEST(Blocks, EndWhereTheFirstNumberInTheNameChanges) {
+  EXPECT_THAT(blocks_of_names({"lm_head.weight", "gpt2.norm.weight", "gpt2.h.10.mlp.0.weight",
+                               "gpt2.h.10.ln_1.bias", "gpt2.h.1.ln_1.bias", "wpe.weight", "wte"}),
+              ElementsAre(2, 4, 5, 7));
+  EXPECT_THAT(blocks_of_names({"fc.bias", "Mixed_5c.b.conv", "Mixed_5c.a1.conv", "Mixed_5b.a"}),
+              ElementsAre(1, 3, 4));
+  EXPECT_THAT(blocks_of_names({"", "a..b", "."}), ElementsAre(3));
+}
+
+}  // namespace
+}  // namespace mergewise
