@@ -32,6 +32,7 @@ ALLOWED = {
         "kernels/cuda/launch.cuh", "kernels/cuda/timer.cuh",
     ],
     "kernels": ["bench/core", "bench/device", "workloads"],
+    "bench/capi": ["bench/core", "kernels"],
     "bench/replay": [
         "bench/core", "bench/stats", "bench/cost", "bench/plan", "bench/device", "bench/ranges", "bench/control",
         "bench/collective", "kernels",
@@ -66,7 +67,8 @@ MOST_LINES_OF_APP = 3500
 VENDORS = {
     "CUDA": (
         r"(cuda|cublas|cupti|nvml)\w*(/|\.h)", r"CUDA::",
-        ["bench/device/cuda", "bench/collective/nccl", "bench/collective/cuda_link", "kernels/cuda", "kernels/compute/cuda"],
+        ["bench/device/cuda", "bench/collective/nccl", "bench/collective/cuda_link", "kernels/cuda", "kernels/compute/cuda",
+         "bench/capi/cuda"],
     ),
     "NVTX": (r"nvtx3/", r"mergewise_nvtx$", ["bench/ranges"]),
     "NCCL": (r"nccl\w*\.h", r"nccl", ["bench/collective/nccl"]),

@@ -27,6 +27,9 @@ foreach(isa ${isas})
   add_library(mergewise_kernels_${isa} OBJECT ${loops})
   # They share few headers, and what is inlined in one must not depend on the size of another.
   set_target_properties(mergewise_kernels_${isa} PROPERTIES UNITY_BUILD OFF)
+  # The shared library of bench/capi takes the same objects. They are hidden, so that calls among them stay direct.
+  set_target_properties(mergewise_kernels_${isa} PROPERTIES POSITION_INDEPENDENT_CODE ON CXX_VISIBILITY_PRESET hidden)
+  set_property(GLOBAL APPEND PROPERTY mergewise_kernel_loops $<TARGET_OBJECTS:mergewise_kernels_${isa}>)
   target_link_libraries(mergewise_kernels_${isa} PRIVATE mergewise_options)
   target_compile_definitions(mergewise_kernels_${isa} PRIVATE MERGEWISE_ISA=${isa})
   target_compile_options(mergewise_kernels_${isa} PRIVATE

@@ -35,6 +35,7 @@ target_compile_definitions(mergewise_installed PRIVATE MERGEWISE_SOURCE_FOLDER="
 set_target_properties(mergewise_installed PROPERTIES
   OUTPUT_NAME mergewise RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 add_dependencies(mergewise mergewise_installed)
+add_dependencies(mergewise_installed mergewise_capi)  # Whoever has the program has the hook's libraries.
 
 foreach(program mergewise mergewise_installed)
   target_link_libraries(${program} PRIVATE mergewise::app)

@@ -33,6 +33,10 @@ class AlgorithmCompressor : public Compressor {
   [[nodiscard]] std::uint64_t message_bytes(const GroupLayout& group) const override {
     return Algorithm::bytes(view_of(group), largest_settings(group, 1));
   }
+  [[nodiscard]] std::uint64_t message_bytes_in(const GroupLayout& group,
+                                               std::uint32_t iteration) const override {
+    return Algorithm::bytes(view_of(group), settings(group, 1, density_at(iteration)));
+  }
   [[nodiscard]] std::uint64_t scratch_bytes(const GroupLayout& group) const override {
     return Algorithm::scratch_bytes(view_of(group), largest_settings(group, 1));
   }
@@ -54,14 +58,14 @@ class AlgorithmCompressor : public Compressor {
 
   void make_mean(const GroupLayout& group, const CompressStep& step,
                  std::span<const std::byte> received, std::span<const std::uint64_t> bytes,
-                 std::span<float> mean) const override {
+                 std::span<float> mean, std::uint64_t stride) const override {
     const CompressSettings settings = settings_of(group, step);
     const std::uint64_t k = settings.selected;
     const bool scales = memory_floats() == 0 && spec().id == "randk" && k > 0;
     const double part = static_cast<double>(group.elements()) / static_cast<double>(scales ? k : 1);
     backend_.decompress(
         Algorithm{},
-        DecompressArguments{view_of(group), received.data(), message_bytes(group),
+        DecompressArguments{view_of(group), received.data(), stride,
                             varies() ? bytes.data() : nullptr, mean.data(), draws(step, 0),
                             scales ? static_cast<float>(part) : 1.0F, settings},
         group);

@@ -27,7 +27,7 @@ void Compressor::compress(const GroupLayout& group, const CompressStep& step,
                           MessageFacts& facts) {
   MERGEWISE_CHECK(gradient.size() == group.elements(), "a gradient of another size");
   MERGEWISE_CHECK(memory.size() == memory_floats() * group.elements(), "a memory of another size");
-  MERGEWISE_CHECK(message.size() >= message_bytes(group), "too small a message");
+  MERGEWISE_CHECK(message.size() >= message_bytes_in(group, step.iteration), "too small a message");
   MERGEWISE_CHECK(scratch.size() >= scratch_bytes(group), "too little scratch");
   for (const std::byte* const begin : {message.data(), scratch.data()}) {
     MERGEWISE_CHECK(reinterpret_cast<std::uintptr_t>(begin) % sizeof(std::uint64_t) == 0,
@@ -44,12 +44,17 @@ void Compressor::compress(const GroupLayout& group, const CompressStep& step,
 
 void Compressor::decompress(const GroupLayout& group, const CompressStep& step,
                             std::span<const std::byte> received,
-                            std::span<const std::uint64_t> bytes, std::span<float> mean) const {
-  MERGEWISE_CHECK(received.size() >= message_bytes(group) * (summed_as() ? 1 : step.ranks),
+                            std::span<const std::uint64_t> bytes, std::span<float> mean,
+                            std::uint64_t stride) const {
+  const std::uint64_t full = message_bytes(group);
+  if (stride == 0) stride = full;
+  const std::uint64_t last = message_bytes_in(group, step.iteration);
+  MERGEWISE_CHECK(stride == full || (stride >= last && parts() == 1), "messages that overlap");
+  MERGEWISE_CHECK(received.size() >= stride * (summed_as() ? 0 : step.ranks - 1) + last,
                   "a message is missing");
   MERGEWISE_CHECK(bytes.size() == (varies() ? step.ranks : 0), "sizes of another number of ranks");
   MERGEWISE_CHECK(mean.size() == group.elements(), "a mean of another size");
-  make_mean(group, step, received, bytes, mean);
+  make_mean(group, step, received, bytes, mean, stride);
 }
 
 std::uint64_t Compressor::selected(const GroupLayout& group, double density) const {

@@ -46,6 +46,11 @@ class Compressor {
   [[nodiscard]] int parts() const { return spec_.messages; }
   /// Of one rank's message. The same on all ranks.
   [[nodiscard]] virtual std::uint64_t message_bytes(const GroupLayout& group) const = 0;
+  /// The most that a message of this iteration takes, which is less once a warm-up has begun.
+  [[nodiscard]] virtual std::uint64_t message_bytes_in(const GroupLayout& group,
+                                                       std::uint32_t /*iteration*/) const {
+    return message_bytes(group);
+  }
   [[nodiscard]] virtual std::uint64_t scratch_bytes(const GroupLayout& group) const = 0;
 
   /// Makes the message of the group's gradient. `memory`: memory_floats() for each element, as the
@@ -57,10 +62,10 @@ class Compressor {
   /// From what the collective gave, what all ranks take for the mean gradient. `received`: the sum,
   /// or the messages in the order of ranks, message_bytes() apart; of messages in parts, all ranks'
   /// first parts, then their second ones. `bytes`: of each rank's message where they vary, else
-  /// empty.
+  /// empty. A `stride` other than 0 says how far apart the messages are, if they have one part.
   void decompress(const GroupLayout& group, const CompressStep& step,
                   std::span<const std::byte> received, std::span<const std::uint64_t> bytes,
-                  std::span<float> mean) const;
+                  std::span<float> mean, std::uint64_t stride = 0) const;
 
  protected:
   explicit Compressor(CompressorSpec spec) : spec_(std::move(spec)) {}
@@ -79,7 +84,7 @@ class Compressor {
                             MessageFacts& facts) = 0;
   virtual void make_mean(const GroupLayout& group, const CompressStep& step,
                          std::span<const std::byte> received, std::span<const std::uint64_t> bytes,
-                         std::span<float> mean) const = 0;
+                         std::span<float> mean, std::uint64_t stride) const = 0;
 
   CompressorSpec spec_;
 };

@@ -34,6 +34,7 @@ void add_entries(const On& on, const DecompressArguments& arguments, std::uint64
 /// Where all ranks' messages of `count` entries each lie.
 struct FullMessages {
   const std::byte* messages;
+  std::uint64_t stride;
   std::uint64_t n;
   std::uint64_t entries;
   std::uint32_t ranks;
@@ -45,7 +46,7 @@ struct FullMessages {
     auto* const bytes = const_cast<std::byte*>(messages);
     const std::uint64_t indices = index_bytes(n) * entries;
     const std::uint64_t values = sizeof(float) * entries;
-    if (parts == 1) return entries_at(bytes + rank * (indices + values), n, entries);
+    if (parts == 1) return entries_at(bytes + rank * stride, n, entries);
     return {bytes + rank * indices, bytes + ranks * indices + rank * values, index_bytes(n)};
   }
 };
@@ -55,8 +56,8 @@ void mean_of_entries(const On& on, const DecompressArguments& a) {
   float* const mean = a.mean;
   on.for_each(a.group.elements, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i) { mean[i] = 0; });
   add_entries(on, a, a.settings.selected,
-              FullMessages{a.messages, a.group.elements, a.settings.selected, a.settings.ranks,
-                           a.settings.parts});
+              FullMessages{a.messages, a.stride, a.group.elements, a.settings.selected,
+                           a.settings.ranks, a.settings.parts});
 }
 
 }  // namespace mergewise

@@ -24,12 +24,19 @@ inline void check_cuda(cudaError_t error, const std::string& what) {
 class DeviceMemory {
  public:
   DeviceMemory() = default;
-  ~DeviceMemory() { (void)cudaFree(bytes_); }
+  /// Borrows the caller's bytes, aligned to 256. They are never freed here, and cannot grow.
+  DeviceMemory(std::byte* bytes, std::size_t size) : bytes_(bytes), size_(size), borrowed_(true) {}
+  ~DeviceMemory() {
+    if (!borrowed_) (void)cudaFree(bytes_);
+  }
   DeviceMemory(DeviceMemory&& other) noexcept
-      : bytes_(std::exchange(other.bytes_, nullptr)), size_(std::exchange(other.size_, 0)) {}
+      : bytes_(std::exchange(other.bytes_, nullptr)),
+        size_(std::exchange(other.size_, 0)),
+        borrowed_(std::exchange(other.borrowed_, false)) {}
   DeviceMemory& operator=(DeviceMemory&& other) noexcept {
     std::swap(bytes_, other.bytes_);
     std::swap(size_, other.size_);
+    std::swap(borrowed_, other.borrowed_);
     return *this;
   }
   DeviceMemory(const DeviceMemory&) = delete;
@@ -38,6 +45,7 @@ class DeviceMemory {
   /// At least so many bytes, aligned to 256. Throws BackendError if there are not.
   std::byte* at_least(std::size_t size) {
     if (size > size_) {
+      MERGEWISE_CHECK(!borrowed_, "too little borrowed device memory");
       check_cuda(cudaFree(std::exchange(bytes_, nullptr)), "freeing device memory");
       size_ = 0;
       check_cuda(cudaMalloc(&bytes_, size),
@@ -51,6 +59,7 @@ class DeviceMemory {
  private:
   std::byte* bytes_ = nullptr;
   std::size_t size_ = 0;
+  bool borrowed_ = false;
 };
 
 }  // namespace mergewise

@@ -3,7 +3,8 @@
 
 tune() finds the best buckets for DistributedDataParallel inside a training's first steps, and find_buckets() before
 the training; both use the installed program. MergedAllReduce takes DDP's place and applies any merge plan
-(mergewise/plan/1); it needs torch 1.13 or later and nothing else.
+(mergewise/plan/1); it needs torch 1.13 or later and nothing else. compression() makes a DDP communication hook
+that compresses gradients (docs/compression.md).
 """
 
 from mergewise_torch.merged import MergedAllReduce, UnusedParameterError
@@ -18,6 +19,10 @@ def __getattr__(name: str):
         from mergewise_torch import tuning
 
         return getattr(tuning, name)
+    if name in ("compression", "CompressionError", "CompressionState"):
+        from mergewise_torch import compressing
+
+        return getattr(compressing, name)
     if name not in ("find_buckets", "BucketError"):
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from mergewise_torch import buckets

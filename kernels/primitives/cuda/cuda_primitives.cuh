@@ -28,6 +28,12 @@ class CudaPrimitives {
   /// elements on), 20 for each 1024 of them and 72 KiB, the sums 12 (one double: 8) for each chunk.
   CudaPrimitives(cudaStream_t stream, DeviceMemory* scratch) : stream_(stream), scratch_(scratch) {}
 
+  /// The scratch that top_k() needs for n elements.
+  static std::uint64_t top_k_scratch(std::uint64_t n, std::uint64_t index_size) {
+    return sizeof(cuda::TopKState) + index_size * n +
+           (sizeof(cuda::TileOffset) + sizeof(std::uint32_t)) * cuda::tiles_of(n);
+  }
+
   template <typename F>
   void for_each(std::uint64_t count, const F& f) const {
     if (count == 0) return;
@@ -165,9 +171,7 @@ class CudaPrimitives {
   template <typename Index>
   cuda::TopKWork<Index> top_k_work(const float* values, std::uint64_t n, std::uint64_t k) const {
     const std::uint64_t tiles = cuda::tiles_of(n);
-    std::byte* const bytes =
-        scratch_->at_least(sizeof(cuda::TopKState) + sizeof(cuda::TileOffset) * tiles +
-                           sizeof(Index) * n + sizeof(std::uint32_t) * tiles);
+    std::byte* const bytes = scratch_->at_least(top_k_scratch(n, sizeof(Index)));
     auto* const state = reinterpret_cast<cuda::TopKState*>(bytes);
     auto* const offsets = reinterpret_cast<cuda::TileOffset*>(state + 1);
     auto* const candidates = reinterpret_cast<Index*>(offsets + tiles);

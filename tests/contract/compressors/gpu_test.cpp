@@ -82,12 +82,12 @@ class CopyingCompressor final : public Compressor {
   }
   void make_mean(const GroupLayout& group, const CompressStep& step,
                  std::span<const std::byte> received, std::span<const std::uint64_t> bytes,
-                 std::span<float> mean) const override {
+                 std::span<float> mean, std::uint64_t stride) const override {
     const OnGpu<std::byte> received_there(*device_, received);
     const OnGpu<std::uint64_t> bytes_there(*device_, bytes);
     const OnGpu<float> mean_there(*device_, mean);
     compressor_->decompress(group, step, received_there.span(), bytes_there.span(),
-                            mean_there.span());
+                            mean_there.span(), stride);
     stream_->synchronize();
     mean_there.give_back(mean);
   }

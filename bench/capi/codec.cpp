@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/capi/codec.hpp"
+
+#include <algorithm>
+
+namespace mergewise::capi {
+namespace {
+
+constexpr std::uint64_t kWordBytes = sizeof(std::uint64_t);
+constexpr std::uint64_t kDeviceAlignment = 256;
+
+std::uint64_t padded(std::uint64_t bytes, std::uint64_t unit) {
+  return (bytes + unit - 1) / unit * unit;
+}
+
+template <typename T>
+T* at_byte(void* memory, std::uint64_t offset) {
+  return reinterpret_cast<T*>(static_cast<std::byte*>(memory) + offset);
+}
+
+std::uint64_t number_of(std::optional<DType> summed_as) {
+  if (!summed_as) return 0;
+  if (*summed_as == DType::kFloat32) return 1;
+  return *summed_as == DType::kFloat16 ? 2 : 3;
+}
+
+}  // namespace
+
+Codec::Codec(const CompressorSpec& spec, std::uint32_t ranks,
+             const std::vector<GroupLayout>& groups)
+    : processor_(make_processor(spec)), ranks_(ranks) {
+  std::uint64_t for_compressor = 0;
+  std::uint64_t for_processor = 0;
+  for (const GroupLayout& group : groups) {
+    parts_.push_back({group, elements_, layout_.size()});
+    elements_ += group.elements();
+    const std::vector<std::byte> layout = processor_->layout_of(group);
+    layout_.insert(layout_.end(), layout.begin(), layout.end());
+    for_compressor = std::max(for_compressor, processor_->compressor().scratch_bytes(group));
+    for_processor = std::max(for_processor, processor_->scratch_bytes(group));
+  }
+  facts_at_ = layout_.size();
+  sizes_at_ = facts_at_ + sizeof(MessageFacts) * parts_.size();
+  compressor_at_ = padded(sizes_at_ + kWordBytes * ranks_ * varying_parts(), kDeviceAlignment);
+  processor_at_ = padded(compressor_at_ + for_compressor, kDeviceAlignment);
+  scratch_bytes_ = processor_at_ + for_processor;
+}
+
+MwFormat Codec::format(std::uint32_t iteration) const {
+  const Compressor& compressor = processor_->compressor();
+  return {trailer_at(iteration) + trailer_bytes(), scratch_bytes_, layout_.size(),
+          compressor.memory_floats(), number_of(compressor.summed_as())};
+}
+
+void Codec::compress(const MwCall& call) {
+  Compressor& compressor = processor_->compressor();
+  const CompressStep step{call.iteration, static_cast<std::uint16_t>(call.rank), ranks_};
+  const std::uint64_t floats = compressor.memory_floats();
+  auto* const facts = at_byte<MessageFacts>(call.scratch, facts_at_);
+  std::uint64_t byte = 0;
+  for (std::size_t index = 0; index < parts_.size(); ++index) {
+    const Part& part = parts_[index];
+    const std::uint64_t n = part.group.elements();
+    const std::uint64_t bytes = part_bytes(part, call.iteration);
+    lend(call, part);
+    compressor.compress(
+        part.group, step, {call.values + part.first_element, n},
+        {call.memory + floats * part.first_element, floats * n},
+        {at_byte<std::byte>(call.messages, byte), bytes},
+        {at_byte<std::byte>(call.scratch, compressor_at_), processor_at_ - compressor_at_},
+        facts[index]);
+    byte += bytes;
+  }
+  // Without a memory, random-k looks only at the elements that it sends.
+  if (compressor.spec().id == "randk" && floats == 0) {
+    processor_->find_overflow({call.values, elements_}, facts);
+  }
+  processor_->write(
+      {facts, parts_.size(), compressor.varies(), at_byte<std::uint64_t>(call.messages, byte)});
+}
+
+void Codec::decompress(const MwCall& call) {
+  const Compressor& compressor = processor_->compressor();
+  const CompressStep step{call.iteration, 0, ranks_};
+  const std::uint64_t trailer = trailer_at(call.iteration);
+  const std::uint64_t stride = trailer + trailer_bytes();
+  const std::uint64_t messages = compressor.summed_as() ? 1 : ranks_;
+  const std::uint64_t sizes_of_part = compressor.varies() ? ranks_ : 0;
+  auto* const overall = at_byte<MessageFacts>(call.scratch, facts_at_);
+  auto* sizes = at_byte<std::uint64_t>(call.scratch, sizes_at_);
+  lend(call, parts_.front());
+  processor_->read({at_byte<std::uint64_t>(call.messages, trailer), stride / kWordBytes, messages,
+                    varying_parts(), sizes, overall});
+  std::uint64_t byte = 0;
+  for (const Part& part : parts_) {
+    lend(call, part);
+    compressor.decompress(
+        part.group, step, {at_byte<std::byte>(call.messages, byte), messages * stride - byte},
+        {sizes, sizes_of_part}, {call.values + part.first_element, part.group.elements()}, stride);
+    byte += part_bytes(part, call.iteration);
+    sizes += sizes_of_part;
+  }
+  processor_->spread_overflow(overall, {call.values, elements_});
+}
+
+std::uint64_t Codec::part_bytes(const Part& part, std::uint32_t iteration) const {
+  return padded(processor_->compressor().message_bytes_in(part.group, iteration), kWordBytes);
+}
+
+std::uint64_t Codec::varying_parts() const {
+  return processor_->compressor().varies() ? parts_.size() : 0;
+}
+
+std::uint64_t Codec::trailer_at(std::uint32_t iteration) const {
+  std::uint64_t bytes = 0;
+  for (const Part& part : parts_) bytes += part_bytes(part, iteration);
+  return bytes;
+}
+
+std::uint64_t Codec::trailer_bytes() const { return kWordBytes * (1 + varying_parts()); }
+
+void Codec::lend(const MwCall& call, const Part& part) {
+  processor_->borrow(
+      {call.device,
+       call.stream,
+       at_byte<std::byte>(call.scratch, part.layout_at),
+       {at_byte<std::byte>(call.scratch, processor_at_), scratch_bytes_ - processor_at_}});
+}
+
+}  // namespace mergewise::capi

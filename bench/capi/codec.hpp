@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// One message for the tensors of a bucket: the compressor's message of each part, padded to 8
+// bytes, and then the trailer. A part is the whole bucket, or one tensor.
+#pragma once
+
+#include "bench/capi/mergewise.h"
+#include "bench/capi/processor.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+namespace mergewise::capi {
+
+class Codec {
+ public:
+  /// `groups` are the parts, at least one, in the order of their elements.
+  Codec(const CompressorSpec& spec, std::uint32_t ranks, const std::vector<GroupLayout>& groups);
+
+  [[nodiscard]] MwFormat format(std::uint32_t iteration) const;
+  [[nodiscard]] const std::byte* layout() const { return layout_.data(); }
+
+  void compress(const MwCall& call);
+  void decompress(const MwCall& call);
+
+ private:
+  struct Part {
+    GroupLayout group;
+    std::uint64_t first_element;
+    std::uint64_t layout_at;
+  };
+
+  [[nodiscard]] std::uint64_t part_bytes(const Part& part, std::uint32_t iteration) const;
+  [[nodiscard]] std::uint64_t varying_parts() const;
+  [[nodiscard]] std::uint64_t trailer_at(std::uint32_t iteration) const;
+  [[nodiscard]] std::uint64_t trailer_bytes() const;
+  void lend(const MwCall& call, const Part& part);
+
+  std::unique_ptr<Processor> processor_;
+  std::uint32_t ranks_;
+  std::vector<Part> parts_;
+  std::uint64_t elements_ = 0;
+  std::vector<std::byte> layout_;
+  // The scratch holds the layout, and then the areas that begin at these bytes.
+  std::uint64_t facts_at_ = 0;
+  std::uint64_t sizes_at_ = 0;
+  std::uint64_t compressor_at_ = 0;
+  std::uint64_t processor_at_ = 0;
+  std::uint64_t scratch_bytes_ = 0;
+};
+
+}  // namespace mergewise::capi

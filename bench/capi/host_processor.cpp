@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/capi/processor.hpp"
+#include "kernels/compress/host_compressor.hpp"
+#include "kernels/primitives/finite.hpp"
+
+#include <algorithm>
+#include <limits>
+
+namespace mergewise::capi {
+namespace {
+
+// It works on the calling thread alone. Calls come from Gloo's threads too, and the other cores are
+// busy with the backward pass.
+class HostProcessor final : public Processor {
+ public:
+  explicit HostProcessor(const CompressorSpec& spec) : compressor_(make_host_compressor(spec)) {}
+
+  [[nodiscard]] Compressor& compressor() const override { return *compressor_; }
+  [[nodiscard]] std::vector<std::byte> layout_of(const GroupLayout&) const override { return {}; }
+  [[nodiscard]] std::uint64_t scratch_bytes(const GroupLayout&) const override { return 0; }
+
+  void borrow(const Loan&) override {}
+  void find_overflow(std::span<const float> values, MessageFacts* facts) override {
+    std::uint32_t found = 0;
+    for (const float value : values) found |= is_nan(value) || is_infinite(value) ? 1U : 0U;
+    facts->nans += found;
+  }
+  void write(const WriteTrailer& trailer) override { trailer(0); }
+  void read(const ReadTrailers& trailers) override { trailers(0); }
+  void spread_overflow(const MessageFacts* facts, std::span<float> values) override {
+    if (facts->nans == 0) return;
+    std::fill(values.begin(), values.end(), std::numeric_limits<float>::quiet_NaN());
+  }
+
+ private:
+  std::unique_ptr<Compressor> compressor_;
+};
+
+}  // namespace
+
+std::unique_ptr<Processor> make_processor(const CompressorSpec& spec) {
+  return std::make_unique<HostProcessor>(spec);
+}
+
+void check_device(std::int32_t /*device*/) {}
+
+}  // namespace mergewise::capi

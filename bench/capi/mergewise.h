@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// The compressors behind a C interface. It is private: reports/mergewise_torch/compressing is its
+// only caller, and checks the type, device and size of all memory before it passes a pointer.
+// A function that returns int gives 0, or 1 for bad input, or 2 for any other failure.
+#pragma once
+
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/// Turns the gradients of some tensors into one message, and all ranks' messages into their mean.
+struct MwCodec;
+
+struct MwFormat {
+  uint64_t message_bytes;  ///< in the iteration that was asked for: a multiple of 8
+  uint64_t scratch_bytes;
+  uint64_t layout_bytes;   ///< of mw_layout()
+  uint64_t memory_floats;  ///< that a rank keeps for each element
+  uint64_t summed_as;      ///< 1: fp32, 2: fp16, 3: bf16; 0 where messages are gathered
+};
+
+/// Pointers are to the memory of the library's device.
+struct MwCall {
+  float* values;  ///< the gradient, which is only read, or the mean
+  float* memory;  ///< unused by mw_decompress()
+  /// This rank's message, or what the collective gave: the sum, or all messages in the order of
+  /// ranks. It is aligned to 8 bytes.
+  void* messages;
+  void* scratch;  ///< begins with a copy of mw_layout(), and is aligned to 256 bytes on CUDA
+  void* stream;   ///< on CUDA all work is enqueued here, and nothing waits for it
+  int32_t device;
+  uint32_t iteration;
+  uint32_t rank;
+};
+
+/// Changes with every change of this file's functions or structs.
+uint32_t mw_interface(void);
+/// Why this thread's last call failed.
+const char* mw_error(void);
+/// Fails with the reason if this library cannot work on the device.
+int mw_check_device(int32_t device);
+
+/// `text` is as on the command line: "topk,density=0.01". `complete` gets the same with all
+/// defaults, and is valid until this thread's next call.
+int mw_complete(const char* text, const char** complete);
+
+/// The tensors are numbered from `first_id` on, which decides their random draws. `vectors` tells
+/// those of one dimension. With `apart` each tensor is compressed alone.
+int mw_open(const char* text, uint32_t ranks, uint32_t first_id, uint32_t tensors,
+            const uint64_t* elements, const uint8_t* vectors, int apart, struct MwCodec** codec);
+void mw_close(struct MwCodec* codec);
+int mw_format(const struct MwCodec* codec, uint32_t iteration, struct MwFormat* format);
+/// The bytes, in the host's memory, that the caller copies to the start of the scratch once.
+const void* mw_layout(const struct MwCodec* codec);
+
+/// A codec takes one of these two calls at a time, from any thread. If any rank's gradient was not
+/// finite, the whole mean is NaN.
+int mw_compress(struct MwCodec* codec, const struct MwCall* call);
+int mw_decompress(struct MwCodec* codec, const struct MwCall* call);
+
+#ifdef __cplusplus
+}
+#endif

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// The 64-bit words that end a message: an overflow flag and, where the parts' sizes vary, these.
+#pragma once
+
+#include "kernels/primitives/host_device.hpp"
+#include "kernels/primitives/message_facts.hpp"
+
+#include <cstdint>
+
+namespace mergewise::capi {
+
+/// These bits are NaN in fp32, fp16 and bf16, so the flag also survives an all-reduce.
+inline constexpr std::uint64_t kOverflowed = ~std::uint64_t{0};
+
+struct WriteTrailer {
+  const MessageFacts* facts;  ///< of each part
+  std::uint64_t parts;
+  bool varies;
+  std::uint64_t* trailer;
+
+  MERGEWISE_HD void operator()(std::uint64_t /*thread*/) const {
+    std::uint64_t not_finite = 0;
+    for (std::uint64_t part = 0; part < parts; ++part) {
+      not_finite |= facts[part].nans | facts[part].infinities;
+      if (varies) trailer[1 + part] = facts[part].bytes;
+    }
+    trailer[0] = not_finite != 0 ? kOverflowed : 0;
+  }
+};
+
+struct ReadTrailers {
+  const std::uint64_t* first;  ///< the trailer of the first message
+  std::uint64_t stride;        ///< in words
+  std::uint64_t messages;
+  std::uint64_t varying_parts;
+  std::uint64_t* sizes;   ///< gets the first part's size in each message, then the second part's
+  MessageFacts* overall;  ///< gets a NaN for each message with the flag
+
+  MERGEWISE_HD void operator()(std::uint64_t /*thread*/) const {
+    std::uint64_t flags = 0;
+    for (std::uint64_t message = 0; message < messages; ++message) {
+      const std::uint64_t* const trailer = first + message * stride;
+      flags += trailer[0] != 0 ? 1 : 0;
+      for (std::uint64_t part = 0; part < varying_parts; ++part) {
+        sizes[part * messages + message] = trailer[1 + part];
+      }
+    }
+    *overall = MessageFacts{0, flags, 0};
+  }
+};
+
+}  // namespace mergewise::capi

@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The suite's gradient compressors as a DDP communication hook; described in docs/compression.md.
+
+Start reading at call.py. The package is not called `compression`, since that would hide the function of this name.
+"""
+
+from mergewise_torch.compressing.call import compression
+from mergewise_torch.compressing.codec import Codec
+from mergewise_torch.compressing.library import CompressionError
+from mergewise_torch.compressing.settings import Settings, settings_of
+from mergewise_torch.compressing.state import CompressionState, compression_hook
+
+__all__ = ["Codec", "CompressionError", "CompressionState", "Settings", "compression", "compression_hook",
+           "settings_of"]

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+"""compression(): checks all that can be known before the first step, and makes the hook's state."""
+
+import numbers
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from mergewise_torch.compressing import library
+from mergewise_torch.compressing.codec import Codec
+from mergewise_torch.compressing.parameters import Parameters
+from mergewise_torch.compressing.settings import Settings, settings_of
+from mergewise_torch.compressing.state import COMPRESSED_TYPES, CompressionState, compression_hook
+
+VOTES = ("signsgd", "signum")
+
+
+def compression(model: torch.nn.Module, spec: str, *, process_group: Any = None, scaler: Any = None, start: int = 0,
+                apart: bool = False, as_optimizer: bool = False,
+                **options: object) -> tuple[CompressionState, Callable[..., Any]]:
+    """Returns the two arguments of `ddp.register_comm_hook()`. Call it alike on all ranks; it is no collective.
+
+    `model` is the DDP or the model in it. `spec` is an id of `mergewise list compressors`, with `options`, or the
+    command line's text, such as "topk,density=0.01". `scaler` is the training's GradScaler. The first `start` steps
+    are dense. `apart` compresses each tensor alone. signsgd and signum need `as_optimizer=True`.
+    """
+    if not isinstance(model, torch.nn.Module):
+        raise TypeError(f"the model is a {type(model).__name__}, expected a torch.nn.Module")
+    settings = settings_of(spec, apart=apart, **options)
+    if isinstance(start, bool) or not isinstance(start, numbers.Integral):
+        raise TypeError(f"start is {start!r}, expected a whole number of dense steps")
+    if start < 0:
+        raise ValueError(f"start is {start}, expected 0 or more dense steps")
+    scaler = _enabled(scaler)
+    _check_votes(settings, as_optimizer, scaler)
+    parameters = Parameters(model)
+    if any(torch.nn.parameter.is_lazy(parameter) for parameter in parameters.by_name.values()):
+        raise ValueError("the model has parameters that are not initialized yet: run one forward pass first")
+    group = _group_of(model, process_group)
+    if settings.id == "bf16" and torch.__version__ < "2.1" and dist.get_backend(group) == "gloo":
+        raise ValueError(f"Gloo cannot all-reduce bf16 in PyTorch {torch.__version__}: use 'fp16', or PyTorch 2.1 or "
+                         "later")
+    trained = [parameter for parameter in parameters.by_name.values()
+               if parameter.requires_grad and parameter.dtype in COMPRESSED_TYPES]
+    if settings.id != "none":
+        for device in {parameter.device for parameter in trained}:
+            library.load(device.type).mw_check_device(device.index or 0)
+        _warn_if_no_smaller(settings, trained, dist.get_world_size(group))
+    state = CompressionState(parameters, settings, group, scaler, int(start))
+    parameters.watch()
+    return state, compression_hook
+
+
+def _enabled(scaler: Any) -> Any:
+    if scaler is not None and not hasattr(scaler, "_get_scale_async"):
+        raise TypeError(f"scaler is a {type(scaler).__name__}, expected the training's torch.amp.GradScaler")
+    return scaler if scaler is not None and scaler.is_enabled() else None
+
+
+def _check_votes(settings: Settings, as_optimizer: bool, scaler: Any) -> None:
+    if settings.id not in VOTES:
+        return
+    if as_optimizer is not True:
+        raise ValueError(
+            f"'{settings.id}' is an optimizer, not a drop-in: every gradient becomes 1 or -1, so it needs plain SGD "
+            "without momentum or clipping, at about a hundredth of the usual learning rate; pass as_optimizer=True "
+            "if the training is set up so, or use ef_signsgd or onebit")
+    if scaler is not None:
+        raise ValueError(f"'{settings.id}' returns 1 or -1 whatever the loss scale is, and the GradScaler would "
+                         "divide that by the scale: train without a scaler, or use ef_signsgd or onebit")
+
+
+def _group_of(model: torch.nn.Module, group: Any) -> Any:
+    if not dist.is_initialized():
+        raise ValueError("torch.distributed is not initialized: call init_process_group() before compression()")
+    if group is None:
+        ddp = getattr(model, "_orig_mod", model)
+        group = ddp.process_group if isinstance(ddp, torch.nn.parallel.DistributedDataParallel) else dist.group.WORLD
+    if not isinstance(group, dist.ProcessGroup):
+        raise TypeError(f"process_group is {group!r}, expected a process group that has this rank")
+    return group
+
+
+def _warn_if_no_smaller(settings: Settings, trained: list[Any], ranks: int) -> None:
+    if ranks == 1 or settings.id in ("fp16", "bf16") or not trained:
+        return
+    codec = Codec(settings, [parameter.shape for parameter in trained], ranks)
+    message = codec.message_bytes(int(settings.option("warm_up", "0")))
+    # In a ring, a rank sends P - 1 messages in an all-gather, and 2 (P - 1) / P of one in an all-reduce.
+    reduced = 2 * (ranks - 1) / ranks
+    sent, fp16 = message * (ranks - 1 if codec.summed_as is None else reduced), 2 * codec.elements * reduced
+    if sent >= fp16:
+        warnings.warn(f"with {ranks} ranks, '{settings.text}' sends {sent:.0f} bytes per rank and step, which is no "
+                      f"less than the {fp16:.0f} of fp16: use 'fp16', or a compressor with smaller messages",
+                      stacklevel=3)

@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The kernels on PyTorch's tensors, without torch.distributed. No pointer leaves here unchecked."""
+
+import contextlib
+import ctypes
+import math
+import threading
+import weakref
+from collections.abc import Sequence
+from typing import Any
+
+import torch
+
+from mergewise_torch.compressing import library
+from mergewise_torch.compressing.settings import Settings, settings_of
+
+SUMMED_AS = (None, torch.float32, torch.float16, torch.bfloat16)
+MESSAGE_ALIGNMENT = 8
+
+
+class Codec:
+    """Makes one message of the gradients of some tensors, and the mean of all ranks' messages.
+
+    Gradients, means and memories are flat fp32 tensors, and messages are uint8. One codec can serve several simulated
+    ranks, each with its own memory and message. `first_id` counts the tensors of the earlier buckets, and decides the
+    random draws together with the rank and the iteration.
+    """
+
+    def __init__(self, settings: Settings | str, shapes: Sequence[Sequence[int]], ranks: int, *, first_id: int = 0,
+                 device: Any = "cpu") -> None:
+        self.settings = settings_of(settings) if isinstance(settings, str) else settings
+        sizes = [math.prod(shape) for shape in shapes]
+        if any(length < 0 for shape in shapes for length in shape):
+            raise ValueError(f"the shapes are {list(shapes)}, expected no negative length")
+        _require_within("the number of ranks", ranks, 1, 2**16 - 1)
+        _require_within("first_id", first_id, 0, 2**32 - len(sizes))
+        self.ranks, self.elements, self.device = ranks, sum(sizes), torch.device(device)
+        self._library = library.load(self.device.type)
+        if self.device.type == "cuda" and self.device.index is None:
+            self.device = torch.device("cuda", torch.cuda.current_device())
+        elif self.device.type == "cpu":
+            self.device = torch.device("cpu")  # Tensors on the CPU have no index.
+        self._handle = ctypes.c_void_p()
+        self._library.mw_open(self.settings.complete.encode(), ranks, first_id, len(sizes),
+                              (ctypes.c_uint64 * len(sizes))(*sizes), bytes(len(shape) == 1 for shape in shapes),
+                              self.settings.apart, ctypes.byref(self._handle))
+        # At exit, a thread of the process group may still be decompressing.
+        weakref.finalize(self, self._library.mw_close, self._handle).atexit = False
+        first = self._format(0)
+        self.memory_floats: int = first.memory_floats  # For each element, side by side.
+        self.summed_as = SUMMED_AS[first.summed_as]  # The type in which an all-reduce adds messages; None: all-gather.
+        self._scratch: Any = None
+        self._lock = threading.Lock()
+
+    def message_bytes(self, iteration: int = 0) -> int:
+        """The size of one rank's message. Only the warm-up of dgc makes it depend on the iteration."""
+        return int(self._format(iteration).message_bytes)
+
+    def new_memory(self) -> torch.Tensor:
+        return torch.zeros(self.memory_floats * self.elements, dtype=torch.float32, device=self.device)
+
+    def new_message(self, iteration: int = 0) -> torch.Tensor:
+        return torch.zeros(self.message_bytes(iteration), dtype=torch.uint8, device=self.device)
+
+    def compress(self, gradient: torch.Tensor, memory: torch.Tensor, message: torch.Tensor, *, rank: int,
+                 iteration: int) -> None:
+        """Writes `message` and updates `memory`. The gradient stays as it is."""
+        _require_within("the rank", rank, 0, self.ranks)
+        call = library.Call(values=self._pointer("gradient", gradient, torch.float32, self.elements),
+                            memory=self._pointer("memory", memory, torch.float32, self.memory_floats * self.elements),
+                            messages=self._pointer("message", message, torch.uint8, self.message_bytes(iteration)),
+                            iteration=iteration, rank=rank)
+        self._run(self._library.mw_compress, call)
+
+    def decompress(self, received: torch.Tensor, mean: torch.Tensor, *, iteration: int) -> None:
+        """Writes `mean`. `received` has the ranks' messages in order, or their sum in the type `summed_as`.
+
+        If any rank's gradient was not finite, the whole mean is NaN.
+        """
+        size = self.message_bytes(iteration) * (self.ranks if self.summed_as is None else 1)
+        call = library.Call(values=self._pointer("mean", mean, torch.float32, self.elements),
+                            messages=self._pointer("received messages", received, torch.uint8, size),
+                            iteration=iteration)
+        self._run(self._library.mw_decompress, call)
+
+    def _format(self, iteration: int) -> library.Format:
+        _require_within("the iteration", iteration, 0, 2**32)
+        answer = library.Format()
+        self._library.mw_format(self._handle, iteration, ctypes.byref(answer))
+        return answer
+
+    def _pointer(self, what: str, tensor: torch.Tensor, dtype: torch.dtype, elements: int) -> int:
+        if not isinstance(tensor, torch.Tensor):
+            raise TypeError(f"the {what} is a {type(tensor).__name__}, expected a tensor")
+        if tensor.layout != torch.strided or not tensor.is_contiguous():
+            raise ValueError(f"the {what} is sparse or has gaps, expected a contiguous tensor")
+        if (tensor.dtype, tensor.device, tensor.numel()) != (dtype, self.device, elements):
+            raise ValueError(f"the {what} has {tensor.numel()} elements of {tensor.dtype} on {tensor.device}, "
+                             f"expected {elements} of {dtype} on {self.device}")
+        pointer: int = tensor.data_ptr()
+        if elements > 0 and pointer == 0:
+            raise ValueError(f"the {what} has no memory of its own, expected a plain tensor")
+        if dtype == torch.uint8 and pointer % MESSAGE_ALIGNMENT != 0:
+            raise ValueError(f"the {what} is not aligned to {MESSAGE_ALIGNMENT} bytes: use a tensor of its own")
+        return pointer
+
+    def _run(self, function: Any, call: library.Call) -> None:
+        on_cuda = self.device.type == "cuda"
+        with self._lock, torch.cuda.device(self.device) if on_cuda else contextlib.nullcontext():
+            if self._scratch is None:
+                self._scratch = self._new_scratch()
+            call.scratch = self._scratch.data_ptr()
+            if on_cuda:
+                # PyTorch runs each callback of a future on another stream of a pool.
+                call.device, call.stream = self.device.index, torch.cuda.current_stream().cuda_stream
+            function(self._handle, ctypes.byref(call))
+
+    def _new_scratch(self) -> torch.Tensor:
+        sizes = self._format(0)
+        scratch = torch.empty(sizes.scratch_bytes, dtype=torch.uint8, device=self.device)
+        if sizes.layout_bytes > 0:
+            # A copy from pageable memory could make the host wait for the stream.
+            layout = torch.empty(sizes.layout_bytes, dtype=torch.uint8, device="cpu", pin_memory=True)
+            ctypes.memmove(layout.data_ptr(), self._library.mw_layout(self._handle), sizes.layout_bytes)
+            scratch[:sizes.layout_bytes].copy_(layout, non_blocking=True)
+        return scratch
+
+
+def _require_within(what: str, number: int, first: int, end: int) -> None:
+    # ctypes would silently cut a number that is out of range.
+    if not first <= number < end:
+        raise ValueError(f"{what} is {number}, expected {first} to {end - 1}")

@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How the gradients of one bucket become their mean over the ranks.
+
+Every buffer lives as long as its bucket, so that no step allocates one and none needs record_stream(). A callback
+runs on a thread of the process group or on the caller's, so it starts no collective and reads no counter of the state.
+Nor does it hold the process group, which aborts if its last reference ends on one of its own threads.
+"""
+
+import math
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from mergewise_torch.compressing.codec import Codec
+from mergewise_torch.compressing.parameters import Names, Parameters
+from mergewise_torch.compressing.residuals import Residuals, beside
+
+
+class Exchange:
+    """The plain all-reduce."""
+
+    def __init__(self, buffer: torch.Tensor, group: Any, residuals: Residuals) -> None:
+        self._residuals = residuals
+        self._ranks: int = dist.get_world_size(group)
+        self._finite = torch.ones((), dtype=torch.bool, device=buffer.device) if residuals.rolls_back else None
+
+    def run(self, buffer: torch.Tensor, iteration: int, group: Any) -> Any:
+        """Returns a future of the mean, which replaces the content of a dense `buffer`."""
+        if self._finite is not None:
+            self._residuals.depend_on(self._finite)
+        return self._start(buffer, iteration, group)
+
+    def _start(self, buffer: torch.Tensor, iteration: int, group: Any) -> Any:
+        work = dist.all_reduce(buffer.div_(self._ranks), group=group, async_op=True)
+
+        def arrived(future: Any) -> torch.Tensor:
+            result = future.wait()
+            return self._checked(result[0] if isinstance(result, list) else result)
+
+        return work.get_future().then(arrived)
+
+    def _checked(self, mean: torch.Tensor) -> torch.Tensor:
+        # The scaler judges the mean, which can overflow even where every rank's gradient was finite.
+        if self._finite is not None:
+            values = mean._values() if mean.is_sparse else mean
+            if values.numel() > 0:
+                torch.all(torch.stack(torch.aminmax(values)).isfinite(), dim=0, out=self._finite)
+            else:
+                self._finite.fill_(True)
+        return mean
+
+
+class CompressedExchange(Exchange):
+    def __init__(self, buffer: torch.Tensor, group: Any, residuals: Residuals, parameters: Parameters, names: Names,
+                 codec: Codec) -> None:
+        super().__init__(buffer, group, residuals)
+        self._codec, self._used = codec, parameters.used
+        self._rank: int = dist.get_rank(group)
+        self._memory = codec.new_memory()
+        residuals.gather(names, self._memory)
+        self._wide = None if buffer.dtype == torch.float32 else torch.empty_like(buffer, dtype=torch.float32)
+        self._message: Any = None
+        self._received: Any = None
+        self._places: dict[str, tuple[int, int]] = {}
+        end = 0
+        for name, size in zip(names, parameters.sizes(names), strict=True):
+            end += size
+            if size > 0 and codec.memory_floats > 0:
+                self._places[name] = end - size, end
+        self._set_aside: dict[str, torch.Tensor] = {}
+
+    def _start(self, buffer: torch.Tensor, iteration: int, group: Any) -> Any:
+        values = buffer if self._wide is None else self._wide.copy_(buffer)
+        scale = beside(self._residuals.scale, values) if self._residuals.unscaled else None
+        if scale is not None:
+            values.div_(scale)
+        self._compress(values, iteration)
+        received = self._received
+
+        def arrived(future: Any) -> torch.Tensor:
+            future.wait()  # It raises if the collective failed, whose bytes would otherwise be used as indices.
+            self._codec.decompress(received, values, iteration=iteration)
+            if scale is not None:
+                values.mul_(beside(self._residuals.scale, values))
+            return self._checked(buffer if values is buffer else buffer.copy_(values))
+
+        return self._send(group).get_future().then(arrived)
+
+    def _compress(self, values: torch.Tensor, iteration: int) -> None:
+        size = self._codec.message_bytes(iteration)
+        if self._message is None or self._message.numel() != size:
+            self._message = self._received = self._codec.new_message(iteration)
+            if self._codec.summed_as is None:
+                self._received = self._message.new_empty((self._ranks, size))
+        hidden = [self._hide_residual(name, values) for name in self._places if name not in self._used]
+        self._codec.compress(values, self._memory, self._message, rank=self._rank, iteration=iteration)
+        for unused, kept, memory in hidden:
+            torch.where(unused, kept, memory, out=memory)
+
+    def _hide_residual(self, name: str, values: torch.Tensor) -> tuple[torch.Tensor, torch.Tensor, torch.Tensor]:
+        """Makes this rank send zeros for a parameter that it did not use. DDP drops the mean if no rank used it."""
+        begin, end = self._places[name]
+        memory = self._memory[self._codec.memory_floats * begin:self._codec.memory_floats * end]
+        if name not in self._set_aside:
+            self._set_aside[name] = torch.empty_like(memory)
+        kept = self._set_aside[name].copy_(memory)
+        # A gradient may be there all the same, from an earlier step or set by hand.
+        unused = torch.linalg.vector_norm(values[begin:end], math.inf) == 0
+        memory.masked_fill_(unused, 0)
+        return unused, kept, memory
+
+    def _send(self, group: Any) -> Any:
+        if self._codec.summed_as is not None:
+            return dist.all_reduce(self._message.view(self._codec.summed_as), group=group, async_op=True)
+        if self._message.is_cuda and "nccl" in str(dist.get_backend(group)):
+            # With a list, NCCL's process group gathers into a tensor of its own and copies from there.
+            gather = getattr(dist, "all_gather_single", None) or dist.all_gather_into_tensor
+            return gather(self._received.view(-1), self._message, group=group, async_op=True)
+        return dist.all_gather(list(self._received), self._message, group=group, async_op=True)

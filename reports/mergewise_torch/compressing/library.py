@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds and loads the shared libraries of bench/capi, whose functions bench/capi/mergewise.h describes."""
+
+import ctypes
+import functools
+import os
+import shutil
+from ctypes import c_char_p, c_int, c_int32, c_uint32, c_uint64, c_void_p
+from pathlib import Path
+from typing import Any
+
+INTERFACE = 1
+FILES = {"cpu": "libmergewise_compress.so", "cuda": "libmergewise_compress_cuda.so"}
+BAD_INPUT = 1
+
+
+class CompressionError(RuntimeError):
+    """The compression kernels are missing, or cannot work here. Wrong arguments raise ValueError or TypeError."""
+
+
+class Format(ctypes.Structure):
+    _fields_ = [(name, c_uint64)
+                for name in ("message_bytes", "scratch_bytes", "layout_bytes", "memory_floats", "summed_as")]
+
+
+class Call(ctypes.Structure):
+    _fields_ = [("values", c_void_p), ("memory", c_void_p), ("messages", c_void_p), ("scratch", c_void_p),
+                ("stream", c_void_p), ("device", c_int32), ("iteration", c_uint32), ("rank", c_uint32)]
+
+
+CHECKED: dict[str, list[Any]] = {
+    "mw_check_device": [c_int32],
+    "mw_complete": [c_char_p, ctypes.POINTER(c_char_p)],
+    "mw_open": [c_char_p, c_uint32, c_uint32, c_uint32, c_void_p, c_void_p, c_int, ctypes.POINTER(c_void_p)],
+    "mw_format": [c_void_p, c_uint32, ctypes.POINTER(Format)],
+    "mw_compress": [c_void_p, ctypes.POINTER(Call)],
+    "mw_decompress": [c_void_p, ctypes.POINTER(Call)],
+}
+
+
+def directories() -> list[Path]:
+    """MERGEWISE_LIBRARIES; else those of this installation or checkout, and those beside the program."""
+    if named := os.environ.get("MERGEWISE_LIBRARIES"):
+        return [Path(named)]
+    modules = Path(__file__).resolve().parents[2]
+    programs = [shutil.which(name) for name in (os.environ.get("MERGEWISE_PROGRAM"), "mergewise") if name]
+    return [modules / "mergewise/lib", modules.parent / "build/release/lib",
+            *(Path(program).resolve().parent.parent / "lib" for program in programs if program)]
+
+
+def find(device_type: str) -> Path:
+    if device_type not in FILES:
+        raise CompressionError(f"the gradients are on a device of type '{device_type}', but the compression kernels "
+                               "run on cpu and cuda: train without the hook")
+    name, places = FILES[device_type], directories()
+    for place in places:
+        if (place / name).is_file():
+            return place / name
+    with_nvcc = ", built where there is nvcc" if device_type == "cuda" else ""
+    raise CompressionError(
+        f"compression needs {name}, which is not in {' or '.join(map(str, places))}: install the distribution "
+        f"mergewise with `pip install CLONE`{with_nvcc} (mergewise-report alone has no library), or name the "
+        "library's directory in MERGEWISE_LIBRARIES")
+
+
+@functools.cache
+def load(device_type: str) -> ctypes.CDLL:
+    """Its calls release the GIL, and raise ValueError for bad input and CompressionError for other failures."""
+    path = find(device_type)
+    try:
+        library = ctypes.CDLL(str(path.resolve()))
+        interface = library.mw_interface()
+    except (OSError, AttributeError) as error:
+        raise CompressionError(f"{path} cannot be loaded ({error}): install or build mergewise again") from None
+    if interface != INTERFACE:
+        raise CompressionError(f"{path} has interface {interface}, expected {INTERFACE}: install or build the same "
+                               "version of mergewise as that of mergewise_torch")
+
+    def check(status: Any, *_: Any) -> Any:
+        if status != 0:
+            raise (ValueError if status == BAD_INPUT else CompressionError)(library.mw_error().decode(errors="replace"))
+
+    library.mw_error.restype = c_char_p
+    library.mw_layout.argtypes, library.mw_layout.restype = [c_void_p], c_void_p
+    library.mw_close.argtypes, library.mw_close.restype = [c_void_p], None
+    for name, arguments in CHECKED.items():
+        function = getattr(library, name)
+        function.argtypes, function.errcheck = arguments, check
+    return library

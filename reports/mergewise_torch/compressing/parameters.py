@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A model's parameters: their names, how they lie in a bucket, and which of them got a gradient."""
+
+import functools
+import weakref
+from collections.abc import Iterable
+from typing import Any
+
+import torch
+from torch.nn.parallel import DistributedDataParallel
+
+Names = tuple[str, ...]
+
+
+class Parameters:
+    """The names are those of the bare model, so that saved state does not depend on DDP or torch.compile."""
+
+    def __init__(self, model: torch.nn.Module) -> None:
+        while isinstance(model, DistributedDataParallel) or "_orig_mod" in dict(model.named_children()):
+            model = model.module if isinstance(model, DistributedDataParallel) else model._orig_mod
+        self.by_name: dict[str, Any] = {".".join(part for part in name.split(".") if part != "_orig_mod"): parameter
+                                        for name, parameter in model.named_parameters()}
+        self._names = {id(parameter): name for name, parameter in self.by_name.items()}
+        # The parameters that got a gradient since their bucket was last sent, in the order in which they got it.
+        self.used: dict[str, None] = {}
+
+    def watch(self) -> None:
+        """Keeps `used` up to date while this object lives. Neither pickle nor deepcopy takes a tensor's hooks along."""
+        handles = [parameter.register_hook(functools.partial(_note_use, self.used, name))
+                   for name, parameter in self.by_name.items() if parameter.requires_grad]
+        weakref.finalize(self, _remove, handles)
+
+    def has_any(self, parameters: Iterable[Any]) -> bool:
+        return any(id(parameter) in self._names for parameter in parameters)
+
+    def names_of(self, parameters: Iterable[Any]) -> Names:
+        try:
+            return tuple(self._names[id(parameter)] for parameter in parameters)
+        except KeyError:
+            raise ValueError("DDP has a parameter that the model did not have when compression() was called: "
+                             "call it with the finished model that this DDP wraps") from None
+
+    def sizes(self, names: Names) -> list[int]:
+        """The elements that each takes of a bucket, which holds a complex number as two real ones."""
+        return [self.by_name[name].numel() * (2 if self.by_name[name].is_complex() else 1) for name in names]
+
+
+def shaped_like(parameter: Any, flat: torch.Tensor, floats: int) -> torch.Tensor:
+    """A view of the floats that belong to the parameter's elements. With two for each, it has one more dimension."""
+    # A bucket follows a parameter's strides, as those of channels_last, unless these leave gaps or overlap.
+    strides = (parameter if _is_dense(parameter) else torch.empty(parameter.shape, device="meta")).stride()
+    if floats == 1:
+        return flat.as_strided(parameter.shape, strides)
+    return flat.as_strided((*parameter.shape, floats), (*(floats * stride for stride in strides), 1))
+
+
+def _is_dense(tensor: Any) -> bool:
+    expected = 1
+    for stride, length in sorted(zip(tensor.stride(), tensor.shape, strict=True)):
+        if length > 1 and stride != expected:
+            return False
+        expected *= length
+    return True
+
+
+def _note_use(used: dict[str, None], name: str, gradient: Any) -> None:
+    if gradient is not None:
+        used.pop(name, None)
+        used[name] = None
+
+
+def _remove(handles: list[Any]) -> None:
+    for handle in handles:
+        handle.remove()

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a rank keeps for each parameter between steps, and how that follows a GradScaler."""
+
+from dataclasses import dataclass
+from typing import Any
+
+import torch
+
+from mergewise_torch.compressing.parameters import Names, Parameters, shaped_like
+
+
+@dataclass(eq=False)
+class Block:
+    """The memory of the parameters of one bucket, which the kernels need in one piece."""
+
+    values: torch.Tensor
+    before: Any  # With a scaler, the values as they were before the step.
+
+
+class Residuals:
+    """The residuals, or the momentum of dgc and signum, by parameter.
+
+    They are in the units of the scaled gradients. Unscaling those would cost a pass, and let fp16 underflow. Only where
+    `unscaled` is set are they in plain units, and the caller divides the gradients by `scale`.
+    """
+
+    def __init__(self, parameters: Parameters, floats: int, scaler: Any, unscaled: bool) -> None:
+        self.floats = floats
+        self.unscaled = unscaled and scaler is not None
+        self.rolls_back = floats > 0 and scaler is not None
+        self.scale: Any = None  # The scaler's in the latest step, as a tensor.
+        self.views: dict[str, torch.Tensor] = {}
+        self._parameters, self._scaler = parameters, scaler
+        self._blocks: dict[str, Block] = {}
+        self._unit: Any = None  # The scale that the residuals are multiplied by; None stands for 1.
+        self._finite: list[torch.Tensor] = []
+
+    def gather(self, names: Names, flat: torch.Tensor) -> None:
+        """Moves what these parameters have into `flat`, which holds zeros and is their memory from now on."""
+        if self.floats == 0:
+            return
+        block = Block(flat, None)
+        pieces = flat.split([self.floats * size for size in self._parameters.sizes(names)])
+        for name, piece in zip(names, pieces, strict=True):
+            view = shaped_like(self._parameters.by_name[name], piece, self.floats)
+            if name in self.views:
+                view.copy_(self.views[name], non_blocking=flat.is_cuda)
+            self.views[name], self._blocks[name] = view, block
+        if self.rolls_back:
+            block.before = flat.clone()
+
+    def replace(self, tensors: dict[str, torch.Tensor], unit: float) -> None:
+        """Takes copies of saved residuals, which are multiplied by `unit`."""
+        self.views, self._blocks, self._finite, self._unit = {}, {}, [], None
+        for name, tensor in tensors.items():
+            parameter = self._parameters.by_name[name]
+            self.gather((name,), torch.zeros(tensor.numel(), dtype=torch.float32, device=parameter.device))
+            self.views[name].copy_(tensor.detach())
+        if unit != 1:
+            self._unit = torch.tensor(unit, dtype=torch.float32, device="cpu")
+
+    def unit(self) -> float:
+        return 1.0 if self._unit is None else float(self._unit)
+
+    def depend_on(self, finite: torch.Tensor) -> None:
+        """The step counts only if this flag is true once its bucket has arrived."""
+        self._finite.append(finite)
+
+    def settle(self) -> None:
+        """Undoes the last step if it overflowed. The last bucket can overflow after all residuals were overwritten."""
+        flags, self._finite = self._finite, []
+        if not flags:
+            return
+        finite = torch.stack([flag.to(flags[0].device) for flag in flags]).all()
+        if not finite.is_cuda and finite:
+            return
+        for block in self._distinct_blocks():
+            torch.where(finite.to(block.values.device), block.values, block.before, out=block.values)
+
+    def begin_step(self) -> None:
+        self.settle()
+        self._follow_scale(self.unscaled)
+        if self.rolls_back:
+            for block in self._distinct_blocks():
+                block.before.copy_(block.values)
+
+    def take(self) -> dict[str, torch.Tensor]:
+        """Gives them up, in the units of the scaler's current scale."""
+        self.settle()
+        self._follow_scale(False)
+        taken = self.views
+        self.replace({}, 1)
+        return taken
+
+    def _follow_scale(self, unscaled: bool) -> None:
+        if self._scaler is not None:
+            # get_scale() would wait for the GPU, except before the scaler's first use.
+            now = self._scaler._get_scale_async()
+            now = torch.tensor(self._scaler.get_scale(), dtype=torch.float32, device="cpu") if now is None else now
+            self.scale = now.reshape(()).clone()
+        old, self._unit = self._unit, None if unscaled else self.scale
+        if old is None and self._unit is None:
+            return
+        ratio: Any = (1 if self._unit is None else self._unit) / (1 if old is None else old)
+        if ratio.is_cuda or ratio != 1:
+            for block in self._distinct_blocks():
+                block.values.mul_(beside(ratio, block.values))
+
+    def _distinct_blocks(self) -> list[Block]:
+        return list(dict.fromkeys(self._blocks.values()))
+
+
+def beside(scalar: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
+    """The scalar, fit for arithmetic with the tensor. One on the CPU is so already, and copying it would wait."""
+    return scalar.to(tensor.device) if scalar.is_cuda else scalar

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets a resumed training compress the same buckets as an uninterrupted one.
+
+A new DDP has provisional buckets in its first step, or in two steps with static_graph, and then rebuilds them. What is
+selected and drawn depends on the buckets. So in these steps the hook collects DDP's buckets, sends the gradients in
+those that the training had before, and copies the means back.
+"""
+
+import gc
+from collections.abc import Callable
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from torch.nn.parallel import DistributedDataParallel
+
+from mergewise_torch.compressing.parameters import Names, Parameters
+
+
+class Resumption:
+    """`buckets` are those of the last of the `steps` steps before the state was saved."""
+
+    def __init__(self, parameters: Parameters, group: Any, buckets: list[Names], steps: int) -> None:
+        self.buckets = buckets
+        self._parameters, self._group, self._saved_steps = parameters, group, steps
+        self._ddp: Any = None
+        self._provisional_steps: int | None = None
+        self._predicts = False
+        self._waiting: list[tuple[Names, torch.Tensor, Any]] = []
+
+    def is_over(self, step: int) -> bool:
+        """Whether DDP's own buckets are the right ones in this step and all later ones. Steps count from 0."""
+        if self._provisional_steps is None:
+            self._ddp = _ddp_of(self._parameters)
+            self._provisional_steps = _provisional_steps(self._ddp)
+        # The buckets that were saved so early are provisional too.
+        self._predicts = self._ddp is not None and step == self._provisional_steps
+        return step >= self._saved_steps + self._provisional_steps
+
+    def must_wait(self, names: Names, index: int, step: int) -> bool:
+        if step < (self._provisional_steps or 0):
+            return False  # An uninterrupted training has the provisional buckets here too.
+        return self._predicts or bool(self._waiting) or self.buckets[index:index + 1] != [names]
+
+    def collect(self, names: Names, buffer: torch.Tensor) -> Any:
+        future = torch.futures.Future(devices=[buffer.device] if buffer.is_cuda else None)
+        self._waiting.append((names, buffer, future))
+        return future
+
+    def send(self, send: Callable[[Names, torch.Tensor], Any]) -> None:
+        """Completes the futures of all collected buckets. Call it at the last bucket of a step."""
+        waiting, self._waiting = self._waiting, []
+        if not waiting:
+            return
+        pieces: dict[str, torch.Tensor] = {}
+        for names, buffer, _ in waiting:
+            pieces.update(zip(names, [buffer] if buffer.is_sparse else buffer.split(self._parameters.sizes(names)),
+                              strict=True))
+        if self._predicts:
+            self.buckets = self._rebuilt_buckets(pieces)
+        buckets = [names for names in self.buckets if _fit_together(names, pieces)]
+        placed = {name for names in buckets for name in names}
+        # The model may train other parameters than before, or some in another type.
+        buckets += [rest for names, _, _ in waiting if (rest := tuple(name for name in names if name not in placed))]
+        means = [(names, send(names, _joined([pieces[name] for name in names]))) for names in buckets]
+        for names, future in means:
+            mean = future.wait()  # On CUDA only the current stream waits.
+            if mean.is_sparse:
+                pieces[names[0]] = mean
+            else:
+                for name, piece in zip(names, mean.split(self._parameters.sizes(names)), strict=True):
+                    pieces[name].copy_(piece)
+        for names, buffer, future in waiting:
+            future.set_result(pieces[names[0]] if buffer.is_sparse else buffer)
+
+    def _rebuilt_buckets(self, pieces: dict[str, torch.Tensor]) -> list[Names]:
+        """What DDP will make of the order in which this step's gradients became ready on the first rank."""
+        used = self._parameters.used
+        order = [name for name in self._parameters.by_name if name in pieces and name not in used]
+        order += [name for name in used if name in pieces]
+        indices, _ = dist._compute_bucket_assignment_by_size(
+            [self._parameters.by_name[name] for name in order], _bucket_limits(self._ddp),
+            [pieces[name].is_sparse for name in order], list(range(len(order))))
+        buckets = [[tuple(order[index] for index in bucket) for bucket in indices]]
+        first = 0 if self._group is None else dist.get_global_rank(self._group, 0)
+        dist.broadcast_object_list(buckets, first, group=self._group, device=pieces[order[0]].device)
+        return buckets[0]
+
+
+def _ddp_of(parameters: Parameters) -> Any:
+    # A hook is not told its DDP. isinstance() would ask each object for its class, which wakes lazy imports.
+    found = [ddp for ddp in gc.get_objects() if issubclass(type(ddp), DistributedDataParallel)
+             and "reducer" in vars(ddp) and parameters.has_any(ddp.parameters())]
+    # An earlier wrapper of the same model may still be around. It has rebuilt its buckets if it has trained.
+    return min(found, key=lambda ddp: ddp._has_rebuilt_buckets, default=None)
+
+
+def _provisional_steps(ddp: Any) -> int:
+    if ddp is None:
+        return 1
+    if ddp._has_rebuilt_buckets:
+        return 0
+    if ddp.static_graph:
+        return 2
+    return 0 if ddp.find_unused_parameters else 1
+
+
+def _bucket_limits(ddp: Any) -> list[int]:
+    if limits := getattr(ddp, "bucket_bytes_cap_list", None):
+        return list(limits)
+    small_first = getattr(ddp, "bucket_bytes_cap_default", True)
+    return [dist._DEFAULT_FIRST_BUCKET_BYTES if small_first else ddp.bucket_bytes_cap, ddp.bucket_bytes_cap]
+
+
+def _fit_together(names: Names, pieces: dict[str, torch.Tensor]) -> bool:
+    if any(name not in pieces or (pieces[name].is_sparse and len(names) > 1) for name in names):
+        return False
+    return len({(pieces[name].dtype, pieces[name].device) for name in names}) == 1
+
+
+def _joined(pieces: list[torch.Tensor]) -> torch.Tensor:
+    return pieces[0] if len(pieces) == 1 else torch.cat(pieces)

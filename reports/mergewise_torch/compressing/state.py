@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The communication hook and its state."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from mergewise_torch.compressing import saved
+from mergewise_torch.compressing.codec import Codec
+from mergewise_torch.compressing.exchange import CompressedExchange, Exchange
+from mergewise_torch.compressing.library import CompressionError
+from mergewise_torch.compressing.parameters import Names, Parameters
+from mergewise_torch.compressing.residuals import Residuals
+from mergewise_torch.compressing.resuming import Resumption
+from mergewise_torch.compressing.settings import Settings
+
+COMPRESSED_TYPES = (torch.float32, torch.float16, torch.bfloat16)
+
+
+class CompressionState:
+    """One rank's side of the hook; compression() makes it. A step is a backward pass that exchanges gradients."""
+
+    def __init__(self, parameters: Parameters, settings: Settings, group: Any, scaler: Any, start: int) -> None:
+        self.settings, self.start = settings, start
+        self.rank: int = dist.get_rank(group)
+        self.ranks: int = dist.get_world_size(group)
+        self.steps = 0
+        self.lossy_steps = 0
+        self.buckets: list[Names] = []  # The parameters of each message of the latest step.
+        self._parameters, self._group = parameters, group
+        floats = 0 if settings.id == "none" else Codec(settings, [], self.ranks).memory_floats
+        # The limit of dgc's clipping is a constant of the kernel, and meant for unscaled gradients.
+        self._residuals = Residuals(parameters, floats, scaler, unscaled=float(settings.option("clip", "0")) > 0)
+        self._exchanges: dict[Names, tuple[object, Exchange]] = {}
+        self._resumption: Resumption | None = None
+        self._latest_index: int | None = None
+        self._tensors_sent = 0
+        self._lossy = False
+
+    def state_dict(self) -> dict[str, Any]:
+        """A copy of this rank's state, with the tensors on the CPU. Call it between steps; it is no collective."""
+        self._residuals.settle()
+        residuals = {name: view.to("cpu", copy=True, memory_format=torch.contiguous_format)
+                     for name, view in self._residuals.views.items()}
+        return {"format": saved.FORMAT, "compressor": self.settings.complete, "ranks": self.ranks, "rank": self.rank,
+                "steps": self.steps, "lossy_steps": self.lossy_steps, "scale": self._residuals.unit(),
+                "buckets": [list(names) for names in self.buckets], "residuals": residuals}
+
+    def load_state_dict(self, state: Mapping[str, Any], *, drop_residuals: bool = False) -> None:
+        """Resumes from what this rank saved. Call it on all ranks, between steps. If it raises, nothing has changed.
+
+        With `drop_residuals` the residuals start at zero, and the state may be that of any compressor and any rank.
+        """
+        saved.check_format(state)
+        if not drop_residuals:
+            saved.check_residuals(state, self.settings, self.rank, self.ranks, self._parameters, self._residuals.floats)
+        self._residuals.replace({} if drop_residuals else dict(state["residuals"]), state["scale"])
+        self.steps, self.lossy_steps = state["steps"], state["lossy_steps"]
+        self.buckets = [tuple(names) for names in state["buckets"]]
+        self._resumption = Resumption(self._parameters, self._group, self.buckets, self.steps) if self.buckets else None
+        self._exchanges, self._latest_index = {}, None
+
+    def take_residuals(self) -> dict[str, torch.Tensor]:
+        """Returns what error feedback has not sent yet, by parameter name, and forgets it. Call it between steps.
+
+        The tensors are fp32, shaped like their parameters, and multiplied by the scaler's current scale.
+        """
+        if self.settings.option("memory") != "residual":
+            return {}
+        self._exchanges = {}
+        return self._residuals.take()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # DDP keeps its hook's state, so pickle and deepcopy come here. A copy of a DDP has no hook.
+        return DetachedState, ()
+
+    def reduce(self, bucket: Any) -> Any:
+        """Starts the exchange of a bucket, and returns the future of its mean."""
+        # With skip_all_reduce_unused_params, DDP can leave out the first or the last bucket.
+        if self._latest_index is None or bucket.index() <= self._latest_index:
+            self._begin_step()
+        self._latest_index = None if bucket.is_last() else bucket.index()
+        names, buffer = self._parameters.names_of(bucket.parameters()), bucket.buffer()
+        resumption = self._resumption
+        if resumption is None or not resumption.must_wait(names, bucket.index(), self.steps - 1):
+            return self._send(names, buffer)
+        future = resumption.collect(names, buffer)
+        if bucket.is_last():
+            resumption.send(self._send)
+        return future
+
+    def _begin_step(self) -> None:
+        if self._resumption is not None and self._resumption.is_over(self.steps):
+            self._resumption = None
+        self._lossy = self.settings.id != "none" and self.steps >= self.start
+        self.steps += 1
+        self.lossy_steps += self._lossy
+        self.buckets, self._tensors_sent = [], 0
+        self._residuals.begin_step()
+
+    def _send(self, names: Names, buffer: torch.Tensor) -> Any:
+        # Random draws and dgc's warm-up count from the first lossy step.
+        future = self._exchange_of(names, buffer).run(buffer, self.lossy_steps - 1, self._group)
+        self.buckets.append(names)
+        self._tensors_sent += len(names)
+        for name in names:
+            self._parameters.used.pop(name, None)
+        return future
+
+    def _exchange_of(self, names: Names, buffer: torch.Tensor) -> Exchange:
+        kind = self._lossy, self._tensors_sent, buffer.dtype, buffer.device, buffer.layout
+        if names in self._exchanges and self._exchanges[names][0] == kind:
+            return self._exchanges[names][1]
+        # The memory of these parameters moves, so an exchange that has one of them is outdated.
+        moving = set(names)
+        self._exchanges = {others: kept for others, kept in self._exchanges.items() if moving.isdisjoint(others)}
+        parameters = [self._parameters.by_name[name] for name in names]
+        exchange: Exchange
+        if self._lossy and not buffer.is_sparse and buffer.dtype in COMPRESSED_TYPES and not parameters[0].is_complex():
+            codec = Codec(self.settings, [parameter.shape for parameter in parameters], self.ranks,
+                          first_id=self._tensors_sent, device=buffer.device)
+            exchange = CompressedExchange(buffer, self._group, self._residuals, self._parameters, names, codec)
+        else:
+            exchange = Exchange(buffer, self._group, self._residuals)
+        self._exchanges[names] = kind, exchange
+        return exchange
+
+
+class DetachedState:
+    """What a pickled or copied CompressionState becomes. It has no residuals, so copies of a model stay small."""
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        raise CompressionError("this compression state is a pickled or copied one, which is empty: call compression() "
+                               "again, and carry the residuals over with state_dict() and load_state_dict()")
+
+
+# DDP compares these annotations, and looks for an argument that is called `bucket`.
+def compression_hook(state: CompressionState, bucket: dist.GradBucket) -> torch.futures.Future[torch.Tensor]:
+    with torch.no_grad():
+        return state.reduce(bucket)

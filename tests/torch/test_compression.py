@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The compression hook on real ranks. Each public function of compression_{call,means,state}.py is a case."""
+
+import functools
+import json
+import os
+import re
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+from needs import NEW_TORCH_PYTHON, TORCH_PYTHON, skip_or_fail
+
+HERE = Path(__file__).resolve().parent
+CASES = [f"{module}.{name}" for module in ("call", "means", "state")
+         for name in re.findall(r"^def ([a-z]\w*)\(\)", (HERE / f"compression_{module}.py").read_text(), re.MULTILINE)]
+LONG = ["state.every_compressor_resumes"]
+# PyTorch 1.13 has no GradScaler for CPUs, no list of caps and no untyped storage, and cannot all-reduce bf16.
+NEED_NEW_TORCH = re.compile("scale|overflow|every_compressor_resumes|allocate")
+LAUNCHES = {
+    "two": (NEW_TORCH_PYTHON, 2, [case for case in CASES if case not in LONG]),
+    "four": (NEW_TORCH_PYTHON, 4, CASES),
+    "older": (TORCH_PYTHON, 2, [case for case in CASES if not NEED_NEW_TORCH.search(case)]),
+}
+
+
+@functools.cache
+def launch(name):
+    """For each rank, the outcomes by case, or why there are none. Starting ranks takes longer than most cases."""
+    python, ranks, cases = LAUNCHES[name]
+    if not Path(python).exists():
+        skip_or_fail(f"no {python}: run ci/setup.sh --tests")
+    environment = {**os.environ, "PYTHONPATH": str(HERE.parents[1] / "reports"), "OMP_NUM_THREADS": "1",
+                   "GLOO_SOCKET_IFNAME": "lo"}
+    with tempfile.TemporaryDirectory() as directory:
+        logs, started = [Path(directory) / f"{rank}.log" for rank in range(ranks)], []
+        try:
+            for rank, log in enumerate(logs):
+                with log.open("w") as output:
+                    command = [python, HERE / "train_compressed.py", str(rank), str(ranks), directory, *cases]
+                    started.append(subprocess.Popen(command, stdout=output, stderr=output, env=environment))
+            codes = [process.wait(timeout=900) for process in started]
+        except subprocess.TimeoutExpired as error:
+            return [dict.fromkeys(cases, str(error))]
+        finally:
+            for process in started:
+                process.kill()
+        return [json.loads(log.read_text().splitlines()[-1]) if code == 0 else dict.fromkeys(cases, log.read_text())
+                for code, log in zip(codes, logs, strict=True)]
+
+
+@pytest.mark.parametrize(("name", "case"), [
+    pytest.param(name, case, marks=[] if name == "two" else [pytest.mark.nightly])
+    for name, (_, _, cases) in LAUNCHES.items() for case in cases])
+def test_on_real_ranks(name, case):
+    failures = [f"rank {rank}: {found[case]}" for rank, found in enumerate(launch(name)) if found[case] != "ok"]
+    assert not failures, "\n".join(failures)
