@@ -52,8 +52,7 @@ def _add(options: argparse.Namespace) -> int:
     """Add a result, or the median of the runs in a directory."""
     label = _label(options.label)
     left_out: list[LeftOut] = []
-    readings = [reading for result in options.results
-                for reading in read_side(result, options.machine, left_out=left_out)]
+    readings = read_side(options.results, options.machine, left_out=left_out)
     notes = accounting.notes_of("new", readings, left_out)
     with store.editing(options.db, create=True) as history:
         addition, added, said = growing.add(history, label, readings, notes)
@@ -206,8 +205,8 @@ def _export(options: argparse.Namespace) -> int:
 def _exported(file: Path) -> History:
     try:
         history = msgspec.json.decode(content_of(file), type=History)
+        history.make_printable()
         for addition in history.additions:
-            addition.label = printable(addition.label)
             if not all(0 <= index < len(history.series) for index in addition.values):
                 raise ValueError(f"{addition.label} has a value of no series")
     except (msgspec.DecodeError, ValueError) as error:

@@ -86,13 +86,14 @@ class Comparison:
     @property
     def doubts(self) -> list[str]:
         """The sentences that say why it cannot pass although no case fails."""
-        doubts = [self.obstacle] * bool(self.obstacle)
+        doubts = []
         slow = [note for note in self.notes if note.kind == SLOW_HOSTS]
         for side in ("new", "base"):
             if hosts := list(dict.fromkeys(" + ".join(note.hosts[:4]) + " + ..." * (len(note.hosts) > 4)
                                            for note in slow if note.side == side)):
                 doubts.append(f"Far slower than the other hosts of the {side} side: {listed(hosts)}.")
-        if far := [row for row in self.rows if row.looks_far_slower]:
+        # The ratio of two machines is only worth a word where it alone keeps the comparison from passing.
+        if far := [row for row in self.rows if row.looks_far_slower and (row.ratio or self.decided)]:
             worst = max(far, key=lambda row: row.apparent_slowdown)
             others = f", and {len(far) - 1} more by half or more" * (len(far) > 1)
             doubts.append(f"Undecided, but {worst.name} looks {math.exp(worst.apparent_slowdown):.1f} times as "
@@ -100,7 +101,7 @@ class Comparison:
         due = [row for row in self.rows if row.due]
         if 2 * (unjudged := sum(not row.judged for row in due)) > len(due) and self.decided:
             doubts.append(f"{unjudged} of {len(due)} cases could not be judged.")
-        return doubts
+        return doubts + [self.obstacle] * bool(self.obstacle)
 
     @property
     def decided(self) -> bool:

@@ -1,17 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """Simulates the whole procedures of `ab` and `history check`, seeded, and prints the tables of docs/tracking.md.
 
-Usage: .venv/bin/python tests/tracking/false_alarms.py [ab|history]
+Usage: .venv/bin/python tests/tracking/false_alarms.py [ab|history|young]
 """
 
 import math
 import sys
+from pathlib import Path
 
 import numpy as np
 from mergewise_track import looks
-from mergewise_track.cases import Reading
+from mergewise_track.accounting import notes_of
+from mergewise_track.cases import Launch, Reading
 from mergewise_track.compare import compare
 from mergewise_track.history import levels
+from mergewise_track.history.outcome import outcome
+from mergewise_track.history.records import Addition, Anchor, History, Series
+from mergewise_track.verdicts import Comparison, Row
 
 CASES = 200
 STEP = math.log(1.1)
@@ -27,7 +32,11 @@ def normal(random, shape):
 
 
 def session(seed, spread=None, slower=0, cases=CASES):
-    """The verdicts of one `ab`, and its pairs. The first `slower` cases really are; spreads are 1 to 4 % by default."""
+    """The verdicts of one `ab`, its pairs, and its exit code.
+
+    The first `slower` cases really are. Spreads are 1 to 4 % by default. Every launch has a host of its own, so that
+    any outlier could be taken for a slow host.
+    """
     random = np.random.default_rng(seed)
     shape = (looks.CONFIRMED, 2, cases)
     iterations = 0.02 * heavy(random, (30, *shape))
@@ -38,13 +47,14 @@ def session(seed, spread=None, slower=0, cases=CASES):
     logs += 0.03 * turns[:, :, None] / turns.size  # The machine drifts by 3 % over a session.
     logs[:, 1, :slower] += STEP
 
-    def look(pairs, alpha):
-        base, new = ([Reading({"name": str(case)}, value) for launch in np.exp(logs[:pairs, side]).tolist()
-                      for case, value in enumerate(launch)] for side in (0, 1))
-        return compare(base, new, 0.05, [], alpha)
-
-    rows = looks.decide(look)
-    return [row.verdict for row in rows], len(rows[0].new_launches)
+    sides = [[Reading({"name": str(case)}, value, launch=Launch(f"{side}-{pair}", hosts=(f"{side}-{pair}",)))
+              for pair, launch in enumerate(np.exp(logs[:, side]).tolist()) for case, value in enumerate(launch)]
+             for side in (0, 1)]
+    rows = looks.decide(lambda pairs, alpha: compare(*(side[:pairs * cases] for side in sides), 0.05, [], alpha))
+    pairs = len(rows[0].new_launches)
+    base, new = (side[:pairs * cases] for side in sides)
+    notes = notes_of("base", base, [], new) + notes_of("new", new, [], base)
+    return [row.verdict for row in rows], pairs, Comparison("", "", rows, 0.05, notes=notes).exit_code
 
 
 def nights(seed, count, noise):
@@ -57,9 +67,28 @@ def alarms(logs):
     return np.array([trend.finding.verdict == "slower" for trend in levels.trends([(one, 0) for one in logs], 0.05)])
 
 
+def exit_code(logs):
+    """Of the last night, without the time that reading a history would take."""
+    rows = []
+    for trend in levels.trends([(one, 0) for one in logs], 0.05):
+        rows.append(Row("", "", base=1, new=math.exp(trend.finding.change)))
+        rows[-1].take(trend.finding)
+    return Comparison("", "", rows, 0.05).exit_code
+
+
 def false_nights(seed, noise, count=365):
     logs = nights(seed, count, noise)
-    return sum(alarms(logs[:, :night]).any() for night in range(levels.LEAST_ENTRIES, count + 1))
+    return sum(exit_code(logs[:, :night]) != 0 for night in range(levels.LEAST_ENTRIES, count + 1))
+
+
+def young_checks(seed, noise, cases, last=15):
+    """The comparisons of an unchanged history from its 8th entry on. Each case varies by 3 to 4 %."""
+    random = np.random.default_rng(seed)
+    values = np.exp(random.uniform(0.03, 0.04, cases) * noise(random, (last, cases))).tolist()
+    series = [Series(str(case), "ns", ()) for case in range(cases)]
+    additions = [Addition(str(night), "", {}, dict(enumerate(one))) for night, one in enumerate(values)]
+    return [outcome(History(series, additions[:count], [Anchor("0", "")]), Path(), 0.05)[0]
+            for count in range(levels.LEAST_ENTRIES, last + 1)]
 
 
 def steps_found(seed, noise, stepping=10):
@@ -71,15 +100,27 @@ def steps_found(seed, noise, stepping=10):
 
 
 def print_ab(count=300):
-    print("| cases | launch spread | really slower | found | comparisons with a false alarm | pairs, mean |")
-    print("| --- " * 6 + "|")
-    for cases, spread, slower in ((200, None, 0), (5, None, 0), (200, 0.02, 1), (5, 0.02, 1), (200, None, 40)):
-        sessions = [session(seed, spread, slower, cases=cases) for seed in range(count)]
-        found = sum(verdicts[:slower].count("slower") for verdicts, _ in sessions)
-        false = sum(bool({"slower", "faster"} & set(verdicts[slower:])) for verdicts, _ in sessions)
-        print(f"| {cases} | {'2' if spread else '1 to 4'} % | {slower} | "
+    print("| cases | run-to-run noise | really slower | detected | false `slower` or `faster` | exit code 3 "
+          "| mean number of pairs |")
+    print("| --- " * 7 + "|")
+    for cases, spread, slower in ((200, None, 0), (5, None, 0), (200, 0.06, 0), (20, 0.06, 0), (5, 0.06, 0),
+                                  (1, 0.06, 0), (200, 0.02, 1), (5, 0.02, 1), (200, None, 40)):
+        verdicts, pairs, codes = zip(*(session(seed, spread, slower, cases) for seed in range(count)), strict=True)
+        found = sum(one[:slower].count("slower") for one in verdicts)
+        false = sum(bool({"slower", "faster"} & set(one[slower:])) for one in verdicts)
+        print(f"| {cases} | {f'{100 * spread:g}' if spread else '1 to 4'} % | {slower} | "
               f"{f'{100 * found / count / slower:.1f} %' if slower else '-'} | {false} of {count} | "
-              f"{np.mean([pairs for _, pairs in sessions]):.1f} |", flush=True)
+              f"{codes.count(3)} of {count} | {np.mean(pairs):.1f} |", flush=True)
+
+
+def print_young(count=100):
+    print("| cases | noise | exit code 1 | exit code 3 although a case was decided | exit code 3, no case decided |")
+    print("| --- " * 5 + "|")
+    for cases in (200, 20, 5, 1):
+        for name, noise in (("normal", normal), ("heavy tails", heavy)):
+            ends = [(one.exit_code, one.decided) for seed in range(count) for one in young_checks(seed, noise, cases)]
+            shares = (f"{100 * ends.count(end) / len(ends):.1f} %" for end in ((1, True), (3, True), (3, False)))
+            print(f"| {cases} | {name} | {' | '.join(shares)} |", flush=True)
 
 
 def print_history(years=8):
@@ -92,5 +133,5 @@ def print_history(years=8):
 
 
 if __name__ == "__main__":
-    for table in sys.argv[1:] or ["ab", "history"]:
-        {"ab": print_ab, "history": print_history}[table]()
+    for table in sys.argv[1:] or ["ab", "history", "young"]:
+        {"ab": print_ab, "history": print_history, "young": print_young}[table]()

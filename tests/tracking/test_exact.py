@@ -46,3 +46,10 @@ def test_runs_are_compared_only_with_the_same_pinned_costs(mergewise, change, co
 def test_a_simulation_is_no_measurement(mergewise):
     make("simulate c --out", "a")
     assert "--exact" in mergewise("compare a a").err
+
+
+def test_save_renews_its_own_base_but_replaces_no_other_input(mergewise):
+    make(PLAN, "a")
+    make(PLAN, "b", cap=1600)
+    assert [mergewise(f"compare --exact small {new} --save small").code for new in "abb"] == [3, 1, 0]
+    assert [mergewise(f"compare --exact {words}").code for words in ("a b --save a", "small b --save b")] == [2, 2]

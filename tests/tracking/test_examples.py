@@ -9,6 +9,7 @@ import pytest
 from samples import ROOT
 
 GITHUB, GITLAB, JENKINS, SLURM = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs/tracking.md").read_text(), re.DOTALL)
+COMMIT = "3fa9c1d27be04411aa90c55e61d2f0b7c8e9d301"
 
 
 def write_config(folder, forward_ms):
@@ -35,10 +36,15 @@ def test_the_pull_requests_job_comes_to_a_verdict():
 def test_a_historys_job_adds_and_checks(tmp_path, monkeypatch, job, commands):
     """No Slurm runs here: a function stands for srun, and starts two ranks."""
     write_config(".", 1)
-    for variable in ("CI_JOB_ID", "CI_COMMIT_SHORT_SHA", "ANCHOR", "BUILD_NUMBER", "GIT_COMMIT", "SLURM_JOB_ID"):
+    for variable in ("CI_JOB_ID", "BUILD_NUMBER", "SLURM_JOB_ID"):
         monkeypatch.setenv(variable, "7")
+    for variable, value in (("CI_PROJECT_ID", "7"), ("CI_COMMIT_TIMESTAMP", "2026-03-01T14:30:00+01:00"),
+                            ("CI_COMMIT_SHORT_SHA", COMMIT[:8]), ("ANCHOR", COMMIT), ("GIT_COMMIT", COMMIT)):
+        monkeypatch.setenv(variable, value)
+    run(["git init -q", "git -c user.name=ci -c user.email=ci@example.com commit -q --allow-empty -m first"])
     monkeypatch.setenv("HOME", str(tmp_path))
     srun = 'srun() { shift; RANK=1 WORLD_SIZE=2 "$@" --interface lo & RANK=0 WORLD_SIZE=2 "$@" --interface lo; wait; }'
     done = run([srun, *re.findall(commands, job)])
     assert done.returncode == 3 and "1 of the 8 entries" in done.stdout, done.stderr
-    assert all(Path(file).exists() for file in re.findall(r"[\w-]+\.(?:html|xml|db)", job))
+    assert all(Path(file).exists() for file in re.findall(r"[\w-]+\.(?:html|xml)", job))
+    assert len(list(Path().rglob("*.db"))) == 1 and ("The anchor is now 3fa9c1d2" in done.stdout) == (job is GITLAB)

@@ -34,8 +34,7 @@ def _continue_series(history: History, cases: dict[Series, list[Reading]]) -> li
     """
     old, current = ({index for addition in history.additions if (addition.naming < NAMING) == earlier
                      for index in addition.values} for earlier in (True, False))
-    stored = {structs.replace(history.series[index], name=printable(history.series[index].name)): index
-              for index in old}
+    stored = {history.series[index]: index for index in old}
     heirs: dict[Series, dict[Series, list[Reading]]] = {}
     for series, readings in cases.items():
         for one in readings:

@@ -8,7 +8,7 @@ from typing import Annotated
 from msgspec import Meta, Struct, msgpack
 
 from mergewise_track.accounting import Note
-from mergewise_track.cases import Fields
+from mergewise_track.cases import Fields, printable
 
 # Counts the releases that gave some cases other names or machines than the release before them.
 NAMING = 2
@@ -48,6 +48,16 @@ class History(Struct, omit_defaults=True, tag_field="schema", tag="mergewise/his
     case_anchors: dict[str, str] = {}  # The labels for the cases that have an anchor of their own, by name.
     renamed: dict[str, str] = {}  # The present name for each that `history rename` replaced.
     removed: list[str] = []  # The fingerprints of removed additions, which an import does not bring back.
+
+    def make_printable(self) -> None:
+        """For an export, which anyone may have written."""
+        for addition in self.additions:
+            addition.label, addition.added, addition.date = map(printable, (addition.label, addition.added,
+                                                                            addition.date))
+            addition.left_out = [Note(note.side, note.kind, printable(note.launch), tuple(map(printable, note.hosts)),
+                                      printable(note.why)) for note in addition.left_out]
+        for anchor in self.anchors:
+            anchor.label = printable(anchor.label)
 
     def fingerprint(self, addition: Addition) -> str:
         values = sorted((msgpack.encode(self.series[index]), value) for index, value in addition.values.items())
