@@ -50,7 +50,7 @@ while read -r name file && [ -n "$name" ]; do copy_library "$name" "$file"; done
 compiled_in=("${conda:-/usr}"/include/{CLI/CLI.hpp,fmt/format.h,nlohmann/json.hpp,yaml-cpp/yaml.h})
 if [ -n "$conda" ]; then
   compiled_in+=("$conda/lib/libstdc++.so.6")
-  if [ -e "$prefix/lib/mergewise_gpu.so" ]; then
+  if [ -e "$prefix/lib/mergewise_gpu.so" ] || [ -e "$prefix/lib/libmergewise_compress_cuda.so" ]; then
     compiled_in+=("$conda"/targets/*/{lib/libcudart_static.[a],include/{cccl/cub/cub.cu[h],nvtx3/nvToolsExt.[h]}})
   fi
 fi

@@ -69,7 +69,7 @@ if [ "$portable" = yes ]; then
   "${python[@]}" -m twine --no-color check --strict "$scratch/$wheel"
   if [ "$gpu" = ON ]; then
     contents=$("${python[@]}" -m zipfile --list "$scratch/$wheel")
-    for module in mergewise_gpu.so mergewise_cupti.so; do
+    for module in mergewise_gpu.so mergewise_cupti.so libmergewise_compress.so libmergewise_compress_cuda.so; do
       [[ "$contents" == *"/$module"* ]] || die "the wheel lacks $module: remove build/portable* and build again"
     done
   fi

@@ -39,3 +39,7 @@ mergewise_capi_library(mergewise_compress
   ${kernels}/primitives/host/isa.cpp ${kernels}/primitives/host/team.cpp ${kernels}/primitives/host/top_k.cpp ${loops})
 # In an included source, g++ objects to a class with a member of an unnamed namespace.
 set_source_files_properties(${kernels}/primitives/host/top_k.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+if(mergewise_cuda)
+  add_subdirectory(cuda)
+endif()

@@ -14,6 +14,18 @@ import tomllib
 from .conftest import SOURCE
 from .test_install import assert_help_leads_to_the_cited_pages, output_of
 
+sys.path.insert(0, str(SOURCE / "tests/support"))
+from needs import TORCH_PYTHON  # noqa: E402
+
+COMPRESSED_STEP = """
+import mergewise_torch, torch, torch.distributed as dist
+dist.init_process_group("gloo", store=dist.HashStore(), rank=0, world_size=1)
+ddp = torch.nn.parallel.DistributedDataParallel(torch.nn.Linear(4, 1, bias=False))
+ddp.register_comm_hook(*mergewise_torch.compression(ddp, "topk", density=0.5))
+ddp(torch.tensor([1.0, -4.0, 2.0, 3.0])).backward()
+print(ddp.module.weight.grad.tolist(), open("/proc/self/maps").read())
+"""
+
 
 def install_wheel(folder: Path, *options: str) -> Path:
     """The environment borrows the libraries of the tests' environment, which saves installing them again."""
@@ -43,6 +55,19 @@ def assert_a_run_ends_in_a_report(environment: Path, tmp_path: Path) -> None:
 
 def test_a_run_ends_in_a_report_without_any_variable(environment: Path, tmp_path: Path) -> None:
     assert_a_run_ends_in_a_report(environment, tmp_path)
+
+
+def assert_the_hook_compresses(environment: Path, tmp_path: Path) -> None:
+    """The Python with PyTorch sees only the wheel's package, since the environment's NumPy may not fit it."""
+    (package,) = environment.glob("lib/*/site-packages/mergewise_torch")
+    (tmp_path / package.name).symlink_to(package)
+    said = output_of("env", "-iC", tmp_path, "GLOO_SOCKET_IFNAME=lo", TORCH_PYTHON, "-c", COMPRESSED_STEP)
+    assert said.startswith("[[0.0, -4.0, 0.0, 3.0]]")
+    assert f"{package.resolve().parent}/mergewise/lib/libmergewise_compress.so" in said
+
+
+def test_the_compression_hook_finds_its_library(environment: Path, tmp_path: Path) -> None:
+    assert_the_hook_compresses(environment, tmp_path)
 
 
 def test_the_tag_covers_the_glibc_and_libstdcxx_that_the_files_need(environment: Path) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from .conftest import SOURCE
 from .test_install import assert_help_leads_to_the_cited_pages, output_of
-from .test_wheel import assert_a_run_ends_in_a_report, install_wheel
+from .test_wheel import assert_a_run_ends_in_a_report, assert_the_hook_compresses, install_wheel
 
 pytestmark = pytest.mark.nightly
 CONDA = SOURCE / "build/portable-env"
@@ -40,6 +40,12 @@ def devices_of(package: Path, libraries: Path) -> str:
 def test_a_run_ends_in_a_report(environment: Path, tmp_path: Path) -> None:
     assert_a_run_ends_in_a_report(environment, tmp_path)
     assert_help_leads_to_the_cited_pages(environment / "bin/mergewise", environment)
+
+
+def test_it_carries_both_libraries_of_the_hook(environment: Path, package: Path, tmp_path: Path) -> None:
+    assert_the_hook_compresses(environment, tmp_path)
+    symbols = output_of("nm", "--dynamic", "--defined-only", package / "lib/libmergewise_compress_cuda.so").splitlines()
+    assert symbols and all(" mw_" in line for line in symbols)
 
 
 def test_it_loads_nothing_of_the_build_and_no_libstdcxx(package: Path) -> None:

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "kernels/compress/arguments.hpp"
+#include "kernels/compress/cuda_loan.hpp"
 #include "kernels/cuda/memory.cuh"
 #include "kernels/primitives/cuda/cuda_primitives.cuh"
 #include "kernels/primitives/group_layout.hpp"
@@ -75,6 +76,27 @@ class DeviceLayouts {
   std::map<const GroupArrays*, Entry> entries_;
 };
 
+/// Where a layout's arrays lie in packed_layout(), in bytes. It starts with `begins`.
+struct PackedPlaces {
+  std::size_t vector_begins;
+  std::size_t chunks;
+  std::size_t ids;
+  std::size_t end;
+
+  explicit PackedPlaces(const GroupArrays& arrays)
+      : vector_begins(sizeof(std::uint64_t) * arrays.begins.size()),
+        chunks(vector_begins + sizeof(std::uint64_t) * arrays.vector_begins.size()),
+        ids(chunks + sizeof(Chunk) * arrays.chunks.size()),
+        end(ids + sizeof(std::uint64_t) * ((arrays.ids.size() + 1) / 2)) {}
+
+  [[nodiscard]] DeviceLayouts::Arrays in(const std::byte* packed) const {
+    return {reinterpret_cast<const std::uint64_t*>(packed),
+            reinterpret_cast<const std::uint64_t*>(packed + vector_begins),
+            reinterpret_cast<const Chunk*>(packed + chunks),
+            reinterpret_cast<const std::uint32_t*>(packed + ids)};
+  }
+};
+
 namespace cuda {
 
 [[maybe_unused]] __global__ static void set_facts_kernel(MessageFacts* facts, MessageFacts value) {
@@ -87,26 +109,37 @@ class CudaBackend {
  public:
   explicit CudaBackend(cudaStream_t stream)
       : stream_(stream), layouts_(std::make_unique<DeviceLayouts>()) {}
+  /// Works with what the loan holds at each call.
+  explicit CudaBackend(const CudaLoan& loan) : loan_(&loan) {}
 
   template <typename Algorithm>
   void compress(Algorithm, CompressArguments arguments, const GroupLayout& layout,
                 const MessageFacts& facts) {
-    launch(Kernel{"set_facts", &cuda::set_facts_kernel}, {1, kWarp}, stream_, arguments.facts,
+    launch(Kernel{"set_facts", &cuda::set_facts_kernel}, {1, kWarp}, stream(), arguments.facts,
            facts);
     move_layout(arguments, layout);
-    Algorithm::compress(CudaPrimitives(stream_, &scratch_), arguments);
+    const std::span<std::byte> lent = loan_ != nullptr ? loan_->scratch : std::span<std::byte>();
+    DeviceMemory borrowed(lent.data(), lent.size());
+    Algorithm::compress(CudaPrimitives(stream(), loan_ != nullptr ? &borrowed : &scratch_),
+                        arguments);
   }
 
   template <typename Algorithm>
   void decompress(Algorithm, DecompressArguments arguments, const GroupLayout& layout) const {
     move_layout(arguments, layout);
-    Algorithm::decompress(CudaPrimitives(stream_, nullptr), arguments);
+    Algorithm::decompress(CudaPrimitives(stream(), nullptr), arguments);
   }
 
  private:
+  [[nodiscard]] cudaStream_t stream() const {
+    return loan_ != nullptr ? static_cast<cudaStream_t>(loan_->stream) : stream_;
+  }
+
   template <typename Arguments>
   void move_layout(Arguments& arguments, const GroupLayout& layout) const {
-    const DeviceLayouts::Arrays arrays = layouts_->of(layout, stream_);
+    const DeviceLayouts::Arrays arrays = loan_ != nullptr
+                                             ? PackedPlaces(*layout.arrays()).in(loan_->layout)
+                                             : layouts_->of(layout, stream_);
     arguments.settings.vector_begins = arrays.vector_begins;
     if (arguments.group.piece != 0) return;  // has no arrays
     arguments.group.begins = arrays.begins;
@@ -114,7 +147,8 @@ class CudaBackend {
     arguments.group.chunks = arrays.chunks;
   }
 
-  cudaStream_t stream_;
+  const CudaLoan* loan_ = nullptr;
+  cudaStream_t stream_ = nullptr;
   DeviceMemory scratch_;
   std::unique_ptr<DeviceLayouts> layouts_;
 };

@@ -9,4 +9,23 @@ std::unique_ptr<Compressor> make_cuda_compressor(const CompressorSpec& spec, voi
   return make_compressor(spec, CudaBackend(static_cast<cudaStream_t>(stream)));
 }
 
+std::unique_ptr<Compressor> make_borrowing_compressor(const CompressorSpec& spec,
+                                                      const CudaLoan* loan) {
+  return make_compressor(spec, CudaBackend(*loan));
+}
+
+std::vector<std::byte> packed_layout(const GroupLayout& group) {
+  const GroupArrays& arrays = *group.arrays();
+  const PackedPlaces at(arrays);
+  std::vector<std::byte> bytes(at.end);
+  const auto put = [&](std::size_t place, const auto& array) {
+    if (!array.empty()) std::memcpy(&bytes[place], array.data(), sizeof array[0] * array.size());
+  };
+  put(0, arrays.begins);
+  put(at.vector_begins, arrays.vector_begins);
+  put(at.chunks, arrays.chunks);
+  put(at.ids, arrays.ids);
+  return bytes;
+}
+
 }  // namespace mergewise

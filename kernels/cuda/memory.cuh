@@ -27,7 +27,7 @@ class DeviceMemory {
   /// Borrows the caller's bytes, aligned to 256. They are never freed here, and cannot grow.
   DeviceMemory(std::byte* bytes, std::size_t size) : bytes_(bytes), size_(size), borrowed_(true) {}
   ~DeviceMemory() {
-    if (!borrowed_) (void)cudaFree(bytes_);
+    if (!borrowed_ && bytes_ != nullptr) (void)cudaFree(bytes_);
   }
   DeviceMemory(DeviceMemory&& other) noexcept
       : bytes_(std::exchange(other.bytes_, nullptr)),

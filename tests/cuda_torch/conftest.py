@@ -36,6 +36,10 @@ def stand_in(cuda_headers, tmp_path_factory):
                     f"-I{ROOT}", f"-I{HERE / 'stand_in'}", "-isystem", cuda_headers,
                     *sorted(HERE.glob("stand_in/*.cpp")), "-o", library], timeout=300, check=True)
     program = os.environ.get("MERGEWISE_PROGRAM", str(ROOT / "build/release/bin/mergewise"))
+    # The stand-in runs no kernels, but its GPUs' memory is the host's, where the hook's library for CPUs can work.
+    built = Path(os.environ.get("MERGEWISE_LIBRARIES") or Path(program).parent.parent / "lib")
+    for name in ("libmergewise_compress.so", "libmergewise_compress_cuda.so"):
+        (library.parent / name).symlink_to(built.resolve() / "libmergewise_compress.so")
     return {**os.environ, "LD_PRELOAD": str(library), "LD_LIBRARY_PATH": str(library.parent),
             "PYTHONPATH": str(ROOT / "reports"), "MERGEWISE_PROGRAM": program, "OMP_NUM_THREADS": "1",
-            "GLOO_SOCKET_IFNAME": "lo"}
+            "GLOO_SOCKET_IFNAME": "lo", "MERGEWISE_LIBRARIES": str(library.parent)}

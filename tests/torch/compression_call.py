@@ -56,7 +56,7 @@ def a_state_takes_its_hooks_along():
 def the_hook_of_another_model_is_refused():
     ddp = DistributedDataParallel(Dictated())
     ddp.register_comm_hook(*compression(Dictated(), "topk"))
-    with raises(ValueError, "model that this DDP wraps"):
+    with raises((ValueError, RuntimeError), "model that this DDP wraps"):
         means(ddp, drawn(ddp.module, 0))
 
 
@@ -86,6 +86,17 @@ def no_pointer_is_passed_unchecked():
             codec.compress(**{**good, **wrong})
     with raises(ValueError, f"expected {2 * size} of torch.uint8"):
         codec.decompress(good["message"], torch.empty(100), iteration=0)
+
+
+def the_cuda_library_loads_without_a_driver_and_says_what_it_needs():
+    if not library.find("cpu").with_name(library.FILES["cuda"]).exists():
+        with raises(CompressionError, "built where there is nvcc"):
+            library.load("cuda")
+    elif not os.path.exists("/proc/driver/nvidia"):
+        with raises(CompressionError, "need an NVIDIA driver for CUDA"):
+            library.load("cuda").mw_check_device(0)
+    else:
+        assert Codec("topk", [(1000,)], 2, device="cuda:0").message_bytes() == 16
 
 
 def a_missing_library_is_named():

@@ -58,7 +58,7 @@ def every_compressor_equals_simulated_ranks():
 
 def tensors_apart_share_a_message():
     for spec in [TOPK, "dgc,density=0.05,warm_up=2", "randk,density=0.1", "qsgd"]:
-        _follows_simulation(Dictated([(5, 7), (0, 3), (301,), (9, 40)]), spec, apart=True)
+        _follows_simulation(Dictated([(5, 7), (0,), (301,), (9, 40)]), spec, apart=True)
 
 
 def top_k_equals_plain_pytorch():

@@ -19,6 +19,8 @@ SPECS = ["fp16", "bf16", "fp16,memory=residual", "topk,density=0.05", "topk,dens
 # With CAP, DDP makes 12 buckets of these, of which most have two tensors.
 SHAPES = [shape for layer in range(11) for shape in [(33 + 2 * layer, 31), (7 + layer,)]] + [(4099,), (1,)]
 CAP = 4000 / 2**20
+if torch.__version__ < "2":
+    dist._DEFAULT_FIRST_BUCKET_BYTES = 4000  # Newer versions apply the cap to the first bucket too.
 # The ranks have no pytest.
 raises = unittest.TestCase().assertRaisesRegex
 

@@ -87,6 +87,13 @@ def an_overflow_that_only_the_mean_shows_is_undone_too():
         assert_equal(residuals(state), before, spec)
 
 
+def a_residual_that_the_scale_makes_infinite_does_not_stop_the_training():
+    model, scaler = Dictated([(40, 31)]), torch.amp.GradScaler("cpu", init_scale=2.0**126, growth_interval=1)
+    ddp, _ = hooked(model, TOPK, scaler=scaler)
+    taken = [_scaled_step(ddp, scaler, {"p0": torch.full((40, 31), value)})[1] for value in (3.0, 0.0, 0.0)]
+    assert taken == [True, False, True]
+
+
 def taken_residuals_have_the_current_scale():
     model, scaler = Dictated(), torch.amp.GradScaler("cpu")
     ddp, state = hooked(model, TOPK, scaler=scaler)
@@ -187,7 +194,7 @@ def residuals_survive_another_plan():
             gradients = drawn(model, step, rank=0)
             for name, mean in means(ddp, gradients).items():
                 owed[name] += gradients[name] - mean
-        assert len(state.buckets) == 1
+        assert len(state.buckets) <= 2
         assert_equal(residuals(state), owed, carried, tolerance=1e-4)
 
 

@@ -21,7 +21,7 @@ def main(rank, ranks, directory, cases):
     for case in cases:
         # Each case has a group of its own, so that one which fails on one rank does not spoil the next.
         dist.init_process_group("gloo", store=dist.FileStore(f"{directory}/{case}", ranks), rank=rank, world_size=ranks,
-                                timeout=timedelta(seconds=int(os.environ.get('T', 90))))
+                                timeout=timedelta(seconds=90))
         module, _, name = case.partition(".")
         try:
             getattr(importlib.import_module(f"compression_{module}"), name)()

@@ -47,7 +47,7 @@ class Residuals:
                 view.copy_(self.views[name], non_blocking=flat.is_cuda)
             self.views[name], self._blocks[name] = view, block
         if self.rolls_back:
-            block.before = flat.clone()
+            block.before = flat.nan_to_num()
 
     def replace(self, tensors: dict[str, torch.Tensor], unit: float) -> None:
         """Takes copies of saved residuals, which are multiplied by `unit`."""
@@ -82,7 +82,8 @@ class Residuals:
         self._follow_scale(self.unscaled)
         if self.rolls_back:
             for block in self._distinct_blocks():
-                block.before.copy_(block.values)
+                # A residual that a larger scale made infinite must not come back, or every later step would overflow.
+                torch.nan_to_num(block.values, out=block.before)
 
     def take(self) -> dict[str, torch.Tensor]:
         """Gives them up, in the units of the scaler's current scale."""

@@ -2,9 +2,12 @@
 mergewise_test_suite(compressor_contract
   SOURCES compressor_contract.cpp coding_test.cpp deep_test.cpp variants_test.cpp
   DEPENDS mergewise::kernels)
+# The sources of bench/capi, since its libraries have copies of their own of core and kernels.
+set(capi ${PROJECT_SOURCE_DIR}/bench/capi)
 mergewise_test(contract_compressors
-  SOURCES host.cpp unbiased_test.cpp wire_test.cpp
-  DEPENDS compressor_contract mergewise::kernels mergewise::cost
+  SOURCES capi_host_test.cpp host.cpp unbiased_test.cpp wire_test.cpp
+          ${capi}/codec.cpp ${capi}/host_processor.cpp ${capi}/mergewise.cpp
+  DEPENDS compressor_contract mergewise::kernels mergewise::cost mergewise::replay
   LABELS contract)
 
 # The same for the CUDA compressors, executed without a GPU; but for what calls them thousands of times: it holds for
@@ -35,7 +38,12 @@ if(TARGET mergewise_kernels_cuda)
     SOURCES cuda_test.cpp
     DEPENDS mergewise::kernels_cuda
     LABELS contract)
+  if(TARGET mergewise_capi_cuda)
+    set(capi_sources capi_gpu_test.cpp ${capi}/codec.cpp ${capi}/mergewise.cpp)
+    set(capi_objects mergewise_capi_cuda)
+  endif()
   mergewise_gpu_test(contract_compressors_gpu
-    SOURCES gpu_test.cpp
+    SOURCES gpu_test.cpp ${capi_sources}
+    SUITES ${capi_objects}
     DEPENDS mergewise::kernels_cuda)
 endif()

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/capi/processor.hpp"
+#include "kernels/compress/arguments.hpp"
+#include "kernels/compress/cuda_loan.hpp"
+#include "kernels/primitives/cuda/cuda_primitives.cuh"
+
+#include <algorithm>
+#include <string>
+
+namespace mergewise::capi {
+
+struct OnlyCount {
+  MERGEWISE_HD void operator()(std::uint64_t, float) const {}
+};
+
+struct SetNan {
+  float* values;
+  MERGEWISE_HD void operator()(std::uint64_t i) const { values[i] = float_of(0x7FC00000); }
+};
+
+class CudaProcessor final : public Processor {
+ public:
+  explicit CudaProcessor(const CompressorSpec& spec)
+      : compressor_(make_borrowing_compressor(spec, &loan_)) {}
+
+  [[nodiscard]] Compressor& compressor() const override { return *compressor_; }
+
+  [[nodiscard]] std::vector<std::byte> layout_of(const GroupLayout& group) const override {
+    return packed_layout(group);
+  }
+
+  [[nodiscard]] std::uint64_t scratch_bytes(const GroupLayout& group) const override {
+    const std::uint64_t n = group.elements();
+    const std::string& id = compressor_->spec().id;
+    // Partial sums take at most 12 bytes a chunk, and only tensors of several chunks need them.
+    // QSGD's buckets of just over one chunk have the most chunks: two each.
+    const std::uint64_t sums = 12 * (2 * (n / kChunk + 1) + group.tensors());
+    if (id != "topk" && id != "dgc") return sums;
+    return std::max(sums, CudaPrimitives::top_k_scratch(n, index_bytes(n)));
+  }
+
+  void borrow(const Loan& loan) override {
+    // This library has a copy of CUDA's runtime to itself, and calls come from several threads.
+    check_cuda(cudaSetDevice(loan.device), "selecting the GPU");
+    loan_ = {loan.stream, loan.layout, loan.scratch};
+  }
+  void find_overflow(std::span<const float> values, MessageFacts* facts) override {
+    on().for_each_counted(values.size(), Accumulated{values.data(), nullptr}, OnlyCount{}, facts);
+  }
+  void write(const WriteTrailer& trailer) override { on().for_each(1, trailer); }
+  void read(const ReadTrailers& trailers) override { on().for_each(1, trailers); }
+  void spread_overflow(const MessageFacts* facts, std::span<float> values) override {
+    on().for_each_if(facts, values.size(), SetNan{values.data()});
+  }
+
+ private:
+  [[nodiscard]] CudaPrimitives on() const {
+    return CudaPrimitives(static_cast<cudaStream_t>(loan_.stream), nullptr);
+  }
+
+  CudaLoan loan_;
+  std::unique_ptr<Compressor> compressor_;
+};
+
+std::unique_ptr<Processor> make_processor(const CompressorSpec& spec) {
+  return std::make_unique<CudaProcessor>(spec);
+}
+
+void check_device(std::int32_t device) {
+  constexpr int kLeastCapability = 8;
+  constexpr int kMajor = 1000;  // of CUDA's version numbers
+  int driver = 0;
+  check_cuda(cudaDriverGetVersion(&driver), "asking for the driver's version");
+  if (driver / kMajor < CUDART_VERSION / kMajor) {
+    throw UnsupportedError("the compression kernels need an NVIDIA driver for CUDA " +
+                           std::to_string(CUDART_VERSION / kMajor) + ", but " +
+                           (driver == 0
+                                ? "there is none"
+                                : "this one is for CUDA " + std::to_string(driver / kMajor)) +
+                           ": install a newer driver (580 or later for CUDA 13)");
+  }
+  cudaDeviceProp properties{};
+  check_cuda(cudaGetDeviceProperties(&properties, device), "asking for the GPU's properties");
+  if (properties.major < kLeastCapability) {
+    throw UnsupportedError(
+        "the compression kernels need compute capability 8.0 or later, but GPU " +
+        std::to_string(device) + " has " + std::to_string(properties.major) + "." +
+        std::to_string(properties.minor) + ": train without the hook");
+  }
+}
+
+}  // namespace mergewise::capi
