@@ -27,6 +27,9 @@ for component in Unspecified gpu_checks bundle; do
 done
 ci/copy_libraries.sh "$bundle" "$(sed -n 's/^BLAS_openblas_LIBRARY:FILEPATH=//p' build/release/CMakeCache.txt)"
 
+# Only gpu_check.sh runs these programs, and it unpacks them. That leaves room for the rest.
+if [ -d "$bundle/libexec" ]; then tar -C "$bundle" --remove-files -czf "$bundle/libexec.tar.gz" libexec; fi
+
 # From a copy: setuptools leaves its build folder beside the sources.
 cp -r reports "$scratch"
 .venv/bin/python -m pip --quiet wheel --no-deps --wheel-dir "$bundle" "$scratch/reports"

@@ -43,6 +43,8 @@ def run_alone(bundle, *arguments, **environment):
 
 
 def programs_of(bundle):
+    if (bundle / "libexec.tar.gz").exists():
+        subprocess.run(["tar", "-C", bundle, "-xzf", bundle / "libexec.tar.gz"], check=True)
     return [path for folder in ("bin", "lib", "libexec") for path in (bundle / folder).glob("*") if path.is_file()]
 
 
@@ -75,7 +77,7 @@ def test_real_work_loads_the_bundles_openblas(bundle):
 
 def test_it_holds_what_its_page_promises(bundle):
     for name in ("README.md", "LICENSE", "gpu_check.sh", "share/mergewise/configs/quickstart.yaml", "share/licenses",
-                 "share/mergewise/docs/install.md"):
+                 "share/mergewise/docs/install.md", "lib/libmergewise_compress.so"):
         assert (bundle / name).exists(), name
     (wheel,) = bundle.glob("*.whl")
     listed = subprocess.run([sys.executable, "-m", "zipfile", "-l", wheel], capture_output=True, text=True, check=True)

@@ -70,6 +70,16 @@ def test_every_step_is_in_the_table_and_in_the_json(bundle):
     assert all(name in screen for name in steps)
 
 
+def test_packed_programs_run_and_find_the_libraries(bundle):
+    write(bundle, "lib/libneeded.so", "")
+    write(bundle, "libexec/micro_gpu", RATES + 'test -f "$(dirname "$0")/../lib/libneeded.so"\n')
+    subprocess.run(["tar", "--remove-files", "-czf", "libexec.tar.gz", "libexec"], cwd=bundle, check=True)
+    done = check(bundle)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "contract_device_gpu" in done.stdout and "topk" in done.stdout
+    assert (bundle / "lib/libneeded.so").exists()
+
+
 def test_a_step_that_fails_is_named_and_stops_no_other(bundle):
     write(bundle, "libexec/contract_device_gpu", '#!/usr/bin/env bash\nprintf \'a\\t"quoted" \\\\ reason\\n\'; exit 1\n')
     done = check(bundle)
