@@ -42,6 +42,7 @@ if [ "$tests" = yes ]; then
              codespell fonts-liberation iproute2 libzstd-dev python3-torch? python3-torchvision? python3-yaml shellcheck
              munge openmpi-bin slurm-client slurmctld slurmd)
 fi
+if [ "$nightly" = yes ]; then packages+=(bible-kjv dataset-fashion-mnist); fi
 distribution=$(sed -n 's/^ID=//p' /etc/os-release 2>/dev/null) || distribution=
 # Ubuntu's chromium package is a snap, which containers and headless machines cannot run.
 if [ "$tests" = yes ] && [ "$distribution" != ubuntu ]; then packages+=(chromium); fi

@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Computes the gradients of several ranks in one forward and one backward pass.
+
+The ranks have equal weights, so their samples can share a batch. Only the last product, of a layer's input and its
+output's gradient, is computed for each rank alone.
+"""
+
+import torch
+from torch import nn
+from torch.nn import functional
+
+from mergewise_torch.convergence.tasks import Batch, loss_of
+
+
+def views(flat: torch.Tensor, shapes: list[torch.Size]) -> list[torch.Tensor]:
+    """Returns the tensors that lie one after the other in the last dimension of `flat`."""
+    parts = flat.split([shape.numel() for shape in shapes], -1)
+    return [part.view(*flat.shape[:-1], *shape) for part, shape in zip(parts, shapes, strict=True)]
+
+
+class Ranks:
+    def __init__(self, model: nn.Module, count: int) -> None:
+        self.model, self.count = model, count
+        parameters = list(model.parameters())
+        # Row r is what DDP's single bucket holds on rank r when the hook is called.
+        self.gradients = torch.zeros(count, sum(parameter.numel() for parameter in parameters))
+        self._of = dict(zip(parameters, views(self.gradients, [p.shape for p in parameters]), strict=True))
+        self._layers = [layer for layer in model.modules() if list(layer.parameters(recurse=False))]
+
+    def backward(self, batch: Batch) -> float:
+        """Fills `gradients`, and returns the mean loss of the ranks."""
+        calls: list[tuple[nn.Module, torch.Tensor, torch.Tensor]] = []
+        hooks = [layer.register_forward_hook(lambda layer, inputs, output: calls.append((layer, inputs[0], output)))
+                 for layer in self._layers]
+        loss = loss_of(self.model(batch[0]), batch[1])
+        for hook in hooks:
+            hook.remove()
+        # A rank's loss is the mean over its own samples, which weighs each of them `count` times as much.
+        slopes = torch.autograd.grad(loss * self.count, [output for _, _, output in calls])
+        with torch.no_grad():
+            for (layer, given, _), slope in zip(calls, slopes, strict=True):
+                self._write(layer, given, slope.reshape(self.count, -1, slope.shape[-1]))
+        return float(loss.detach())
+
+    def _write(self, layer: nn.Module, given: torch.Tensor, slope: torch.Tensor) -> None:
+        weight = self._of[layer.weight]
+        if isinstance(layer, nn.Embedding):
+            for rank, rows in enumerate(given.reshape(self.count, -1)):
+                weight[rank].zero_().index_add_(0, rows, slope[rank])
+            return
+        given = given.reshape(self.count, -1, given.shape[-1])
+        if isinstance(layer, nn.Linear):
+            for rank in range(self.count):
+                torch.mm(slope[rank].T, given[rank], out=weight[rank])
+        elif isinstance(layer, nn.LayerNorm):
+            torch.sum(functional.layer_norm(given, layer.normalized_shape, eps=layer.eps).mul_(slope), 1, out=weight)
+        else:
+            raise TypeError(f"simulated ranks have no rule for the gradient of {type(layer).__name__}")
+        torch.sum(slope, 1, out=self._of[layer.bias])
