@@ -7,6 +7,7 @@ The first rank writes OUT/PART-RATE.md, and for the part `convergence` also OUT/
 import argparse
 import datetime
 import math
+import os
 import re
 import statistics
 import sys
@@ -45,6 +46,14 @@ def block(step: Step, count: int) -> float:
     taken = torch.tensor([time.perf_counter() - start], dtype=torch.float64)
     dist.all_reduce(taken, dist.ReduceOp.MAX)
     return 1e3 * float(taken) / count
+
+
+def user_seconds() -> torch.Tensor:
+    """Returns the user CPU time of this machine and that of all ranks."""
+    ranks = torch.tensor(os.times().user, dtype=torch.float64)
+    dist.all_reduce(ranks)
+    user, nice = Path("/proc/stat").read_text().split()[1:3]
+    return torch.tensor([(int(user) + int(nice)) / os.sysconf("SC_CLK_TCK"), ranks], dtype=torch.float64)
 
 
 def interleaved(steps: dict[Key, Step], rounds: int, block_ms: float) -> dict[Key, list[float]]:
@@ -141,11 +150,15 @@ def main() -> int:
     dist.init_process_group("gloo", timeout=datetime.timedelta(minutes=5))
     link = re.sub(r"([kmgt]?)bit$", lambda unit: f" {unit[1].upper()}bit/s", options.rate)
     part: Any = resnet if options.part == "resnet" else convergence
+    before, began = user_seconds(), time.monotonic()
     try:
         text = part(options, link)
     except InputError as error:
         print(error, file=sys.stderr)
         return 2
+    machine, ranks = (user_seconds() - before).tolist()
+    others = max(machine - ranks, 0) / (time.monotonic() - began) / (os.cpu_count() or 1)
+    text += f"Other processes used {100 * others:.0f} % of the machine's CPU time. Busy cores inflate the step times.\n"
     if dist.get_rank() == 0:
         (options.out / f"{options.part}-{options.rate}.md").write_text(text + "\n")
     dist.barrier()
