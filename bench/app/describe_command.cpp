@@ -72,7 +72,7 @@ void add_describe_command(CLI::App& app, Action& action) {
       ->add_option("MODEL", arguments->model,
                    "Built-in model (see `mergewise list models`) or model file (.yaml, .json)")
       ->required();
-  // What a file has already said cannot be chosen again.
+  // A file has its own sizes and times, which these cannot change.
   std::vector<CLI::Option*> of_networks{
       command
           ->add_option("--image-size", arguments->sizes.image_size,
@@ -101,8 +101,9 @@ void add_describe_command(CLI::App& app, Action& action) {
   command->callback([&action, arguments, of_networks] {
     for (const CLI::Option* option : of_networks) {
       if (is_file(arguments->model) && option->count() > 0) {
-        throw CLI::ValidationError(option->get_name(), "the file " + arguments->model +
-                                                           " says this already, leave it out");
+        throw CLI::ValidationError(
+            option->get_name(), "applies to built-in models only; " + arguments->model +
+                                    " is a model file with fixed sizes and times, so leave it out");
       }
     }
     if (arguments->measure && arguments->format == "yaml") {
