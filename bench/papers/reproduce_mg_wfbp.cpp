@@ -52,7 +52,7 @@ FigureTable cost_table(const Node& node, const std::filesystem::path& clusters, 
                             cost(1 << 20) / 1e6, cost(100 << 20) / 1e6,
                             line.b_ns_per_byte / bound});
       if (algorithm_from(name) == Algorithm::kDoubleTreePublished) {
-        claim.ours = fmt::format("at {} ranks {:.2f} times what the wire can carry at least", ranks,
+        claim.ours = fmt::format("at {} ranks, that b is {:.2f} times the bandwidth bound", ranks,
                                  line.b_ns_per_byte / bound);
       }
     }
@@ -193,8 +193,8 @@ void add_scaling(const PaperConfig& config, const PaperInputs& inputs, Reproduct
   paper.tables.push_back(detail_table(results));
   paper.claims.push_back(
       config.claim("scaling",
-                   fmt::format("{:.2f} to {:.2f} times the better of both, over {} cases", least,
-                               most, results.size()),
+                   fmt::format("{:.2f} to {:.2f} times as fast as the better of both, in {} cases",
+                               least, most, results.size()),
                    fmt::format("at most {:.1f} % above the optimum", 100 * gap)));
 }
 

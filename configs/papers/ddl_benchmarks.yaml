@@ -4,9 +4,9 @@ name: ddl_benchmarks
 title: "Quantitative survey of distributed training (2020): MG-WFBP on V100"
 source: "Shi et al., arXiv 2005.13247, github.com/HKBU-HPML/ddl-benchmarks, results of 2020-05-29"
 assumptions:
-  - "Compute takes what the row of one GPU says, its forward pass one third; the layers' shares of the backward pass are those of our model of the network on a V100."
-  - "An all-reduce costs a + b M, the same beside compute as alone; a contains the negotiation of Horovod. Nothing else is exposed: no packing, no update."
-  - "The authors' plan is that of the constants in their code; groups below 8192 elements merge on."
+  - "The compute time comes from the published throughput of one GPU. The forward pass takes one third of it. The backward pass is divided among the layers by their modeled V100 times."
+  - "An all-reduce costs a + b M, whether or not it overlaps with compute. The latency a includes Horovod's negotiation. Packing and the optimizer update are free."
+  - "The authors' plan uses the cost constants in their code. A bucket with fewer than 8192 elements always takes the next tensor."
 
 accelerator: v100
 sequence_length: 64              # of BERT: the default of the authors' script
@@ -19,9 +19,9 @@ authors_costs:                   # by the table's name of the interconnect; the 
 claims:
   authors_plan:
     what: "Throughput of MG-WFBP on V100, with the plan that the authors' code would have made"
-    claimed: "the published rows"
-    cause: "What the model leaves out makes real merging slower, so that predictions are too high: communication takes memory and cores from the compute beside it, merging copies gradients into a buffer and out of it, and Horovod works in cycles. Where predictions are too low, those costs are in the two rows that a and b are fitted on, layer by layer the more, and merging saves them. Where the published row is near that of one group, the authors' code may have merged more than here: its layer times were its own."
+    claimed: "the published throughputs"
+    cause: "Predictions are too high because the performance model omits three costs: overlapped communication slows compute down, bucketing copies gradients into a buffer and back, and Horovod works in cycles. A prediction can be too low because a and b are fitted to throughputs that include those costs, and bucketing saves some of them. Where the published throughput is near that of a single bucket, the authors' code may have made fewer buckets than ours, since it used its own layer times."
   fitted_plan:
-    what: "The same, with the plan of the fitted costs"
-    claimed: "the published rows"
-    cause: "As above. Where both plans come out alike, the error is that of the model, not of the constants that the authors' code had: near the optimum, how well a plan does hardly depends on the costs it was made with."
+    what: "Throughput of MG-WFBP on V100, with a plan made from the fitted costs"
+    claimed: "the published throughputs"
+    cause: "The same costs are omitted as with the authors' plan. Where both plans give the same throughput, the error comes from the performance model and not from the authors' constants. Near the optimum, a plan's speed hardly depends on the costs that it was made with."

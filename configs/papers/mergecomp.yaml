@@ -4,12 +4,12 @@ name: mergecomp
 title: "MergeComp: merged compression (2021)"
 source: "Wang, Wu, Ng: arXiv 2103.15195; github.com/Crystal-wxy/mergeComp"
 assumptions:
-  - "A compressor costs 7.5 us for each kernel and the time of its memory traffic at 720 GB/s (a V100's 900 GB/s, of which 0.8 are reached). Kernels and traffic are counted by hand in the published PyTorch code, residuals included."
-  - "Selecting the largest takes s n log2 n, with the s that ddl-benchmarks publishes for the V100."
+  - "A compressor costs 7.5 us for each kernel and the time of its memory traffic at 720 GB/s (a V100's 900 GB/s, of which 0.8 are reached). Kernels and traffic are counted in the published PyTorch code, residuals included."
+  - "Top-k selection takes s n log2 n, with the s that ddl-benchmarks publishes for the V100."
   - "Each of P gathered messages is decompressed and added up by itself, one after the other, as the published code does."
   - "Messages are ours (docs/compressors.md): rand-k sends no indices, sign-SGD and Signum no scale."
   - "Batches of 64; ResNet-50 on CIFAR-10 is taken as ResNet-50 on images of 128 pixels, which has the same arithmetic as the published variant for 32 pixels."
-  - "Density 0.01 for top-k, rand-k and DGC; one box of 8 V100."
+  - "Density 0.01 for top-k, rand-k and DGC; one node with 8 V100 GPUs."
 
 accelerator: v100
 kernel_us: 7.5
@@ -53,16 +53,16 @@ compressors:
 
 claims:
   speed_up:
-    what: "Merged compression in two groups against layer-wise compression, nine compressors"
+    what: "Compressing two buckets compared with compressing each layer, nine compressors"
     claimed: "up to 3.83 times as fast"
     value: 3.83
-    cause: "What merging saves is kernels: those of each tensor, and more of them with each gathered message. Our count leaves out the host's waiting for the GPU (sizes and tests that it reads) and Horovod's cost of a message, so layer-wise compression is slower in the figures than here."
+    cause: "Bucketing saves kernel launches, for each tensor and for each gathered message. Our count omits host-device synchronization and Horovod's overhead per message. Per-layer compression is therefore slower in the paper than here."
   scaling:
     what: "Scaling factor with merged compression"
     claimed: "up to 99 % (FP16, NVLink)"
     value: 99
-    cause: "Half-precision messages are short beside the backward pass on NVLink; what is left is the compressor and the last message."
+    cause: "On NVLink, half-precision messages take much less time than the backward pass. Only the compressor and the last message are not overlapped."
   pcie:
     what: "Scaling factors of ResNet-101 on 8 GPUs over PCIe, merged"
     claimed: "38 to 90 %, uncompressed 53 %"
-    cause: "Their uncompressed training scales to 53 %: their PCIe carries far less than the 12 GB/s that NCCL counts on and that our description of the box has. Only what compression itself costs compares, such as the selection of top-k."
+    cause: "Their uncompressed training scales to only 53 %, so their PCIe is far slower than the 12 GB/s that NCCL and our cluster file assume. Only the cost of compression itself is comparable, such as top-k selection."

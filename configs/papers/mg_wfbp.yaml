@@ -4,9 +4,9 @@ name: mg_wfbp
 title: "MG-WFBP: merging gradients wisely (2019)"
 source: "Shi, Chu, Li: arXiv 1912.09268 (IEEE TPDS 2021) and arXiv 1811.11141 (INFOCOM 2019); github.com/HKBU-HPML/MG-WFBP, github.com/hclhkbu/B-Caffe"
 assumptions:
-  - "Links: alpha from the start-ups that the authors published for 16 nodes, as of a ring's 30 messages; beta of the wire; additions cost nothing. The lines that the authors fitted are not used here: some are faster than the wire."
-  - "Layer times are those of our model of a V100; of the authors' traces we have that of GoogLeNet on a K80 only."
-  - "One GPU a node; collectives cost the same beside compute as alone."
+  - "The latency alpha is the authors' published all-reduce latency for 16 nodes, divided by a ring's 30 messages. beta is the link's nominal rate, and additions are free. The authors' fitted costs are not used, because some are faster than the link."
+  - "Layer times are modeled for a V100. The only trace that we have from the authors is GoogLeNet on a K80."
+  - "Each node has one GPU. A collective costs the same whether or not it overlaps with compute."
   - "GoogLeNet on K80: shares of the backward pass from the authors' trace, scaled to the published rate of one node, the forward pass half as long as the backward pass, as their simulator has it."
 
 accelerator: v100
@@ -30,9 +30,9 @@ claims:
     cause: "Each rank must send and receive 2 (P-1)/P of the data; the published row is below that, so simulations here give trees 2 beta + gamma."
   scaling:
     what: "4 to 2048 GPUs, simulated: MG-WFBP against WFBP and SyncEASGD"
-    claimed: "much better scaling than both, by an optimal merging"
-    cause: "The rule is greedy: it weighs one border at a time. Where a message's start-up is a large part of the backward pass (a ring of many GPUs), it merges all gradients into one group, while a few groups would still hide most of the communication."
+    claimed: "much better scaling than both, with optimal buckets"
+    cause: "The rule is greedy and decides one bucket boundary at a time. When the latency is a large part of the backward pass, as in a ring of many GPUs, it puts all gradients into one bucket. A few buckets would still overlap most of the communication."
   k80:
     what: "GoogLeNet on nodes of one K80, 10 GbE: MG-WFBP predicted from WFBP and SyncEASGD"
-    claimed: "the published rows"
-    cause: "a and b are fitted to meet the other two rows; what the model leaves out (communication slowing compute down, copies into merge buffers, ranks that wait for each other) makes real merging gain less than predicted where predictions are too high."
+    claimed: "the published throughputs"
+    cause: "a and b are fitted to the other two methods. The performance model omits the compute slowdown from overlap, the copies into buckets, and ranks that wait for each other. Real bucketing therefore gains less than predicted."

@@ -6,7 +6,7 @@ source: "Shi et al., Communication-Efficient Distributed Deep Learning with Merg
 assumptions:
   - "16 GPUs, 1 Gbit/s Ethernet, top-k of density 0.001: 8 k bytes a message; all-gathers cost what the authors' planner charges, in two sets of constants: those of OMGS-SGD, and those that the same authors mark as the ones for ImageNet."
   - "Selecting takes s n log2 n, with the authors' s of each device; adding the selected gradients up costs nothing, as in their model."
-  - "Layer times of the P102-100 are those of our model of a V100, longer as the data sheets' peaks are (15.7 against 10.1 TFLOP/s)."
+  - "The P102-100's layer times are the modeled V100 times, scaled by the data sheets' peak rates (15.7 against 10.1 TFLOP/s)."
   - "Batch sizes are ours."
 
 density: 0.001
@@ -28,9 +28,9 @@ claims:
     what: "OMGS-SGD against layer-wise sparsification, 16 GPUs, 1 Gbit/s"
     claimed: "up to 31 % less time"
     value: 31
-    cause: "Layer by layer, each tensor pays the start-up that the authors charge for a message: the more tensors a network has and the larger that start-up is, the more merging saves. Their measurements are of networks, layers and code of their own."
+    cause: "Without bucketing, each tensor pays the authors' latency per message. Bucketing saves more if the model has more tensors or the latency is higher. The authors measured their own models, layers and code."
   single:
     what: "OMGS-SGD against sparsifying all gradients at once, 16 GPUs, 1 Gbit/s"
     claimed: "up to 31 % less time"
     value: 31
-    cause: "Where a message's start-up is large, the greedy rule merges nearly everything and gains little over one group, even where the optimum gains more. Where it is small, a few groups hide part of the selection and of the messages behind the backward pass. Below the table: what both gain with each set of constants."
+    cause: "With a high latency, the greedy rule merges nearly everything and gains little over one bucket, even where the optimum gains more. With a low latency, a few buckets overlap part of the selection and communication with the backward pass. The notes below the table give both gains for each set of constants."
