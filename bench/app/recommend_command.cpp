@@ -100,6 +100,15 @@ void write_advice(const Result& result, const Recommendation& found,
   }
 }
 
+// The page is made from the result alone, and must give the advice that the terminal gives.
+void add_to_result(const Result& result, const Recommendation& found,
+                   const RecommendationFiles& files) {
+  nlohmann::json document = to_json(result);
+  document["recommendation"] = recommendation_json(found, files);
+  write_file(files.result,
+             document.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
+}
+
 ExitCode conclude(const ResultBook& book, const RunConfig& config, const SessionOptions& options) {
   const Result result = book.snapshot();
   const RecommendationFiles files{book.file("plan"), book.file("profile"), book.file("result")};
@@ -113,6 +122,7 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config, const Session
     if (holds_findings(result.cases) || !std::filesystem::exists(files.profile)) {
       write_advice(result, found, files);
     }
+    if (book.saved()) add_to_result(result, found, files);
   } catch (const BackendError&) {
     fmt::print(options.format == "json" ? stderr : stdout, "\n{}", ranking(result.cases));
     throw;

@@ -131,21 +131,21 @@ def lead(field):
     best, *others = sorted(timed, key=lambda c: c.summary.median_ns)
     time, doubt = best.summary.median_ns, _doubt(best, others)
     text = f"{_worded(best.compressor)}, {best.name}, {duration(time)}"
-    text = f"Least median: {text}, {doubt}" if doubt else f"Fastest: {text}"
+    text = f"Lowest median: {text}, {doubt}" if doubt else f"Fastest: {text}"
     dense = [c for c in others if c.compressor == DENSE]
-    if best.compressor != DENSE and not _doubt(best, dense):
+    if best.compressor != DENSE and dense and not _doubt(best, dense):
         longer = longer_by(dense[0].summary.median_ns, time)
-        text += f"; the best with dense gradients takes {percent(longer)} longer"
+        text += f"; the best without compression takes {percent(longer)} longer"
     return text + ".", _merging(field)
 
 
 def _doubt(best: Case, others: list[Case]) -> str:
     """Why the case may not be called faster than the others; "" where it may."""
-    verdicts = [metrics.compare(best, other) for other in others]
+    verdicts = ["same" if metrics.same_plan(best, other) else metrics.compare(best, other) for other in others]
     if "unclear" in verdicts:
         return "from too few samples to call it fastest"
     if "same" in verdicts:
-        return f"no difference that can be told from {plural(verdicts.count('same'), 'other')}"
+        return f"with no measurable difference from {plural(verdicts.count('same'), 'other')}"
     return "" if others else "with nothing to compare it with"
 
 
@@ -156,13 +156,14 @@ def _merging(field):
         for name, cases in field.cases.items()
         if name != DENSE and (gain := merging_gain(cases)) is not None
         and metrics.compare(alone(cases), merged_best(cases)) == "different"
+        and not metrics.same_plan(alone(cases), merged_best(cases))
     ]
     if not gains:
         return ""
     (most, first), (least, last) = max(gains), min(gains)
-    text = f"Layer by layer, {first} takes {_longer(most)} its best merging"
+    text = f"Without bucketing, {first} takes {_longer(most)} with its best buckets"
     if len(gains) > 1:
-        text += f", the most where a difference can be told; {last} {_longer(least)} its own, the least"
+        text += f". That is the largest measurable effect. The smallest is {last}'s, {percent(least, signed=True)}"
     return text + "."
 
 
@@ -179,7 +180,7 @@ def merging_gain(cases):
 
 
 def _worded(name):
-    return "dense gradients" if name == DENSE else name
+    return "no compression" if name == DENSE else name
 
 
 def _shown(field):
@@ -240,7 +241,7 @@ def _even(found):
     even = break_even(found)
     if even is None:
         return DASH if saved_bytes(found) is None or spent_ns(found) is None else "never"
-    return "any" if even == float("inf") else number(even) + _NBSP + "Gb/s"
+    return "any" if even == float("inf") else number(even) + _NBSP + "Gbit/s"
 
 
 @dataclass(frozen=True)

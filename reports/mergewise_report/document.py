@@ -100,7 +100,7 @@ class Node:
     def get(self, key):
         """A member that may also be missing, which counts as null."""
         if isinstance(self.value, dict) and key not in self.value:
-            return Node(None, f"{self.path}.{key}", self.file)
+            return Node(None, f"{self.path}.{key}" if self.path else key, self.file)
         return self[key]
 
     def is_null(self):

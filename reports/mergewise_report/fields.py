@@ -7,6 +7,7 @@ A field is one network to train on one accelerator; its axes are clusters or ban
 from dataclasses import dataclass, field
 from statistics import median
 
+from mergewise_report import gains
 from mergewise_report.metrics import BOUND, SAME, differs, display_names, facts, ratio
 from mergewise_report.units import NBSP, longer_by, plural
 
@@ -25,7 +26,7 @@ class Network:
 
     @property
     def rate(self):
-        return f"{self.gbps:g}{NBSP}Gb/s" if self.gbps else ""
+        return f"{self.gbps:g}{NBSP}Gbit/s" if self.gbps else ""
 
 
 @dataclass(frozen=True)
@@ -35,6 +36,8 @@ class Cell:
     times: dict  # display name -> ns, without the bound; in the order of the file
     optimal_ns: float | None
     alone_ns: float | None
+    default_ns: float | None = None  # of DDP's default
+    best_ns: float | None = None  # of all cases, that of the bound too
 
 
 @dataclass(frozen=True)
@@ -45,6 +48,7 @@ class Field:
     networks: tuple[Network, ...]  # slowest first
     ranks: tuple[int, ...]
     compressors: tuple[str, ...]  # dense first
+    settings: frozenset  # the gains.key_of() of its cases
     strategies: dict  # display name -> strategy, in the order of the file
     cells: dict = field(repr=False)  # (compressor, network, ranks) -> Cell
 
@@ -108,6 +112,7 @@ def _field(cases, where):
         networks=tuple(sorted(networks, key=lambda n: n.gbps or 0.0)),
         ranks=tuple(sorted({ranks for _, _, ranks in groups})),
         compressors=tuple(sorted(compressors, key=lambda c: c != DENSE)),
+        settings=frozenset(map(gains.key_of, cases)),
         strategies=strategies,
         cells=cells,
     )
@@ -118,7 +123,8 @@ def _cell(cases, names):
     bounds = [c.predicted_ns for c in cases if c.strategy == BOUND]
     bounds += [c.optimal_ns for c in cases if c.optimal_ns is not None]
     alone = [c.compute_alone_ns for c in cases if c.compute_alone_ns is not None]
-    return Cell(times, min(bounds, default=None), min(alone, default=None))
+    default = next((c.predicted_ns for c in cases if gains.is_default(c)), None)
+    return Cell(times, min(bounds, default=None), min(alone, default=None), default, min(c.predicted_ns for c in cases))
 
 
 def _title(case):
@@ -218,7 +224,7 @@ def standings(one, compressor):
 
 
 def _standing(one, name, cells):
-    leads, gains, losses, behind = [], [], [], []
+    leads, wins, losses, behind = [], [], [], []
     alone = shared = 0
     for place, cell, judged in cells:
         time = cell.times.get(name)
@@ -234,7 +240,7 @@ def _standing(one, name, cells):
         base = layerwise(one, cell)
         if base and time and differs(time, base):
             by = Extreme(max(base, time) / min(base, time) - 1, place)
-            (losses if time > base else gains).append(by)
+            (losses if time > base else wins).append(by)
     largest = _largest(behind)
     return Standing(
         name=name,
@@ -242,7 +248,7 @@ def _standing(one, name, cells):
         alone=alone,
         shared=shared,
         largest_lead=_largest(leads),
-        largest_gain=_largest(gains),
+        largest_gain=_largest(wins),
         losses=len(losses),
         largest_loss=_largest(losses),
         behind=median(e.value for e in behind) if behind else 0.0,

@@ -10,7 +10,7 @@ _SMALLEST = 1e-30  # What rounding leaves of a difference is larger than this.
 # Differences and instants may lie below zero, some of them only by rounding.
 _SIGNED = re.compile(r"\.(communication_cost|tax|observer|hidden|exposed|begin|end)_ns$|\.labels_ns\.")
 # These are neither times nor sizes, or come from a line that may fit badly.
-_ANY_KIND = re.compile(r"^seed$|\.(gap|prediction_error)$|\.(fit|error)\.|\.rows\[")
+_ANY_KIND = re.compile(r"^seed$|\.saved_against_ddp\.|\.(gap|prediction_error)$|\.(fit|error)\.|\.rows\[")
 
 
 def expectation(path: str, value: float) -> str | None:

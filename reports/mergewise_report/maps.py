@@ -36,7 +36,7 @@ def make(one, square):
     for network in reversed(one.networks):
         name = network.cluster if named else f"{network.gbps or 0:g}"
         rows.append((name, tuple(square(network, ranks) for ranks in one.ranks)))
-    return Map("cluster" if named else "Gb/s", named, tuple(str(r) for r in one.ranks), tuple(rows))
+    return Map("cluster" if named else "Gbit/s", named, tuple(str(r) for r in one.ranks), tuple(rows))
 
 
 def winners(one, compressor, marks):
@@ -58,12 +58,28 @@ def _winner(times, judged, marks, title):
     others = [marks[name][0] for name in times if name not in judged.leaders]
     if not others and len(found) > 1:
         return Square("=", "", "same", title)
-    if len(found) > _LETTERS and len(others) < _LETTERS:
-        return Square("all but " + "".join(others), "", "same", title)
+    if len(found) > _LETTERS:
+        return Square(f"{len(found)} tie", "", "same", title)
     if len(found) == 1:
         return Square(found[0], amount(judged.lead), first, title)
-    more = f"+{len(found) - _LETTERS}" if len(found) > _LETTERS else ""
-    return Square("".join(found[:_LETTERS]), more, first + " pale", title)
+    return Square("".join(found), "", first + " pale", title)
+
+
+def against_default(one, compressor):
+    """How much less time the best strategy takes than DDP's default with the same compressor."""
+
+    def square(network, ranks):
+        cell = _cell(one, compressor, network, ranks)
+        if cell is None or not cell.default_ns:
+            return None
+        best = cell.best_ns
+        place = f"{one.place(network, ranks)}: DDP's default takes {duration(cell.default_ns)}"
+        if not fields.differs(best, cell.default_ns):
+            return Square("=", "", "same", f"{place}, within 1 % of the best")
+        saved = 1 - best / cell.default_ns
+        return Square(amount(saved), "", f"gain{_shade(saved)}", f"{place}, the best {duration(best)}")
+
+    return make(one, square)
 
 
 def merging(one, compressor):
@@ -76,8 +92,8 @@ def merging(one, compressor):
         return _signed(
             fields.gain_of_merging(one, cell),
             one.place(network, ranks),
-            "merging gains {}",
-            "merging loses {}",
+            "bucketing gains {}",
+            "bucketing loses {}",
         )
 
     return make(one, square)
@@ -171,5 +187,5 @@ def _said(one, network, ranks, cell, judged):
         lead += f", next {judged.runner_up} +{percent(judged.lead)}"
     base = fields.layerwise(one, cell)
     if base is not None and judged.best_ns and fields.differs(base, judged.best_ns):
-        lead += f", layer by layer +{percent(base / judged.best_ns - 1)}"
+        lead += f", no bucketing +{percent(base / judged.best_ns - 1)}"
     return f"{one.place(network, ranks)}: {lead}"

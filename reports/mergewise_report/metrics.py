@@ -31,6 +31,7 @@ class Row:
     standing: str = "unranked"  # fastest | tied | slower | unclear | unranked | bound
     longer: float | None = None  # time / the fastest's - 1
     same_plan_as: str | None = None
+    simulated: bool = False
 
 
 @dataclass(frozen=True)
@@ -88,6 +89,37 @@ def compare(a: Case, b: Case):
     return "different" if apart else "same"
 
 
+def same_plan(a: Case, b: Case, simulated: bool = False) -> bool:
+    """Different hashes prove nothing, because a hash covers the name of the strategy."""
+    if not (a.plan and b.plan and a.plan.groups) or (a.compressor, a.sweep) != (b.compressor, b.sweep):
+        return False
+    if a.within_optimal != b.within_optimal or (simulated and differs(a.predicted_ns or 0, b.predicted_ns or 0)):
+        return False
+    keys = ("groups", "group_bytes", "collectives", "schedule")
+    return a.plan.hash == b.plan.hash != "" or all(getattr(a.plan, key) == getattr(b.plan, key) for key in keys)
+
+
+def by_plan(cases, simulated=False):
+    """Lists of the cases that have the same plan, in the order of the first of each."""
+    found = []
+    for case in cases:
+        twins = next((twins for twins in found if same_plan(twins[0], case, simulated)), None)
+        if twins is None:
+            found.append([case])
+        else:
+            twins.append(case)
+    return found
+
+
+def compare_plans(ones, others):
+    """As compare(), of plans that ran under several names. A plan's interval spans those of all its cases."""
+    verdicts = [(compare(a, b), a.summary.median_ns < b.summary.median_ns) for a in ones for b in others]
+    known = {verdict for verdict in verdicts if verdict[0] != "unclear"}
+    if not known:
+        return "unclear"
+    return known.pop()[0] if len(known) == 1 else "same"
+
+
 def hidden_share(case):
     """hidden / busy: the share of communication time that ran beside compute."""
     return ratio(case.breakdown.hidden_ns, case.breakdown.busy_ns) if case.breakdown else None
@@ -113,9 +145,9 @@ def stands_for_several(case):
     return case.link is not None and (case.link.ranks or 0) > (case.ranks or 1)
 
 
-def parts(case):
+def parts(case, simulated=False):
     """compute alone + tax + what is left of the cost of communication = median."""
-    total = case.summary.median_ns
+    total = case.predicted_ns if simulated else case.summary.median_ns
     if case.compute_alone_ns is None:
         return Parts(0.0, 0.0, total, False)
     compute = min(case.compute_alone_ns, total)
@@ -151,7 +183,7 @@ def section(cases, simulated):
     if first.ranks is not None:
         title += ", " + plural(first.ranks, "rank")
     if simulated and first.gbps:
-        title += f" at {first.gbps:g}\u00a0Gb/s"
+        title += f" at {first.gbps:g}\u00a0Gbit/s"
     if first.compressor != "none":
         title += ", " + first.compressor
     names = display_names(cases)
@@ -172,39 +204,42 @@ def section(cases, simulated):
 
 def _bound(case, name, fastest):
     best = fastest.predicted_ns
-    return Row(case, name, standing="bound", longer=ratio(case.predicted_ns - best, best))
+    return Row(case, name, standing="bound", longer=ratio(case.predicted_ns - best, best), simulated=True)
 
 
 def _ranked(timed, simulated):
-    """Rows in order of their time. Who cannot be told from the first of a place shares it."""
-    fastest = timed[0][0] if timed else None
-    places, leader = [], None
-    for index, (case, _) in enumerate(timed):
-        if leader is None or _verdict(timed[leader][0], case, simulated) != "same":
-            leader = index
-        places.append(leader + 1)
-    seen = {}
-    for index, (case, name) in enumerate(timed):
-        verdict = _verdict(fastest, case, simulated)
+    """Rows in order of their time. Who cannot be told from the first of a place shares it.
+
+    Cases with the same plan differ only by noise, so they stand together and share place and standing.
+    """
+    names = {id(case): name for case, name in timed}
+    plans = by_plan([case for case, _ in timed], simulated)
+    places, leader, above = [], None, 0
+    for twins in plans:
+        if leader is None or _verdict(leader, twins, simulated) != "same":
+            leader, place = twins, above + 1
+        places += [place] * len(twins)
+        above += len(twins)
+    best = time_of(timed[0][0], simulated) if timed else None
+    for index, (twins, case) in enumerate((twins, case) for twins in plans for case in twins):
+        verdict = "same" if twins is plans[0] else _verdict(plans[0], twins, simulated)
         standing = {"same": "tied", "different": "slower", "unclear": "unclear"}[verdict]
-        plan = case.plan.hash if case.plan else ""
-        same = seen.setdefault(plan, name) if plan else name
-        best = time_of(fastest, simulated)
         yield Row(
             case=case,
-            name=name,
+            name=names[id(case)],
             place=places[index],
             shared=places.count(places[index]) > 1,
             standing="fastest" if index == 0 else standing,
-            longer=ratio(time_of(case, simulated) - best, best),
-            same_plan_as=None if same == name else same,
+            longer=ratio(time_of(twins[0], simulated) - best, best),
+            same_plan_as=None if case is twins[0] else names[id(twins[0])],
+            simulated=simulated,
         )
 
 
-def _verdict(a, b, simulated):
+def _verdict(ones, others, simulated):
     if simulated:
-        return "different" if differs(a.predicted_ns, b.predicted_ns) else "same"
-    return compare(a, b)
+        return "different" if differs(ones[0].predicted_ns, others[0].predicted_ns) else "same"
+    return compare_plans(ones, others)
 
 
 def display_names(cases):
@@ -229,7 +264,7 @@ def facts(case):
     if work.forward_ns is not None and work.backward_ns is not None:
         found.append(f"forward {duration(work.forward_ns)}, backward {duration(work.backward_ns)}")
     if work.times_from:
-        found.append(f"layer times {work.times or 'from'}: {work.times_from}")
+        found.append(f"layer times {work.times.replace('modelled', 'modeled') or 'from'}: {work.times_from}")
     return tuple(found)
 
 
@@ -248,11 +283,11 @@ def contradictions(case):
     if split and split.iteration_ns is not None and split.labels_ns:
         total = sum(v or 0.0 for v in split.labels_ns.values())
         if _differ(total, split.iteration_ns, split.iteration_ns):
-            found.append("its labels do not sum to the iteration")
+            found.append("the parts of its breakdown do not sum to the iteration")
     if case.gap is not None and case.gap < -_TOLERANCE and case.within_optimal:
         found.append("its prediction is below the optimum, although it ends with the iteration")
     if case.plan and list(case.plan.groups) != sorted(set(case.plan.groups)):
-        found.append("the group ends of its plan do not increase")
+        found.append("the bucket boundaries of its plan do not increase")
     return found
 
 

@@ -54,13 +54,13 @@ class Sweep:
     @property
     def lead(self) -> str:
         if not self.sends:
-            return "One GPU shows only what each setting costs the computation, so none is named the best."
+            return "One GPU shows only what each setting costs in compute, so none is named the best."
         if not self.candidates:
             return "Too few settings were measured to name a best one."
         best, unchanged = self.candidates[0], self.settings[0]
         if best.interval_ns is None:
-            return f"Too few samples to name a best setting; {best.case.sweep} has the least median."
-        text = f"Best total: {best.case.sweep}, {duration(best.total_ns)} an iteration"
+            return f"Too few samples to name a best setting; {best.case.sweep} has the lowest median."
+        text = f"Best total: {best.case.sweep}, {duration(best.total_ns)} per iteration"
         if unchanged in self.candidates and metrics.compare(best.case, unchanged.case) == "different":
             text += f", {percent(1 - ratio(best.total_ns, unchanged.total_ns))} shorter than unchanged"
         return text + "."
@@ -69,7 +69,7 @@ class Sweep:
     def ties(self) -> str:
         cases = [one.case for one in self.candidates]
         tied = [case.sweep for case in cases[1:] if metrics.compare(cases[0], case) != "different"]
-        return f"It cannot be told from {join_words(tied)}." if tied else ""
+        return f"There is no measurable difference from {join_words(tied)}." if tied else ""
 
 
 def unswept(result: Result) -> Result:

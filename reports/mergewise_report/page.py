@@ -4,7 +4,21 @@
 import json
 from dataclasses import dataclass, field
 
-from mergewise_report import compression, gpu, metrics, overlap, simulation, slow_hosts, tables, units, untimed, words
+from mergewise_report import (
+    answer,
+    compression,
+    gains,
+    gpu,
+    metrics,
+    overlap,
+    phrases,
+    simulation,
+    slow_hosts,
+    tables,
+    units,
+    untimed,
+    words,
+)
 from mergewise_report.figures import (
     bars,
     canvas,
@@ -12,6 +26,7 @@ from mergewise_report.figures import (
     fit,
     labels,
     overlap_tax,
+    overview,
     prediction,
     samples,
     timeline,
@@ -21,9 +36,10 @@ from mergewise_report.rendering import render
 from mergewise_report.results import Result
 
 # Beyond these a page would be too heavy to open; the page says what it left out.
-MOST_ROWS_IN_A_FIGURE = 12
+MOST_ROWS_IN_A_FIGURE = 20
 MOST_SECTIONS_WITH_FIGURES = 20
 MOST_SIMULATED_SECTIONS = 24  # of more, only maps and curves are shown
+MOST_SIMULATED_SECTIONS_WITH_FIGURES = 4  # drawing them takes far longer than simulating does
 _FIGURES = {
     "bars": (bars, canvas.WIDE),
     "timeline": (timeline, canvas.WIDE),
@@ -37,7 +53,7 @@ _FIGURES = {
 class Figure:
     renditions: canvas.Drawing  # (wide | narrow, svg)
     legend: list  # (colour, label)
-    is_cut: bool  # a bar goes on beyond the axis
+    is_cut: bool  # a bar or a whisker goes on beyond the axis
 
 
 @dataclass
@@ -57,6 +73,7 @@ class SectionView:
     measured: bool
     probes: list
     accounts: list
+    warnings: list  # those of all its cases
     figures: dict = field(default_factory=lambda: dict.fromkeys(_FIGURES))
     left_out: int = 0
     illustrated: bool = True
@@ -91,6 +108,16 @@ class RunView:
     sections_left_out: int = 0
     sweeps: list = field(default_factory=list)  # (id, overlap.Sweep, renditions)
     verdicts: list = field(default_factory=list)  # of the cases whose times are not shown
+    answer: object = None
+    overview: Figure | None = None
+    phrases: list = field(default_factory=list)  # (strategy, phrase); without them the rankings have the phrases
+    settings: list = field(default_factory=list)  # answer.Row
+    settings_left_out: int = 0
+
+    def link_to(self, setting):
+        """The id of the setting's first section, or "" where it has none."""
+        key = gains.key_of(setting.cases[0])
+        return next((view.ident for view in self.sections if gains.key_of(view.section.rows[0].case) == key), "")
 
 
 def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
@@ -101,7 +128,8 @@ def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
     left = most_sections
     runs = []
     for index, result in enumerate(results):
-        run = _run(result, f"r{index + 1}", left, errors)
+        own = min(left, MOST_SIMULATED_SECTIONS_WITH_FIGURES) if result.simulated else left
+        run = _run(result, f"r{index + 1}", own, errors)
         left -= sum(view.illustrated for view in run.sections)
         runs.append(run)
     filters = {
@@ -123,10 +151,15 @@ def _run(whole, ident, left, errors):
     views = []
     found = metrics.settings(result)
     shown = found if not result.simulated or len(found) <= MOST_SIMULATED_SECTIONS else []
+    illustrated = _one_of_each_model_first(shown)[: max(0, left)]
     for index, cases in enumerate(shown):
         section = metrics.section(cases, result.simulated)
-        illustrated = len(views) < left
-        views.append(_section(section, f"{ident}s{index + 1}", illustrated))
+        views.append(_section(section, f"{ident}s{index + 1}", index in illustrated))
+        if len({own[0].compressor for own in found}) > 1:
+            views[-1].lead = f"{words.scope(cases[0].compressor)}: {views[-1].lead}"
+    settings = gains.settings(result)
+    chart = _overview(settings, ident, result.simulated)
+    rows = answer.rows(settings) if len(settings) > 1 else []
     return RunView(
         ident=ident,
         result=whole,
@@ -143,8 +176,29 @@ def _run(whole, ident, left, errors):
             _compression(one, f"{ident}c{index + 1}")
             for index, one in enumerate(compression.fields(result))
         ],
-        simulation=simulation.view(result, ident, errors) if result.simulated else None,
+        simulation=simulation.view(result, ident, errors, settings) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
+        answer=answer.answer(result, settings) if result.cases else None,
+        overview=chart,
+        phrases=phrases.explained(result.cases) if chart or rows or not views else [],
+        settings=rows,
+        settings_left_out=len(settings) - len(rows) if rows else 0,
+    )
+
+
+def _one_of_each_model_first(sections):
+    """The indexes of the sections: the first of every model, then the second of every model, and so on."""
+    names = [cases[0].workload.name for cases in sections]
+    return sorted(range(len(names)), key=lambda index: names[:index].count(names[index]))
+
+
+def _overview(settings, ident, simulated):
+    """A single ranking needs no overview, and measured compressors of one setting have a figure of their own."""
+    if not (len(settings) > 1 or (simulated and settings and settings[0].compressed)):
+        return None
+    chart = overview.overview(settings)
+    return chart and Figure(
+        canvas.Drawing(overview, chart, f"{ident}-overview", canvas.WIDE), overview.legend(chart, simulated), False
     )
 
 
@@ -190,6 +244,7 @@ def _section(section, ident, illustrated):
         measured=any(r.case.spans for r in section.timed),
         probes=tables.probes(section),
         accounts=gpu.accounts(section),
+        warnings=[words.flag_words(flag) for flag in words.common_flags(section)],
         illustrated=illustrated,
         arrivals=slow_hosts.heat_map(section) if illustrated else None,
         links=slow_hosts.link_table(section),
@@ -215,7 +270,9 @@ def _figure(name, section, ident):
 
 def _rows_of(name, section):
     """The timed rows; the timeline shows predictions where no row is timed."""
-    timed = [] if section.simulated and name != "timeline" else section.timed
+    timed = [] if section.simulated and name not in ("bars", "timeline") else section.timed
+    if section.simulated and name == "bars":
+        timed = [row for row in section.rows if row.place or row.standing == "bound"]
     if name == "timeline" and not timed:
         timed = [r for r in section.rows if r.case.status != "failed"]
     return timed[:MOST_ROWS_IN_A_FIGURE]

@@ -16,6 +16,18 @@ from mergewise_report.units import DASH, MINUS
 
 SCHEMA = "mergewise/reproduction/1"
 _MOST_DIGITS = 12
+_MOST_OPEN_ROWS = 8
+# Programs read the columns by their names, so the file keeps them and only the page has the field's words.
+_HEADINGS = {
+    "network": "model", "box": "node", "groups": "buckets", "authors' groups": "authors' buckets",
+    "fitted groups": "fitted buckets", "one group": "one bucket",
+}
+_BCAFFE = "github.com/hclhkbu/B-Caffe"
+_SOURCES = {
+    "ddl_benchmarks_2020.csv": "the table in results/2020-05-29/README.md of github.com/HKBU-HPML/ddl-benchmarks",
+    "bcaffe_2018_k80_10gbe.csv": f"the function realdata_speedup in scripts/gmwfbp.py of {_BCAFFE}, and the layer times "
+    "for traces/googlenet_k80.json from its logdata/tmp8comm.log",
+}
 
 
 @dataclass
@@ -25,6 +37,10 @@ class Column:
     digits: int
     is_number: bool  # all its cells are numbers or missing
 
+    @property
+    def heading(self) -> str:
+        return _HEADINGS.get(self.name, self.name)
+
 
 @dataclass
 class Table:
@@ -33,6 +49,7 @@ class Table:
     rows: list[list[str]]
     notes: list[str]
     is_long: bool
+    values: list[list[str | float | None]]
 
 
 @dataclass
@@ -89,7 +106,15 @@ def papers_from(root: Node) -> list[Paper]:
 
 def build(papers: list[Paper]) -> str:
     """The whole page as text. Deterministic: the same papers give the same bytes."""
-    return render("reproduction.html.j2", papers=papers)
+    from mergewise_report.paper_figures import figures  # It needs matplotlib, which errors should not wait for.
+
+    drawn = [figures(paper, f"p{index + 1}") for index, paper in enumerate(papers)]
+    return render("reproduction.html.j2", {"source": _source}, papers=papers, drawn=drawn)
+
+
+def _source(not_run: str) -> str:
+    """Where the data come from that a part lacks; "" if that is not known."""
+    return next((source for file, source in _SOURCES.items() if file in not_run), "")
 
 
 def _paper(node: Node) -> Paper:
@@ -136,7 +161,8 @@ def _table(node: Node) -> Table:
         columns=columns,
         rows=[[_cell(cell, column) for cell, column in zip(row, columns, strict=True)] for row in rows],
         notes=_texts(node["notes"]),
-        is_long=node["detail"].flag(),
+        is_long=node["detail"].flag() or len(rows) > _MOST_OPEN_ROWS,
+        values=[[cell.value for cell in row] for row in rows],
     )
 
 

@@ -3,7 +3,8 @@
 
 from dataclasses import dataclass, replace
 
-from mergewise_report import document, gpu, limits, wire
+from mergewise_report import advice, document, gpu, limits, wire
+from mergewise_report.advice import Advice
 from mergewise_report.document import Node
 from mergewise_report.host_records import HostRecords, host_records
 from mergewise_report.options import differences
@@ -76,6 +77,11 @@ class Plan:
     group_bytes: tuple[int | None, ...]
     hash: str
     collectives: tuple[str, ...] = ()  # in the order in which they are first sent
+    schedule: str = ""  # its `sends` and `chunking`; "" if each bucket is sent whole when it is ready
+
+    @property
+    def is_plain(self) -> bool:
+        return not self.schedule and "reduce_scatter" not in self.collectives
 
 
 @dataclass(frozen=True)
@@ -176,6 +182,7 @@ class Result:
     calibrations: tuple[Calibration, ...]
     order: tuple[str, ...]
     cases: tuple[Case, ...]
+    advice: Advice | None = None
 
 
 def load(path):
@@ -200,6 +207,7 @@ def result_from(root: Node):
         calibrations=tuple(_calibration(n) for n in root["calibrations"].items()),
         order=tuple(n.text() for n in root["order"].items()),
         cases=_told_apart([_case(n) for n in root["cases"].items()]),
+        advice=_optional(root.get("recommendation"), advice.advice),
     )
 
 
@@ -301,6 +309,7 @@ def _plan(node):
         group_bytes=_wholes(node["group_bytes"]),
         hash=node["hash"].text(),
         collectives=tuple(dict.fromkeys(name for name in names if name)),
+        schedule="".join(repr(part.value) for part in (node.get("sends"), node.get("chunking")) if part.value),
     )
 
 

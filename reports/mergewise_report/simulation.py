@@ -3,17 +3,17 @@
 
 from dataclasses import dataclass
 
-from mergewise_report import fields, maps, simulation_words, units
+from mergewise_report import answer, fields, gains, maps, simulation_words, units
 from mergewise_report.figures import canvas, scaling
 from mergewise_report.marks import of as marks_of
 
 # Beyond these a page would be too heavy to open; the page says what it left out.
 MOST_NETWORKS_WITH_CURVES = 3
-MOST_CURVES = 12
+MOST_CURVES = 18
 MOST_CHARTS = 24
 MOST_BANDS = 4  # more of them hide each other; then only the leader and layer-wise have one
-# A map of fewer networks shows nothing that the curves do not.
-FEWEST_ROWS_OF_A_MAP = 2
+# A map with one row or one column shows nothing that the curves or the opening chart do not.
+SHORTEST_SIDE_OF_A_MAP = 2
 
 
 @dataclass
@@ -33,6 +33,7 @@ class MapsView:
 
     title: str
     legend: list  # (letter, colour, name)
+    default: object
     winners: object
     merging: object
     gaps: object
@@ -61,13 +62,19 @@ class SimulationView:
     skipped: list
 
 
-def view(result, ident, errors=None):
+def view(result, ident, errors=None, settings=None):
+    """`settings` are the result's gains.settings(), where the caller has them."""
+    settings = gains.settings(result) if settings is None else settings
     found = fields.fields(result)
     marks = marks_of(name for one in found for name in one.strategies)
+    by_key = {gains.key_of(setting.cases[0]): setting for setting in settings}
     left = MOST_CHARTS
     views = []
     for index, one in enumerate(found):
-        made = _field(one, f"{ident}f{index + 1}", marks, errors, left)
+        own = [setting for key, setting in by_key.items() if key in one.settings]
+        if len(one.ranks) == 1 and len(settings) <= answer.MOST_ROWS:
+            continue  # It has neither curves nor maps, and the opening table has all of its settings.
+        made = _field(one, f"{ident}f{index + 1}", answer.lead(own), marks, errors, left)
         left -= len(made.charts)
         views.append(made)
     return SimulationView(
@@ -81,8 +88,8 @@ def view(result, ident, errors=None):
     )
 
 
-def _field(one, ident, marks, errors, left):
-    lead, rest = simulation_words.outcome(one, errors)
+def _field(one, ident, lead, marks, errors, left):
+    rest = simulation_words.outcome(one, errors)
     drawn = chosen(one.networks)
     charts = []
     for compressor in one.compressors:
@@ -90,7 +97,7 @@ def _field(one, ident, marks, errors, left):
             if len(charts) < left:
                 at = f"{ident}c{len(charts) + 1}"
                 charts += _chart(one, compressor, network, marks, errors, at)
-    mapped = len(one.networks) >= FEWEST_ROWS_OF_A_MAP
+    mapped = min(len(one.networks), len(one.ranks)) >= SHORTEST_SIDE_OF_A_MAP
     return FieldView(
         ident=ident,
         field=one,
@@ -134,7 +141,7 @@ def _chart(one, compressor, network, marks, errors, ident):
     ]
     curves = [curve for curve in curves if curve.points]
     figures = []
-    for kind, heading in (("time", "Time of an iteration"), ("efficiency", "Scaling efficiency")):
+    for kind, heading in (("time", "Iteration time"), ("efficiency", "Scaling efficiency")):
         chart = scaling.drawable(scaling.Chart(kind, tuple(curves[:MOST_CURVES]), bound, alone))
         if chart:
             drawn = canvas.Drawing(scaling, chart, f"{ident}-{kind}", canvas.HALF)
@@ -182,6 +189,7 @@ def _maps(one, compressor, marks):
     return MapsView(
         title=_named(compressor, one),
         legend=[(marks[n][0], f"w{marks[n][1] % canvas.SERIES}", n) for n in names],
+        default=_some(maps.against_default(one, compressor)) if several else None,
         winners=maps.winners(one, compressor, marks) if several else None,
         merging=_some(maps.merging(one, compressor)),
         gaps=_some(maps.gaps(one, compressor)),

@@ -16,7 +16,7 @@ def origin(result, found):
     times = dict.fromkeys(c.workload.times_from for c in cases if c.workload.times_from)
     if times:
         of_each = len(times) > 2
-        facts.append(("layer times", "said below with each network" if of_each else _listed(times)))
+        facts.append(("layer times", "given below with each model" if of_each else _listed(times)))
     accelerators = dict.fromkeys(c.accelerator for c in cases if c.accelerator)
     if accelerators:
         facts.append(("accelerators" if len(accelerators) > 1 else "accelerator", _listed(accelerators)))
@@ -25,11 +25,11 @@ def origin(result, found):
         facts.append(("clusters" if len(clusters) > 1 else "cluster", _listed(clusters)))
     rates = sorted({c.gbps for c in cases if c.gbps})
     if rates:
-        facts.append(("network", _range(rates) + " Gb/s"))
+        facts.append(("network", _range(rates) + " Gbit/s"))
     ranks = sorted({r for one in found for r in one.ranks})
     if ranks:
         facts.append(("ranks", _range(ranks)))
-    facts.append(("collectives", "cost what docs/simulation.md says: the cluster's formulas, or published lines"))
+    facts.append(("collectives", "the cluster's formulas, fitted lines or measured points (docs/simulation.md)"))
     return facts
 
 
@@ -48,70 +48,60 @@ def band(errors):
     """How far the curves may be from a measurement; said also where nobody knows."""
     if errors is None:
         return (
-            "How far these predictions are from a measurement is not known: "
-            "give measured results with --measured to have bands drawn."
+            "The error of these predictions is not known: "
+            "give measured results with --measured to draw error bands."
         )
     bands = [errors.over_all, *errors.by_strategy.values()]
     over_all = errors.over_all
     quantiles = all(b.count >= FEWEST_FOR_QUANTILES for b in bands)
     text = (
-        "The prediction errors of "
-        f"{plural(over_all.count, 'measured case')} carried over, "
-        f"{'the 10 % to 90 % quantiles' if quantiles else 'quantiles, or least to largest of few'}; "
-        f"over all, predicted / measured − 1 lies between {percent(over_all.low, True)} "
+        "The bands are the prediction errors of "
+        f"{plural(over_all.count, 'measured case')}: "
+        f"{'the 10 % to 90 % quantiles' if quantiles else 'quantiles, or the full range of fewer than 10'}. "
+        f"Overall, predicted / measured − 1 lies between {percent(over_all.low, True)} "
         f"and {percent(over_all.high, True)}."
     )
     if errors.by_strategy:
-        text += f" Those of {join_words(sorted(errors.by_strategy))} are their own."
-    text += " A band beside its line: predictions were all too short, or all too long."
+        text += f" For {join_words(sorted(errors.by_strategy))}, only that strategy's own errors are used."
+    text += " A band misses its line if the predictions were all too short, or all too long."
     if errors.ranks:
-        text += f" Measured on {_range(errors.ranks)} ranks; beyond, the band is a guess."
+        text += f" Measured on {_range(errors.ranks)} ranks; for other numbers the band is a guess."
     if errors.machine_bound:
         text += f" {plural(errors.machine_bound, 'machine-bound case')} left out."
     if errors.emulated:
         how = "All" if errors.emulated == over_all.count else f"{errors.emulated:,}"
-        text += f" {how} ran over an emulated link: the error of the model against itself."
+        text += f" {how} ran over an emulated link, so they only compare the model with itself."
     return text
 
 
 def outcome(one, errors=None):
-    """(lead, rest) of a field: who leads, what merging and compressing are worth, and where."""
+    """What follows a field's headline: who leads, what merging and compressing are worth, and where."""
     compressor = one.compressors[0]
     cells = list(one.of(compressor))
     ranked = fields.standings(one, compressor)
     if not cells or not ranked:
-        return "No strategy was predicted.", ""
-    rest = [*_alone(ranked, cells), *_merging(one, cells), *_bound(one, cells)]
-    rest += [*_compressing(one), *_within_error(one, cells, errors)]
-    return _lead(ranked, cells, compressor), " ".join(rest)
+        return ""
+    said = [*(_alone(ranked, cells) if len(ranked) > 1 else []), *_merging(one, cells), *_bound(one, cells)]
+    said += _within_error(one, cells, errors)
+    if len(one.compressors) > 1:
+        said = [*_compressing(one), f"The rest of this paragraph is about {_worded(compressor)} only.", *said]
+    return " ".join(said)
 
 
-def _lead(ranked, cells, compressor):
-    best = ranked[0]
-    beside = f" with {compressor}" if compressor != fields.DENSE else ""
-    if len(ranked) == 1:
-        return f"Only {best.name} was simulated{beside}."
-    often = best.alone + best.shared
-    equal = [s.name for s in ranked if s.alone + s.shared == often]
-    every = "every" if often == len(cells) else f"{often} of {len(cells):,}"
-    what = "case" if every == "every" else "cases"
-    if len(equal) > 3:
-        return f"{join_words(equal[:3])} and {len(equal) - 3} more lead{beside} in {every} {what}."
-    verb = "leads" if len(equal) == 1 else "lead"
-    alone = "" if best.alone == often else ", alone or together with others"
-    return f"{join_words(equal)} {verb}{beside} in {every} {what}{alone}."
+def _worded(compressor):
+    return "uncompressed gradients" if compressor == fields.DENSE else compressor
 
 
 def _alone(ranked, cells):
     alone = [s for s in ranked if s.alone]
     if not alone:
-        return ["Nowhere does one strategy lead by 1 %."]
+        return ["No strategy is 1 % faster than all others in any setting."]
     best = max(alone, key=lambda s: s.largest_lead.value if s.largest_lead else 0)
-    text = join_words(f"{s.name} {s.alone}" for s in alone)
-    text = f"Leads of 1 % or more over all others: {text} of {len(cells):,} cases"
+    text = join_words(f"{s.name} in {s.alone}" for s in alone)
+    text = f"One strategy is at least 1 % faster than all others: {text} of {len(cells):,} settings"
     if best.largest_lead:
         lead = best.largest_lead
-        text += f"; the largest is {best.name}'s {percent(lead.value)} ({lead.place})"
+        text += f". The largest lead is {best.name}'s {percent(lead.value)} ({lead.place})"
     return [text + "."]
 
 
@@ -124,15 +114,15 @@ def _merging(one, cells):
     lost = [(gain, place) for gain, place in gains if gain < 0 and _differs(gain)]
     best, where = max(gains)
     if not _differs(best) or best < 0:
-        text = "Merging gains nothing over sending layer by layer"
+        text = "Bucketing gains nothing over one collective per tensor"
     else:
-        text = f"Sending layer by layer takes up to {_more(best)} longer than merging ({where})"
+        text = f"One collective per tensor takes up to {_more(best)} longer than bucketing ({where})"
         if same:
-            text += f"; in {plural(same, 'case')} it makes no difference"
+            text += f"; in {plural(same, 'setting')} it makes no difference"
     if lost:
         worst, place = min(lost)
         text += (
-            f"; in {plural(len(lost), 'case')} every merging strategy loses, "
+            f"; in {plural(len(lost), 'setting')} every bucketing strategy loses, "
             f"by up to {percent(1 / (1 + worst) - 1)} ({place})"
         )
     return [text + "."]
@@ -154,14 +144,14 @@ def _bound(one, cells):
     worst, where = max(gaps)
     least, place = min(gaps)
     text = (
-        f"The leader is at most {percent(worst)} above the optimum ({where})"
+        f"The fastest strategy is at most {percent(worst)} above the optimum ({where})"
         if worst >= fields.SAME
-        else "The leader is nowhere 1 % above the optimum"
+        else "The fastest strategy is never 1 % above the optimum"
     )
     if least <= -fields.SAME:
         text += (
             f"; it is up to {percent(-least)} below it ({place}), "
-            "where it reaches into the next forward pass"
+            "where it overlaps with the next forward pass"
         )
     return [text + "."]
 
@@ -178,9 +168,9 @@ def _compressing(one):
     won = sum(gain > 0 and _differs(gain) for gain, *_ in found)
     lost = sum(gain < 0 and _differs(gain) for gain, *_ in found)
     best, where, compressor = max(found)
-    text = f"Compressing gains in {won} of {plural(len(found), 'case')} and loses in {lost}"
+    text = f"Compression beats the best uncompressed strategy in {won} of {plural(len(found), 'setting')} and loses in {lost}"
     if won:
-        text += f"; it gains most with {compressor}: {_more(best)} ({where})"
+        text += f". It saves up to {percent(best / (1 + best))}, with {compressor} ({where})"
     return [text + "."]
 
 
@@ -201,10 +191,10 @@ def _within_error(one, cells, errors):
     if not leads:
         return []
     if not doubtful:
-        return [f"None of {plural(leads, 'lead')} is smaller than the error of prediction."]
+        return [f"None of {plural(leads, 'lead')} is smaller than the prediction error."]
     return [
         f"Of {plural(leads, 'lead')}, {doubtful} {'is' if doubtful == 1 else 'are'} smaller than "
-        "the error of prediction and may turn out the other way."
+        "the prediction error and may turn out the other way."
     ]
 
 

@@ -63,9 +63,9 @@ def heat_map(section: Section) -> HeatMap | None:
 def _rank_row(row: Row, arrivals: Arrivals, rank: int, steps: list[float]) -> RankRow:
     cells = []
     for begin, end, late in zip((0, *arrivals.ends), arrivals.ends, arrivals.late_ns[rank], strict=False):
-        groups = f"group {begin}" if end - begin == 1 else f"groups {begin} to {end - 1}"
+        groups = f"bucket {begin}" if end - begin == 1 else f"buckets {begin} to {end - 1}"
         shade = bisect_right(steps, late)
-        when = f"{duration(late)} late" if late else "in time"
+        when = f"{duration(late)} late" if late else "on time"
         cells.append((f"loss{shade - 1}" if shade else "", f"{groups}: {when}"))
     hosts = row.case.host_records.hosts
     name = f"{rank} on {hosts[rank]}" if rank < len(hosts) else str(rank)

@@ -4,7 +4,7 @@
 import re
 from dataclasses import dataclass
 
-from mergewise_report import metrics, words
+from mergewise_report import metrics, phrases, words
 from mergewise_report.units import (
     DASH,
     between,
@@ -25,6 +25,7 @@ from mergewise_report.units import (
 class RankingRow:
     place: str
     name: str
+    phrase: str
     options: str
     notes: list
     standing: str
@@ -50,14 +51,8 @@ def unit_of(section):
 
 
 def ranking(section, unit):
-    common = _common_flags(section)
+    common = words.common_flags(section)
     return [_ranking_row(row, unit, common, section) for row in section.rows]
-
-
-def _common_flags(section):
-    """The emulated link is said once, by the banner, when it holds for every row."""
-    every = all("link_emulated" in r.case.flags for r in section.rows)
-    return {words.flag_words("link_emulated")} if every else set()
 
 
 def _ranking_row(row, unit, common, section):
@@ -65,19 +60,20 @@ def _ranking_row(row, unit, common, section):
     summary = case.summary if metrics.is_timed(case) else None
     known = metrics.has_interval(summary)
     error = case.prediction_error if summary else None
-    options = metrics.options_text(case.options)
+    options = metrics.options_text({k: v for k, v in case.options.items() if (k, v) != ("unit", "tensor")})
     shared = "=" if row.shared else ""
     return RankingRow(
         place=DASH if row.place is None else f"{shared}{row.place}",
         name=row.name,
+        phrase=phrases.of(case.strategy),
         options=options if options != case.variant else "",
-        notes=[n for n in words.notes(row, simulated) if n not in common],
+        notes=words.notes(row, simulated, common),
         standing=row.standing,
         groups=DASH if case.plan is None or not case.plan.groups else f"{len(case.plan.groups):,}",
         median=in_unit(summary.median_ns if summary else None, unit),
         interval=_interval(summary, unit) if known else DASH,
         longer=_longer(row, section),
-        verdict={"tied": "no difference", "unclear": "cannot be told"}.get(row.standing, ""),
+        verdict="" if row.same_plan_as else {"tied": "tie", "unclear": "too few samples"}.get(row.standing, ""),
         cost=in_unit(_cost(case, summary, simulated), unit),
         hidden=percent(metrics.hidden_share(case) if summary else None),
         predicted=in_unit(case.predicted_ns, unit),
@@ -106,6 +102,8 @@ def _longer(row, section):
         return "fastest" if section.has_fastest else DASH
     if row.standing == "bound":
         return "bound"
+    if row.same_plan_as:
+        return "same plan"
     return percent(row.longer, signed=True)
 
 
@@ -113,7 +111,7 @@ def tiles(section):
     """The section's four key figures: (value, what it is, remark)."""
     if not section.timed or section.simulated:
         return []
-    best, last = section.timed[0], section.timed[-1]
+    best, last = section.timed[0], [row for row in section.timed if not row.same_plan_as][-1]
     case = best.case
     confidence = case.summary.confidence
     interval = DASH
@@ -126,7 +124,7 @@ def tiles(section):
     names = best.name if len(tied) > 2 else join_words([best.name] + tied)
     if len(tied) > 2:
         names += f" and {len(tied)} more"
-    found = [(duration(case.summary.median_ns), f"an iteration, {names}", interval)]
+    found = [(duration(case.summary.median_ns), f"per iteration, {names}", interval)]
     share = metrics.communication_share(case)
     found.append(
         (
@@ -139,14 +137,14 @@ def tiles(section):
     found.append(
         (
             percent(metrics.hidden_share(case)),
-            "of communication hidden",
+            "of communication overlapped",
             f"{duration(split.hidden_ns)} of {duration(split.busy_ns)}" if split else DASH,
         )
     )
-    if len(section.timed) > 1:
-        remark = {"tied": "no difference that can be told", "unclear": "too few samples to tell"}
+    if last is not best:
+        remark = {"tied": "no measurable difference", "unclear": "too few samples to tell"}
         time = duration(last.case.summary.median_ns)
-        what = "slowest" if last.standing == "slower" else "longest median"
+        what = "slowest" if last.standing == "slower" else "highest median"
         found.append((_longer(last, section), f"{what}, {last.name}", remark.get(last.standing, time)))
     return found
 
@@ -159,7 +157,7 @@ def probes(section):
         unit = time_unit(min(times, default=0))
         rows = [
             (
-                plural(len(probe.ends), "group"),
+                plural(len(probe.ends), "bucket"),
                 shorten(", ".join(f"{end}" for end in probe.ends), 60) or DASH,
                 in_unit(probe.iteration_ns, unit),
                 _above(probe.iteration_ns, min(times, default=None)),
@@ -200,14 +198,14 @@ def plans(section):
 
 _USED = {
     "line": "the fitted line",
-    "segments": "several lines, one after the other",
+    "segments": "a piecewise linear fit",
     "points": "the points, interpolated",
-    "nothing": "nothing of it",
+    "nothing": "other measurements",
 }
 
 _INSTEAD = {
-    "line": "it all the same",
-    "segments": "several lines",
+    "line": "the line anyway",
+    "segments": "a piecewise linear fit",
     "points": "the points",
     "nothing": "other measurements",
 }
@@ -228,18 +226,18 @@ def fit_facts(calibration):
     if fit is None:
         return facts, ["No line was fitted."]
     facts += [
-        ("start-up, a", duration(fit.a_ns)),
+        ("latency, a", duration(fit.a_ns)),
         ("per byte, b", DASH if fit.b_ns_per_byte is None else f"{number(fit.b_ns_per_byte)} ns/B"),
         (
-            "rate that b implies",
-            DASH if fit.gigabits_per_s is None else f"{number(fit.gigabits_per_s)} Gb/s",
+            "bandwidth that b implies",
+            DASH if fit.gigabits_per_s is None else f"{number(fit.gigabits_per_s)} Gbit/s",
         ),
         ("R²", DASH if fit.r_squared is None else f"{fit.r_squared:.4f}"),
         ("largest error of the line", percent(fit.largest_error)),
     ]
     if fit.negative_intercept:
         warnings.append(
-            "The unclamped start-up time came out negative: a straight line does not describe "
+            "The unclamped latency came out negative: a straight line does not describe "
             "this collective at small sizes."
         )
     if fit.largest_error is not None and fit.largest_error > 0.25:

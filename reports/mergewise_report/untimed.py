@@ -9,8 +9,8 @@ from mergewise_report.results import Case, Result
 _REASONS = {
     "pretended": (
         "Pretended GPUs.",
-        "A processor interpreted their kernels. That shows whether the sums are right, and nothing about speed, so no "
-        "time is shown.",
+        "The GPUs were emulated by a PTX interpreter on a CPU. That shows whether the sums are right, and nothing "
+        "about speed, so no time is shown.",
     ),
     "shared_gpu": (
         "Ranks shared a GPU.",

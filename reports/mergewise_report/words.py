@@ -10,11 +10,15 @@ from mergewise_report.units import between, duration, join_words, number, percen
 FLAGS = {
     "link_emulated": "emulated link",
     "one_host": "one host, no network",
-    "oversubscribed": "more threads than processors",
+    "oversubscribed": "more threads than CPUs",
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",
     "few_samples": "few samples",
     "sends_more": "sends more than no compression",
+    "compression_modelled": "compression costs are modeled",
+    "costs_measured": "collective costs are measured",
+    "costs_scaled": "collective costs are scaled, not measured",
+    "search_cut_short": "the budget ended its search",
 }
 ACTIVITIES = {
     "compute": "compute",
@@ -32,12 +36,23 @@ class Banner:
     title: str
     text: str
 
+    @property
+    def brief(self) -> str:
+        """Its part of the one line that has all warnings."""
+        return self.title.removesuffix(".").removesuffix(":").replace(" (all cases)", "")
+
 
 def flag_words(flag):
     return FLAGS.get(flag, flag.replace("_", " "))
 
 
-def notes(row, simulated=False):
+def common_flags(section):
+    """The flags of every case that ran, which are said once and not in each row."""
+    ran = [row.case for row in section.rows if row.case.status != "skipped"]
+    return [flag for flag in ran[0].flags if all(flag in case.flags for case in ran)] if len(ran) > 1 else []
+
+
+def notes(row, simulated=False, common=()):
     """Short remarks for a row of the table: its status and flags in words."""
     case = row.case
     found = []
@@ -50,7 +65,7 @@ def notes(row, simulated=False):
         found.append(f"stopped early after {plural(count, 'sample')}" if count else "not measured")
     elif not simulated and not case.verified and not metrics.is_timed(case):
         found.append("not verified, so no timing")
-    for flag in case.flags:
+    for flag in (flag for flag in case.flags if flag not in common):
         if flag != "few_samples" or not metrics.is_timed(case):
             found.append(flag_words(flag))
         elif case.status != "partial":
@@ -71,7 +86,7 @@ def _about_plan(case):
     """What sets a plan apart from groups that are sent when they are ready."""
     found = []
     if not case.within_optimal:
-        text = "reaches into the next forward pass"
+        text = "overlaps with the next forward pass"
         if case.gap is not None and case.gap < 0:
             text += f", {percent(-case.gap)} below the optimum of plans that do not"
         found.append(text)
@@ -94,8 +109,17 @@ def headline(section):
         lead = _simulated_lead(section, best, tied)
     else:
         lead = _measured_lead(section, best, tied)
-    rest = [*_slower(section), *_hiding(best), *_unclear(section), *_untimed(section)]
+    rest = [*_below(section), *_slower(section), *_hiding(best), *_unclear(section), *_untimed(section)]
     return lead, " ".join(rest)
+
+
+def scope(compressor):
+    """What a section's headline is about, on a page with several compressors."""
+    return "Without compression" if compressor == compression.DENSE else f"With {compressor}"
+
+
+def _leaders(names):
+    return join_words(names) if len(names) <= 4 else f"{len(names)} strategies"
 
 
 def _measured_lead(section, best, tied):
@@ -103,33 +127,39 @@ def _measured_lead(section, best, tied):
     if len(section.timed) == 1:
         return f"{best.name} takes {duration(middle)}; there is nothing to compare it with."
     if tied:
-        last = max(r.case.summary.median_ns for r in tied)
-        span = between(middle, last)
+        span = between(middle, max(r.case.summary.median_ns for r in tied))
         names = [best.name] + [r.name for r in tied]
-        everything = len(names) == len(section.timed)
-        if everything and len(names) > 2:
-            return f"No difference that can be told: all strategies take {span}."
-        return f"{join_words(names)} lead: {span}, no difference that can be told."
+        if all(r.same_plan_as == best.name for r in tied):
+            return f"{_leaders(names)} have the same plan, which takes {span}."
+        if len(names) == len(section.timed) > 2:
+            return f"No measurable difference: all strategies take {span}."
+        return f"{_leaders(names)} tie for first place at {span}, with no measurable difference."
     if not section.has_fastest:
         return (
-            f"{best.name} has the least median, {duration(middle)}, "
+            f"{best.name} has the lowest median, {duration(middle)}, "
             "from too few samples to call it fastest."
         )
     return f"{best.name} is fastest: {duration(middle)}."
 
 
 def _simulated_lead(section, best, tied):
-    time = duration(metrics.time_of(best.case, True))
-    names = [best.name] + [r.name for r in tied]
+    time = best.case.predicted_ns
     if len(section.timed) == 1:
-        return f"{best.name} takes {time} in the model."
+        return f"{best.name} is predicted to take {duration(time)}."
+    besides = f", apart from {metrics.BOUND}" if _below(section) else ""
     if section.has_fastest:
-        return f"{names[0]} is fastest in the model: {time}."
-    last = duration(max(metrics.time_of(r.case, True) for r in tied))
-    span = time if last == time else between(
-        metrics.time_of(best.case, True), max(metrics.time_of(r.case, True) for r in tied)
-    )
-    return f"{join_words(names)} lead in the model: {span}, no difference of 1 %."
+        return f"{best.name} is predicted to be fastest{besides}: {duration(time)}."
+    span = between(time, max(r.case.predicted_ns for r in tied))
+    names = _leaders([best.name] + [r.name for r in tied])
+    return f"{names} are predicted to be fastest{besides}: {span}, within 1\u00a0% of each other."
+
+
+def _below(section):
+    """The optimum has no place in a simulation, but a headline must not hide that it is faster."""
+    return [
+        f"The plan of {row.name} takes {duration(row.case.predicted_ns)}, {percent(-row.longer)} less."
+        for row in section.rows if row.standing == "bound" and (row.longer or 0) <= -metrics.SAME
+    ]
 
 
 def _slower(section):
@@ -156,14 +186,14 @@ def _hiding(best):
         return []
     if hidden is not None and cost is not None:
         return [
-            f"{best.name} hides {percent(hidden)} of its communication behind compute; "
-            f"what is left costs {duration(cost)}, "
+            f"{best.name} overlaps {percent(hidden)} of its communication with compute. "
+            f"Communication still costs {duration(cost)}, "
             f"{percent(metrics.communication_share(case))} of the iteration."
         ]
     if hidden is not None:
-        return [f"{best.name} hides {percent(hidden)} of its communication behind compute."]
+        return [f"{best.name} overlaps {percent(hidden)} of its communication with compute."]
     if cost is not None:
-        return [f"Communication costs {best.name} {duration(cost)} an iteration."]
+        return [f"Communication costs {best.name} {duration(cost)} per iteration."]
     return []
 
 
@@ -198,9 +228,9 @@ def observation(section):
     errors = [s.clock_error_ns for s in splits if s.clock_error_ns is not None]
     text = ""
     if observers:
-        text += f"Recording spans changed the median by at most {duration(max(observers))}. "
+        text += f"Recording the timeline changed the median by at most {duration(max(observers))}. "
     if errors:
-        text += f"Wait and transfer are told apart to {duration(max(errors))}, the clocks' error."
+        text += f"The split into wait and transfer is accurate to {duration(max(errors))}, the clock error."
     return text.strip()
 
 
@@ -223,7 +253,7 @@ def banners(result):
             Banner(
                 "caution",
                 "Simulated.",
-                "No ranks ran; every time here is the model's, made from what is listed below.",
+                "Nothing was measured. Every time on this page is a prediction of the performance model.",
             )
         )
     failed = [c for c in result.cases if c.status == "failed"]
@@ -241,7 +271,7 @@ def banners(result):
             Banner(
                 "caution",
                 "This run is not complete.",
-                f"It holds {plural(len(result.cases), 'case')}; some that were asked for are "
+                f"It contains {plural(len(result.cases), 'case')}. Some requested cases are "
                 "missing or were stopped early.",
             )
         )
@@ -266,11 +296,11 @@ def _excess_banners(result: Result) -> list[Banner]:
         Banner(
             "caution",
             f"{compressor} sends more than no compression.",
-            f"With {plural(ranks, 'rank')}, each passes on up to {percent(more)} more bytes than with dense gradients.",
+            f"With {plural(ranks, 'rank')}, each sends up to {percent(more)} more bytes than with dense gradients.",
         )
         for compressor, (more, ranks) in zip(found, map(max, found.values()))
     ] + [
-        Banner("caution", f"{compressor} sends more than no compression.", f"It does from {plural(ranks, 'rank')} on.")
+        Banner("caution", f"{compressor} sends more than no compression.", f"It does with {plural(ranks, 'rank')} or more.")
         for compressor, ranks in simulated.items()
     ]
 
@@ -282,23 +312,23 @@ def _link_banner(result):
         return []
     settings = []
     for link in links:
-        text = f"{duration(None if link.a_us is None else link.a_us * 1e3)} a collective"
-        text += f", {number(link.gbps)}\u00a0Gb/s"
+        text = f"{duration(None if link.a_us is None else link.a_us * 1e3)} latency"
+        text += f", {number(link.gbps)}\u00a0Gbit/s"
         if text not in settings:
             settings.append(text)
     total = sum(link.collectives or 0 for link in links)
     overran = sum(link.overran or 0 for link in links)
-    kept = f"{overran:,} of {plural(total, 'collective')} took longer than the model allows."
+    kept = f"{overran:,} of {plural(total, 'collective')} took longer than the emulated link allows."
     return [
         Banner(
             "caution",
             f"Emulated link{': ' + '; '.join(settings) if settings else ''}.",
-            "A timer, not a network, holds each collective until its modelled time has passed. "
-            "The times show what such a link would do. That predictions agree with them is "
-            "self-consistency and says nothing about a real network."
+            "A timer delays each collective until its modeled time has passed. "
+            "The times show what such a link would do. The predictions use the same model, so their "
+            "agreement says nothing about a real network."
             + "".join(
-                f" One GPU stands for {plural(ranks, 'rank')}: what it says of compute slowed by "
-                "communication is synthetic."
+                f" One GPU emulates {plural(ranks, 'rank')}, so the compute slowdown from overlap "
+                "is synthetic."
                 for ranks in sorted(alone)
             )
             + (f" {kept}" if total else ""),
@@ -309,15 +339,25 @@ def _link_banner(result):
 def _flag_banners(result):
     """One banner for each flag that puts a result in doubt, with the cases it concerns."""
     texts = {
+        "compression_modelled": (
+            "Compression costs are modeled",
+            "No costs were given for the compressor. They come from the launches and bytes of our kernels on the "
+            "accelerator, and were not measured.",
+        ),
+        "costs_scaled": (
+            "Collective costs are scaled, not measured",
+            "The cluster has no measurement of this collective with this number of ranks. The cost comes from the "
+            "formulas, scaled to the nearest measurement.",
+        ),
+        "one_host": ("One host, no network", "All ranks ran on one host, so no data crossed a network."),
         "oversubscribed": (
-            "More threads than processors",
-            "Ranks took processor time from each other; times are longer and noisier than on "
-            "a machine with a processor for each.",
+            "More threads than CPUs",
+            "The ranks competed for CPUs. Times are longer and noisier than with a CPU for each thread.",
         ),
         "machine_bound": (
             "Machine-bound",
-            "The time is more than 5 % beside the prediction although the link was emulated: "
-            "this machine, not the link, was measured.",
+            "The time differs from the prediction by more than 5 %, although the link was emulated. "
+            "These cases measured this machine, not the link.",
         ),
         "unstable": (
             "Warm-up never settled",
@@ -329,10 +369,10 @@ def _flag_banners(result):
         ),
     }
     found = []
+    ran = [c for c in result.cases if c.status != "skipped" or c.flags]
     for flag, (title, text) in texts.items():
-        count = sum(flag in c.flags for c in result.cases)
+        count = sum(flag in c.flags for c in ran)
         if count:
-            whole = count == len(result.cases)
-            concerned = "all cases" if whole else f"{count} of {plural(len(result.cases), 'case')}"
+            concerned = "all cases" if count == len(ran) else f"{count} of {plural(len(ran), 'case')}"
             found.append(Banner("caution", f"{title} ({concerned}).", text))
     return found

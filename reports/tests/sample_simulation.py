@@ -129,7 +129,13 @@ def compressed():
     return break_even(("resnet50",), 8, 6, ("none", "topk"))
 
 
-SAMPLES = {"small": small, "break_even": break_even, "compressed": compressed}
+def suite():
+    """Several models on three clusters, dense and compressed."""
+    places = (("ethernet_10g", 10.0), ("infiniband_100g", 100.0), ("h100_nvlink_shared", 400.0))
+    return make_simulation(tuple(MODELS)[:4], places, (64,), ("none", "topk"))
+
+
+SAMPLES = {"suite": suite, "small": small, "break_even": break_even, "compressed": compressed}
 
 
 if __name__ == "__main__":

@@ -20,7 +20,8 @@ def test_table_and_headline_agree_on_fastest(read, document, medians, counts, is
     assert ("slowest" in str(tables.tiles(section))) == is_clear
 
 
-@pytest.mark.parametrize(("change", "why"), [({"count": 4}, "too few samples"), ({"low_ns": 1}, "no difference")])
+@pytest.mark.parametrize(("change", "why"), [
+    ({"count": 4}, "too few samples"), ({"low_ns": 1}, "no measurable difference")])
 def test_compressors_differ_only_by_their_intervals(read, change, why):
     document = sample_results.compressed()
     for case in document["cases"]:

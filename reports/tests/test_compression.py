@@ -85,8 +85,8 @@ def test_layer_by_layer_stands_against_the_fastest_merging(field):
 def test_the_lead_names_the_fastest_and_what_dense_gradients_take(field):
     lead, rest = compression.lead(field)
     assert lead.startswith("Fastest: topk density=0.01, ")
-    assert f"the best with dense gradients takes 150{NBSP}% longer" in lead
-    assert "Layer by layer, " in rest
+    assert f"the best without compression takes 150{NBSP}% longer" in lead
+    assert "Without bucketing, " in rest
 
 
 def test_failed_cases_have_no_bars(read):
@@ -104,12 +104,12 @@ def test_the_figure_says_every_bar(field):
     said = compressing.describe(field)
     for name in field.cases:
         assert f"{name}: wfbp " in said
-    assert compressing.legend(field)[0] == ("s0", "wfbp (layer by layer)")
+    assert compressing.legend(field)[0] == ("s0", "wfbp (no bucketing)")
 
 
 def test_the_page_has_figure_costs_and_bytes(page_of):
     page = page_of(sample_results.compressed())
-    for heading in ("Layer by layer against merged", "where it pays", "Bytes on the wire"):
+    for heading in ("Every strategy with every compressor", "where it pays", "Bytes on the wire"):
         assert heading in page
     assert page.count("Compression: resnet50") == 2  # the section, and a line at the top
     rows = re.findall(r"<th>topk density=0.01</th>", page)

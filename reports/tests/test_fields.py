@@ -47,8 +47,8 @@ def squares(one):
     }
 
 
-def text_of(pair):
-    return " ".join(pair).replace(NBSP, " ")
+def text_of(text):
+    return text.replace(NBSP, " ")
 
 
 def test_a_cluster_with_several_bandwidths_is_a_field_of_its_own(read):
@@ -134,8 +134,8 @@ def test_standings_count_leads_gains_and_losses(field_of):
     })  # fmt: skip
     first, second, third = fields.standings(one, "none")
     assert (first.name, first.alone, first.shared, first.losses) == ("mg_wfbp", 1, 2, 0)
-    assert first.largest_lead == fields.Extreme(pytest.approx(0.20), f"1{NBSP}Gb/s, 2{NBSP}ranks")
-    assert first.largest_gain == fields.Extreme(pytest.approx(2.0), f"1{NBSP}Gb/s, 4{NBSP}ranks")
+    assert first.largest_lead == fields.Extreme(pytest.approx(0.20), f"1{NBSP}Gbit/s, 2{NBSP}ranks")
+    assert first.largest_gain == fields.Extreme(pytest.approx(2.0), f"1{NBSP}Gbit/s, 4{NBSP}ranks")
     assert first.furthest is None
     assert {second.name, third.name} == {"wfbp", "single"}
     single = next(s for s in (second, third) if s.name == "single")
@@ -168,16 +168,16 @@ def test_a_map_shows_who_leads_and_by_how_much(field_of):
     assert (alone.text, alone.remark, alone.kind) == ("M", "20", "w2")
     assert (shared.text, shared.kind) == ("SM", "w1 pale")
     assert (same.text, same.kind) == ("=", "same")
-    title = f"1{NBSP}Gb/s, 2{NBSP}ranks: mg_wfbp 100{NBSP}ms, next single +20{NBSP}%"
+    title = f"1{NBSP}Gbit/s, 2{NBSP}ranks: mg_wfbp 100{NBSP}ms, next single +20{NBSP}%"
     assert alone.title.startswith(title)
     assert ("10", "4") not in found
 
 
-def test_where_most_lead_the_map_names_the_others(field_of):
+def test_where_many_lead_the_map_counts_them(field_of):
     many = {name: 100 for name in ("wfbp", "single", "mg_wfbp", "ddp", "omgs")}
     one = field_of({(1, 2): {**many, "dear": 150}, (10, 2): many})
     marks = {name: (letter, 0) for name, letter in zip([*many, "dear"], "WSMPOD")}
-    assert squares(maps.winners(one, "none", marks))["1", "2"].text == "all but D"
+    assert squares(maps.winners(one, "none", marks))["1", "2"].text == "5 tie"
 
 
 def test_the_fastest_network_is_the_top_row(field_of):
@@ -195,7 +195,7 @@ def test_gains_and_losses_have_signs_and_no_difference_has_neither(field_of):
     found = {name: square for (name, _), square in squares(maps.merging(one, "none")).items()}
     assert [(found[n].text, found[n].kind) for n in ("1", "10", "100", "400")] == [
         ("50", "gain2"), ("−25", "loss1"), ("=", "same"), ("20×", "gain3")]  # fmt: skip
-    assert found["10"].title.replace(NBSP, " ").endswith("merging loses 25 %")
+    assert found["10"].title.replace(NBSP, " ").endswith("bucketing loses 25 %")
 
 
 def test_a_winner_below_the_optimum_is_marked(field_of):
@@ -211,20 +211,20 @@ def test_the_outcome_says_where_merging_gains_and_where_it_loses(field_of):
         (10, 2): {"wfbp": 100, "mg_wfbp": 125},
         (100, 2): {"wfbp": 100.5, "mg_wfbp": 100},
     })))  # fmt: skip
-    assert text.startswith("mg_wfbp and wfbp lead in 2 of 3 cases, alone or together with others.")
-    assert "takes up to 50 % longer than merging (1 Gb/s, 2 ranks); in 1 case it makes no" in text
-    assert "in 1 case every merging strategy loses, by up to 25 % (10 Gb/s, 2 ranks)" in text
+    assert text.startswith("One strategy is at least 1 % faster than all others: mg_wfbp in 1 and wfbp in 1 of 3")
+    assert "takes up to 50 % longer than bucketing (1 Gbit/s, 2 ranks); in 1 setting it makes no" in text
+    assert "in 1 setting every bucketing strategy loses, by up to 25 % (10 Gbit/s, 2 ranks)" in text
 
 
 def test_the_outcome_says_by_what_a_strategy_beats_the_optimum(field_of):
     text = text_of(simulation_words.outcome(field_of({(1, 2): {"dear": 72, "wfbp": 150}})))
-    assert "up to 20 % below it (2 ranks), where it reaches into the next forward pass" in text
+    assert "up to 20 % below it (2 ranks), where it overlaps with the next forward pass" in text
 
 
 def test_nothing_that_leads_by_one_per_cent_is_said(field_of):
     text = text_of(simulation_words.outcome(field_of({(1, 2): {"wfbp": 100, "single": 100.5}})))
-    assert "Nowhere does one strategy lead by 1 %." in text
-    assert "Merging gains nothing over sending layer by layer" in text
+    assert "No strategy is 1 % faster than all others in any setting." in text
+    assert "Bucketing gains nothing over one collective per tensor" in text
 
 
 def test_a_map_of_a_strategy_shows_how_far_it_is_behind(field_of):

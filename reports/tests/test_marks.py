@@ -8,7 +8,7 @@ from mergewise_report.figures import canvas, compressing
 
 
 def legend_of(read, strategies):
-    document = sample_simulation.make_simulation(places=(("a", 1.0), ("b", 9.0)), ranks=(2,), strategies=strategies)
+    document = sample_simulation.make_simulation(places=(("a", 1.0), ("b", 9.0)), ranks=(2, 4), strategies=strategies)
     legend = simulation.view(read(document), "r1").fields[0].maps[0].legend
     return {name: (letter, colour[1:]) for letter, colour, name in legend}
 

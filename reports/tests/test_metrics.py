@@ -19,6 +19,7 @@ def ranked(read, document):
 
     def make(*times, count=25):
         document["cases"] = document["cases"][: len(times)]
+        document["cases"][-1]["plan"].update(groups=[1, 99], hash="")  # The sample's mg_wfbp has the plan of single.
         for case, values in zip(document["cases"], times):
             set_times(case, *(1e6 * v for v in values), count=count)
         return metrics.sections(read(document))[0]
@@ -52,7 +53,7 @@ def test_overlapping_intervals_share_a_place(ranked):
 
 def test_a_tie_is_told_as_no_difference(ranked):
     text = said(ranked((200, 198, 203), (202, 200, 204), (260, 259, 261)))
-    assert text.startswith("wfbp and single lead: 200 to 202 ms, no difference that can be told.")
+    assert text.startswith("wfbp and single tie for first place at 200 to 202 ms, with no measurable difference.")
     assert "ddp takes 30 % longer." in text
     assert "fastest" not in text
 
@@ -64,7 +65,7 @@ def test_a_clear_winner_is_called_fastest(ranked):
 
 def test_when_all_overlap_nobody_leads(ranked):
     text = said(ranked((200, 190, 210), (201, 190, 210), (202, 190, 210)))
-    assert text.startswith("No difference that can be told: all strategies take 200 to 202 ms.")
+    assert text.startswith("No measurable difference: all strategies take 200 to 202 ms.")
 
 
 def test_fewer_than_five_samples_decide_nothing(ranked):
@@ -83,7 +84,7 @@ def test_many_slower_cases_are_told_as_a_range(read, document):
     case = document["cases"][0]
     document["cases"] = []
     for index in range(7):
-        other = {**case, "strategy": f"s{index}", "summary": dict(case["summary"])}
+        other = {**case, "strategy": f"s{index}", "summary": dict(case["summary"]), "plan": None}
         set_times(
             other, 1e6 * (200 + 20 * index), 1e6 * (199 + 20 * index), 1e6 * (201 + 20 * index)
         )
@@ -173,8 +174,8 @@ def test_a_sound_case_contradicts_nothing(read, document):
             "median of its samples",
         ),
         (lambda c: c.update(communication_cost_ns=0), "cost of communication"),
-        (lambda c: c["breakdown"]["labels_ns"].update(idle=9e9), "labels do not sum"),
-        (lambda c: c["plan"].update(groups=[3, 3, 99]), "group ends"),
+        (lambda c: c["breakdown"]["labels_ns"].update(idle=9e9), "breakdown do not sum"),
+        (lambda c: c["plan"].update(groups=[3, 3, 99]), "bucket boundaries"),
     ],
 )
 def test_contradictions_in_the_file_are_found(read, document, change, expected):
@@ -199,14 +200,14 @@ def test_a_simulated_result_ranks_by_prediction(read, document):
     document = predicted(document, wfbp=300, single=250, ddp=200)
     section = metrics.sections(read(document))[0]
     assert [r.name for r in section.timed] == ["ddp", "single", "wfbp"]
-    assert said(section).startswith("ddp is fastest in the model: 200 ms.")
+    assert said(section).startswith("ddp is predicted to be fastest: 200 ms.")
 
 
 def test_predictions_within_one_per_cent_are_no_different(read, document):
     document = predicted(document, wfbp=202.1, single=201.9, ddp=200)
     section = metrics.sections(read(document))[0]
     assert [r.standing for r in section.timed] == ["fastest", "tied", "slower"]
-    assert "ddp and single lead in the model: 200 to 202 ms" in said(section)
+    assert "ddp and single are predicted to be fastest: 200 to 202 ms" in said(section)
 
 
 def test_the_optimum_of_a_simulation_is_a_bound_and_no_contestant(read, document):
@@ -214,7 +215,8 @@ def test_the_optimum_of_a_simulation_is_a_bound_and_no_contestant(read, document
     section = metrics.sections(read(document))[0]
     assert [(r.name, r.standing) for r in section.rows] == [
         ("optimal", "bound"), ("ddp", "fastest"), ("wfbp", "slower")]  # fmt: skip
-    assert said(section).startswith("ddp is fastest in the model")
+    assert said(section).startswith(
+        "ddp is predicted to be fastest, apart from optimal: 200 ms. The plan of optimal takes 190 ms, 5.0 % less.")
 
 
 def test_the_optimum_alone_is_a_strategy_like_any_other(read, document):
@@ -247,7 +249,7 @@ def test_only_a_plan_outside_the_optimum_may_beat_it(read, document, strategy, f
 
 @pytest.mark.parametrize(("times", "expected"), [
     ("measured", "layer times measured: my trace"),
-    ("modelled", "layer times modelled: my trace"),
+    ("modelled", "layer times modeled: my trace"),
     (None, "layer times from: my trace"),  # a result from before the key
 ])
 def test_a_section_says_whether_layer_times_were_measured_or_modelled(read, document, times, expected):

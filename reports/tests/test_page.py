@@ -107,7 +107,7 @@ def test_every_text_of_a_user_is_escaped(page_of, document):
 
 def test_an_emulated_link_is_declared_and_predictions_called_self_consistency(quickstart_page):
     text = words_of(quickstart_page)
-    assert "Emulated link: 8.00 ms a collective, 2.50 Gb/s." in text
+    assert "Emulated link: 8.00 ms latency, 2.50 Gbit/s." in text
     assert "says nothing about a real network" in text
     assert "Self-consistency" in text and "Predicted against measured" not in text
 
@@ -120,8 +120,8 @@ def test_one_gpu_that_stands_for_several_has_a_synthetic_tax(page_of, document):
     for case in document["cases"]:
         case["ranks"], case["link"]["ranks"] = 1, 8
     words = words_of(page_of(document))
-    assert "One GPU stands for 8 ranks" in words
-    assert "emulated communication (synthetic tax)" in words
+    assert "One GPU emulates 8 ranks" in words
+    assert "emulated communication (synthetic)" in words
 
 
 def test_overlap_is_shown_by_the_gpus_records_and_by_events(page_of, document):
@@ -159,7 +159,7 @@ def test_a_real_network_is_not_called_emulated(page_of):
     [
         "1 case failed verification.",
         "This run is not complete.",
-        "More threads than processors (all cases).",
+        "More threads than CPUs (all cases).",
         "Machine-bound (1 of 5 cases).",
         "Warm-up never settled (1 of 5 cases).",
         "Few samples (1 of 5 cases).",
@@ -180,7 +180,7 @@ def test_everything_doubtful_is_said_in_words(troubled_page, expected):
     ("flag", "expected"),
     [
         ("link_emulated", "Emulated link"),
-        ("oversubscribed", "more threads than processors"),
+        ("oversubscribed", "more threads than CPUs"),
         ("machine_bound", "machine-bound"),
         ("unstable", "warm-up never settled"),
         ("few_samples", "only 25 samples"),
@@ -285,13 +285,13 @@ def test_tables_have_headers_with_scope(quickstart_page):
 def test_large_reports_say_what_they_leave_out(read, document):
     base = document["cases"][1]
     document["cases"] = []
-    for index in range(15):
+    for index in range(23):
         document["cases"].append({**base, "strategy": f"s{index}"})
     document["cases"].append({**base, "workload": {**base["workload"], "name": "second"}})
     text = words_of(page.build([read(document)], most_sections=1))
-    assert "Figures show the 12 fastest strategies; 3 more are in the table." in text
-    assert "figures are drawn for the first workloads only" in text
-    assert all(f"s{i}" in text for i in range(15))
+    assert "Figures show the 20 fastest strategies; 3 more are in the table." in text
+    assert "only some sections have figures" in text
+    assert all(f"s{i}" in text for i in range(23))
 
 
 def test_without_any_timing_the_predicted_iteration_is_shown(page_of, document):

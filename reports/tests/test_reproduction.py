@@ -5,8 +5,9 @@ from html.parser import HTMLParser
 
 import pytest
 
-from mergewise_report import cli, reproduction
-from mergewise_report.document import ResultError
+from mergewise_report import cli, paper_figures, reproduction
+from mergewise_report.document import Node, ResultError
+from mergewise_report.figures import scaling
 
 SAMPLE = {
     "schema": "mergewise/reproduction/1",
@@ -145,3 +146,42 @@ def test_out_and_output_mean_one_thing(tmp_path, capsys, main):
     with pytest.raises(SystemExit):
         main(["--help"])
     assert "--out FILE" in capsys.readouterr().out
+
+
+def table_of(names, *rows):
+    columns = [{"name": name, "unit": "", "digits": 0} for name in names.split(",")]
+    return {"title": "Numbers", "columns": columns, "rows": list(rows), "notes": [], "detail": False}
+
+
+def figure_of(table):
+    document = copy.deepcopy(SAMPLE)
+    document["papers"][0].update(tables=[table], claims=[{**SAMPLE["papers"][0]["claims"][0], "claimed": "up to 31 %"}])
+    (figure,) = paper_figures.figures(reproduction.papers_from(Node(document, "", "file"))[0], "p")
+    return [panel.drawing.data for panel in figure.panels]
+
+
+def test_the_scaling_figure_has_the_median_efficiency_of_the_models():
+    rows = [["e", "ring", gpus, 100, wfbp * gpus, 200, 125, 100] for gpus in (4, 2048) for wfbp in (50, 100, 400)]
+    (chart,) = figure_of(table_of("cluster,algorithm,GPUs,compute,WFBP,SyncEASGD,MG-WFBP,optimal", *rows))
+    assert {curve.name: dict(scaling.points(chart, curve.points)) for curve in chart.curves} == {
+        "wfbp": {4: 0.25, 2048: 1 / 2048}, "single": {4: 0.5, 2048: 0.5}, "mg_wfbp": {4: 0.8, 2048: 0.8}}
+
+
+def test_bars_put_our_numbers_next_to_theirs():
+    layers, merged = figure_of(table_of(
+        "compressor,published: layer by layer,ours,published: merged,ours", ["dgc", 1, 2, 3, 4], ["none", 5, 6, None, None]))
+    assert (layers.rows, merged.rows) == ([("dgc", [1, 2]), ("none", [5, 6])], [("dgc", [3, 4])])
+    layers, once = figure_of(table_of("device,all-gather,network,less than layer-wise,less than at once", ["g", "c", "m", 7, 8]))
+    assert (layers.rows, layers.claimed, once.rows) == ([("m", [7])], 31, [("m", [8])])
+    (rates,) = figure_of(table_of(
+        "network,interconnect,GPUs,published,fitted plan", ["m", "", 2, 300, 320], ["unpredicted", "", 2, 150, None]))
+    assert rates.rows == [("2 GPUs", [300, 320])]
+
+
+def test_missing_data_come_with_their_source_and_any_long_table_is_folded(tmp_path):
+    document = copy.deepcopy(SAMPLE)
+    document["papers"][0].update(
+        not_run=["V100: needs published/ddl_benchmarks_2020.csv"], tables=[table_of("a", *[[n] for n in range(9)])])
+    text = page_of(tmp_path, document)
+    assert "github.com/HKBU-HPML/ddl-benchmarks" in text and "<summary>Numbers</summary>" in text
+    assert text.index("up to 3 times") < text.index("<h2>"), "the overview of the claims comes first"

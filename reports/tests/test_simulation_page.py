@@ -24,10 +24,10 @@ def small_page(page_of, small):
 def test_the_title_says_that_no_ranks_ran_and_where_the_times_come_from(small_page):
     head = words_of(small_page).split("How to read this")[0]
     title = re.search(r"<h1>.*?</h1>", small_page)[0]
-    assert "simulated: model time, no ranks ran" in title
-    assert "No ranks ran; every time here is the model's" in head
+    assert "simulated: predicted, not measured" in title
+    assert "Nothing was measured. Every time on this page is a prediction" in head
     assert "accelerator v100" in head and "clusters ethernet_10g and infiniband_100g" in head
-    assert "layer times roofline v100" in head and "collectives cost what docs/simulation.md says" in head
+    assert "layer times roofline v100" in head and "collectives the cluster's formulas" in head
 
 
 def test_a_measured_result_is_not_called_simulated(quickstart_page):
@@ -51,7 +51,7 @@ def test_few_settings_have_a_ranking_each(small_page):
     assert "resnet50 on v100, ethernet_10g, 16 ranks" in text
     assert "not verified, so no timing" not in text
     (ranking, *_) = re.findall(r'<table class="ranking.*?</table>', small_page, re.S)
-    assert "median" not in ranking and "hidden" not in ranking and "predicted" in ranking
+    assert "median" not in ranking and "lapped" not in ranking and "predicted" in ranking
 
 
 def test_many_settings_have_maps_instead_of_rankings(swept_page):
@@ -61,18 +61,18 @@ def test_many_settings_have_maps_instead_of_rankings(swept_page):
 
 def test_more_settings_are_left_out_and_that_is_said(page_of):
     text = words_of(page_of(sample_simulation.break_even(("resnet50",), 5, 5)))
-    assert "A ranking of each of the 25 settings would be too long" in text
+    assert "A ranking of each of the 25 comparison groups would be too long" in text
     assert "Curves are drawn for 3 of 5 networks" in text
 
 
 def test_maps_say_who_wins_what_merging_and_compressing_gain_and_what_is_left(swept_page):
     text = words_of(swept_page)
-    for heading in ("Who wins where, dense", "Who wins where, topk", "What merging gains, dense",
-                    "What is left to gain, dense", "What compressing gains",
+    for heading in ("Who wins where, dense", "Who wins where, topk", "What bucketing gains, dense",
+                    "What is left to gain, dense", "What compression gains",
                     "Every strategy over all networks and ranks, topk"):  # fmt: skip
         assert heading in text
     maps = [a for t, a in _Outline(swept_page).tags if t == "table" and "map" in a.get("class", "")]
-    assert len(maps) == 7 + 2 * 9  # and one of each strategy and compressor
+    assert len(maps) == 9 + 2 * 9  # and one of each strategy and compressor
     assert "How far each strategy is behind the best, topk" in text
 
 
@@ -96,13 +96,13 @@ def test_errors_of_measured_results_become_bands(read, small):
     measured = read(sample_results.make_result(link=None, bias=0.05))
     text = page.build([read(small)], errors=errors_of([measured]))
     assert "opacity" in text
-    assert "Shaded bands: wfbp, dear. The prediction errors of 5 measured cases" in words_of(text)
-    assert "Errors of prediction carried over" in words_of(text)
+    assert "Shaded bands: wfbp, dear. The bands are the prediction errors of 5 measured cases" in words_of(text)
+    assert "Prediction errors of the measured results" in words_of(text)
 
 
 def test_what_a_strategy_below_the_optimum_does_is_said(small_page):
     text = words_of(small_page)
-    assert "reaches into the next forward pass, 8.2 % below the optimum of plans that do not" in text
+    assert "overlaps with the next forward pass, 8.2 % below the optimum of plans that do not" in text
     assert "contradicts itself" not in text
     assert "emulates a rule that decides at run time" in text
 
@@ -111,19 +111,19 @@ def test_a_measured_strategy_below_the_optimum_says_by_what(page_of, document):
     case = document["cases"][2]
     case.update(strategy="dear", gap=-0.123)
     text = words_of(page_of(document))
-    assert "reaches into the next forward pass, 12 % below the optimum of plans that do not" in text
+    assert "overlaps with the next forward pass, 12 % below the optimum of plans that do not" in text
 
 
 def test_the_plans_that_a_search_tried_are_listed(small_page):
     text = words_of(small_page)
     assert "tried 3 plans" in text and "Plans that mergecomp tried: 3" in text
-    assert "1 2 groups 49, 99" in text and "+2.0 %" in text
+    assert "1 2 buckets 49, 99" in text and "+2.0 %" in text
 
 
 def test_probes_may_call_their_ends_groups(page_of, document):
     document["cases"][0]["probes"] = [{"groups": [3, 9], "iteration_ns": 2e8}, {"ends": [9]}]
     text = words_of(page_of(document))
-    assert "Plans that wfbp tried: 2" in text and "2 groups 3, 9" in text
+    assert "Plans that wfbp tried: 2" in text and "2 buckets 3, 9" in text
 
 
 def test_cases_that_could_not_be_simulated_are_counted_with_the_reason(page_of, small):

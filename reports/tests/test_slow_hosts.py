@@ -14,7 +14,7 @@ def test_the_late_rank_is_the_shaded_row_of_the_case_with_most_groups(read, docu
     assert heat.strategy == "wfbp"
     assert [{shade for shade, _ in row.cells} for row in heat.rows] == [{""}] * 3 + [{"loss0", "loss1", "loss2"}]
     assert heat.rows[3].name == "3 on n3" and heat.rows[3].last.startswith("94")
-    assert heat.rows[3].cells[0][1].startswith("groups 0 to 2: ")
+    assert heat.rows[3].cells[0][1].startswith("buckets 0 to 2: ")
 
 
 def test_of_many_ranks_the_latest_are_shown(read, document):
@@ -25,7 +25,7 @@ def test_of_many_ranks_the_latest_are_shown(read, document):
 def test_findings_are_said_once_and_host_names_stay_text(page_of, document):
     page = page_of(sample_results.with_slow_hosts(document, name="<script>\"n"))
     assert page.count("Late rank:") == page.count("Slow link:") == 1
-    assert "Which rank the others wait for" in page and "Links between neighbours: 4" in page
+    assert "Which rank the others wait for" in page and "Links between neighbors: 4" in page
     assert "<script>" not in page and "3 on &lt;script&gt;&#34;n3" in page
 
 

@@ -51,9 +51,9 @@ def test_a_shared_place_is_marked(read, document):
     ("used", "expected"),
     [
         ("line", "the fitted line"),
-        ("segments", "several lines, one after the other"),
+        ("segments", "a piecewise linear fit"),
         ("points", "the points, interpolated"),
-        ("nothing", "nothing of it"),
+        ("nothing", "other measurements"),
     ],
 )
 def test_what_predictions_use_of_a_calibration_is_said(read, document, used, expected):

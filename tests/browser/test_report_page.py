@@ -18,6 +18,7 @@ ROOT = Path(__file__).parents[2]
 SAMPLES = {
     "quickstart": "sample_results.py", "troubled": "sample_results.py", "compressors": "sample_results.py",
     "small": "sample_simulation.py", "compressed": "sample_simulation.py",
+    "suite": "sample_simulation.py",
 }  # fmt: skip
 WIDTHS = (1280, 400)
 SCHEMES = ("light", "dark")
@@ -81,6 +82,17 @@ def test_nothing_overflows_sideways(opened):
         }).map(e => e.tagName + ' ' + (e.textContent || '').slice(0, 40))"""
     )
     assert outside == []
+
+
+def test_the_first_screen_has_the_time_the_gain_and_what_to_do(opened):
+    browser, *_ = opened
+    found = browser.evaluate(
+        """['.lead', '.tiles .value', '.tiles .change', '.action'].map(name => document.querySelector('.answer ' + name))
+          .map(e => [e.textContent, e.getBoundingClientRect().bottom])"""
+    )
+    assert [text for text, bottom in found if bottom > 800] == []
+    lead, time, gain, _ = (text for text, _ in found)
+    assert "DDP's default" in lead and time.endswith("s") and gain.endswith("%")
 
 
 def test_the_console_stays_silent(opened):

@@ -2,9 +2,11 @@
 """recommend: its verdicts over a slow and a free link, the files it leaves, what it refuses, ranks that die."""
 
 import json
+import re
 
 import pytest
 
+from page_words import page_of
 from processes import kill_a_rank, lines_until, result_of
 from strategy_ids import REPLAYABLE
 
@@ -36,6 +38,13 @@ def slow_link(program, tmp_path_factory):
     """The verdict of two ranks over a link where every message costs much, and the folder of its files."""
     folder = tmp_path_factory.mktemp("slow_link")
     return recommend(program, eight_tensors(folder), folder, "--ranks", "2", "--link", LINK), folder
+
+
+def test_the_page_has_the_advice_of_the_terminal(slow_link):
+    verdict, folder = slow_link
+    assert result_of(folder)["recommendation"] == verdict
+    (caps,) = re.findall(r"bucket_cap_mb_list=(\[.*?\])", page_of(folder / "result.json"))
+    assert json.loads(caps) == verdict["bucket_cap_mb_list"]
 
 
 def expect_merging_to_win(verdict):

@@ -88,6 +88,14 @@ def test_the_page_says_what_was_not_run_and_why(reproduced):
         assert f"Not run: {words(reason)}." in page.visible
 
 
+def test_the_page_draws_the_figures_and_says_where_missing_data_are(reproduced):
+    _, page = reproduced
+    assert page.tags.count("figure") == 3 and page.tags.count("svg") == 2 * (6 + 2 + 2)
+    for said in ("Scaling efficiency from 4 to 2048 GPUs", "Iteration time that OMGS-SGD saves", "Compressing two",
+                 "github.com/HKBU-HPML/ddl-benchmarks. docs", "scripts/gmwfbp.py"):
+        assert said in page.visible
+
+
 def test_the_page_runs_and_fetches_nothing(reproduced):
     _, page = reproduced
     assert not {"script", "img", "iframe"} & set(page.tags)

@@ -4,7 +4,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from mergewise_report.figures import canvas, squares
+from mergewise_report.figures import canvas, overview, squares
 from mergewise_report.maps import Map
 from mergewise_report.page import Figure, RunView, SectionView
 from mergewise_report.results import Calibration
@@ -14,18 +14,20 @@ Legend = Sequence[tuple[str, str]]
 
 # The keys are the last word of a drawing's id.
 _READINGS = {
-    "bars": "Median iteration; whiskers: the interval of the median, from 5 samples on.",
-    "timeline": "One iteration; shades alternate from merge group to group.",
+    "bars": "Iteration time; whiskers: the confidence interval of a measured median, with 5 or more samples.",
+    "timeline": "One iteration; shades alternate from bucket to bucket.",
     "prediction": "Predicted / median − 1; shaded: within 10 %.",
     "labels": "Where the time of an iteration goes.",
     "samples": "Deviation from the median; grey: warm-up; shaded: its interval; triangles: beyond the axis.",
-    "time": "Time of an iteration; dotted black: the optimum.",
+    "time": "Iteration time; dotted black: the optimum.",
     "efficiency": "Scaling efficiency; dotted black: the optimum.",
-    "winners": "Who leads, and by how many per cent; pale: several within 1 %; =: all of them.",
-    "merging": "Per cent that layer by layer takes longer than the best merging; =: less than 1 %.",
-    "gaps": "Per cent that the winner is above the optimum; =: less than 1 %.",
-    "behind": "Per cent that it takes longer than the fastest; =: less than 1 %.",
-    "compressing": "Per cent that the best dense case takes longer than the best compressed one; =: less than 1 %.",
+    "winners": "The fastest strategy and its lead in percent; pale or '5 tie': several within 1 %; =: all of them.",
+    "default": "Percent of the time of DDP's default that the best strategy saves; =: less than 1 %.",
+    "overview": "Change of the iteration time in percent; 2.5×: that many times as long; =: same plan; –: no time.",
+    "merging": "Percent that one collective per tensor takes longer than the best bucketing; =: less than 1 %.",
+    "gaps": "Percent that the winner is above the optimum; =: less than 1 %.",
+    "behind": "Percent that it takes longer than the fastest; =: less than 1 %.",
+    "compressing": "Percent that the best dense case takes longer than the best compressed one; =: less than 1 %.",
 }
 
 
@@ -39,6 +41,8 @@ class Plate:
     @property
     def caption(self) -> str:
         reading = _READINGS.get(self.drawing.ident.rpartition("-")[2], "")
+        if self.drawing.module is squares:
+            reading += " 12×: 12 times as long."
         return " ".join(f"{self.title}. {reading} {self.remark}".split())
 
 
@@ -49,6 +53,9 @@ def plates(run: RunView) -> list[Plate]:
 
 
 def _of_run(run: RunView) -> Iterator[Plate]:
+    if run.overview and isinstance(chart := run.overview.renditions.data, overview.Overview):
+        remark = f"{chart.left_out} more settings are left out." if chart.left_out else ""
+        yield _of_figure(run.overview, f"Every strategy against {chart.against}", remark)
     for view in run.sections:
         yield from _of_section(view)
     for view in run.compression:
@@ -72,7 +79,7 @@ def _of_section(view: SectionView) -> Iterator[Plate]:
 
 
 def _of_figure(figure: Figure, title: str, remark: str = "") -> Plate:
-    cut = " Bars with a break go on beyond the axis." if figure.is_cut else ""
+    cut = " A break in a bar or an arrowhead means that it continues beyond the axis." if figure.is_cut else ""
     return Plate(figure.renditions, title, figure.legend, remark + cut)
 
 
@@ -83,7 +90,7 @@ def _of_calibration(calibration: Calibration, drawing: canvas.Drawing, profiles:
 
 def _curves(view: FieldView) -> Iterator[Plate]:
     for chart in view.charts:
-        remark = "Shaded: the errors of prediction of measured cases." if chart.banded else ""
+        remark = "Shaded: the prediction errors of measured cases." if chart.banded else ""
         if chart.left_out:
             remark += f" {chart.left_out} more strategies are left out."
         for _, drawing in chart.figures:
@@ -95,6 +102,7 @@ def _maps(view: FieldView) -> Iterator[Plate]:
     for index, maps in enumerate(view.maps, 1):
         ident, title = f"{view.ident}m{index}", _joined(where, maps.title)
         legend = [(squares.colour_of(kind), f"{letter}: {name}") for letter, kind, name in maps.legend]
+        yield from _map(maps.default, f"{ident}-default", title)
         yield from _map(maps.winners, f"{ident}-winners", title, legend)
         yield from _map(maps.merging, f"{ident}-merging", title)
         yield from _map(maps.gaps, f"{ident}-gaps", title)

@@ -14,40 +14,46 @@ _LEGEND = (
     ),
     (
         "tax",
-        "compute slowed by emulated communication (synthetic tax)",
+        "compute slowed by emulated communication (synthetic)",
         lambda split: split.tax_ns and split.synthetic,
     ),
-    ("exposed", "communication not hidden", lambda split: split.known and split.exposed_ns),
+    ("exposed", "exposed communication", lambda split: split.known and split.exposed_ns),
     ("other", "not split: compute alone was not measured", lambda split: not split.known),
 )
 
 
 def drawable(rows):
-    return [r for r in rows if metrics.is_timed(r.case)]
+    return [r for r in rows if _time(r) is not None]
+
+
+def _time(row):
+    return metrics.time_of(row.case, row.simulated)
 
 
 def legend(rows):
-    splits = [metrics.parts(r.case) for r in rows]
+    splits = [metrics.parts(r.case, r.simulated) for r in rows]
     return [(colour, text) for colour, text, shown in _LEGEND if any(map(shown, splits))]
 
 
 def unit_of(rows):
-    return time_unit(min(r.case.summary.median_ns for r in rows))
+    return time_unit(min(map(_time, rows)))
 
 
 def draw(rows, size):
     unit = unit_of(rows)
-    step, thick = (44, 16) if size.narrow else (36, 20)
+    step, thick = (44, 16) if size.narrow else (36, 20) if len(rows) <= 8 else (26, 16)
     margin, names = canvas.gutter([r.name for r in rows], 24)
-    left, right, top = (2, 10, 24) if size.narrow else (margin, 150, 24)
+    left, right, top = (2, 10, 24) if size.narrow else (margin, 156, 24)
     height = top + step * len(rows) + 26
     largest = axis_end(rows)
     figure, ax = canvas.row_axes(size, height, left, right, top, 26, largest, unit)
     for index, row in enumerate(rows):
         middle = step * index + (31 if size.narrow else step / 2)
         _bar(ax, row, middle, thick, unit)
-        value = in_unit(row.case.summary.median_ns, unit) + "\u00a0" + unit[0]
+        value = in_unit(_time(row), unit) + "\u00a0" + unit[0]
         behind = "" if row.standing == "fastest" else percent(row.longer, signed=True)
+        if row.same_plan_as:
+            behind = "same plan"
         if size.narrow:
             above = step * index + 13
             canvas.within(ax, 0, above, names[index], weight="bold")
@@ -62,21 +68,21 @@ def draw(rows, size):
 
 
 def axis_end(rows):
-    return canvas.axis_end([_end(r.case) for r in rows])
+    return canvas.axis_end([_end(r) for r in rows])
 
 
 def is_cut(rows):
-    return any(_end(r.case) > axis_end(rows) for r in rows)
+    return any(_end(r) > axis_end(rows) for r in rows)
 
 
-def _end(case):
-    ends = (case.summary.median_ns, case.summary.high_ns if metrics.has_interval(case.summary) else None)
+def _end(row):
+    ends = (_time(row), row.case.summary.high_ns if metrics.has_interval(row.case.summary) else None)
     return max(v for v in ends if v is not None) * 1.005
 
 
 def _bar(ax, row, middle, thick, unit):
     case = row.case
-    split = metrics.parts(case)
+    split = metrics.parts(case, row.simulated)
     begin, limit = 0.0, ax.get_xlim()[1]
     colours = ("compute", "tax", "exposed" if split.known else "other")
     for value, colour in zip((split.compute_ns, split.tax_ns, split.exposed_ns), colours):
@@ -87,9 +93,9 @@ def _bar(ax, row, middle, thick, unit):
         begin += value
     if begin / unit[1] > limit:
         canvas.cut_mark(ax, middle, thick)
-    elif metrics.has_interval(case.summary):
+    if metrics.has_interval(case.summary):
         low, high = case.summary.low_ns / unit[1], case.summary.high_ns / unit[1]
-        canvas.whisker(ax, middle, low, min(high, limit), thick / 4)
+        canvas.cut_whisker(ax, middle, low, high, thick / 4)
 
 
 def _floor(ax, rows, unit, top, step, narrow):
@@ -111,9 +117,9 @@ def _floor(ax, rows, unit, top, step, narrow):
 def describe(rows):
     said = []
     for row in rows:
-        split = metrics.parts(row.case)
-        text = f"{row.name} {duration(row.case.summary.median_ns)}"
+        split = metrics.parts(row.case, row.simulated)
+        text = f"{row.name} {duration(_time(row))}"
         if split.known:
-            text += f", of which {duration(split.exposed_ns)} communication not hidden"
+            text += f", of which {duration(split.exposed_ns)} exposed communication"
         said.append(text)
-    return "Bars of the median iteration time by strategy: " + "; ".join(said) + "."
+    return f"Bars of the {'predicted' if rows[0].simulated else 'median'} iteration time by strategy: " + "; ".join(said) + "."

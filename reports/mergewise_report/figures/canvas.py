@@ -32,6 +32,7 @@ INKS = (
     "s12 s13 s14 s15 s16"
 ).split()
 SERIES = 17  # colours that tell strategies apart
+INKS += ["page", *(f"{kind}{shade}" for kind in ("gain", "loss") for shade in range(4))]
 _PLACEHOLDER = re.compile(r"#fe01([0-9a-f]{2})")
 _PALETTE: ContextVar[dict[str, str] | None] = ContextVar("palette", default=None)
 _SETTINGS = {
@@ -215,6 +216,21 @@ def whisker(ax, y, low, high, half=4.0, colour="ink", width=1.4):
         colour,
         width,
     )
+
+
+def cut_whisker(ax, y, low, high, half=4.0, colour="ink", width=1.4):
+    """A whisker within the axis. An end that lies beyond it gets an arrowhead instead of a cap."""
+    first, last = ax.get_xlim()
+    if low > last or high < first:
+        return
+    back = 1.5 * max(half, 3) * (last - first) / ax.get_window_extent().width
+    lines = [(max(low, first), y, min(high, last), y)]
+    for end, limit, inwards in ((low, first, 1), (high, last, -1)):
+        if first <= end <= last:
+            lines.append((end, y - half, end, y + half))
+        else:
+            lines += [(limit, y, limit + inwards * back, y + side * max(half, 3)) for side in (-1, 1)]
+    strokes(ax, lines, colour, width, zorder=6)
 
 
 def cut_mark(ax, middle, thick):

@@ -28,15 +28,20 @@ def _tag(name: str, field: compression.Field) -> str:
 
 
 def _label(name):
-    return name + (" (layer by layer)" if name == compression.ALONE else "")
+    return name + (" (no bucketing)" if name == compression.ALONE else "")
 
 
 def axis_end(field):
-    return canvas.axis_end([_time(bar) for cluster in field.clusters for bar in cluster.bars])
+    return canvas.axis_end([_end(bar) for cluster in field.clusters for bar in cluster.bars])
 
 
 def is_cut(field):
-    return any(_time(bar) > axis_end(field) for cluster in field.clusters for bar in cluster.bars)
+    return any(_end(bar) > axis_end(field) for cluster in field.clusters for bar in cluster.bars)
+
+
+def _end(bar):
+    summary = bar.case.summary
+    return max(summary.median_ns, summary.high_ns) if metrics.has_interval(summary) else summary.median_ns
 
 
 def _time(bar):
@@ -62,6 +67,8 @@ def draw(field, size):
         else:
             canvas.beside(ax, middle, name, weight="bold", size=11)
         fastest = min(_time(bar) for bar in cluster.bars)
+        plans = metrics.by_plan(sorted((bar.case for bar in cluster.bars), key=metrics.time_of))
+        repeated = {id(case) for twins in plans for case in twins[1:]}
         for index, bar in enumerate(cluster.bars):
             at = y + _GAP / 2 + above + _STEP * (index + 0.5)
             _bar(ax, bar, at, colour_of(bar.strategy, field), unit)
@@ -69,6 +76,7 @@ def draw(field, size):
             canvas.beside(ax, at, _tag(bar.strategy, field) + value, "right", offset=6, size=10)
             if not size.narrow and _time(bar) > fastest:
                 behind = percent(longer_by(_time(bar), fastest), signed=True)
+                behind = "same plan" if id(bar.case) in repeated else behind
                 canvas.beside(ax, at, behind, "right", "muted", offset=88, size=10)
         y += height
     footer.explain(figure, [c.compressor for c in clusters], names)
@@ -82,9 +90,9 @@ def _bar(ax, bar, middle, colour, unit):
     canvas.boxes(ax, [box], colour, "panel")
     if end > limit:
         canvas.cut_mark(ax, middle, _THICK)
-    elif metrics.has_interval(bar.case.summary):
+    if metrics.has_interval(bar.case.summary):
         low, high = bar.case.summary.low_ns / unit[1], bar.case.summary.high_ns / unit[1]
-        canvas.whisker(ax, middle, low, min(high, limit), 2, width=1)
+        canvas.cut_whisker(ax, middle, low, high, 2, width=1)
 
 
 def describe(field):

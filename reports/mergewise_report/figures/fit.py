@@ -102,7 +102,7 @@ def _cost(ax, calibration, points):
         dot = (point.bytes, point.ns, point.bytes, point.ns)
         canvas.strokes(ax, [dot], "mark", 7, round_ends=True)
     ax.annotate(
-        "time of one by its size",
+        "time of one collective by its size",
         (0, 1 + 11 / _PLOT),
         xycoords="axes fraction",
         va="center",
@@ -125,9 +125,11 @@ def _residuals(figure, calibration, rest, size, xlim):
     canvas.strokes(ax, [(xlim[0], 0, xlim[1], 0)], "predicted", 1.4)
     dots = [(p.bytes, max(-limit, min(limit, r))) for p, r in rest]
     canvas.strokes(ax, [(x, 0, x, r) for x, r in dots], "mark", 1.4)
-    canvas.strokes(ax, [(x, r, x, r) for x, r in dots], "mark", 7, round_ends=True)
+    canvas.strokes(ax, [(p.bytes, r, p.bytes, r) for p, r in rest if abs(r) <= limit], "mark", 7, round_ends=True)
+    if beyond := [p.bytes for p, r in rest if r > limit]:
+        ax.plot(beyond, [limit] * len(beyond), "^", color=canvas.ink("bad"), markersize=7, clip_on=False)
     ax.annotate(
-        "line / point − 1",
+        "line / point − 1" + ("; triangle: off the axis" if beyond else ""),
         (0, 1 + 13 / _REST),
         xycoords="axes fraction",
         va="center",

@@ -29,6 +29,15 @@ def interval_of(case):
     return (case.predicted_ns / summary.high_ns - 1, case.predicted_ns / summary.low_ns - 1)
 
 
+def axis_end(rows):
+    return min(1.0, max(0.15, 1.15 * max(abs(error_of(r.case)) for r in rows)))
+
+
+def is_cut(rows):
+    ends = [end for r in rows for end in (error_of(r.case), *(interval_of(r.case) or ()))]
+    return max(map(abs, ends)) > axis_end(rows)
+
+
 def draw(rows, size):
     rows = drawable(rows)
     left, names = canvas.gutter([r.name for r in rows], 13 if size.narrow else 17)
@@ -36,8 +45,7 @@ def draw(rows, size):
     plot = _STEP * len(rows)
     figure = Figure(figsize=(size.width / 72, (top + plot + bottom) / 72), dpi=72)
     ax = canvas.axes(figure, left, top, size.width - left - right, plot)
-    errors = [abs(error_of(r.case)) for r in rows]
-    limit = min(1.0, max(0.15, 1.15 * max(errors)))
+    limit = axis_end(rows)
     step = next(s for s in (0.05, 0.1, 0.25, 0.5) if limit / s <= (2.4 if size.narrow else 3.5))
     ticks = [i * step for i in range(-int(limit / step), int(limit / step) + 1)]
     ax.set_xlim(-limit, limit)
@@ -67,9 +75,12 @@ def _dot(ax, row, name, y, limit):
     bad = abs(error) > metrics.PREDICTION_BAND
     colour = "bad" if bad else "mark"
     interval = interval_of(row.case)
-    if interval and not outside:
-        canvas.whisker(ax, y, max(interval[0], -limit), min(interval[1], limit), 4, colour)
-    canvas.strokes(ax, [(place, y, place, y)], colour, 10, round_ends=True, zorder=4)
+    if interval:
+        canvas.cut_whisker(ax, y, *interval, 4, colour)
+    if outside:
+        canvas.cut_whisker(ax, y, *sorted((place, error)), 5, colour, 2.5)
+    else:
+        canvas.strokes(ax, [(place, y, place, y)], colour, 10, round_ends=True, zorder=4)
     canvas.beside(ax, y, name, weight="bold")
     canvas.beside(ax, y, percent(error, signed=True), "right", colour if bad else "ink")
 

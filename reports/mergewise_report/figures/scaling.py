@@ -37,6 +37,7 @@ class Chart:
     curves: tuple[Curve, ...]
     bound: tuple  # (ranks, ns) of the optimum
     alone: dict  # ranks -> ns without any communication
+    from_zero: bool = False  # for efficiencies that stand side by side
 
 
 def value(chart, ranks, ns):
@@ -135,7 +136,7 @@ def _value_axis(ax, chart):
     for curve in chart.curves:
         values += [v for r, *ends in curve.band for _, v in points(chart, [(r, e) for e in ends])]
     if chart.kind == "efficiency":
-        ticks = linear_ticks(min(0.95, *values), max(1.0, *values))
+        ticks = linear_ticks(0.0 if chart.from_zero else min(0.95, *values), max(1.0, *values))
         ax.set_ylim(ticks[0], ticks[-1])
         ax.set_yticks(ticks, [f"{100 * t:,g}\u00a0%" if t else "0" for t in ticks])
         return

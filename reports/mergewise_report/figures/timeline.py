@@ -103,7 +103,7 @@ def _strategy(ax, case, y, bands, unit, pixel):
 def _ends(case, narrow):
     measured = max((s.end_ns for s in spans_of(case)), default=None)
     predicted = max((s.end_ns for s in case.predicted_spans), default=None)
-    missing = "no spans recorded" if case.samples_ns else "not measured"
+    missing = "no timeline recorded" if case.samples_ns else "not measured"
     if narrow:
         return f"{duration(measured)}, pred. {duration(predicted)}"
     return (
@@ -162,6 +162,6 @@ def describe(rows):
         for r in rows
     ]
     return (
-        "Timelines of one iteration by strategy, a compute and a communication lane, measured "
+        "Timelines of one iteration by strategy, a compute and a communication stream, measured "
         "above predicted: " + "; ".join(said) + "."
     )

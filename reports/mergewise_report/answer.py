@@ -1,0 +1,312 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a page opens with: the iteration time, the gain over DDP's default, and what to do. All of it is plain text."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from mergewise_report import gains, metrics, phrases
+from mergewise_report.advice import Advice
+from mergewise_report.gains import DENSE, MEBIBYTE, Contender, Setting
+from mergewise_report.results import Result
+from mergewise_report.units import DASH, NBSP, between, duration, join_words, percent, plural
+
+MOST_ROWS = 100
+_ONE = f"1{NBSP}%"
+_CONVERGES = "Check that the model still converges: this page compares only times."
+_LONGER = "Measure more iterations, with a larger `--budget`."
+_ADD_DDP = "Add ddp with its default options to the strategies, to see the gain over DDP's default."
+_NO_CLUSTER = ("link_emulated", "one_host", "oversubscribed")
+
+
+@dataclass(frozen=True)
+class Tile:
+    value: str
+    what: str
+    remark: str = ""
+    change: str = ""
+
+
+@dataclass(frozen=True)
+class Answer:
+    context: list[str]
+    lead: str
+    tiles: list[Tile]
+    action: str
+    code: str = ""
+    caveat: str = ""
+
+
+@dataclass(frozen=True)
+class Row:
+    """A setting in the table of all of them. `plain` and `compressed` are (time, change, whose) of the fastest."""
+
+    setting: Setting
+    default: str
+    plain: tuple[str, str, str]
+    compressed: tuple[str, str, str]
+    action: str
+
+
+def answer(result: Result, found: Sequence[Setting]) -> Answer | None:
+    if len(found) > 1:
+        return Answer(gains.shared(found), lead(found), _tiles_of_several(found), _action_of_several(found))
+    if not found:
+        return None if result.advice is None else Answer([], "Too little was measured for a verdict.", [], _LONGER)
+    (one,) = found
+    action, plan = _action(one)
+    made = Answer(gains.shared(found), lead(found), _tiles(one), action, _code(_caps(one, plan)))
+    if result.advice:
+        made = _advised(made, one, result.advice)
+    elif result.name == "recommend" and not made.code:  # Older results of `recommend` do not contain its advice.
+        made = _with_list(made, _caps(one, next((other for other in one.plain if other.suits_ddp), None)))
+    if one.simulated or any(flag in case.flags for case in one.cases for flag in _NO_CLUSTER):
+        why = "These times are predictions" if one.simulated else "These times were not measured on a real cluster"
+        made = replace(made, caveat=f"{why}. To confirm them, run `mergewise recommend` on your cluster.")
+    return made
+
+
+def lead(found: Sequence[Setting]) -> str:
+    """The headline, which covers every compressor of the settings."""
+    return _lead_of_one(found[0]) if len(found) == 1 else _lead_of_several(found)
+
+
+def _default(found: Sequence[Setting]) -> str:
+    homes = {one.home for one in found} - {DENSE}
+    return "DDP's default" + (f" with {join_words(sorted(homes))}" if homes else "")
+
+
+def _lead_of_one(one: Setting) -> str:
+    default, best = _default([one]), one.contenders[0]
+    if compressed := one.best_compressed:
+        alone = f"saves {percent(one.saving(one.best_plain))}" if one.best_plain else _no_gain(one)
+        alone = f"; other bucketing alone {alone}" if len(one.plain) > 1 else ""
+        return f"{compressed.compressor} saves {percent(one.saving(compressed))} over {default}{alone}."
+    if plan := one.best_for_ddp:
+        return f"Other buckets save {percent(one.saving(plan))} over {default}: use the plan of {plan.name}."
+    if plan := one.best_plain:
+        return f"{plan.name} would save {percent(one.saving(plan))} over {default}, but DDP cannot run that plan."
+    return {
+        "no_default": f"The shortest iteration takes {duration(best.time_ns)}{_with(best)}.",
+        "alone": f"{default} takes {duration(best.time_ns)}; no other plan has a time.",
+        "unclear": f"Too few samples to tell whether anything beats {default}.",
+        "overlap": f"Nothing is measurably faster than {default}: leave it.",
+        "within": f"{default} is within {_ONE} of the best: leave it.",
+    }[one.outcome]
+
+
+def _no_gain(one: Setting) -> str:
+    return f"gains less than {_ONE}" if one.simulated else "has no measurable gain"
+
+
+def _with(one: Contender) -> str:
+    return "" if one.compressor == DENSE else f" with {one.compressor}"
+
+
+def _action(one: Setting) -> tuple[str, Contender | None]:
+    """What to do, and the plan whose bucket sizes follow."""
+    if one.default is None:
+        return _ADD_DDP, None
+    said, plan, fastest = [], one.best_for_ddp, one.best_plain
+    if compressed := one.best_compressed:
+        said.append(f"Try {compressed.compressor} with {_buckets_for(one, compressed)}. {_CONVERGES}")
+    elif one.compressed and fastest:
+        names = join_words(dict.fromkeys(other.compressor for other in one.compressed))
+        said.append(f"Compression ({names}) is {'not' if one.simulated else 'not measurably'} faster.")
+    if plan and fastest and not fastest.suits_ddp and one.verdict(fastest, plan) == "faster":
+        said.append(f"{fastest.name} would save {percent(one.saving(fastest))}, but DDP cannot run that plan.")
+    if plan:
+        whose = f"Without compression, give DDP the buckets of {plan.name}" if compressed else "Give DDP these buckets"
+        said.append(f"{whose} (PyTorch 2.11 or later):" if _caps(one, plan) else f"Use the buckets of {plan.name}.")
+    elif not compressed:
+        said.append({
+            "alone": "Add other strategies, to see whether they are faster.",
+            "unclear": _LONGER,
+            "overlap": "Keep DDP's default. A longer run with narrower intervals may still show a gain.",
+        }.get(one.outcome, "Keep DDP's default bucket sizes."))
+    return " ".join(said), plan
+
+
+def _buckets_for(one: Setting, compressed: Contender) -> str:
+    same = [other for other in one.compressed if other.compressor == compressed.compressor]
+    usual = next((other for other in same if any(map(gains.is_default, other.cases))), None)
+    if usual and one.verdict(compressed, usual) in ("same_plan", "within", "overlap"):
+        return "DDP's default buckets"
+    return f"the buckets of {compressed.name}"
+
+
+def _caps(one: Setting, contender: Contender | None) -> list[float]:
+    """As `mergewise plan --export ddp` makes them. A result's gradients all have one type."""
+    plan = contender.cases[0].plan if contender and one.home == DENSE else None
+    if plan is None or None in plan.group_bytes:
+        return []
+    caps = [size / MEBIBYTE for size in plan.group_bytes if size]
+    # torch.compile asserts a cap of 1 MiB or more, and a larger last cap changes no bucket.
+    return [*caps[:-1], 1.0] if caps and max(caps) < 1 else caps
+
+
+def _code(caps: Sequence[float]) -> str:
+    listed = ",".join(repr(float(cap)).removesuffix(".0") for cap in caps)
+    return f"DistributedDataParallel(model, bucket_cap_mb_list=[{listed}])" if caps else ""
+
+
+def _with_list(made: Answer, caps: Sequence[float]) -> Answer:
+    text = " The recommended plan has these buckets (PyTorch 2.11 or later):"
+    return replace(made, action=made.action + text, code=_code(caps)) if caps else made
+
+
+def _advised(made: Answer, one: Setting, advice: Advice) -> Answer:
+    """The verdict of `recommend` stands, since it has the interval of the ratio and the page has not."""
+    saving, whose = advice.saving, advice.strategy
+    plan = next((other for other in one.plain if any(case.strategy == whose for case in other.cases)), None)
+    if advice.needs_more_time:
+        said, action = f"The budget ran out before {whose} was measured, which is predicted to be faster.", _LONGER
+    elif saving is None:
+        said, action = "Too little was measured to compare with DDP's default.", _LONGER
+    elif saving.low > 0 and saving.part >= metrics.SAME:
+        said = f"Other buckets save {percent(saving.part)} over DDP's default: use the plan of {whose}."
+        action = (f"The 95{NBSP}% interval of that saving is {percent(saving.low)} to {percent(saving.high)}. "
+                  "With any PyTorch, give plan.json to load_plan() of mergewise_torch (docs/torch.md).")
+    elif saving.part < metrics.SAME:
+        said = f"DDP's default is within {_ONE} of the best buckets that DDP can use: leave it."
+        action = "Keep DDP's default bucket sizes."
+    else:
+        said = "No other buckets are measurably faster than DDP's default: leave it."
+        action = (f"Keep DDP's default bucket sizes. The saving of {whose} lies between {percent(saving.low)} and "
+                  f"{percent(saving.high)} (95{NBSP}% interval).")
+    shown = [other for other in one.contenders if other is plan or other is one.best_plain]
+    tiles = [_tile(one, other, is_judged=other is not plan) for other in shown if other is not one.default]
+    tiles = [*_default_tile(one), *tiles, *_compute_tile(one)]
+    return _with_list(Answer(made.context, said, tiles, action), advice.caps_mib)
+
+
+def _tiles(one: Setting) -> list[Tile]:
+    others = [other for other in one.plain if other is not one.default]
+    shown = [one.best_for_ddp or one.best_plain or next(iter(others), None)]
+    if one.best_plain and shown[0] and one.verdict(one.best_plain, shown[0]) == "faster":
+        shown.append(one.best_plain)
+    shown.append(one.best_compressed or next(iter(one.compressed), None))
+    return [*_default_tile(one), *(_tile(one, other) for other in shown if other), *_compute_tile(one)][:4]
+
+
+def _default_tile(one: Setting) -> list[Tile]:
+    if one.default is None:
+        return []
+    return [Tile(duration(one.default.time_ns), _default([one]), "; ".join(["per iteration", *one.default.estimates]))]
+
+
+def _compute_tile(one: Setting) -> list[Tile]:
+    alone = (one.default or one.contenders[0]).cases[0].compute_alone_ns
+    return [Tile(duration(alone), "compute alone", "without any communication")] if alone else []
+
+
+def _tile(one: Setting, other: Contender, is_judged: bool = True) -> Tile:
+    doubt = _doubt(one, other) if is_judged else ""
+    remark = "; ".join(filter(None, (doubt, *other.estimates, phrases.of(other.cases[0].strategy))))
+    return Tile(duration(other.time_ns), other.name + _with(other), remark, _change(one, other))
+
+
+def _change(one: Setting, other: Contender) -> str:
+    return str(percent(-one.saving(other), signed=True)) if one.default and one.default.time_ns else ""
+
+
+def _doubt(one: Setting, other: Contender) -> str:
+    verdict = one.verdict(other, one.default) if one.default else ""
+    return {"overlap": "no measurable difference", "unclear": "too few samples"}.get(verdict, "")
+
+
+def _lead_of_several(found: Sequence[Setting]) -> str:
+    known = [one for one in found if one.outcome not in ("no_default", "alone")]
+    if not known:
+        times = [one.contenders[0].time_ns for one in found]
+        return f"The shortest iterations of the {len(found):,} settings take {_span(times)}."
+    default, outcomes = _default(known), Counter(one.outcome for one in known)
+    every = "every setting" if len(known) == len(found) else f"{len(known):,} of {len(found):,} settings"
+    plain = max(one.saving(one.best_plain) for one in known)
+    top = max(known, key=lambda one: one.saving(one.best_compressed))
+    nothing = _no_gain(known[0])
+    bucketing = f"better bucketing saves up to {percent(plain)}" if plain else f"other bucketing {nothing}"
+    if best := top.best_compressed:
+        compressing = f"{best.compressor} saves up to {percent(top.saving(best))}"
+        both = any(len(one.plain) > 1 for one in known)
+        return f"Against {default}, {f'{bucketing} and ' if both else ''}{compressing}."
+    if plain:
+        more = f"; compression {nothing} on top of that" if any(one.compressed for one in known) else ""
+        return f"Against {default}, {bucketing}{more}."
+    if outcomes["unclear"]:
+        return f"Too few samples to tell whether anything beats {default} in {plural(outcomes['unclear'], 'setting')}."
+    if outcomes["overlap"]:
+        return f"Nothing is measurably faster than {default} in {every.replace('every', 'any')}: leave it."
+    return f"{default} is within {_ONE} of the best in {every}: leave it."
+
+
+def _span(times: Sequence[float]) -> str:
+    low, high = min(times), max(times)
+    return str(between(low, high)) if high < 1e10 else f"{duration(low)} to {duration(high)}"
+
+
+def _tiles_of_several(found: Sequence[Setting]) -> list[Tile]:
+    times = [one.default.time_ns for one in found if one.default]
+    if not times:
+        return []
+    tiles = [Tile(_span(times), _default(found), f"per iteration, in {plural(len(times), 'setting')}")]
+    for what, pairs in (
+        ("largest gain from bucketing", [(one, one.best_plain) for one in found]),
+        ("largest gain from compression", [(one, one.best_compressed) for one in found]),
+    ):
+        one, best = max(pairs, key=lambda pair: pair[0].saving(pair[1]))
+        if best and one.default:
+            remark = f"down from {duration(one.default.time_ns)}: {one.title}, {best.name}{_with(best)}"
+            tiles.append(Tile(duration(best.time_ns), what, "; ".join([remark, *best.estimates]), _change(one, best)))
+    return tiles
+
+
+def _action_of_several(found: Sequence[Setting]) -> str:
+    count = Counter(one.outcome for one in found)
+    if count["no_default"] == len(found):
+        return _ADD_DDP
+    steps = {
+        "keep DDP's default": count["within"] + count["overlap"] + count["beyond_ddp"],
+        "change the bucket sizes": count["resize"],
+        "try compression": count["compress"],
+        "measure more iterations": count["unclear"],
+        "compare ddp with other strategies": count["no_default"] + count["alone"],
+    }
+    said = join_words(f"{step} in {'all' if n == len(found) else f'{n:,}'}" for step, n in steps.items() if n)
+    text = f"Of the {len(found):,} settings, {said}."
+    if count["resize"]:
+        text += " `mergewise recommend` prints the bucket sizes for your cluster."
+    return text + (" With compression, check that the model still converges." if count["compress"] else "")
+
+
+def rows(found: Sequence[Setting]) -> list[Row]:
+    """Of more than MOST_ROWS settings, those with the largest gains."""
+    largest = sorted(found, key=lambda one: -one.saving(one.contenders[0]))[:MOST_ROWS]
+    kept = set(map(id, largest))
+    return [
+        Row(one, duration(one.default.time_ns) if one.default else DASH, _cell(one, one.plain),
+            _cell(one, one.compressed), _step(one))
+        for one in found if id(one) in kept
+    ]
+
+
+def _cell(one: Setting, among: Sequence[Contender]) -> tuple[str, str, str]:
+    if not among:
+        return DASH, "", ""
+    best = one.beating(one.default, among) or among[0]
+    remarks = filter(None, (best.name + _with(best), _doubt(one, best), *best.estimates))
+    return duration(best.time_ns), _change(one, best), "; ".join(remarks)
+
+
+def _step(one: Setting) -> str:
+    plan = one.best_for_ddp
+    resize = f"the buckets of {plan.name} ({_change(one, plan)})" if plan else ""
+    if compressed := one.best_compressed:
+        return f"try {compressed.compressor}" + (f", or use {resize}" if plan else "")
+    return {
+        "resize": f"use {resize}",
+        "beyond_ddp": "keep DDP's default: DDP cannot run the faster plan",
+        "unclear": "measure more iterations",
+        "no_default": "add ddp to compare",
+        "alone": "add strategies to compare",
+    }.get(one.outcome, "keep DDP's default")

@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One chart of all models, compressors and strategies against DDP's default."""
+
+import math
+from bisect import bisect_right
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from mergewise_report.figures import canvas, footer
+from mergewise_report.figures.names import fitted
+from mergewise_report.gains import DENSE, Contender, Setting
+from mergewise_report.units import DASH, MINUS, duration, longer_by, number
+
+MOST_ROWS = 48
+_SHADES = (0.03, 0.10, 0.30)  # The shade changes at these differences in time.
+_SIGNS = {
+    "compression_modelled": ("*", "* The compression costs are modeled, not measured."),
+    "costs_scaled": ("†", "† Some collective costs are scaled from the nearest measurement."),
+}
+_ROW, _HEADING, _GAP = 19, 21, 4
+_LETTER = 6.3  # This is the width of a character at 11 px.
+
+
+@dataclass(frozen=True)
+class Block:
+    """A setting, with a row of (text, colour) by strategy for each compressor."""
+
+    model: str
+    place: str
+    time: str
+    rows: dict[str, dict[str, tuple[str, str]]]
+
+
+@dataclass(frozen=True)
+class Overview:
+    against: str
+    strategies: list[str]
+    blocks: list[Block]
+    left_out: int  # This counts settings.
+
+
+def overview(found: Sequence[Setting]) -> Overview | None:
+    """If no setting has DDP's default, the fastest plan of each takes its place."""
+    has_default = any(one.default for one in found)
+    shown = _thinned([one for one in found if one.default or not has_default])
+    blocks = [_block(one, one.default or one.contenders[0]) for one in shown]
+    order = {case.name: None for one in shown for case in one.cases}
+    names = {name: None for block in blocks for row in block.rows.values() for name in row}
+    strategies = [name for name in order | names if name in names]
+    if not blocks:
+        return None
+    return Overview("DDP's default" if has_default else "the fastest", strategies, blocks, len(found) - len(shown))
+
+
+def _thinned(found: Sequence[Setting]) -> list[Setting]:
+    """Every model keeps its first and its last setting, and as many between them as fit."""
+    models: dict[str, list[Setting]] = {}
+    for one in found:
+        models.setdefault(one.model, []).append(one)
+    compressors = max((len({other.compressor for other in one.contenders}) for one in found), default=1)
+    if len(found) * compressors <= MOST_ROWS:
+        return list(found)
+    each = max(2, MOST_ROWS // compressors // len(models))
+    return [
+        own[index] for own in models.values()
+        for index in sorted({round(step * (len(own) - 1) / (each - 1)) for step in range(each)})
+    ]
+
+
+def _block(one: Setting, base: Contender) -> Block:
+    rows: dict[str, dict[str, tuple[str, str]]] = {case.compressor: {} for case in one.cases}
+    for other in one.contenders:
+        rows[other.compressor] |= dict.fromkeys(other.names, _cell(one, other, base))
+    named = {_tag(one, compressor): row for compressor, row in rows.items() if row}
+    return Block(one.model, one.place, duration(base.time_ns), named)
+
+
+def _tag(one: Setting, compressor: str) -> str:
+    flags = {flag for case in one.cases if case.compressor == compressor for flag in case.flags}
+    signs = "".join(sign for flag, (sign, _) in _SIGNS.items() if flag in flags)
+    return ("dense" if compressor == DENSE else compressor) + signs
+
+
+def _cell(one: Setting, other: Contender, base: Contender) -> tuple[str, str]:
+    verdict, change = one.verdict(other, base), longer_by(other.time_ns, base.time_ns)
+    if verdict == "same_plan":
+        return "=", "page"
+    if change is None:
+        return DASH, "panel"
+    size = abs(100 * change)
+    text = ("+" if change > 0 else MINUS) + f"{size:.{1 if size < 9.95 else 0}f}" if size >= 0.05 else "0"
+    if change >= 0.995:
+        text = f"{number(1 + change, 2, 1)}×"
+    shade = bisect_right(_SHADES, abs(change))
+    return text, {"faster": f"gain{shade}", "slower": f"loss{shade}"}.get(verdict, "page")
+
+
+def legend(chart: Overview, simulated: bool) -> list[tuple[str, str]]:
+    same = "within 1\u00a0%" if simulated else "within 1\u00a0%, or no measurable difference"
+    return [("gain2", f"faster than {chart.against}"), ("loss2", "slower"), ("page", same)]
+
+
+def draw(chart: Overview, size: canvas.Size) -> Figure:
+    """Strategies that do not fit side by side continue in another band below."""
+    compressors = list(dict.fromkeys(name for block in chart.blocks for name in block.rows))
+    bare = list(dict.fromkeys(name.rstrip("*†") for name in compressors))
+    brief = dict(zip(bare, fitted(bare, 10 if size.narrow else 20), strict=True))
+    tags = {name: name.replace(name.rstrip("*†"), brief[name.rstrip("*†")], 1) for name in compressors}
+    tag_width = 0.0 if compressors == ["dense"] else _LETTER * max(map(len, tags.values())) + 8
+    labels = list(dict.fromkeys(_label(chart, block, size) for block in chart.blocks))
+    short = dict(zip(labels, fitted(labels, 42 if size.narrow else 38), strict=True))
+    left = tag_width + (0 if size.narrow else max(_LETTER * max(map(len, short.values())), 60) + 78)
+    count = len(chart.strategies)
+    bands = math.ceil(count / max(1, (size.width - left) // (28 if size.narrow else 38)))
+    each = math.ceil(count / bands)
+    width = min((size.width - left) / each, 110)
+    names = fitted(chart.strategies, 18 if size.narrow else min(30, int(2 * width / _LETTER) + 1))
+
+    figure = Figure(dpi=72)
+    ax = figure.add_axes((0, 0, 1, 1))
+    ax.set_axis_off()
+    y = 0.0
+    for first in range(0, count, each):
+        xs = {name: left + width * index for index, name in enumerate(chart.strategies[first:first + each])}
+        y = _head(ax, names[first:first + each], list(xs.values()), width, y, size)
+        if not size.narrow:
+            _text(ax, left - tag_width - 10, y - 9, chart.against, "muted", ha="right")
+        model = ""
+        for block in chart.blocks:
+            label = short[_label(chart, block, size)]
+            if size.narrow:
+                _text(ax, 0, y + 12, label, weight="bold", size=10)
+                _text(ax, size.width, y + 12, block.time, "muted", ha="right", size=10)
+                y += _HEADING
+            else:
+                if _has_headings(chart) and block.model != model:
+                    _text(ax, 0, y + 12, fitted([block.model], 100)[0], weight="bold", size=12)
+                    y, model = y + _HEADING, block.model
+                _text(ax, 0, y + _ROW / 2, label)
+                _text(ax, left - tag_width - 10, y + _ROW / 2, block.time, ha="right")
+            for compressor, row in block.rows.items():
+                if tag_width:
+                    _text(ax, left - 6, y + _ROW / 2, tags[compressor], "muted", ha="right")
+                _cells(ax, [(x, *row.get(name, (DASH, "panel"))) for name, x in xs.items()], width, y, size)
+                y += _ROW
+            y += _GAP
+        y += 8
+    figure.set_size_inches(size.width / 72, y / 72)
+    ax.set(xlim=(0, size.width), ylim=(y, 0))
+    footer.explain(figure, [*chart.strategies, *bare, *labels], [*names, *brief.values(), *short.values()])
+    footer.notes(figure, [text for sign, text in _SIGNS.values() if any(sign in name for name in compressors)])
+    return figure
+
+
+def _has_headings(chart: Overview) -> bool:
+    return any(block.place for block in chart.blocks) and len({block.model for block in chart.blocks}) > 1
+
+
+def _label(chart: Overview, block: Block, size: canvas.Size) -> str:
+    if size.narrow and _has_headings(chart):
+        return f"{block.model}, {block.place}"
+    return block.place or block.model
+
+
+def _head(ax: Axes, names: Sequence[str], xs: Sequence[float], width: float, y: float, size: canvas.Size) -> float:
+    """Names that are wider than their columns take turns in two lines, or stand upright in a narrow figure."""
+    longest = _LETTER * max(map(len, names))
+    if longest + 4 <= width:
+        for name, x in zip(names, xs, strict=True):
+            _text(ax, x + width / 2, y + 9, name, ha="center")
+        return y + 18
+    if size.narrow:
+        for name, x in zip(names, xs, strict=True):
+            ax.text(x + width / 2 + 4, y + longest, name, size=11, rotation=90, rotation_mode="anchor",
+                    color=canvas.ink("ink"))
+        return y + longest + 2
+    for index, (name, x) in enumerate(zip(names, xs, strict=True)):
+        middle = min(x + width / 2, size.width - _LETTER * len(name) / 2)
+        _text(ax, middle, y + (24 if index % 2 else 8), name, ha="center")
+    canvas.strokes(ax, [(x + width / 2, y + 16, x + width / 2, y + 32) for x in xs[::2]], "grid")
+    return y + 33
+
+
+def _cells(ax: Axes, cells: Sequence[tuple[float, str, str]], width: float, y: float, size: canvas.Size) -> None:
+    boxes: dict[str, list[tuple[float, ...]]] = {}
+    for x, text, colour in cells:
+        boxes.setdefault(colour, []).append((x + 0.5, x + width - 0.5, y + 0.5, y + _ROW - 0.5))
+        ink = "muted" if colour in ("page", "panel") else "ink"
+        _text(ax, x + width / 2, y + _ROW / 2, text, ink, ha="center", size=10 if size.narrow else 11)
+    for colour, found in boxes.items():
+        canvas.boxes(ax, found, colour)
+
+
+def _text(ax: Axes, x: float, y: float, text: str, colour: str = "ink", ha: str = "left", size: float = 11,
+          weight: str = "normal") -> None:
+    ax.text(x, y + 0.36 * size, text, color=canvas.ink(colour), ha=ha, size=size, weight=weight)
+
+
+def describe(chart: Overview) -> str:
+    said = [
+        ", ".join(filter(None, (block.model, block.place, compressor))) + f" ({block.time}): "
+        + ", ".join(f"{name} {text}" for name, (text, _) in row.items())
+        for block in chart.blocks for compressor, row in block.rows.items()
+    ]
+    return f"Change of the iteration time against {chart.against}, in percent: " + "; ".join(said) + "."

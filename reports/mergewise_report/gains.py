@@ -1,0 +1,235 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Every case against DDP's default, across all compressors of a setting; defined in docs/report.md."""
+
+from collections.abc import Hashable, Iterable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from mergewise_report import metrics
+from mergewise_report.results import Case, Result
+from mergewise_report.units import NBSP, join_words, plural
+
+DENSE = "none"
+MEBIBYTE = 2**20
+# Results from before `auto` give the first cap as a number.
+_DDP_DEFAULTS: dict[str, tuple[object, ...]] = {
+    "cap_bytes": (25 * MEBIBYTE,), "first_cap_bytes": ("auto", MEBIBYTE), "unit": ("tensor",), "caps": ("none",),
+    "find_unused_parameters": ("false", False),
+}
+# A compact result has no plans, so these are known by name to do more than all-reduce buckets when they are ready.
+_BEYOND_DDP = ("horovod", "dear", "bytescheduler", "fsdp")
+_ESTIMATES = {"compression_modelled": "modeled compression costs", "costs_scaled": "scaled collective costs"}
+
+
+@dataclass(frozen=True)
+class Contender:
+    """A plan with a compressor. Strategies that made the same plan are one contender with one time."""
+
+    cases: tuple[Case, ...]
+    names: tuple[str, ...]
+    time_ns: float
+
+    @property
+    def compressor(self) -> str:
+        return self.cases[0].compressor
+
+    @property
+    def name(self) -> str:
+        return str(join_words(self.names)) if len(self.names) < 3 else f"{self.names[0]} and {len(self.names) - 1} more"
+
+    @property
+    def estimates(self) -> list[str]:
+        """What its time rests on that a reader might take for measured."""
+        return [text for flag, text in _ESTIMATES.items() if flag in self.cases[0].flags]
+
+    @property
+    def suits_ddp(self) -> bool:
+        case = self.cases[0]
+        return case.within_optimal and case.strategy not in _BEYOND_DDP and (case.plan is None or case.plan.is_plain)
+
+
+@dataclass(frozen=True)
+class Setting:
+    """One model on one cluster with one number of ranks."""
+
+    model: str
+    place: str  # It has only what tells the result's settings apart, and may be "".
+    cases: tuple[Case, ...]
+    contenders: tuple[Contender, ...]  # They are sorted, the fastest first.
+    default: Contender | None
+    simulated: bool
+
+    @property
+    def title(self) -> str:
+        return ", ".join(filter(None, (self.model, self.place)))
+
+    @cached_property
+    def home(self) -> str:
+        """The compressor that needs no change to the training: none, unless every case compresses."""
+        return _home(self.cases)
+
+    @property
+    def plain(self) -> list[Contender]:
+        return [one for one in self.contenders if one.compressor == self.home]
+
+    @property
+    def compressed(self) -> list[Contender]:
+        return [one for one in self.contenders if one.compressor != self.home]
+
+    def verdict(self, one: Contender, base: Contender) -> str:
+        """One of same_plan, within (1 %), overlap (of the intervals), unclear (no interval), faster and slower."""
+        if one is base:
+            return "same_plan"
+        found = "different" if self.simulated else metrics.compare_plans(one.cases, base.cases)
+        if found == "unclear":
+            return "unclear"
+        if not metrics.differs(one.time_ns, base.time_ns):
+            return "within"
+        if found == "same":
+            return "overlap"
+        return "faster" if one.time_ns < base.time_ns else "slower"
+
+    def beating(self, base: Contender | None, among: Iterable[Contender]) -> Contender | None:
+        """The fastest that is known to be faster. One with a lower median and a wider interval does not hide it."""
+        return next((one for one in among if base and self.verdict(one, base) == "faster"), None)
+
+    @cached_property
+    def best_plain(self) -> Contender | None:
+        return self.beating(self.default, self.plain)
+
+    @cached_property
+    def best_for_ddp(self) -> Contender | None:
+        return self.beating(self.default, (one for one in self.plain if one.suits_ddp))
+
+    @cached_property
+    def best_compressed(self) -> Contender | None:
+        """It must also beat new bucket sizes, since compression puts the accuracy at risk."""
+        gaining = [one for one in self.compressed if self.beating(self.default, [one])]
+        return self.beating(self.best_for_ddp or self.default, gaining)
+
+    def saving(self, one: Contender | None) -> float:
+        """The fraction of the default's iteration time that it saves."""
+        return 1 - one.time_ns / self.default.time_ns if one and self.default and self.default.time_ns else 0.0
+
+    @cached_property
+    def outcome(self) -> str:
+        """One of no_default, alone, compress, resize, beyond_ddp, unclear, overlap and within."""
+        if self.default is None:
+            return "no_default"
+        if self.best_compressed:
+            return "compress"
+        if self.best_plain:
+            return "resize" if self.best_for_ddp else "beyond_ddp"
+        others = [one for one in self.contenders if one is not self.default]
+        if not others:
+            return "alone"
+        verdicts = {self.verdict(one, self.default) for one in others if one.time_ns <= self.default.time_ns}
+        if not self.simulated and not any(metrics.has_interval(case.summary) for case in self.default.cases):
+            return "unclear"
+        return next((doubt for doubt in ("unclear", "overlap") if doubt in verdicts), "within")
+
+
+def is_default(case: Case) -> bool:
+    return case.strategy == "ddp" and all(given in _DDP_DEFAULTS.get(key, ()) for key, given in case.options.items())
+
+
+def key_of(case: Case) -> Hashable:
+    work = case.workload
+    return work.name, work.batch, work.times, work.times_from, case.accelerator, case.cluster, case.gbps, case.ranks
+
+
+def settings(result: Result) -> list[Setting]:
+    """The settings in which something has a time, in the order of the file."""
+    grouped: dict[Hashable, list[list[Case]]] = {}
+    for cases in metrics.settings(result):
+        grouped.setdefault(key_of(cases[0]), []).append(cases)
+    firsts = [groups[0][0] for groups in grouped.values()]
+    found = [
+        _setting(groups, model, place, result.simulated)
+        for groups, model, place in zip(grouped.values(), _models(firsts), _places(firsts), strict=True)
+    ]
+    return [one for one in found if one.contenders]
+
+
+def shared(found: Sequence[Setting]) -> list[str]:
+    """What all the settings have in common, in words."""
+    firsts = [one.cases[0] for one in found]
+    parts = (_name, _batch, _accelerator, _cluster, _rate, _ranks)
+    return [text for part in parts if len({part(case) for case in firsts}) == 1 and (text := part(firsts[0]))]
+
+
+def _setting(groups: list[list[Case]], model: str, place: str, simulated: bool) -> Setting:
+    cases = tuple(case for group in groups for case in group)
+    home = _home(cases)
+    ddp = next((case for case in cases if case.compressor == home and is_default(case)), None)
+    contenders, default = [], None
+    for group in groups:
+        names = dict(zip(map(id, group), metrics.display_names(group), strict=True))
+        for twins in metrics.by_plan([c for c in group if metrics.time_of(c, simulated) is not None], simulated):
+            # The lowest of several medians of one plan would be luck, so the middle one stands for them.
+            times = sorted(metrics.time_of(case, simulated) for case in twins)
+            time = times[(len(times) - 1) // 2]
+            ran = any(case is ddp for case in twins)
+            time = metrics.time_of(ddp, simulated) if ran else time
+            contenders.append(Contender(tuple(twins), tuple(names[id(case)] for case in twins), time))
+            # `recommend` measures a plan once, and skips ddp if an earlier strategy made its plan.
+            if ran or (ddp and ddp.status == "skipped" and metrics.same_plan(ddp, twins[0], simulated)):
+                default = contenders[-1]
+    # Of equal times, the plan with the fewest buckets depends least on the latency.
+    contenders.sort(key=lambda one: (one.time_ns, len(plan.groups) if (plan := one.cases[0].plan) else 0))
+    return Setting(model, place, cases, tuple(contenders), default, simulated)
+
+
+def _home(cases: Sequence[Case]) -> str:
+    return DENSE if any(case.compressor == DENSE for case in cases) else cases[0].compressor
+
+
+def _models(cases: Sequence[Case]) -> list[str]:
+    """A model's name, with as much more as tells it from its namesakes."""
+    batches: dict[str, set[str]] = {}
+    origins: dict[Hashable, dict[Hashable, int]] = {}
+    for case in cases:
+        batches.setdefault(_name(case), set()).add(_batch(case))
+        own = origins.setdefault((_name(case), _batch(case), case.accelerator), {})
+        own.setdefault((case.workload.times, case.workload.times_from), len(own) + 1)
+    names = []
+    for case in cases:
+        own = origins[_name(case), _batch(case), case.accelerator]
+        text = ", ".join(filter(None, (_name(case), _batch(case) if len(batches[_name(case)]) > 1 else "")))
+        names.append(f"{text} #{own[case.workload.times, case.workload.times_from]}" if len(own) > 1 else text)
+    return names
+
+
+def _places(cases: Sequence[Case]) -> list[str]:
+    is_swept = len({(case.cluster, case.gbps) for case in cases}) > len({case.cluster for case in cases})
+    candidates = (_cluster, _rate, _gpu, _ranks) if is_swept else (_cluster, _gpu, _ranks)
+    parts = [part for part in candidates if len({part(case) for case in cases}) > 1]
+    return [", ".join(filter(None, (part(case) for part in parts))) for case in cases]
+
+
+def _gpu(case: Case) -> str:
+    return case.accelerator
+
+
+def _name(case: Case) -> str:
+    return case.workload.name
+
+
+def _batch(case: Case) -> str:
+    return f"batch {case.workload.batch:,}" if case.workload.batch else ""
+
+
+def _accelerator(case: Case) -> str:
+    return f"{case.accelerator} layer times" if case.accelerator else ""
+
+
+def _cluster(case: Case) -> str:
+    return case.cluster
+
+
+def _rate(case: Case) -> str:
+    return f"{case.gbps:g}{NBSP}Gbit/s" if case.gbps else ""
+
+
+def _ranks(case: Case) -> str:
+    return str(plural(case.ranks, "rank")) if case.ranks else ""

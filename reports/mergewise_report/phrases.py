@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each strategy in a phrase; docs/strategies.md has the details."""
+
+from collections.abc import Iterable
+
+from mergewise_report.results import Case
+
+PHRASES = {
+    "wfbp": "one collective per tensor, no bucketing",
+    "single": "one bucket, sent after the backward pass",
+    "ddp": "PyTorch DDP's buckets, filled up to a size cap",
+    "horovod": "Horovod's tensor fusion of whatever is ready in each cycle",
+    "mg_wfbp": "merges while waiting costs less than the latency it saves",
+    "omgs": "like mg_wfbp, but also counts the compression time",
+    "mergecomp": "a few buckets, found by timing candidate plans",
+    "dear": "reduce-scatter in the backward pass, all-gather in the next forward pass",
+    "bytescheduler": "tensors split into chunks and sent by priority",
+    "tuned": "DDP's buckets with the best single size cap",
+    "optimal": "the best contiguous buckets under the performance model",
+    "plan": "the buckets of your own plan file",
+    "megatron": "Megatron-LM's buckets of 40 million elements or more by default",
+    "deepspeed": "DeepSpeed's buckets of up to 500 million elements by default",
+    "xla": "XLA's all-reduce combiner, up to 30 MiB by default",
+    "saturation": "PyTorch's compiler rule: buckets in which latency is a tenth of the time",
+    "fsdp": "sharded parameters, with one bucket per block",
+}
+
+
+def of(strategy: str) -> str:
+    return PHRASES.get(strategy, "")
+
+
+def explained(cases: Iterable[Case]) -> list[tuple[str, str]]:
+    """The name and the phrase of each strategy among the cases that this release knows."""
+    return [(strategy, of(strategy)) for strategy in dict.fromkeys(case.strategy for case in cases) if of(strategy)]
