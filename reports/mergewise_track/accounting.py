@@ -61,15 +61,25 @@ def note_on(launch: Launch, side: str, kind: str, why: str) -> Note:
 
 
 def _incomplete(cases: list[list[Reading]], side: str) -> list[Note]:
-    """The launches without a value for a case that other launches measured."""
-    gaps: dict[Launch, list[Reading]] = {}
-    for case in cases:
+    """The launches without a value for a case that launches like them measured."""
+    held: dict[Launch, set[int]] = {}
+    gaps: dict[Launch, tuple[list[int], str]] = {}
+    for index, case in enumerate(cases):
+        for one in case:
+            held.setdefault(one.launch, set()).add(index)
         if any(one.value for one in case) and not any(one.failed for one in case):
             for one in case:
                 if not one.value:
-                    gaps.setdefault(one.launch, []).append(one)
-    return [note_on(launch, side, "incomplete", f"no value for {listed([name_of(one.fields) for one in lacking], 1)} "
-                    f"({lacking[0].problem})") for launch, lacking in gaps.items()]
+                    gaps.setdefault(one.launch, ([], one.problem))[0].append(index)
+    # A side may hold several benchmarks, so a launch only lacks the cases of one that has all of its own.
+    kinds = set(map(frozenset, held.values()))
+    wholes = {kind: max((other for other in kinds if other >= kind), key=len) for kind in kinds}
+    for launch, own in held.items():
+        if lacking := sorted(wholes[frozenset(own)] - own):
+            gaps.setdefault(launch, ([], "other launches have it"))[0].extend(lacking)
+    return [note_on(launch, side, "incomplete",
+                    f"no value for {listed([name_of(cases[index][0].fields) for index in lacking], 1)} ({why})")
+            for launch, (lacking, why) in gaps.items()]
 
 
 def _logs(case: list[Reading]) -> list[float]:

@@ -17,7 +17,7 @@ from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.history import anchoring, check, corrections, finding, growing, outcome, page, store
 from mergewise_track.history.records import History
 from mergewise_track.readers.files import MEASUREMENTS, content_of, read_side
-from mergewise_track.verdicts import Comparison
+from mergewise_track.verdicts import Comparison, Row
 
 _LABEL = "a label from `list`, its first 6 or more letters, or the commit's hash"
 
@@ -103,22 +103,23 @@ def _show(options: argparse.Namespace) -> int:
     return _say(options, "\n\n".join(tables), cases=cases)
 
 
+def _accepted(rows: list[Row]) -> list[str]:
+    head = f"This accepts {len(rows)} change{'s' * (len(rows) > 1)}:"
+    return [head, *(f"  {texts.finding(row)}" for row in rows)] if rows else []
+
+
 def _anchor(options: argparse.Namespace) -> int:
     """Set the baseline (the anchor) of all cases or of some, and list the regressions that this accepts."""
-    with store.editing(options.db) as history:
+    with store.editing(options.db) as history, anchoring.accepting(history, options.threshold) as accepted:
         label = finding.entry(history, options.label)
         names = list(dict.fromkeys(name for text in options.case for name in finding.cases(history, text, True)))
         before = history.anchor_of(names[0]) if names else history.anchor
-        accepted = anchoring.move(history, label, names, options.threshold)
+        anchoring.move(history, label, names)
     whose = printable(f" of {accounting.listed(names, 3)}") * bool(names)
     lines = [f"The anchor{whose} is now {label}; before, " + (f"it was {before}." if before else "there was none.")]
-    if accepted:
-        lines += [f"This accepts {len(accepted)} change{'s' * (len(accepted) > 1)}:",
-                  *(f"  {texts.finding(row)}" for row in accepted)]
-        if not names:
-            lines.append("To accept only some, move the anchor back and use `anchor --case` or `rename`.")
-    else:
-        lines.append("This accepts no regression.")
+    lines += _accepted(accepted) or ["This accepts no regression."]
+    if len(accepted) > 1 and not names:
+        lines.append("To accept only some, move the anchor back and use `anchor --case` or `rename`.")
     if history.case_anchors and not names:
         lines.append(printable(f"These keep their own, later anchor: {accounting.listed(list(history.case_anchors))}."))
     return _say(options, "\n".join(lines), anchor=label, before=before, cases=names,
@@ -129,7 +130,7 @@ def _remove(options: argparse.Namespace) -> int:
     """Remove an entry, a case, or a case's value in one entry."""
     if options.label is None and not options.case:
         raise BadInput("expected the LABEL of an entry to remove, or --case CASE, or both")
-    with store.editing(options.db) as history:
+    with store.editing(options.db) as history, anchoring.accepting(history, options.threshold) as accepted:
         if not options.case and not finding.entries_like(history, options.label) and finding.family(
                 history, options.label):
             raise BadInput(f"'{options.label}' is a case, expected an entry: remove a case with --case")
@@ -144,7 +145,8 @@ def _remove(options: argparse.Namespace) -> int:
             text = f"Removed {count} value{'s' * (count > 1)} of {'; '.join(names)}{f' from {label}' * bool(label)}."
         else:
             raise BadInput(f"{label} has no value of {names[0]}, expected an entry of `mergewise history show`")
-    return _say(options, printable(text), label=label, cases=names)
+    return _say(options, "\n".join([printable(text), *_accepted(accepted)]), label=label, cases=names,
+                accepted=[asdict(row) for row in accepted])
 
 
 def _rename(options: argparse.Namespace) -> int:
@@ -166,9 +168,10 @@ def _rename(options: argparse.Namespace) -> int:
 
 def _move(options: argparse.Namespace) -> int:
     """Give an entry another place in the order."""
-    with store.editing(options.db) as history:
+    with store.editing(options.db) as history, anchoring.accepting(history, options.threshold) as accepted:
         _place(history, name := finding.entry(history, options.label), options)
-    return _say(options, _position(history, name), labels=history.labels)
+    return _say(options, "\n".join([_position(history, name), *_accepted(accepted)]), labels=history.labels,
+                accepted=[asdict(row) for row in accepted])
 
 
 def _checked(options: argparse.Namespace) -> tuple[Comparison, Callable[[Comparison], str]]:
@@ -260,7 +263,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         place = below[name].add_mutually_exclusive_group(required=name == "move")
         place.add_argument("--date", type=finding.date, help="its place in time, e.g. the commit's date, or now")
         place.add_argument("--after", metavar="LABEL", help="put the entry directly after this one")
-    for name in ("anchor", "html"):
+    for name in ("anchor", "remove", "move", "html"):
         publishing.add_threshold(below[name])
     for name, default, said in (("html", "history.html", "history.html"), ("export", "-", "standard output")):
         below[name].add_argument("-o", "--out", "--output", default=default, metavar="FILE", help=f"default: {said}")

@@ -54,11 +54,19 @@ def note_lines(notes: list[Note]) -> list[str]:
         f"Left out: {note}" for note in notes if (note.side, note.kind, note.launch) not in named]
 
 
+def _short(change: str) -> str:
+    """A cluster's hosts would fill the screen. The JSON has all their names."""
+    if not change.startswith("host: ") or len(change) < 200:
+        return change
+    old, _, new = (set(side.split()) - {"and"} for side in change.removeprefix("host: ").partition(" -> "))
+    return f"host: {len(old)} -> {len(new)} hosts, of which {len(old & new)} are on both sides"
+
+
 def context(comparison: Comparison) -> list[str]:
     """The lines between the verdict and the rows."""
     how = "exactly" if comparison.threshold is None else f"with a threshold of {100 * comparison.threshold:g} %"
     lines = [printable(f"Base: {comparison.base}. New: {comparison.new}. Compared {how}.")]
-    lines += [f"Changed: {'; '.join(comparison.changed)}"] * bool(comparison.changed)
+    lines += [f"Changed: {'; '.join(map(_short, comparison.changed))}"] * bool(comparison.changed)
     # A launch that fails the comparison has a row of its own.
     return lines + comparison.remarks + note_lines([note for note in comparison.notes if not note.fails])
 

@@ -46,14 +46,12 @@ class Row:
         """Like `slowdown`, but also where the values are not compared, such as those of two machines."""
         return direction(self.unit) * math.log(self.new / self.base) if self.base and self.new else 0
 
-    @property
-    def looks_far_slower(self) -> bool:
-        return self.verdict in ("unclear", "not comparable") and self.apparent_slowdown >= FAR_SLOWER - 1e-12
+    def looks_slower(self, by: float) -> bool:
+        return self.verdict in ("unclear", "not comparable") and self.apparent_slowdown >= by - 1e-12
 
-    @property
-    def judged(self) -> bool:
+    def is_judged(self, too_wide: float) -> bool:
         if self.verdict == "unclear" and self.low and self.high:
-            return max(direction(self.unit) * math.log(end) for end in (self.low, self.high)) < _TOO_WIDE
+            return max(direction(self.unit) * math.log(end) for end in (self.low, self.high)) < too_wide
         return self.verdict in _DECIDED or self.fails
 
     def take(self, finding: Finding) -> None:
@@ -86,20 +84,22 @@ class Comparison:
     @property
     def doubts(self) -> list[str]:
         """The sentences that say why it cannot pass although no case fails."""
-        doubts = []
+        doubts, accepted = [], math.log1p(self.threshold or 0)
         slow = [note for note in self.notes if note.kind == SLOW_HOSTS]
         for side in ("new", "base"):
             if hosts := list(dict.fromkeys(" + ".join(note.hosts[:4]) + " + ..." * (len(note.hosts) > 4)
                                            for note in slow if note.side == side)):
                 doubts.append(f"Far slower than the other hosts of the {side} side: {listed(hosts)}.")
         # The ratio of two machines is only worth a word where it alone keeps the comparison from passing.
-        if far := [row for row in self.rows if row.looks_far_slower and (row.ratio or self.decided)]:
+        if far := [row for row in self.rows if row.looks_slower(max(FAR_SLOWER, accepted))
+                   and (row.ratio or self.decided)]:
             worst = max(far, key=lambda row: row.apparent_slowdown)
             others = f", and {len(far) - 1} more by half or more" * (len(far) > 1)
             doubts.append(f"Undecided, but {worst.name} looks {math.exp(worst.apparent_slowdown):.1f} times as "
                           f"slow{others}.")
         due = [row for row in self.rows if row.due]
-        if 2 * (unjudged := sum(not row.judged for row in due)) > len(due) and self.decided:
+        unjudged = sum(not row.is_judged(max(_TOO_WIDE, accepted)) for row in due)
+        if 2 * unjudged > len(due) and self.decided:
             doubts.append(f"{unjudged} of {len(due)} cases could not be judged.")
         return doubts + [self.obstacle] * bool(self.obstacle)
 

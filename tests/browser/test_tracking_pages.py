@@ -19,7 +19,6 @@ HIDDEN = """[...document.querySelectorAll('h1, main > p, td.n, .scale span, tbod
 }).map(one => one.outerHTML.slice(0, 200))"""
 
 
-@pytest.mark.nightly
 @pytest.mark.parametrize(("words", "shown"), [(["compare", OLD / "night", OLD / "night"], " GB/s"),
                                               (["history", "check", "--db", OLD / "history.db"], "130.4 ns")])
 def test_no_number_lies_beyond_the_edge(tmp_path, words, shown):

@@ -66,6 +66,8 @@ def test_an_undecided_case_that_looks_far_slower_does_not_pass(mergewise, factor
     results("b", {"ddp": 1, "wfbp": factor}, launches=2)
     done = mergewise("compare a b --junit j.xml")
     assert done.code == code and (name("wfbp") in first_line(done)) == bool(code)
+    assert "Left out: 3 incomplete launches." in first_line(done) and f"b/4: no value for {name('wfbp')}" in done.out
+    assert mergewise("compare a b --threshold 100%").code == 3 * (factor > 2)
     assert ElementTree.parse("j.xml").find("testsuite").get("errors") == str(int(bool(code)))
 
 
@@ -185,3 +187,9 @@ def test_noisy_but_unchanged_code_passes():
     assert sum(false_alarms.session(seed, 0.06, cases=5)[2] != 0 for seed in range(40)) <= 2
     codes = [one.exit_code for seed in range(10) for one in false_alarms.young_checks(seed, false_alarms.heavy, 20)]
     assert sum(map(bool, codes)) <= len(codes) / 20
+
+
+def test_many_changed_hosts_are_counted(mergewise):
+    logs("a", [1] * 12)
+    logs("bb", [1] * 12, [f"node{at}" for at in range(5, 17)])
+    assert "Changed: host: 12 -> 12 hosts, of which 7 are on both sides\n" in mergewise("compare a bb").out

@@ -105,6 +105,16 @@ def test_an_anchor_lists_the_first_of_two_steps_and_a_step_without_a_verdict(mer
     assert name("wfbp") in mergewise("history anchor n15").out
 
 
+@pytest.mark.parametrize("words", ["move n0 --after n11", "remove --case ddp"])
+def test_a_correction_lists_what_it_accepts(mergewise, stepped, words):
+    assert f"{name('ddp')}: slower" in mergewise(f"history {words}").out
+
+
+def test_a_history_can_be_emptied(mergewise, add):
+    add("a")
+    assert [mergewise(f"history {words}").code for words in ("remove a", "list", "check")] == [0, 0, 3]
+
+
 def test_the_anchor_of_one_case_leaves_the_others_open(mergewise, stepped):
     assert "accepts 1 change:" in mergewise("history anchor n11 --case wfbp").out
     assert failing(mergewise) == {name("ddp")}
@@ -119,7 +129,7 @@ def test_a_renamed_case_continues_its_series(mergewise, add, stepped):
     mergewise("history export -o before.json")
     assert mergewise("history rename wfbp dear").code == 0
     assert "Added 0 of 12" in mergewise("history import before.json").out
-    add("n3", ddp=1, single=1, wfbp=1)
+    assert f"as '{name('dear')}'" in add("n3", ddp=1, single=1, wfbp=1).out
     assert mergewise(CHECK).verdicts == {name("ddp"): "slower", name("dear"): "same", name("single"): "same"}
     assert len(mergewise("history show dear").out.splitlines()) == 1 + 13
 

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Moves an anchor, and finds what is accepted by that."""
+"""Moves an anchor, and finds the regressions that a change of a history accepts."""
 
 import math
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from mergewise_track.cases import direction
 from mergewise_track.history import check, finding
@@ -19,9 +21,17 @@ def _is_accepted(before: Row, after: Row | None, threshold: float) -> bool:
                 >= math.log1p(before.threshold or threshold))
 
 
-def move(history: History, label: str, names: list[str], threshold: float) -> list[Row]:
-    """Moves the anchor of the named cases, or without names that of the history. Returns the rows that it accepts."""
-    before, _ = check.check(history, threshold)
+@contextmanager
+def accepting(history: History, threshold: float) -> Iterator[list[Row]]:
+    """After the block, the list holds the former rows of the cases that the block's changes accepted."""
+    before, accepted = check.check(history, threshold)[0], list[Row]()
+    yield accepted
+    after = {row.name: row for row in check.check(history, threshold)[0]}
+    accepted += [row for row in before if _is_accepted(row, after.get(row.name), threshold)]
+
+
+def move(history: History, label: str, names: list[str]) -> None:
+    """Moves the anchor of the named cases, or without names that of the history."""
     if names:
         history.case_anchors |= dict.fromkeys(names, label)
     else:
@@ -30,5 +40,3 @@ def move(history: History, label: str, names: list[str], threshold: float) -> li
         later = set(labels[labels.index(label) + 1:])
         history.case_anchors = {name: own for name, own in history.case_anchors.items() if own in later}
     history.case_anchors = {name: own for name, own in history.case_anchors.items() if own != history.anchor}
-    after = {row.name: row for row in check.check(history, threshold)[0]}
-    return [row for row in before if _is_accepted(row, after.get(row.name), threshold)]

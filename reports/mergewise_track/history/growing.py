@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from mergewise_track.accounting import Note
+from mergewise_track.accounting import Note, listed
 from mergewise_track.cases import Fields, Reading, joined, name_of, printable
 from mergewise_track.compare import as_one
 from mergewise_track.history import corrections, finding
@@ -72,9 +72,12 @@ def add(history: History, label: str, readings: list[Reading], notes: list[Note]
     for one in readings:
         by_series.setdefault(_series(one.fields, one.unit, one.machine), []).append(one)
     cases: dict[Series, list[Reading]] = {}
-    for series, found in zip(_present(history, by_series), by_series.values(), strict=True):
+    renamed = []
+    for series, (own, found) in zip(_present(history, by_series), by_series.items(), strict=True):
         cases.setdefault(series, []).extend(found)
-    said = _continue_series(history, cases)
+        renamed += [f"'{own.name}' as '{series.name}'"] * (series != own)
+    said = [printable(f"Stored under the name that `history rename` gave: {listed(renamed, 1)}.")] * bool(renamed)
+    said += _continue_series(history, cases)
     values = {index: one.value or printable(one.problem) for index, one
               in zip(corrections.index_of(history, list(cases)), map(as_one, cases.values()), strict=True)}
     for other in history.additions:
