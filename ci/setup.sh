@@ -159,11 +159,13 @@ install_training_frameworks() {
 
 # The newest PyTorch, as most people install it. Its CUDA code runs on a stand-in for the driver.
 install_cuda_torch() {
-  local folder=$PWD/.venv-cuda-torch
-  if [ -n "${MERGEWISE_CUDA_TORCH_PYTHON:-}" ] || [ "$(cat "$folder/stamp" 2>/dev/null)" = "$folder" ]; then return; fi
+  local folder=$PWD/.venv-cuda-torch list=tests/torch/requirements.txt
+  if [ -n "${MERGEWISE_CUDA_TORCH_PYTHON:-}" ]; then return; fi
+  if [ "$(cat "$folder/stamp" 2>/dev/null)" = "$folder" ] && cmp -s "$list" "$folder/requirements.txt"; then return; fi
   say "installing PyTorch's CUDA wheel into .venv-cuda-torch (5.5 GB)"
   /usr/bin/python3 -m venv --clear "$folder"
-  "$folder/bin/python" -m pip --quiet --disable-pip-version-check install torch numpy
+  "$folder/bin/python" -m pip --quiet --disable-pip-version-check install torch torchvision numpy -r "$list"
+  cp "$list" "$folder/requirements.txt"
   echo "$folder" >"$folder/stamp"
 }
 

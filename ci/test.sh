@@ -137,6 +137,9 @@ nightly_part() {
   built nightly ci/build.sh release all pretended || return
   cpp_tests nightly release -L '^nightly\.'
   OMP_NUM_THREADS=1 python_tests nightly -m nightly tests reports/tests ci/tests
+  # The training code relies on private names of PyTorch, which the newest release is the first to change.
+  MERGEWISE_NEW_TORCH_PYTHON=${MERGEWISE_CUDA_TORCH_PYTHON:-$PWD/.venv-cuda-torch/bin/python} CUDA_VISIBLE_DEVICES='' \
+    OMP_NUM_THREADS=1 python_tests nightly "${not_nightly[@]}" tests/torch/test_{tune,find_buckets,compression}*.py
   built nightly ci/build.sh asan mergewise || return
   MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests nightly tests/program
 }

@@ -5,18 +5,21 @@ import gc
 import hashlib
 import json
 from pathlib import Path
+from unittest import mock
 
 import gpus
 import torch
 from gpus import Chain
 from mergewise_torch import tune
+from mergewise_torch.buckets.contender import Buckets
+from mergewise_torch.tuning import search
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
 from torch.nn.parallel import DistributedDataParallel
 
 
-def _train(rank, model, steps, hook=None):
+def _train(rank, model, steps, hook=None, **arguments):
     """Returns a digest of the weights, and the bytes of DDP's last buckets."""
-    ddp = DistributedDataParallel(model, device_ids=[rank.gpu])
+    ddp = DistributedDataParallel(model, device_ids=[rank.gpu], **arguments)
     if hook is not None:
         ddp.register_comm_hook(None, hook)
     # One tensor at a time needs no memory of its own.
@@ -60,6 +63,28 @@ def trains_with_a_strategy_and_the_fp16_hook(rank):
     plain, default = _train(rank, Chain(seconds=0).to(rank.gpu), 42, fp16_compress_hook)
     assert tuned == plain
     assert buckets == ", ".join([str(1 << 20)] * 4) != default, tuning.text
+
+
+def holds_at_most_one_more_copy_of_the_gradients(rank):
+    """Two rivals follow each other, which is when the buckets of both could be alive."""
+    rank.join()
+    rivals = [Buckets({"bucket_cap_mb_list": caps}, [], 1.0) for caps in ([1.0], [2.0])]
+
+    def peak(tunes, **arguments):
+        gc.collect()
+        torch.cuda.reset_peak_memory_stats(rank.gpu)
+        model = Chain(seconds=0).to(rank.gpu)
+        with mock.patch.object(search, "candidates", lambda *_: [Buckets({}, [], 2.0), *rivals]), \
+                mock.patch.object(search, "read_answer", lambda *_: None):
+            tuning = tune(model, steps=64) if tunes else None
+            _train(rank, model, 66, **arguments)
+        assert tuning is None or "The search took" in tuning.text, tuning
+        return torch.cuda.max_memory_allocated(rank.gpu), sum(4 * weight.numel() for weight in model.weights)
+
+    for views in (False, True):
+        plain, gradients = peak(False, gradient_as_bucket_view=views)
+        tuned, _ = peak(True, gradient_as_bucket_view=views)
+        assert 0 < tuned - plain <= 1.01 * gradients, (views, plain, tuned, gradients)
 
 
 def survives_one_full_gpu(rank):

@@ -90,7 +90,7 @@ def test_a_large_gain_is_found_with_real_timings():
 
 def test_a_default_that_wins_is_left():
     outcome = of(2, "left_alone")[0]
-    assert outcome["found"] == {} and "your default is within 1 % of the best there is: leave it" in outcome["said"]
+    assert outcome["found"] == {} and "your default is within 1 % of the best plan: leave it" in outcome["said"]
 
 
 def test_one_of_two_rivals_leaves_early_and_ddps_own_buckets_count():

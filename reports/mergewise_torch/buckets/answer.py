@@ -34,7 +34,7 @@ def answer_of(contenders: list[Contender], own_caps: bool, wording: Wording) -> 
     record = [asdict(contender) for contender in contenders]
     name, yours = ("Your buckets", "your setting") if own_caps else ("DDP's default", "your default")
     same = {"bucket_cap_mb": 25} if wording.always_small_first and not own_caps else {}
-    best_of = "the best there is" if wording.takes_list else "the best that this PyTorch takes"
+    best_of = "the best plan" if wording.takes_list else "the best that this PyTorch takes"
     leave = f"{yours} is within 1 % of {best_of}: leave it."
     if not rivals or rivals[0].built == today.built:
         return Answer(same, f"{name} {_ms(statistics.median(today.step_ns))}; {leave}", True, record)
