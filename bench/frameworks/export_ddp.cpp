@@ -6,6 +6,8 @@
 #include "bench/core/text.hpp"
 #include "bench/frameworks/common_caps.hpp"
 #include "bench/frameworks/ddp_reducer.hpp"
+#include "bench/prepare/compressor_choice.hpp"
+#include "bench/prepare/profile_cases.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/registry.hpp"
 
@@ -13,15 +15,20 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <variant>
 
 namespace mergewise {
 namespace {
 
-void check_ddp_can_send(const MergePlan& plan) {
-  if (is_plain(plan)) return;
+/// `collective` is the all-reduce, or what the compressor's hook uses in its place.
+void check_ddp_can_send(const MergePlan& plan, Collective collective) {
+  const auto is_sent_when_ready = [&](const Group& group) {
+    return std::holds_alternative<WhenReady>(group.release) && group.collective == collective;
+  };
+  if (!plan.chunking && std::ranges::all_of(plan.groups, is_sent_when_ready)) return;
   throw InputError(fmt::format(
-      "the plan of '{}' cannot be given to DDP, whose buckets are all-reduced whole when they are "
-      "ready: take a plan like that of 'optimal', without a compressor",
+      "the plan of '{}' cannot be given to DDP, whose buckets are sent whole when they are ready: "
+      "take a plan like that of 'optimal'",
       plan.strategy));
 }
 
@@ -55,8 +62,16 @@ void follow_caps(const DdpReducer& reducer, const Profile& profile, DdpPlan& pla
     ends.push_back(order.size());
   }
   plan.profile = in_order(profile, order);
-  plan.planned.plan = plan_from_ends(plan.planned.plan.strategy, ends);
-  plan.planned.timeline = predict(TimeModel(plan.profile), plan.planned.plan);
+  const TimeModel model(plan.profile);
+  plan.planned.plan = plan_from_ends(plan.planned.plan.strategy, ends, model.collective());
+  plan.planned.timeline = predict(model, plan.planned.plan);
+}
+
+/// As --compressor and the hook take it: "topk,density=0.01".
+std::string compressor_argument(const Profile& profile) {
+  std::string text = label_of(cases_of(profile, {}, {}).compressors.front());
+  std::ranges::replace(text, ' ', ',');
+  return text;
 }
 
 }  // namespace
@@ -84,7 +99,7 @@ DdpPlan plan_for_ddp(const Profile& profile, const std::string& strategy, Option
   const TimeModel model(in_order(profile, order));
   Optima optima(model);
   plan.planned = plan_case(strategy, options, model, optima);
-  check_ddp_can_send(plan.planned.plan);
+  check_ddp_can_send(plan.planned.plan, model.collective());
 
   const std::vector<TensorList> groups = tensors_by_group(plan.planned.plan, order);
   if (reducer.types().size() == 1) {
@@ -115,6 +130,7 @@ nlohmann::json ddp_document(const DdpPlan& plan) {
                           {"bucket_cap_mb_list", in_mebibytes(plan.caps)},
                           {kFindUnused, plan.find_unused},
                           {"iteration_ns", plan.planned.timeline.iteration_ns}};
+  if (plan.profile.compressor != "none") document["compress"] = compressor_argument(plan.profile);
   for (const Group& group : plan.planned.plan.groups) {
     std::vector<std::string> names;
     Bytes bytes = 0;

@@ -30,7 +30,7 @@ struct DdpPlan {
 /// of `ddp`, the strategy plans in reverse order of registration. With several types `ddp` keeps
 /// its own caps, and any other plan only starts the search for the best common list. The largest
 /// cap is at least 1 MiB, as torch.compile asserts. Throws as plan_case(), and InputError unless
-/// all groups are all-reduced when they are ready.
+/// all groups are sent whole when they are ready, with or without the profile's compressor.
 [[nodiscard]] DdpPlan plan_for_ddp(const Profile& profile, const std::string& strategy,
                                    Options options, bool find_unused);
 
@@ -38,7 +38,8 @@ struct DdpPlan {
 [[nodiscard]] std::vector<Bytes> caps_for_ddp(const MergePlan& plan, const Profile& profile);
 
 /// {schema, strategy, bucket_cap_mb_list, find_unused_parameters, bucket_bytes, groups: [[names]],
-/// iteration_ns}; the buckets are in the order in which they are sent.
+/// iteration_ns}; the buckets are in the order in which they are sent. A compressed plan also has
+/// `compress`, the compressor and its options as the hook of mergewise_torch takes them.
 [[nodiscard]] nlohmann::json ddp_document(const DdpPlan& plan);
 
 }  // namespace mergewise

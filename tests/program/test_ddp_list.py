@@ -96,3 +96,19 @@ def test_buckets_never_mix_types_and_only_plan_takes_several(program, profile, t
 def test_a_plan_that_ddp_cannot_follow_is_refused(program, profile):
     done = program.run("plan", "--profile", profile(), "--strategy", "horovod", "--export", "ddp")
     assert done.returncode == 2 and "cannot be given to DDP" in done.stderr and done.stdout == ""
+
+
+@pytest.mark.parametrize("flags", [(), ("--find-unused-parameters",)])
+@pytest.mark.parametrize("compressor", ["topk,density=0.01", "fp16"])
+def test_a_compressed_plan_is_exported_with_its_compressor(program, profile, compressor, flags):
+    costs = {step: {"model": "linear", "a_ns": 2e5, "b_ns_per_byte": 0.1} for step in ("compress", "decompress")}
+    file = profile(all_gather={"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 40},
+                   compressors={"topk": costs, "fp16": costs})
+    for strategy in ("optimal", "omgs", "mergecomp"):
+        planned = plan(program, file, strategy, "--compressor", compressor)
+        exported = plan(program, file, strategy, "--compressor", compressor, "--export", "ddp", *flags)
+        ends = [0, *planned["groups"]]
+        assert exported["bucket_bytes"] == [MIB * (end - begin) for begin, end in zip(ends, ends[1:])]
+        assert exported["compress"] == compressor and (len(ends) > 2 or strategy != "optimal")
+        assert exported["iteration_ns"] == pytest.approx(planned["iteration_ns"])
+    assert "compress" not in plan(program, file, "optimal", "--export", "ddp")
