@@ -166,7 +166,9 @@ def resuming_with_other_options_of_ddp():
 
 def resuming_with_a_scaler_or_a_list_of_caps():
     _resumes(Network, TOPK, scaled=True)
-    _resumes(Network, TOPK, {"bucket_cap_mb": None, "bucket_cap_mb_list": [0.001, 0.005, 0.002]})
+    caps = {"bucket_cap_mb": None, "bucket_cap_mb_list": [0.001, 0.005, 0.002]}
+    _resumes(Network, TOPK, caps)
+    _resumes(Network, TOPK, {**caps, "static_graph": True}, stops=([1], [3]))
 
 
 def every_compressor_resumes():

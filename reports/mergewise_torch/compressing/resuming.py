@@ -25,6 +25,7 @@ class Resumption:
         self._parameters, self._group, self._saved_steps = parameters, group, steps
         self._ddp: Any = None
         self._provisional_steps: int | None = None
+        self._reduced: set[str] | None = None
         self._predicts = False
         self._waiting: list[tuple[Names, torch.Tensor, Any]] = []
 
@@ -41,6 +42,14 @@ class Resumption:
         if step < (self._provisional_steps or 0):
             return False  # An uninterrupted training has the provisional buckets here too.
         return self._predicts or bool(self._waiting) or self.buckets[index:index + 1] != [names]
+
+    def completes_static_graph(self, seen: set[str]) -> bool:
+        """Whether no more buckets are to come, which DDP does not say in a static graph's first step."""
+        if self._ddp is None or not self._ddp.static_graph:
+            return False
+        if self._reduced is None:
+            self._reduced = set(self._parameters.names_of(self._ddp._build_params_for_reducer()[0]))
+        return self._reduced <= seen
 
     def collect(self, names: Names, buffer: torch.Tensor) -> Any:
         future = torch.futures.Future(devices=[buffer.device] if buffer.is_cuda else None)

@@ -36,6 +36,7 @@ class CompressionState:
         self._exchanges: dict[Names, tuple[object, Exchange]] = {}
         self._resumption: Resumption | None = None
         self._latest_index: int | None = None
+        self._seen: set[str] = set()  # The parameters of the buckets that DDP has handed over in this step.
         self._tensors_sent = 0
         self._lossy = False
 
@@ -78,16 +79,18 @@ class CompressionState:
 
     def reduce(self, bucket: Any) -> Any:
         """Starts the exchange of a bucket, and returns the future of its mean."""
-        # With skip_all_reduce_unused_params, DDP can leave out the first or the last bucket.
-        if self._latest_index is None or bucket.index() <= self._latest_index:
+        names, buffer = self._parameters.names_of(bucket.parameters()), bucket.buffer()
+        # With skip_all_reduce_unused_params, DDP can leave out the first or the last bucket. In a static graph's first
+        # step, every bucket has the index 0 and none is the last.
+        if self._latest_index is None or bucket.index() < self._latest_index or names[0] in self._seen:
             self._begin_step()
         self._latest_index = None if bucket.is_last() else bucket.index()
-        names, buffer = self._parameters.names_of(bucket.parameters()), bucket.buffer()
+        self._seen.update(names)
         resumption = self._resumption
         if resumption is None or not resumption.must_wait(names, bucket.index(), self.steps - 1):
             return self._send(names, buffer)
         future = resumption.collect(names, buffer)
-        if bucket.is_last():
+        if bucket.is_last() or resumption.completes_static_graph(self._seen):
             resumption.send(self._send)
         return future
 
@@ -98,6 +101,7 @@ class CompressionState:
         self.steps += 1
         self.lossy_steps += self._lossy
         self.buckets, self._tensors_sent = [], 0
+        self._seen.clear()
         self._residuals.begin_step()
 
     def _send(self, names: Names, buffer: torch.Tensor) -> Any:
