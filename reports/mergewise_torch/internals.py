@@ -21,6 +21,11 @@ def default_store() -> Any:
     return dist.distributed_c10d._get_default_store()
 
 
+def timeout_of(group: Any, device: Any) -> float:
+    """The seconds after which a collective of this group fails."""
+    return float(group._get_backend(device).options._timeout.total_seconds())
+
+
 def process_groups() -> list[Any]:
     """All groups that this process is in."""
     c10d = dist.distributed_c10d
@@ -219,7 +224,8 @@ class SpareReducer:
     # `bucket_bytes_cap` stays the user's, because torch.compile splits its graphs by it.
     _CAPS = ("_bucket_config", "bucket_bytes_cap_list", "bucket_bytes_cap_default")
 
-    def __init__(self, ddp: Any, caps_mb: list[float]) -> None:
+    def __init__(self, ddp: Any, caps_mb: list[float], comm_hook: tuple[Any, Any] | None = None) -> None:
+        """`comm_hook` is a state and a hook for this reducer alone. Without it, it gets the DDP's."""
         twin = self._twin = object.__new__(type(ddp))
         vars(twin).update(vars(ddp), reducer=None, logger=None, _comm_hooks=[], _has_rebuilt_buckets=False,
                           _static_graph_delay_allreduce_enqueued=False, static_graph=False)
@@ -231,7 +237,7 @@ class SpareReducer:
         names = twin._build_debug_param_to_name_mapping(self._parameters)
         with self._gradients_hidden():
             twin._ddp_init_helper(self._parameters, sparse, names, ddp.static_graph)
-        for hook, state in ddp._comm_hooks:
+        for state, hook in [comm_hook] if comm_hook else [(state, hook) for hook, state in ddp._comm_hooks]:
             twin.register_comm_hook(state, hook)
         self._is_to_be_static = bool(ddp.static_graph)
         self.is_in_use = False

@@ -35,3 +35,11 @@ def test_a_forced_plan_arrives_and_the_weights_keep_their_bits(tmp_path, framewo
 def test_the_search_keeps_the_weights_bits(tmp_path, framework, model):
     for rank in run(tmp_path, framework, model, ""):
         assert (rank["tuned"]["built"] != rank["plain"]["built"]) == bool(rank["tuned"]["tuning"]["buckets"])
+
+
+@pytest.mark.parametrize("framework", ["trainer", "lightning"])
+def test_with_its_callback_a_compressed_training_resumes_to_the_bit(tmp_path, framework):
+    ranks = run_ranks(NEW_TORCH_PYTHON, 2, tmp_path, "train_with_callback.py", framework)
+    for whole, resumed in ranks:
+        assert whole["compressed"] and resumed["compressed"] and "Resumed from" in resumed["text"]
+        assert whole["weights"] == resumed["weights"] == ranks[0][0]["weights"]

@@ -27,7 +27,7 @@ import torch.distributed as dist
 from mergewise_export.passes import HostClock
 from mergewise_torch import internals, tune
 from mergewise_torch.buckets import costs
-from mergewise_torch.tuning import meeting, search
+from mergewise_torch.tuning import meeting, search, settings
 from torch import nn
 from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
 from torch.nn.parallel import DistributedDataParallel
@@ -364,7 +364,7 @@ def wrong_arguments():
             tune(*arguments)
         except (TypeError, ValueError) as error:
             raised.append(f"{type(error).__name__}: {error}")
-    return {"raised": raised, "hooks": global_hooks(), "strategies": sys.modules[tune.__module__].STRATEGIES}
+    return {"raised": raised, "hooks": global_hooks(), "strategies": settings.STRATEGIES}
 
 
 class Sleep(torch.autograd.Function):

@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from mergewise_torch.buckets.contender import Arguments, Contender
-from mergewise_torch.buckets.gain import WORTH, gain_of
+from mergewise_torch.buckets.gain import WORTH, Gain, gain_of
 
 LONGEST_CAPS = 120  # characters in the paragraph
 
@@ -37,17 +37,17 @@ def answer_of(contenders: list[Contender], own_caps: bool, wording: Wording) -> 
     best_of = "the best plan" if wording.takes_list else "the best that this PyTorch takes"
     leave = f"{yours} is within 1 % of {best_of}: leave it."
     if not rivals or rivals[0].built == today.built:
-        return Answer(same, f"{name} {_ms(statistics.median(today.step_ns))}; {leave}", True, record)
+        return Answer(same, f"{name} {in_ms(statistics.median(today.step_ns))}; {leave}", True, record)
     rival = rivals[0]
     gain = gain_of(today.step_ns, rival.step_ns, len(rivals))
-    count = _count(rival.built)
+    count = count_of(rival.built)
     interval = f"{100 * gain.low:.1f} to {100 * gain.high:.1f} %"
     if gain.low > 0 and gain.part >= WORTH:
         these = "these" if len(rival.built) > 1 else "this"
-        text = (f"{name} {_ms(gain.before)}, {these} {count} {_ms(gain.after)} ({100 * gain.part:.1f} % faster, "
-                f"{interval}){_as_typed(rival.buckets.caps)}.")
+        text = (f"{name} {in_ms(gain.before)}, {these} {count} {in_ms(gain.after)} ({100 * gain.part:.1f} % faster, "
+                f"{interval}){as_typed(rival.buckets.caps)}.")
         return Answer(rival.buckets.caps, text + _if_built_otherwise(rival), True, record)
-    text = f"{name} {_ms(gain.before)}, the best other plan ({count}) {_ms(gain.after)} (a gain of {interval}); "
+    text = f"{name} {in_ms(gain.before)}, the best other plan ({count}) {in_ms(gain.after)} (a gain of {interval}); "
     promised = 1 - min(other.buckets.predicted_ns for other in rivals) / today.buckets.predicted_ns
     if gain.high < WORTH:
         return Answer(same, text + leave, True, record)
@@ -59,16 +59,12 @@ def answer_of(contenders: list[Contender], own_caps: bool, wording: Wording) -> 
 def forced_answer(contenders: list[Contender], own_caps: bool, strategy: str, types: int) -> Answer:
     """The second contender's caps, whatever they gain. `types` is the number of the gradients' types."""
     today, rival = contenders
-    text = f"Training with the plan of {strategy}, {_count(rival.built or rival.buckets.sizes)}"
-    text += f"{_as_typed(rival.buckets.caps)}. "
+    text = f"Training with the plan of {strategy}, {count_of(rival.built or rival.buckets.sizes)}"
+    text += f"{as_typed(rival.buckets.caps)}. "
     name = "your buckets" if own_caps else "DDP's default"
     if rival.step_ns:
         gain = gain_of(today.step_ns, rival.step_ns)
-        part, low, high = 100 * gain.part, 100 * gain.low, 100 * gain.high
-        verdict = (f"{part:.1f} % faster, {low:.1f} to {high:.1f} %" if low > 0 else
-                   f"{-part:.1f} % slower, {-high:.1f} to {-low:.1f} %" if high < 0 else
-                   f"no clear difference: a gain of {low:.1f} to {high:.1f} %")
-        text += f"It takes {_ms(gain.after)} against {_ms(gain.before)} with {name} ({verdict})."
+        text += f"It takes {in_ms(gain.after)} against {in_ms(gain.before)} with {name} ({compared(gain)})."
         text += _if_built_otherwise(rival)
     else:
         text += f"There were too few steps to time it against {name}."
@@ -78,7 +74,14 @@ def forced_answer(contenders: list[Contender], own_caps: bool, strategy: str, ty
     return Answer(rival.buckets.caps, text, bool(rival.step_ns), [asdict(contender) for contender in contenders])
 
 
-def _count(sizes: list[int]) -> str:
+def compared(gain: Gain) -> str:
+    part, low, high = 100 * gain.part, 100 * gain.low, 100 * gain.high
+    return (f"{part:.1f} % faster, {low:.1f} to {high:.1f} %" if low > 0 else
+            f"{-part:.1f} % slower, {-high:.1f} to {-low:.1f} %" if high < 0 else
+            f"no clear difference: a gain of {low:.1f} to {high:.1f} %")
+
+
+def count_of(sizes: list[int]) -> str:
     return f"{len(sizes)} buckets" if len(sizes) > 1 else "one bucket"
 
 
@@ -88,11 +91,11 @@ def _if_built_otherwise(rival: Contender) -> str:
     return ""
 
 
-def _ms(nanoseconds: float) -> str:
+def in_ms(nanoseconds: float) -> str:
     return f"{nanoseconds / 1e6:.{0 if nanoseconds >= 1e8 else 1 if nanoseconds >= 1e7 else 2}f} ms"
 
 
-def _as_typed(caps: Arguments) -> str:
+def as_typed(caps: Arguments) -> str:
     """All digits or nothing, since a cap that is rounded up closes its bucket a tensor later. The file has them all."""
     text = ": " + ", ".join(f"{name}={value}" for name, value in caps.items())
     return text if len(text) <= LONGEST_CAPS else ""

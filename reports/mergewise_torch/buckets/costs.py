@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an all-reduce costs on the job's own process group, by its size."""
+"""What a collective costs on the job's own process group, by its size."""
 
 import statistics
 import time
 from collections import Counter
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -18,10 +19,19 @@ Points = list[tuple[int, float]]  # bytes and nanoseconds
 SMALLEST = 4 << 10
 LARGEST = 256 << 20  # Beyond it only the bandwidth counts, which the planner takes from the last two sizes.
 MOST_PASSES = 9
+TRAIN = 4  # collectives in flight
 
 
 def bytes_of(parameter: Any) -> int:
     return int(parameter.numel() * parameter.element_size())
+
+
+def main_type(subject: Subject) -> Any:
+    """The type that most bytes of the gradients have."""
+    by_type: Counter[Any] = Counter()
+    for parameter in subject.parameters.values():
+        by_type[parameter.dtype] += bytes_of(parameter)
+    return by_type.most_common(1)[0][0]
 
 
 def all_reduce_costs(subject: Subject, ranks: Ranks, seconds: float, parts: int = 4,
@@ -31,49 +41,68 @@ def all_reduce_costs(subject: Subject, ranks: Ranks, seconds: float, parts: int 
     Takes about so many seconds, and at least one pass over all sizes. The largest size is one of so many parts of the
     gradients. `sent_as` is the type to which a hook converts them; the points count the bytes before that.
     """
-    by_type: Counter[Any] = Counter()
-    for parameter in subject.parameters.values():
-        by_type[parameter.dtype] += bytes_of(parameter)
-    own_type = by_type.most_common(1)[0][0]
+    own_type = main_type(subject)
     dtype = sent_as or own_type
     shrinks = torch.finfo(own_type).bits / torch.finfo(dtype).bits
     # A train of four buckets of a quarter each moves as much as one step does.
-    largest = min(max(int(sum(by_type.values()) / shrinks) // parts, 4 * SMALLEST), LARGEST) // 16 * 16
-    sizes = sorted({max(largest // 4**power // 16 * 16, SMALLEST) for power in range(10)})
+    sizes = sizes_up_to(int(sum(map(bytes_of, subject.parameters.values())) / shrinks) // parts)
+    buffer = zeros(ranks, TRAIN * sizes[-1])
+
+    def all_reduce(size: int, part: int) -> Callable[[], Any]:
+        message = buffer[part * size:(part + 1) * size].view(dtype)
+        return lambda: dist.all_reduce(message, group=ranks.group, async_op=True)
+
+    variants = collective_costs(subject, ranks, seconds, sizes, all_reduce)
+    return {name: [(int(size * shrinks), time) for size, time in points] for name, points in variants.items()}
+
+
+def sizes_up_to(largest: int) -> list[int]:
+    """Two or more multiples of 16 bytes, each about a quarter of the next."""
+    largest = min(max(largest, 4 * SMALLEST), LARGEST)
+    return sorted({max(largest // 4**power // 16 * 16, SMALLEST) for power in range(10)})
+
+
+def rising(sizes: list[int], times: list[float]) -> Points:
+    """A disturbance only ever adds time, so a size that took longer than a larger one gets the time of that."""
+    return [(size, min(times[index:])) for index, size in enumerate(sizes)]
+
+
+def zeros(ranks: Ranks, size: int) -> Any:
+    """Bytes on the ranks' device. If one rank has no memory for them, all raise."""
     buffers: list[Any] = []
-    ranks.each(lambda: buffers.append(torch.zeros(4 * largest, dtype=torch.uint8, device=ranks.device)))
+    ranks.each(lambda: buffers.append(torch.zeros(size, dtype=torch.uint8, device=ranks.device)))
+    return buffers[0]
+
+
+def collective_costs(subject: Subject, ranks: Ranks, seconds: float, sizes: list[int],
+                     prepare: Callable[[int, int], Callable[[], Any]]) -> dict[str, Points]:
+    """`prepare` takes a size and a place in the train, and returns what starts that collective."""
     # Gloo takes CUDA tensors through the host, and its wait blocks, so there the host's time is part of the cost.
     enqueues = bool(subject.gpus) and ranks.backend != "gloo"
 
     def train(size: int, count: int) -> float:
-        messages = [buffers[0][part * size:(part + 1) * size].view(dtype) for part in range(count)]
+        collectives = [prepare(size, part) for part in range(count)]
         ranks.largest([0])
         if enqueues:
             # In a training the host runs ahead of the GPU, and its launches outlast a small all-reduce on NVLink.
             # So they are made while the stream is held, and a first message lines up the GPUs.
             hold_stream()
-            dist.all_reduce(messages[0][:1], group=ranks.group)
+            prepare(16, 0)().wait()
         start = subject.clock.stamp()
-        for work in [dist.all_reduce(message, group=ranks.group, async_op=True) for message in messages]:
+        for work in [begin() for begin in collectives]:
             work.wait()
         end = subject.clock.stamp()
         subject.clock.settle()
         return max(float(subject.clock.between(start, end)), 1.0) / count
 
-    begin = time.monotonic()
-    train(largest, 1)  # The first large message sets up buffers and connections.
+    begun = time.monotonic()
+    train(sizes[-1], 1)  # The first large message sets up buffers and connections.
     passes: list[list[float]] = []
     while len(passes) < MOST_PASSES:
-        *times, spent = ranks.largest([*(train(size, count) for count in (1, 4) for size in sizes),
-                                       time.monotonic() - begin])
+        *times, spent = ranks.largest([*(train(size, count) for count in (1, TRAIN) for size in sizes),
+                                       time.monotonic() - begun])
         passes.append(times)
         if spent * (1 + 1 / len(passes)) > seconds:
             break
     medians = [statistics.median(times) for times in zip(*passes, strict=True)]
-    dense = [int(size * shrinks) for size in sizes]
-    return {"isolated": _rising(dense, medians[:len(sizes)]), "back_to_back": _rising(dense, medians[len(sizes):])}
-
-
-def _rising(sizes: list[int], times: list[float]) -> Points:
-    """A disturbance only ever adds time, so a size that took longer than a larger one gets the time of that."""
-    return [(size, min(times[index:])) for index, size in enumerate(sizes)]
+    return {"isolated": rising(sizes, medians[:len(sizes)]), "back_to_back": rising(sizes, medians[len(sizes):])}

@@ -61,9 +61,25 @@ def profile_of(job: Subject, readiness: Readiness, costs: dict[str, Points], ran
         "schema": "mergewise/profile/1", "name": type(job.module).__name__, "ranks": ranks, "forward_ns": forward,
         **({"grad_dtype": min(types)} if len(types) == 1 and types <= set(DTYPES.values()) else {}),
         "tensors": tensors,
-        "all_reduce": {"variants": {name: {"model": "measured", "points": points} for name, points in costs.items()}},
+        "all_reduce": as_variants(costs),
         # After the last gradient DDP copies its buckets back, each one as soon as it has arrived.
         "unpack": {"model": "linear", "a_ns": 0, "b_ns_per_byte": max(readiness.end - latest, 0.0) / total}}
+
+
+def as_variants(costs: dict[str, Points]) -> dict[str, Any]:
+    return {"variants": {name: {"model": "measured", "points": points} for name, points in costs.items()}}
+
+
+def compressed_candidates(program: str, job: Subject, profile: Profile, compressor: str,
+                          strategy: str | None) -> list[Buckets]:
+    """The strategy's plan for this compressor, or else the plans that are worth a trial, the most promising first."""
+    with tempfile.TemporaryDirectory() as folder:
+        planner = _Planner(program, Path(folder) / "profile.json", job.finds_unused, compressor)
+        if strategy is not None:
+            return [planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(profile, strategy)})]
+        # The toll is a part of the compressed step, which may be far shorter than today's.
+        plans = planner.worth_a_trial(profile, planner.predict(profile, job.arguments).predicted_ns)
+    return _distinct(sorted(plans, key=lambda buckets: buckets.predicted_ns))
 
 
 def candidates(program: str, job: Subject, profile: Profile, strategy: str | None = None) -> list[Buckets]:
@@ -78,17 +94,18 @@ def candidates(program: str, job: Subject, profile: Profile, strategy: str | Non
             forced = planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(profile, strategy)})
             return [Buckets({}, today.sizes, today.predicted_ns), forced]
         if TAKES_LIST:
-            bold = _with_toll(profile, "back_to_back", 0.0005 * today.predicted_ns)
-            wary = _with_toll(profile, "isolated", 0.002 * today.predicted_ns)
-            others = [planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(costs, name)})
-                      for costs, name in ((bold, "optimal"), (wary, "optimal"), (bold, "tuned"))]
+            others = planner.worth_a_trial(profile, today.predicted_ns)
         else:
             total = sum(today.sizes)
             caps = [float(f"{2 ** (half / 2):.2g}") for half in range(-12, 36) if 2 ** (half / 2 - 1) * MIB < total]
             others = [planner.predict(profile, {"bucket_cap_mb": cap}) for cap in reversed(caps)]
             others.sort(key=lambda buckets: buckets.predicted_ns)
-    found = [Buckets({}, today.sizes, today.predicted_ns)]
-    for buckets in others:
+    return _distinct([Buckets({}, today.sizes, today.predicted_ns), *others])
+
+
+def _distinct(plans: list[Buckets]) -> list[Buckets]:
+    found: list[Buckets] = []
+    for buckets in plans:
         if all(buckets.sizes != other.sizes for other in found):
             found.append(buckets)
     return found
@@ -97,16 +114,25 @@ def candidates(program: str, job: Subject, profile: Profile, strategy: str | Non
 def _with_toll(profile: Profile, variant: str, toll_ns: float) -> Profile:
     """Each bucket has to gain the toll, whether computing or sending is the slower part. Without one, the optimum
     has dozens that gain next to nothing in the model, and are a risk in a real step."""
-    points = [(size, time + toll_ns) for size, time in profile["all_reduce"]["variants"][variant]["points"]]
-    return {**profile, "all_reduce": {"model": "measured", "points": points},
-            "pack": {"model": "linear", "a_ns": toll_ns, "b_ns_per_byte": 0}}
+    tolled = {**profile, "pack": {"model": "linear", "a_ns": toll_ns, "b_ns_per_byte": 0}}
+    for collective in profile.keys() & {"all_reduce", "all_gather"}:
+        points = [(size, time + toll_ns) for size, time in profile[collective]["variants"][variant]["points"]]
+        tolled[collective] = {"model": "measured", "points": points}
+    return tolled
 
 
 class _Planner:
-    def __init__(self, program: str, file: Path, finds_unused: bool) -> None:
+    def __init__(self, program: str, file: Path, finds_unused: bool, compressor: str = "") -> None:
         self._file = file
         self._command = [program, "plan", "--profile", str(file), "--export", "ddp",
-                         *(["--find-unused-parameters"] if finds_unused else [])]
+                         *(["--find-unused-parameters"] if finds_unused else []),
+                         *(["--compressor", compressor] if compressor else [])]
+
+    def worth_a_trial(self, profile: Profile, step_ns: float) -> list[Buckets]:
+        bold = _with_toll(profile, "back_to_back", 0.0005 * step_ns)
+        wary = _with_toll(profile, "isolated", 0.002 * step_ns)
+        return [self.predict(profile, {"bucket_cap_mb_list": self.best_list(costs, name)})
+                for costs, name in ((bold, "optimal"), (wary, "optimal"), (bold, "tuned"))]
 
     def best_list(self, profile: Profile, strategy: str) -> list[float]:
         try:

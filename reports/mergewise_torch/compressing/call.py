@@ -30,11 +30,7 @@ def compression(model: torch.nn.Module, spec: str, *, process_group: Any = None,
     if not isinstance(model, torch.nn.Module):
         raise TypeError(f"the model is a {type(model).__name__}, expected a torch.nn.Module")
     settings = settings_of(spec, apart=apart, **options)
-    if isinstance(start, bool) or not isinstance(start, numbers.Integral):
-        raise TypeError(f"start is {start!r}, expected a whole number of dense steps")
-    if start < 0:
-        raise ValueError(f"start is {start}, expected 0 or more dense steps")
-    scaler = _enabled(scaler)
+    start, scaler = checked_start(start), enabled_scaler(scaler)
     _check_votes(settings, as_optimizer, scaler)
     parameters = Parameters(model)
     if any(torch.nn.parameter.is_lazy(parameter) for parameter in parameters.by_name.values()):
@@ -49,12 +45,20 @@ def compression(model: torch.nn.Module, spec: str, *, process_group: Any = None,
         for device in {parameter.device for parameter in trained}:
             library.load(device.type).mw_check_device(device.index or 0)
         _warn_if_no_smaller(settings, trained, dist.get_world_size(group))
-    state = CompressionState(parameters, settings, group, scaler, int(start))
+    state = CompressionState(parameters, settings, group, scaler, start)
     parameters.watch()
     return state, compression_hook
 
 
-def _enabled(scaler: Any) -> Any:
+def checked_start(start: object) -> int:
+    if isinstance(start, bool) or not isinstance(start, numbers.Integral):
+        raise TypeError(f"start is {start!r}, expected a whole number of dense steps")
+    if start < 0:
+        raise ValueError(f"start is {start}, expected 0 or more dense steps")
+    return int(start)
+
+
+def enabled_scaler(scaler: Any) -> Any:
     if scaler is not None and not hasattr(scaler, "_get_scale_async"):
         raise TypeError(f"scaler is a {type(scaler).__name__}, expected the training's torch.amp.GradScaler")
     return scaler if scaler is not None and scaler.is_enabled() else None

@@ -113,8 +113,13 @@ class CompressedExchange(Exchange):
     def _send(self, group: Any) -> Any:
         if self._codec.summed_as is not None:
             return dist.all_reduce(self._message.view(self._codec.summed_as), group=group, async_op=True)
-        if self._message.is_cuda and "nccl" in str(dist.get_backend(group)):
-            # With a list, NCCL's process group gathers into a tensor of its own and copies from there.
-            gather = getattr(dist, "all_gather_single", None) or dist.all_gather_into_tensor
-            return gather(self._received.view(-1), self._message, group=group, async_op=True)
-        return dist.all_gather(list(self._received), self._message, group=group, async_op=True)
+        return start_all_gather(self._received, self._message, group)
+
+
+def start_all_gather(received: torch.Tensor, message: torch.Tensor, group: Any) -> Any:
+    """`received` has a row for each rank's message."""
+    if message.is_cuda and "nccl" in str(dist.get_backend(group)):
+        # With a list, NCCL's process group gathers into a tensor of its own and copies from there.
+        gather = getattr(dist, "all_gather_single", None) or dist.all_gather_into_tensor
+        return gather(received.view(-1), message, group=group, async_op=True)
+    return dist.all_gather(list(received), message, group=group, async_op=True)

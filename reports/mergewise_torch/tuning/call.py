@@ -4,13 +4,13 @@
 import atexit
 import contextlib
 import functools
-import numbers
 import os
 import sys
 import warnings
 import weakref
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -19,27 +19,44 @@ from torch.nn.parallel import DistributedDataParallel
 
 from mergewise_torch import internals
 from mergewise_torch.buckets.contender import Arguments
-from mergewise_torch.tuning import refusals
+from mergewise_torch.buckets.errors import BucketError
+from mergewise_torch.compressing import CompressionError
+from mergewise_torch.tuning import checkpoint, refusals, verdicts
 from mergewise_torch.tuning.driver import Driver
 from mergewise_torch.tuning.lookout import LOOKOUT, existing_wrappers
+from mergewise_torch.tuning.lossy import Lossy
 from mergewise_torch.tuning.meeting import reason_of
-from mergewise_torch.tuning.search import Outcome, Settings
-
-# Those that `mergewise plan --export ddp` takes. Only the first rank has the program, and all must raise alike.
-STRATEGIES = ("wfbp", "single", "ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal",
-              "megatron", "deepspeed", "xla", "saturation")
+from mergewise_torch.tuning.search import Outcome
+from mergewise_torch.tuning.settings import Settings, checked, checked_compress
 
 
 @dataclass
 class Tuning:
-    """The result of tune(), filled in when the search ends. It is plain data, so a model that holds it can be saved."""
+    """The result of tune(), filled in when the search ends. A copy is plain data, so a model that holds it can be saved."""
+
+    __slots__ = ("__dict__", "__weakref__", "_save")
 
     done: bool = False
     text: str = ""  # the paragraph that the first rank printed
     buckets: Arguments = field(default_factory=dict)  # arguments for DistributedDataParallel; empty for "leave it"
+    compressed: bool = False  # whether the training goes on with the compression hook
+
+    def save(self, directory: str | os.PathLike[str]) -> None:
+        """Writes this rank's residuals, the step count, the buckets and the verdict, for tune(..., resume=directory).
+
+        Call it on all ranks, between two steps. It is no collective.
+        """
+        save = getattr(self, "_save", None)
+        if save is None:
+            raise RuntimeError("tuning.save: this is a copy, expected the object that tune() returned")
+        save(Path(directory).expanduser())
+
+    def __getstate__(self) -> dict[str, Any]:
+        return dict(vars(self))
 
 
-def tune(model: Any, steps: int = 100, strategy: str | None = None) -> Tuning:
+def tune(model: Any, steps: int = 100, strategy: str | None = None, *, compress: str | None = None,
+         resume: str | os.PathLike[str] | None = None, **hook_arguments: Any) -> Tuning:
     """Finds the fastest buckets for the DistributedDataParallel that trains this model, and trains on with them.
 
         tuning = mergewise_torch.tune(model)
@@ -48,22 +65,27 @@ def tune(model: Any, steps: int = 100, strategy: str | None = None) -> Tuning:
     `steps` optimizer steps, and the first rank prints one paragraph at its end. With a `strategy`, such as "mg_wfbp",
     the training gets that strategy's plan, whether it is faster or not.
 
+    With `compress`, such as "topk,density=0.01", the buckets are planned for that compressor, and the training uses it
+    if its steps are faster. The other arguments are those of compression(), such as `scaler`. `resume` is a directory
+    that Tuning.save() wrote.
+
     Only wrong arguments raise. If anything else fails, the training goes on with its own buckets and one warning.
     """
     if not isinstance(model, torch.nn.Module):
         raise TypeError(f"tune: model is a {type(model).__name__}, expected a torch.nn.Module")
-    if isinstance(steps, bool) or not isinstance(steps, numbers.Integral):
-        raise TypeError(f"tune: steps is {steps!r}, expected a whole number of optimizer steps, such as 100")
-    if steps < 1:
-        raise ValueError(f"tune: steps is {steps}, expected a positive number of optimizer steps, such as 100")
-    name = strategy.strip().lower().replace("-", "_") if isinstance(strategy, str) else strategy
-    if name is not None and not (isinstance(name, str) and name in STRATEGIES):
-        raise (ValueError if isinstance(name, str) else TypeError)(
-            f"tune: strategy is {strategy!r}, expected None or one whose plan DDP can send: {', '.join(STRATEGIES)}")
+    if resume is not None and not isinstance(resume, str | os.PathLike):
+        raise TypeError(f"tune: resume is {resume!r}, expected None or the directory that tuning.save() wrote")
+    settings, no_kernels = checked(steps, strategy), ""
+    try:
+        settings = replace(settings, compress=checked_compress(compress, **hook_arguments))
+    except CompressionError as error:
+        no_kernels = str(error)
     for session in list(LOOKOUT.for_wrappers):
         if isinstance(session, _Session) and session.concerns(model):
             return session.tuning  # A hook of a framework may call this more than once.
-    session = _Session(model, Settings(int(steps), name))
+    session = _Session(model, settings, None if resume is None else Path(resume).expanduser().absolute())
+    if no_kernels:
+        session.failed(no_kernels, _rank() == 0)
     session.begin(model)
     return session.tuning
 
@@ -83,9 +105,13 @@ def _never_raising(method: Callable[..., None]) -> Callable[..., None]:
 class _Session:
     """One call of tune(). It keeps neither the model nor a DDP alive."""
 
-    def __init__(self, model: Any, settings: Settings) -> None:
+    def __init__(self, model: Any, settings: Settings, resume: Path | None) -> None:
         self.tuning = Tuning()
-        self._settings = settings
+        self.tuning._save = self._save  # type: ignore[attr-defined]
+        self._settings, self._resume = settings, resume
+        self._lossy = settings.compress and Lossy(settings.compress)
+        self._job: dict[str, Any] | None = None
+        self._outcome: Outcome | None = None
         self._model = weakref.ref(model)
         self._unhook: weakref.WeakKeyDictionary[Any, Callable[[], None]] = weakref.WeakKeyDictionary()
         self._ddp: Callable[[], Any] = lambda: None
@@ -164,11 +190,45 @@ class _Session:
             return
         if self._driver is None:
             self._ddp = weakref.ref(ddp)
-            self._driver = Driver(Settings(self._settings.steps - self._steps_made, self._settings.strategy), self)
+            self._job = checkpoint.job_of(ddp)
+            self._resume_in(ddp)
+            if self.tuning.done:
+                return
+            searched = max(self._steps_made - self._settings.steps_to_wait, 0)
+            self._driver = Driver(replace(self._settings, steps=self._settings.steps - searched,
+                                          steps_before=self._steps_so_far), self, self._lossy)
             self._on_death = weakref.finalize(ddp, self._drop_driver)
             self._on_death.atexit = False
         if ddp is self._ddp():
             self._driver.before_forward(ddp)
+
+    def _resume_in(self, ddp: Any) -> None:
+        if self._resume is None or refusals.of_compression(ddp, self._settings.compress) or refusals.of_ddp(ddp):
+            return
+        directory, self._resume = self._resume, None
+        speaks = dist.get_rank(ddp.process_group) == 0
+        try:
+            steps, outcome = checkpoint.resume(ddp, directory, self._settings, self._lossy)
+        except BucketError as error:
+            if speaks:
+                _warn(f"tune cannot resume, and searches anew{' without residuals' if self._lossy else ''}: {error}.")
+            return
+        self._settings = replace(self._settings, steps_before=steps)
+        if outcome is not None:
+            self.found(outcome, speaks, f" Resumed from {directory}.")
+
+    def _save(self, directory: Path) -> None:
+        earlier = self._resume and checkpoint.file_in(self._resume, _rank())
+        if earlier and earlier.is_file():
+            state = checkpoint.read(earlier)  # No step has used it yet.
+        else:
+            state = checkpoint.state_of(self._job, self._settings, self._steps_so_far, self._outcome, self._lossy)
+        checkpoint.write(checkpoint.file_in(directory, _rank()), state)
+
+    @property
+    def _steps_so_far(self) -> int:
+        """Steps after the search are counted only by the compression hook, in its own state."""
+        return self._settings.steps_before + self._steps_made + (self._driver.steps_made if self._driver else 0)
 
     def _drop_driver(self) -> None:
         driver, self._driver = self._driver, None
@@ -177,24 +237,26 @@ class _Session:
             self._steps_made += driver.steps_made
             driver.leave()
 
-    def found(self, outcome: Outcome, speaks: bool) -> None:
-        self.tuning.buckets = outcome.buckets
-        self._end(outcome.text)
+    def found(self, outcome: Outcome, speaks: bool, source: str = "") -> None:
+        self._outcome = outcome
+        self.tuning.buckets, self.tuning.compressed = outcome.buckets, outcome.compressed
+        self._end(outcome.text + source)
         if speaks:
-            _say(outcome.text, sys.stdout)
+            _say(self.tuning.text, sys.stdout)
 
     def declined(self, reason: str, speaks: bool) -> None:
-        self._end(f"tune leaves this training as it is: {reason}.")
+        self._end(f"tune leaves this training as it is: {reason}.{self._lossy_steps()}")
         if speaks:
             _say(self.tuning.text, sys.stdout)
 
     def failed(self, reason: str, speaks: bool) -> None:
-        self._end(f"tune gave up, and the training goes on with its own buckets: {reason}.")
+        self._end(f"tune gave up, and the training goes on with its own buckets: {reason}.{self._lossy_steps()}")
         if speaks:
-            try:
-                warnings.warn(f"mergewise: {self.tuning.text}", RuntimeWarning, stacklevel=1)
-            except Exception:  # The user has turned warnings into errors.
-                _say(self.tuning.text, sys.stderr)
+            _warn(self.tuning.text)
+
+    def _lossy_steps(self) -> str:
+        lossy = self._lossy
+        return f" {verdicts.lossy_steps(lossy.steps, lossy.has_residuals)}" if lossy and lossy.steps else ""
 
     def _end(self, text: str) -> None:
         self.tuning.done, self.tuning.text = True, text
@@ -220,6 +282,13 @@ def _rank() -> int:
         return int(dist.get_rank())
     named = (os.environ.get(name, "") for name in ("RANK", "SLURM_PROCID", "OMPI_COMM_WORLD_RANK", "LOCAL_RANK"))
     return next((int(value) for value in named if value.isdecimal()), 0)
+
+
+def _warn(text: str) -> None:
+    try:
+        warnings.warn(f"mergewise: {text}", RuntimeWarning, stacklevel=1)
+    except Exception:  # The user has turned warnings into errors.
+        _say(text, sys.stderr)
 
 
 def _say(text: str, stream: Any) -> None:

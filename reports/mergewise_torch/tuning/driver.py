@@ -21,9 +21,12 @@ import torch.distributed as dist
 from mergewise_torch import internals
 from mergewise_torch.buckets.subject import Subject
 from mergewise_torch.tuning import refusals
+from mergewise_torch.tuning.compressed import CompressedSearch
+from mergewise_torch.tuning.lossy import Lossy
 from mergewise_torch.tuning.meeting import Failed, Meeting, RollCall, reason_of
 from mergewise_torch.tuning.passes import Passes, Step
-from mergewise_torch.tuning.search import FROZEN, Outcome, Search, Settings, least_steps
+from mergewise_torch.tuning.search import FROZEN, Outcome, Search, least_steps
+from mergewise_torch.tuning.settings import Settings
 
 
 class Report(Protocol):
@@ -37,8 +40,9 @@ class Report(Protocol):
 
 
 class Driver:
-    def __init__(self, settings: Settings, report: Report) -> None:
+    def __init__(self, settings: Settings, report: Report, lossy: Lossy | None) -> None:
         self.steps_made = 0
+        self._lossy = lossy
         self._settings = settings
         self._report = report
         # The first step proves this rank's hooks, and the second carries the roll call.
@@ -67,7 +71,7 @@ class Driver:
         self._rank = dist.get_rank(self._group)
         shapes = [tuple(parameter.shape) for parameter in ddp.module.parameters()]
         self._roll_call = RollCall(self._group, shapes, str(self._settings))
-        if reason := refusals.of_ddp(ddp):
+        if reason := refusals.of_compression(ddp, self._settings.compress) or refusals.of_ddp(ddp):
             return self.decline(reason)
         if (parameters := internals.reduced_parameters(ddp)) is None:
             return self.decline(FROZEN)
@@ -80,7 +84,11 @@ class Driver:
         self._subject = subject
         self._meeting = Meeting(self._group, subject.devices[0])
         self._passes = Passes(ddp, subject, parameters, self)
-        self._search = Search(ddp, subject, self._passes, self._meeting, self._settings, self._roll_call.name)
+        stage = ddp, subject, self._passes, self._meeting, self._settings, self._roll_call.name
+        if self._settings.compress is None or self._lossy is None:
+            self._search = Search(*stage)
+        else:
+            self._search = CompressedSearch(*stage, compress=self._settings.compress, lossy=self._lossy)
 
     def before_pass(self, ddp: Any) -> bool:
         try:
@@ -164,6 +172,9 @@ class Driver:
         self._has_ended = True
         if self._passes is not None:
             self._passes.close(keep_spare)
+            if self._lossy is not None and not keep_spare:
+                with contextlib.suppress(Exception):
+                    self._lossy.give_back(self._subject.module)
         with contextlib.suppress(Exception):
             if self._search is not None:
                 self._search.close()

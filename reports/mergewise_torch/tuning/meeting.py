@@ -3,6 +3,8 @@
 
 import contextlib
 import hashlib
+import time
+from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn, TypeVar
 
@@ -10,9 +12,12 @@ import torch.distributed as dist
 
 from mergewise_torch.buckets.errors import BucketError
 from mergewise_torch.buckets.ranks import Ranks
-from mergewise_torch.internals import default_store
+from mergewise_torch.internals import default_store, timeout_of
 
 T = TypeVar("T")
+
+LONGEST_WAIT = 300.0  # seconds for the other ranks' first batch
+_agreements: Counter[str] = Counter()
 
 
 class Failed(Exception):
@@ -125,3 +130,32 @@ class RollCall:
         store, key = default_store(), self._keys[self._rank]
         store.set(key, entry)
         store.check([key])  # Unlike set(), this waits for the store's answer.
+
+
+def agree_before_step(ddp: Any, place: str, trouble: str) -> str:
+    """Whether all ranks are at the same place without trouble. All get the same answer: empty, or the reason.
+
+    It goes through the job's store, since a rank that did not call tune() is already in its step's all-reduce. The wait
+    for such a rank ends well before that all-reduce would fail. The first answer that is written holds for all.
+    """
+    group, store = ddp.process_group, default_store()
+    members = dist.get_process_group_ranks(group)
+    name = hashlib.sha256(repr(members).encode()).hexdigest()[:16]
+    _agreements[name] += 1
+    prefix = f"mergewise/resume/{name}/{_agreements[name]}"
+    keys, decision, leavers = [f"{prefix}/{rank}" for rank in members], f"{prefix}/decision", f"{prefix}/left"
+    seconds = min(LONGEST_WAIT, timeout_of(group, next(ddp.parameters()).device) / 2)
+    store.set(keys[dist.get_rank(group)], f"-{trouble}" if trouble else f"+{place}")
+    end = time.monotonic() + seconds
+    while not (all_here := store.check(keys)) and not store.check([decision]) and time.monotonic() < end:
+        time.sleep(0.02)
+    answer = f"-not all ranks came to their first step within {seconds:.0f} s: pass resume= on all of them"
+    if all_here and not store.check([decision]):
+        entries = [entry.decode() for entry in store.multi_get(keys)]
+        alike = "+" if len(set(entries)) == 1 else "-the ranks' files were saved at different steps"
+        answer = next((entry for entry in entries if entry.startswith("-")), alike)
+    answer = store.compare_set(decision, "", answer).decode()
+    if store.add(leavers, 1) == len(members):  # A restarted job may have the same store.
+        for key in (*keys, decision, leavers):
+            store.delete_key(key)
+    return answer[1:]

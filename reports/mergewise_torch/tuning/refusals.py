@@ -9,6 +9,7 @@ import torch.distributed as dist
 
 from mergewise_torch import internals
 from mergewise_torch.buckets.subject import TAKES_LIST
+from mergewise_torch.tuning.settings import Compress
 
 SINGLE_RANK = "a single rank reduces nothing"
 COMPILED = "torch.compile splits its graph by the buckets, so other buckets cannot be timed without compiling again"
@@ -46,6 +47,16 @@ def of_ddp(ddp: Any) -> str:
     if len(devices) > 1 or any(device.type not in ("cpu", "cuda") for device in devices):
         return f"the model is on {' and '.join(sorted(map(str, devices)))}, expected the CPU or one CUDA device"
     return of_step(ddp)
+
+
+def of_compression(ddp: Any, compress: Compress | None) -> str:
+    if compress is None:
+        return ""
+    if name := internals.comm_hook_name(ddp):
+        return f"DDP has the communication hook {name}, and takes no second one for compress="
+    if compress.group not in (None, ddp.process_group):
+        return "process_group is not that of the DDP: leave it out"
+    return ""
 
 
 def of_step(ddp: Any) -> str:

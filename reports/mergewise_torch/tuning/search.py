@@ -25,7 +25,10 @@ from mergewise_torch.tuning.meeting import Meeting
 from mergewise_torch.tuning.passes import Passes, Step
 from mergewise_torch.tuning.refusals import STATELESS_HOOKS
 from mergewise_torch.tuning.room import Room
-from mergewise_torch.tuning.trial import Steps, Timing, trial
+from mergewise_torch.tuning.settings import Settings
+from mergewise_torch.tuning.trial import Steps, T, Timing, trial
+
+HookFor = Callable[[Any], tuple[Any, Any]]  # from a DDP to the arguments of register_comm_hook()
 
 PROBES = 3
 FOR_COSTS = 0.005  # of the time of the search's steps
@@ -37,18 +40,10 @@ WORDING = Wording(more="more steps")
 
 
 @dataclass(frozen=True)
-class Settings:
-    steps: int
-    strategy: str | None
-
-    def __str__(self) -> str:
-        return f"steps={self.steps}, strategy={self.strategy!r}"
-
-
-@dataclass(frozen=True)
 class Outcome:
     buckets: Arguments  # If there are any, they are the spare reducer's.
     text: str
+    compressed: bool = False
 
 
 def least_steps(settings: Settings, static: bool) -> int:
@@ -99,10 +94,10 @@ class Search:
                 yield from self.bring(Buckets(answer.caps, [], 0))
             where = ranks.first(lambda: f"Measured earlier; to measure again, delete {file_of(key)}.")
         else:
-            seconds = FOR_COSTS * settings.steps * step_ns / 1e9
-            costs = all_reduce_costs(subject, ranks, seconds, parts=8, sent_as=STATELESS_HOOKS.get(self._hook))
-            profile = profile_of(subject, readiness, costs, ranks.size)
-            answer = yield from self._decide(profile, step_ns)
+            profile = self._profile(readiness, step_ns)
+            found = yield from self._plan(lambda: candidates(find_program(), subject, profile, settings.strategy))
+            answer = yield from self._decide(found, profile, step_ns)
+            answer = replace(answer, text=f"{answer.text} {self._method()}")
             where = ranks.first(lambda: keep_answer(key, settings.steps, answer, profile, step_ns))
         return Outcome(answer.caps, " ".join(filter(None, [answer.text, self._advice(), where])))
 
@@ -128,9 +123,13 @@ class Search:
                 totals.append(self.timings()[0].step)
         return readiness_of(order, rows), statistics.median(totals)
 
-    def _decide(self, profile: Profile, step_ns: float) -> Steps[Answer]:
+    def _profile(self, readiness: Readiness, step_ns: float) -> Profile:
+        seconds = FOR_COSTS * self._settings.steps * step_ns / 1e9
+        costs = all_reduce_costs(self._subject, self._ranks, seconds, parts=8, sent_as=STATELESS_HOOKS.get(self._hook))
+        return profile_of(self._subject, readiness, costs, self._ranks.size)
+
+    def _decide(self, found: list[Buckets], profile: Profile, step_ns: float) -> Steps[Answer]:
         subject, strategy = self._subject, self._settings.strategy
-        found = yield from self._plan(lambda: candidates(find_program(), subject, profile, strategy))
         contenders = [Contender(found[0], [step_ns], self.built(False))]
         if len(found) > 1 and self.steps_left >= 2 + subject.static + 2 * LEAST_ROUNDS:
             contenders = yield from trial(self, found, self._seed, forced=strategy is not None)
@@ -138,17 +137,17 @@ class Search:
             yield from self.bring(found[1])
             contenders.append(Contender(found[1]))
         if strategy is None:
-            answer = self._ranks.first(lambda: answer_of(contenders, subject.own_caps, WORDING))
-        else:
-            types = len({tensor["dtype"] for tensor in profile["tensors"]})
-            answer = self._ranks.first(lambda: forced_answer(contenders, subject.own_caps, strategy, types))
-        made = self._settings.steps - self.steps_left
-        return replace(answer, text=f"{answer.text} The search took {made} steps, and its times run from the forward "
-                                    "pass to the reduced gradients.")
+            return self._ranks.first(lambda: answer_of(contenders, subject.own_caps, WORDING))
+        types = len({tensor["dtype"] for tensor in profile["tensors"]})
+        return self._ranks.first(lambda: forced_answer(contenders, subject.own_caps, strategy, types))
 
-    def _plan(self, plan: Callable[[], list[Buckets]]) -> Steps[list[Buckets]]:
+    def _method(self) -> str:
+        made = self._settings.steps - self.steps_left
+        return f"The search took {made} steps, and its times run from the forward pass to the reduced gradients."
+
+    def _plan(self, plan: Callable[[], T]) -> Steps[T]:
         """The first rank plans in a thread, so that a slow program holds up neither a step nor a collective."""
-        results: list[list[Buckets] | Exception] = []
+        results: list[T | Exception] = []
 
         def work() -> None:
             try:
@@ -156,7 +155,7 @@ class Search:
             except Exception as error:
                 results.append(error)
 
-        def result() -> list[Buckets] | None:
+        def result() -> T | None:
             thread.join(PLANNER_WAIT)
             found = results[0] if results else None
             if isinstance(found, Exception):
@@ -183,27 +182,31 @@ class Search:
     def steps_to_bring(self) -> int:
         return 3 + self._subject.static
 
-    def bring(self, buckets: Buckets) -> Steps[None]:
+    def bring(self, buckets: Buckets, hook_for: HookFor | None = None, hook_bytes: int = 0) -> Steps[None]:
+        """With `hook_for`, the rival has that hook, which needs so many bytes."""
+        # A dense step between lossy ones is made only where the memory depends on it.
+        pause = [False] if hook_for is None or self._subject.arguments["gradient_as_bucket_view"] else []
         if self._passes.spare is not None:
             self._passes.drop_spare()
-            yield [False]  # Gradients that are views of its buckets keep those alive until the next step.
-        self._build(buckets.caps["bucket_cap_mb_list"])
+            if pause:
+                yield pause  # Gradients that are views of its buckets keep those alive until the next step.
+        self._build(buckets.caps["bucket_cap_mb_list"], hook_for, hook_bytes)
         # The new reducer learns the ready order. The last step moves such views out of the buckets that it then frees.
-        yield [True] * (1 + self._subject.static) + [False]
+        yield [True] * (1 + self._subject.static) + pause
         self._ranks.gather(None)  # A rank that has failed must say so before the others begin another collective.
         assert self._passes.spare is not None
         self._passes.spare.rebuild()
 
-    def _build(self, caps: list[float]) -> None:
+    def _build(self, caps: list[float], hook_for: HookFor | None, hook_bytes: int) -> None:
         ddp = self._ddp()
         if [id(parameter) for parameter in internals.reduced_parameters(ddp) or ()] != self._reduced:
             raise BucketError(FROZEN)
-        size = sum(map(bytes_of, self._subject.parameters.values()))
+        size = sum(map(bytes_of, self._subject.parameters.values())) + hook_bytes
         if not self._room.holds(size, self._ranks):
             raise BucketError(f"rank {self._ranks.rank} has no memory to spare for a second set of buckets "
-                              f"({size / 2**20:.0f} MiB)")
+                              f"{'and the compressor ' if hook_for else ''}({size / 2**20:.0f} MiB)")
         self._has_built = True
-        self._passes.spare = internals.SpareReducer(ddp, caps)
+        self._passes.spare = internals.SpareReducer(ddp, caps, hook_for(ddp) if hook_for else None)
 
     def timings(self) -> list[Timing]:
         """The rank that begins last has the shortest step: the others' steps include their wait for its batch."""

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The search with a compressor: whether it pays, and with which buckets.
+
+The user's reducer stays dense, and the spare one has the hook. The dense steps are all timed first, because each one
+between lossy steps would cost what the compressor is to save. Whatever ends without compression goes on as the
+search without a compressor.
+"""
+
+import contextlib
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any
+
+import torch
+
+from mergewise_torch.buckets.contender import Buckets, Contender
+from mergewise_torch.buckets.costs import main_type
+from mergewise_torch.buckets.gain import LEAST_ROUNDS, WORTH, gain_of
+from mergewise_torch.buckets.planner import DTYPES, Profile, candidates, compressed_candidates, find_program
+from mergewise_torch.tuning import verdicts
+from mergewise_torch.tuning.compression_costs import whole_codec, with_compression
+from mergewise_torch.tuning.lossy import Lossy
+from mergewise_torch.tuning.search import FOR_COSTS, Outcome, Search
+from mergewise_torch.tuning.settings import ALWAYS_COMPRESS, Compress
+from mergewise_torch.tuning.trial import Steps, Timing, at_equal_work
+
+# A smaller predicted gain is within the model's error, and is not worth a lossy step.
+LEAST_PROMISE = 0.05
+STEPS_BETWEEN_MEETINGS = 100
+
+
+class CompressedSearch(Search):
+    def __init__(self, *arguments: Any, compress: Compress, lossy: Lossy) -> None:
+        super().__init__(*arguments)
+        self._compress, self._lossy = compress, lossy
+
+    def _run(self) -> Steps[Outcome]:
+        subject, strategy = self._subject, self._settings.strategy
+        yield from self._wait_for_start()
+        if subject.static:
+            yield [False]
+        with _fp16_autocast_in(subject.module, subject.devices[0]) as seen:
+            readiness, step_ns = yield from self._probe()
+        profile = self._profile(readiness, step_ns)
+        compressed = None
+        if any(self._ranks.gather(bool(seen))) and self._compress.scaler is None:
+            why_not = verdicts.NO_SCALER
+        elif main_type(subject) not in DTYPES:
+            why_not = verdicts.other_type(main_type(subject))
+        else:
+            compressed = with_compression(profile, subject, self._ranks, self._compress,
+                                          FOR_COSTS * self._settings.steps * step_ns / 1e9)
+        dense, plans = yield from self._plan(lambda: self._candidates(profile, compressed))
+        if plans:
+            best_ns = min(buckets.predicted_ns for buckets in dense)
+            if strategy in ALWAYS_COMPRESS or plans[0].predicted_ns <= (1 - LEAST_PROMISE) * best_ns:
+                outcome = yield from self._try(plans)
+                if outcome.compressed:
+                    return self._signed(outcome)
+                why_not = outcome.text
+                if self.steps_left < self.steps_to_bring + 2 * LEAST_ROUNDS:
+                    return self._signed(replace(outcome, text=f"{why_not} {verdicts.stays(subject.own_caps)}"))
+            else:
+                why_not = verdicts.not_promising(self._compress.settings.text, plans[0].predicted_ns, best_ns,
+                                                 LEAST_PROMISE)
+        answer = yield from self._decide(dense, profile, step_ns)
+        return self._signed(Outcome(answer.caps, f"{why_not} {answer.text}"))
+
+    def _wait_for_start(self) -> Steps[None]:
+        for done in range(0, self._settings.steps_to_wait, STEPS_BETWEEN_MEETINGS):
+            steps = min(self._settings.steps_to_wait - done, STEPS_BETWEEN_MEETINGS)
+            self.steps_left += steps
+            yield [False] * steps
+
+    def _candidates(self, profile: Profile, compressed: Profile | None) -> tuple[list[Buckets], list[Buckets]]:
+        program, strategy = find_program(), self._settings.strategy
+        dense = candidates(program, self._subject, profile, strategy)
+        if compressed is None:
+            return dense, []
+        return dense, compressed_candidates(program, self._subject, compressed, self._compress.settings.text, strategy)
+
+    def _try(self, plans: list[Buckets]) -> Steps[Outcome]:
+        """If the compressor loses, the training is dense again afterwards."""
+        name, strategy = self._compress.settings.text, self._settings.strategy
+        if self.steps_left < self.steps_to_bring - 1 + 2 * LEAST_ROUNDS:  # Only a strategy gets by with so few.
+            yield from self._bring_for_good(plans[0])
+            return self._kept(plans[0], verdicts.untimed(name, strategy, Contender(plans[0], [], self.built(True))))
+        yield [False] * LEAST_ROUNDS
+        dense = self.timings()
+        has_time = self.steps_left >= 3 * self.steps_to_bring + 2 * (1 + LEAST_ROUNDS)
+        # The most promising one comes last, since it need not be built again if it stays.
+        tried = list(reversed(plans[:2 if has_time else 1]))
+        timings, built = [], []
+        for plan in tried:
+            timings.append((yield from self._time(plan)))
+            built.append(self.built(True))
+        before, *times = at_equal_work(dense, *timings)
+        best = 0 if len(tried) == 2 and gain_of(times[1], times[0]).low > 0 else len(tried) - 1
+        gain = gain_of(before, times[best], len(tried))
+        rival = Contender(tried[best], times[best], built[best])
+        if strategy not in ALWAYS_COMPRESS and not (gain.low > 0 and gain.part >= WORTH):
+            self._passes.drop_spare()
+            self._lossy.give_back(self._subject.module)
+            return Outcome({}, verdicts.lost(name, gain, self._lossy.steps, self._lossy.has_residuals))
+        if best != len(tried) - 1:
+            yield from self._bring_for_good(rival.buckets)
+        return self._kept(rival.buckets, verdicts.kept(name, strategy, rival, gain, self._subject.own_caps))
+
+    def _time(self, plan: Buckets) -> Steps[list[Timing]]:
+        yield from self._bring_compressed(plan)
+        # The hook allocates in its first step with new buckets. Without a step to spare, the trimmed mean drops it.
+        yield [True] * (LEAST_ROUNDS + (self.steps_left > LEAST_ROUNDS))
+        return self.timings()[-LEAST_ROUNDS:]
+
+    def _bring_for_good(self, plan: Buckets) -> Steps[None]:
+        yield from self._bring_compressed(plan)
+        if self.steps_left > 0:
+            yield [True]  # The hook saves the buckets of its latest step, which were provisional so far.
+
+    def _bring_compressed(self, plan: Buckets) -> Steps[None]:
+        whole = whole_codec(self._subject, self._compress, self._ranks.size)
+        copies = whole.memory_floats * (2 if self._compress.scaler else 1) + (main_type(self._subject).itemsize < 4)
+        messages = whole.message_bytes() * (1 + self._ranks.size * (whole.summed_as is None))
+        # When the buckets change, the residuals are held twice while they move.
+        moving = 4 * whole.elements * whole.memory_floats
+        yield from self.bring(plan, self._lossy.hook_for, 4 * whole.elements * copies + moving + messages)
+
+    def _kept(self, plan: Buckets, text: str) -> Outcome:
+        return Outcome(plan.caps, " ".join([text, *map(verdicts.sentence, self._lossy.caveats)]), compressed=True)
+
+    def _signed(self, outcome: Outcome) -> Outcome:
+        return replace(outcome, text=" ".join(filter(None, [outcome.text, self._method(), self._advice()])))
+
+
+@contextlib.contextmanager
+def _fp16_autocast_in(model: Any, device: Any) -> Iterator[set[bool]]:
+    """The set is not empty once a part of the model has been trained under it. Frameworks enter it at various depths."""
+    parts = {id(module) for module in model.modules()}
+    seen: set[bool] = set()
+
+    def look(module: Any, _inputs: object) -> None:
+        if (id(module) in parts and torch.is_grad_enabled() and torch.is_autocast_enabled(device.type)
+                and torch.get_autocast_dtype(device.type) == torch.float16):
+            seen.add(True)
+
+    # A global hook is in no copy of the model.
+    with torch.nn.modules.module.register_module_forward_pre_hook(torch.compiler.disable(look)):
+        yield seen

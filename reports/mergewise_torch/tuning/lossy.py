@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The compression hook of one tune(), from its first lossy step until it stays or its residuals are given back."""
+
+import warnings
+from functools import partial
+from typing import Any
+
+import torch
+
+from mergewise_torch import compressing
+from mergewise_torch.tuning.settings import Compress
+
+
+class Lossy:
+    def __init__(self, compress: Compress) -> None:
+        self.caveats: list[str] = []  # The hook's warnings, which every rank would print.
+        self.has_residuals = compress.settings.option("memory") == "residual"
+        self._compress = compress
+        self._state: compressing.CompressionState | None = None
+        self._earlier_steps = 0
+        self._owed: dict[str, torch.Tensor] = {}  # residuals without the loss scale, by the names in the model
+
+    @property
+    def steps(self) -> int:
+        """How many were lossy."""
+        return self._earlier_steps + (self._state.lossy_steps if self._state else 0)
+
+    def hook_for(self, ddp: Any) -> tuple[Any, Any]:
+        """The arguments of register_comm_hook(). All reducers get the same state, and so the same residuals."""
+        if self._state is None:
+            settings = self._compress.settings
+            with warnings.catch_warnings(record=True) as warned:
+                warnings.simplefilter("always")
+                self._state, _ = compressing.compression(ddp, settings.text, apart=settings.apart,
+                                                         scaler=self._compress.scaler)
+            self.caveats = [str(warning.message) for warning in warned if warning.category is UserWarning]
+        return self._state, compressing.compression_hook
+
+    def give_back(self, module: Any) -> None:
+        """Ends the hook. Each residual is added to its parameter's next gradient, before DDP all-reduces that.
+
+        This needs neither a reducer of ours nor the other ranks, so it also serves after a failure.
+        """
+        self._earlier_steps, state, self._state = self.steps, self._state, None
+        if state is not None:
+            scale = self._compress.scaler.get_scale() if self._compress.scaler else 1
+            self._owe(module, {name: residual.div_(scale) for name, residual in state.take_residuals().items()})
+
+    def state_dict(self) -> dict[str, Any]:
+        return {"hook": self._state and self._state.state_dict(), "earlier_steps": self._earlier_steps,
+                "owed": {name: residual.cpu() for name, residual in self._owed.items()}}
+
+    def prepare(self, ddp: Any, saved: dict[str, Any]) -> None:
+        """The part of resuming that can fail. It has no effect on the training, and forget() undoes it."""
+        if saved["hook"] is not None:
+            self.hook_for(ddp)[0].load_state_dict(saved["hook"])
+
+    def forget(self) -> None:
+        self._state = None
+
+    def resume(self, module: Any, saved: dict[str, Any]) -> None:
+        self._earlier_steps = saved["earlier_steps"]
+        self._owe(module, saved["owed"])
+
+    def _owe(self, module: Any, residuals: dict[str, torch.Tensor]) -> None:
+        for name, parameter in module.named_parameters():
+            if name not in residuals or not parameter.requires_grad:
+                continue
+            if name in self._owed:
+                self._owed[name] += residuals[name].to(parameter.device)
+            else:
+                self._owed[name] = residuals[name].to(parameter.device)
+                handles: list[Any] = []
+                handles.append(parameter.register_post_accumulate_grad_hook(partial(self._pay, name, handles)))
+
+    def _pay(self, name: str, handles: list[Any], parameter: Any) -> None:
+        if parameter.grad is None:
+            return
+        handles.pop().remove()
+        residual, scaler = self._owed.pop(name), self._compress.scaler
+        with torch.no_grad():
+            parameter.grad.add_(scaler.scale(residual) if scaler else residual)

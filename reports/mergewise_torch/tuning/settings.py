@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The arguments of tune(), checked at the call."""
+
+import numbers
+from dataclasses import dataclass
+from typing import Any
+
+from mergewise_torch import compressing
+from mergewise_torch.compressing.call import checked_start, enabled_scaler
+
+# Those that `mergewise plan --export ddp` takes. Only the first rank has the program, and all must raise alike.
+STRATEGIES = ("wfbp", "single", "ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal",
+              "megatron", "deepspeed", "xla", "saturation")
+# Their papers' systems do not ask whether compression pays.
+ALWAYS_COMPRESS = ("omgs", "mergecomp")
+OPTIMIZERS = ("dgc", "signsgd", "signum")
+
+
+@dataclass(frozen=True)
+class Compress:
+    """What the hook is to be made of."""
+
+    settings: compressing.Settings
+    scaler: Any
+    group: Any
+    start: int
+
+    def __str__(self) -> str:
+        return f"{self.settings.complete}, apart={self.settings.apart}, scaler={self.scaler is not None}"
+
+
+@dataclass(frozen=True)
+class Settings:
+    steps: int
+    strategy: str | None
+    compress: Compress | None = None
+    steps_before: int = 0  # those of the jobs that this one resumes, and of earlier DDPs of this model
+
+    @property
+    def question(self) -> str:
+        """What a verdict holds for."""
+        return f"strategy={self.strategy!r}" + (f", compress={self.compress}" if self.compress else "")
+
+    @property
+    def steps_to_wait(self) -> int:
+        return max(self.compress.start - self.steps_before, 0) if self.compress else 0
+
+    def __str__(self) -> str:
+        return f"steps={self.steps}, {self.question}" + (f", start={self.steps_to_wait}" if self.compress else "")
+
+
+def checked(steps: object, strategy: object) -> Settings:
+    if isinstance(steps, bool) or not isinstance(steps, numbers.Integral):
+        raise TypeError(f"tune: steps is {steps!r}, expected a whole number of optimizer steps, such as 100")
+    if steps < 1:
+        raise ValueError(f"tune: steps is {steps}, expected a positive number of optimizer steps, such as 100")
+    if strategy is None:
+        return Settings(int(steps), None)
+    name = strategy.strip().lower().replace("-", "_") if isinstance(strategy, str) else ""
+    if name not in STRATEGIES:
+        raise (ValueError if isinstance(strategy, str) else TypeError)(
+            f"tune: strategy is {strategy!r}, expected None or one whose plan DDP can send: {', '.join(STRATEGIES)}")
+    return Settings(int(steps), name)
+
+
+def checked_compress(compress: Any, scaler: Any = None, process_group: Any = None, start: Any = 0,
+                     **options: Any) -> Compress | None:
+    """None for dense gradients. Raises CompressionError, which is no wrong argument, where the kernels are missing."""
+    if compress is None:
+        if name := next(iter(options), "start" if start else ""):
+            raise TypeError(f"tune: there is no argument {name!r} without a compressor, expected steps, strategy, "
+                            "resume, or compress with its options")
+        return None
+    options.pop("as_optimizer", None)
+    try:
+        start, scaler = checked_start(start), enabled_scaler(scaler)
+        settings = compressing.settings_of(compress, **options)
+    except (TypeError, ValueError) as error:
+        raise type(error)(f"tune: {error}") from None
+    if settings.id in OPTIMIZERS:
+        raise ValueError(f"tune: '{settings.id}' needs other optimizer settings than the dense steps of the search: "
+                         "register it with mergewise_torch.compression(), or use topk, onebit or ef_signsgd")
+    return None if settings.id == "none" else Compress(settings, scaler, process_group, start)

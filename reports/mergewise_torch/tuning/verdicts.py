@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the paragraph says about compression. This file needs no PyTorch."""
+
+from mergewise_torch.buckets.answer import as_typed, compared, count_of, in_ms
+from mergewise_torch.buckets.contender import Contender
+from mergewise_torch.buckets.gain import Gain
+
+NO_SCALER = ("No step is compressed, since the training runs under fp16 autocast, where an overflow would spoil the "
+             "error feedback: pass its GradScaler as scaler=.")
+CAVEAT = ("A faster step is not yet a faster training: compression is lossy, so compare the time to the same loss "
+          "with a dense run.")
+
+
+def other_type(dtype: object) -> str:
+    return f"No step is compressed, since most gradients are {dtype}, expected fp32, bf16 or fp16."
+
+
+def not_promising(compressor: str, compressed_ns: float, dense_ns: float, least: float) -> str:
+    return (f"No step is compressed: the measured costs predict {in_ms(compressed_ns)} with {compressor} and "
+            f"{in_ms(dense_ns)} without, and a lossy step has to gain {100 * least:.0f} %.")
+
+
+def untimed(compressor: str, strategy: str | None, rival: Contender) -> str:
+    return f"{_training_with(compressor, strategy, rival)} There were too few steps to time it. {CAVEAT}"
+
+
+def kept(compressor: str, strategy: str | None, rival: Contender, gain: Gain, own_caps: bool) -> str:
+    return (f"{_training_with(compressor, strategy, rival)} A step takes {in_ms(gain.after)} against "
+            f"{in_ms(gain.before)} for the dense steps before, with {_buckets(own_caps)} ({compared(gain)}). {CAVEAT}")
+
+
+def lost(compressor: str, gain: Gain, steps: int, has_residuals: bool) -> str:
+    return (f"The training is dense again: with {compressor} a step took {in_ms(gain.after)} against "
+            f"{in_ms(gain.before)} for the dense steps before ({compared(gain)}). {lossy_steps(steps, has_residuals)}")
+
+
+def lossy_steps(steps: int, has_residuals: bool) -> str:
+    text = "1 step was lossy" if steps == 1 else f"{steps} steps were lossy"
+    return text + (", and the residuals go into the next dense step." if has_residuals else ".")
+
+
+def stays(own_caps: bool) -> str:
+    return f"It goes on with {_buckets(own_caps)}."
+
+
+def sentence(text: str) -> str:
+    return f"{text[:1].upper()}{text[1:]}."
+
+
+def _training_with(compressor: str, strategy: str | None, rival: Contender) -> str:
+    plan = f"the plan of {strategy}, " if strategy else ""
+    return f"Training with {compressor} and {plan}{count_of(rival.built)}{as_typed(rival.buckets.caps)}."
+
+
+def _buckets(own_caps: bool) -> str:
+    return "your buckets" if own_caps else "DDP's default"
