@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """DDP's list of caps: printed by `plan --export ddp`, and taken back by the strategy `ddp` in every place."""
 
+import itertools
 import json
 
 import pytest
@@ -108,7 +109,7 @@ def test_a_compressed_plan_is_exported_with_its_compressor(program, profile, com
         planned = plan(program, file, strategy, "--compressor", compressor)
         exported = plan(program, file, strategy, "--compressor", compressor, "--export", "ddp", *flags)
         ends = [0, *planned["groups"]]
-        assert exported["bucket_bytes"] == [MIB * (end - begin) for begin, end in zip(ends, ends[1:])]
+        assert exported["bucket_bytes"] == [MIB * (end - begin) for begin, end in itertools.pairwise(ends)]
         assert exported["compress"] == compressor and (len(ends) > 2 or strategy != "optimal")
         assert exported["iteration_ns"] == pytest.approx(planned["iteration_ns"])
     assert "compress" not in plan(program, file, "optimal", "--export", "ddp")

@@ -20,9 +20,9 @@ CANNOT_RESUME = {"no directory": "there is no", "no file": "mergewise-rank1.pt: 
                  "damaged file": "cannot be read", "later file": "saved at different steps",
                  "other compressor": "this call has strategy=None, compress=onebit",
                  "resume on one rank": "pass resume= on all"}
-SCENARIOS = ["dense", *TOPK, *OTHER_COMPRESSORS, "large messages", "start", "scaler", *NEVER_LOSSY, *LOSES, "loses with a scaler",
-             "fails in the trial", "no kernels", *RESUMES, "resumed in the trial", "resumed with a debt",
-             "wrong arguments", *CANNOT_RESUME]
+SCENARIOS = ["dense", *TOPK, *OTHER_COMPRESSORS, "large messages", "start", "scaler", *NEVER_LOSSY, *LOSES,
+             "loses with a scaler", "fails in the trial", "no kernels", *RESUMES, "resumed in the trial",
+             "resumed with a debt", "wrong arguments", *CANNOT_RESUME]
 
 
 @pytest.fixture(scope="module")
@@ -58,7 +58,8 @@ def test_the_training_goes_on_compressed_and_is_told_what_that_means(of, scenari
 
 
 def test_the_paragraph_compares_with_the_dense_steps(of):
-    assert "0.50 ms against 1.00 ms for the dense steps before, with DDP's default (50.0 % faster" in paragraph(of("wins"))
+    text = paragraph(of("wins"))
+    assert "0.50 ms against 1.00 ms for the dense steps before, with DDP's default (50.0 % faster" in text
     assert "too few steps to time it" in paragraph(of("omgs untimed"))
 
 
@@ -131,7 +132,8 @@ def test_a_resumed_job_does_not_search_and_has_the_bits_of_an_uninterrupted_one(
     whole, rest = (alike([rank[part] for rank in of(scenario)]) for part in ("whole", "rest"))
     assert "Resumed from" in paragraph([rank["rest"] for rank in of(scenario)])
     assert (rest["weights"], rest["built"]) == (whole["weights"], whole["built"])
-    assert rest["tuning"]["compressed"] == (scenario != "resumed dense") == (rest["weights"] != of(scenario)[0]["dense"])
+    is_lossy = rest["weights"] != of(scenario)[0]["dense"]
+    assert rest["tuning"]["compressed"] == is_lossy == (scenario != "resumed dense")
 
 
 @pytest.mark.parametrize(("scenario", "first_step"), [("resumed in the trial", 15), ("resumed with a debt", 20)])

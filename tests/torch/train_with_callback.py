@@ -17,7 +17,7 @@ folder, framework = Path(sys.argv[1]), sys.argv[2]
 TUNE = {"compress": "topk,density=0.01", "strategy": "omgs", "steps": 10}
 SAVED, STEPS = 12, 16
 draw = torch.Generator().manual_seed(0)
-# One epoch ends at the checkpoint, where both frameworks resume with the very next batch.
+# One epoch ends at the checkpoint, where Trainer resumes with the very next batch.
 SAMPLES = [{"x": torch.randn(32, generator=draw), "labels": torch.randn(4, generator=draw)} for _ in range(8 * SAVED)]
 
 
@@ -54,17 +54,18 @@ def with_lightning(resumes):
             super().__init__()
             self.net = Net()
 
-        def training_step(self, batch):
-            return self.net(**batch)
+        def training_step(self, _):
+            # Lightning by itself repeats a batch after a restart.
+            return self.net(**SAMPLES[2 * self.global_step + self.global_rank])
 
         def configure_optimizers(self):
             return torch.optim.AdamW(self.parameters(), lr=1e-2)
 
     task, callback = Task(), TuneCallback(folder / "tuning", **TUNE)
     saves = lightning.pytorch.callbacks.ModelCheckpoint(folder / "out", "{step}", save_top_k=-1)
-    trainer = lightning.Trainer(strategy="ddp", devices=2, max_steps=STEPS, accumulate_grad_batches=2, logger=False,
+    trainer = lightning.Trainer(strategy="ddp", devices=2, max_steps=STEPS, logger=False,
                                 callbacks=[callback, saves], enable_progress_bar=False, enable_model_summary=False)
-    trainer.fit(task, torch.utils.data.DataLoader(SAMPLES, batch_size=2),
+    trainer.fit(task, torch.utils.data.DataLoader(SAMPLES, batch_size=4),
                 ckpt_path=folder / f"out/step={SAVED}.ckpt" if resumes else None)
     return task, callback.tuning
 

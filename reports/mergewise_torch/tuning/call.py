@@ -32,7 +32,7 @@ from mergewise_torch.tuning.settings import Settings, checked, checked_compress
 
 @dataclass
 class Tuning:
-    """The result of tune(), filled in when the search ends. A copy is plain data, so a model that holds it can be saved."""
+    """The result of tune(), filled in when the search ends. A model that holds it can be saved and copied."""
 
     __slots__ = ("__dict__", "__weakref__", "_save")
 
@@ -109,7 +109,7 @@ class _Session:
         self.tuning = Tuning()
         self.tuning._save = self._save  # type: ignore[attr-defined]
         self._settings, self._resume = settings, resume
-        self._lossy = settings.compress and Lossy(settings.compress)
+        self._lossy = Lossy(settings.compress) if settings.compress else None
         self._job: dict[str, Any] | None = None
         self._outcome: Outcome | None = None
         self._model = weakref.ref(model)

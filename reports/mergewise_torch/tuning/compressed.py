@@ -134,7 +134,7 @@ class CompressedSearch(Search):
 
 @contextlib.contextmanager
 def _fp16_autocast_in(model: Any, device: Any) -> Iterator[set[bool]]:
-    """The set is not empty once a part of the model has been trained under it. Frameworks enter it at various depths."""
+    """The set is not empty once any part of the model has been trained under it, which may begin at any depth."""
     parts = {id(module) for module in model.modules()}
     seen: set[bool] = set()
 

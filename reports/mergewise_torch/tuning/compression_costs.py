@@ -8,7 +8,16 @@ from typing import Any
 import torch
 
 from mergewise_torch import compressing
-from mergewise_torch.buckets.costs import LARGEST, TRAIN, Points, collective_costs, main_type, rising, sizes_up_to, zeros
+from mergewise_torch.buckets.costs import (
+    LARGEST,
+    TRAIN,
+    Points,
+    collective_costs,
+    main_type,
+    rising,
+    sizes_up_to,
+    zeros,
+)
 from mergewise_torch.buckets.planner import DTYPES, Profile, as_variants
 from mergewise_torch.buckets.ranks import Ranks
 from mergewise_torch.buckets.subject import Subject

@@ -154,7 +154,7 @@ def agree_before_step(ddp: Any, place: str, trouble: str) -> str:
         entries = [entry.decode() for entry in store.multi_get(keys)]
         alike = "+" if len(set(entries)) == 1 else "-the ranks' files were saved at different steps"
         answer = next((entry for entry in entries if entry.startswith("-")), alike)
-    answer = store.compare_set(decision, "", answer).decode()
+    answer = bytes(store.compare_set(decision, "", answer)).decode()
     if store.add(leavers, 1) == len(members):  # A restarted job may have the same store.
         for key in (*keys, decision, leavers):
             store.delete_key(key)
