@@ -47,4 +47,5 @@ def test_a_historys_job_adds_and_checks(tmp_path, monkeypatch, job, commands):
     done = run([srun, *re.findall(commands, job)])
     assert done.returncode == 3 and "1 of the 8 entries" in done.stdout, done.stderr
     assert all(Path(file).exists() for file in re.findall(r"[\w-]+\.(?:html|xml)", job))
+    assert "Left out" not in done.stdout, "what a run leaves beside its result is no lost launch"
     assert len(list(Path().rglob("*.db"))) == 1 and ("The anchor is now 3fa9c1d2" in done.stdout) == (job is GITLAB)
