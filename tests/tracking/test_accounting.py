@@ -193,3 +193,15 @@ def test_many_changed_hosts_are_counted(mergewise):
     logs("a", [1] * 12)
     logs("bb", [1] * 12, [f"node{at}" for at in range(5, 17)])
     assert "Changed: host: 12 -> 12 hosts, of which 7 are on both sides\n" in mergewise("compare a bb").out
+
+
+@pytest.mark.parametrize(("text", "code"), [
+    ("job.sh: line 3:   412 Killed                  ./all_reduce_perf", 1), ("Killed", 1), ("Aborted (core dumped)", 1),
+    ("job.sh: line 3: ./all_reduce_perf: No such file or directory", 1), ("=>> PBS: job killed: walltime 61", 1),
+    ("job.sh: line 2: module: command not found", 0), ("Killed the old daemon before the test", 0)])
+def test_a_shells_last_words_are_a_death(mergewise, text, code):
+    logs("a", [1] * 3)
+    logs("bb", [1] * 3)
+    Path("bb/x.log").write_text(text + "\n")
+    done = mergewise("compare a bb")
+    assert done.code == code and "bb/x.log" in done.out

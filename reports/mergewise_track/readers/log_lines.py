@@ -16,7 +16,10 @@ _TIME = re.compile(rf"{_CTIME}|(?:\d{{4}}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:[.,]\d
 _DEATH = re.compile(
     r"(?:mpirun|mpiexec|prterun) (?:detected that one or more|noticed that process|was unable to)"
     r"|srun: error: .*(?:tasks? \d|Unable to)|slurmstepd.*error: \*\*\* (?:JOB|STEP) |BAD TERMINATION OF ONE OF YOUR"
-    r"|Segmentation fault|error while loading shared libraries")
+    r"|Segmentation fault|error while loading shared libraries|\(core dumped\)|terminate called |PBS: job killed"
+    r"|(?:^|: line \d+: +\d+ )(?:Killed|Aborted|Bus error|Illegal instruction)(?=  |\r?$)|Detected \d+ oom.kill"
+    # Job scripts often complain of other commands, such as `module`, and then run well.
+    r"|_perf(?:_mpi)?: (?:command not found|not found|No such file|Permission denied)", re.MULTILINE)
 
 
 def lines_of(text: str) -> Iterator[Line]:
