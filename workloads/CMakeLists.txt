@@ -11,11 +11,14 @@ mergewise_library(workloads
     networks/builder.cpp
     networks/densenet.cpp
     networks/googlenet.cpp
+    networks/gpt2.cpp
     networks/inception_v3.cpp
     networks/inception_v4.cpp
+    networks/llama.cpp
     networks/registry.cpp
     networks/resnet.cpp
     networks/vgg.cpp
+    networks/vit.cpp
     roofline.cpp
     timings.cpp
     user_model.cpp

@@ -111,29 +111,7 @@ bool same_training(const PublishedThroughput& one, const PublishedThroughput& ot
          one.without == other.without;
 }
 
-Accelerator accelerator_from(const Node& root, const std::string& expected_name) {
-  refuse_other_kind(root, "accelerator");
-  root.allow_keys({"schema", "name", "description", "arithmetic", "peak_flops", "flops_fraction",
-                   "memory_bytes_per_s", "bandwidth_fraction", "achieved", "layer_overhead_ns",
-                   "throughput"});
-  static_cast<void>(one_of(root.at("schema"), "schema", {kAcceleratorSchema}));
-  Accelerator accelerator;
-  // One id everywhere: results name the accelerator, so the name must lead back to the file.
-  accelerator.name = one_of(root.at("name"), "accelerator name", {expected_name});
-  if (const auto description = root.find("description")) {
-    accelerator.description = description->as_string();
-  }
-  accelerator.arithmetic = one_of(root.at("arithmetic"), "arithmetic", {"fp32", "tf32"});
-  accelerator.peak_flops = root.at("peak_flops").as_number(1, kMaxRate);
-  accelerator.flops_fraction = root.at("flops_fraction").as_number(kMinFraction, 1);
-  accelerator.memory_bytes_per_s = root.at("memory_bytes_per_s").as_number(1, kMaxRate);
-  accelerator.bandwidth_fraction = root.at("bandwidth_fraction").as_number(kMinFraction, 1);
-  if (const auto achieved = root.find("achieved")) {
-    read_achieved(*achieved, accelerator);
-  }
-  if (const auto overhead = root.find("layer_overhead_ns")) {
-    accelerator.layer_overhead_ns = overhead->as_number(0, 1e9);
-  }
+void read_throughput(const Node& root, Accelerator& accelerator) {
   if (const auto throughput = root.find("throughput")) {
     for (const Node& entry : throughput->as_list()) {
       PublishedThroughput published = published_from(entry, accelerator);
@@ -146,6 +124,52 @@ Accelerator accelerator_from(const Node& root, const std::string& expected_name)
       }
       accelerator.throughput.push_back(std::move(published));
     }
+  }
+}
+
+/// The device as the file's `bf16` changes it. Trainings in another arithmetic say nothing of it.
+Accelerator in_bf16(const Node& node, Accelerator accelerator) {
+  if (accelerator.arithmetic == "bf16") {
+    node.fail("the file's `arithmetic` is bf16 already, expected no `bf16` beside it");
+  }
+  node.allow_keys({"peak_flops", "flops_fraction", "achieved", "throughput"});
+  accelerator.arithmetic = "bf16";
+  accelerator.peak_flops = node.at("peak_flops").as_number(1, kMaxRate);
+  accelerator.flops_fraction = node.at("flops_fraction").as_number(kMinFraction, 1);
+  if (const auto achieved = node.find("achieved")) {
+    read_achieved(*achieved, accelerator);
+  }
+  accelerator.throughput.clear();
+  read_throughput(node, accelerator);
+  return accelerator;
+}
+
+Accelerator accelerator_from(const Node& root, const std::string& expected_name) {
+  refuse_other_kind(root, "accelerator");
+  root.allow_keys({"schema", "name", "description", "arithmetic", "peak_flops", "flops_fraction",
+                   "memory_bytes_per_s", "bandwidth_fraction", "achieved", "layer_overhead_ns",
+                   "throughput", "bf16"});
+  static_cast<void>(one_of(root.at("schema"), "schema", {kAcceleratorSchema}));
+  Accelerator accelerator;
+  // One id everywhere: results name the accelerator, so the name must lead back to the file.
+  accelerator.name = one_of(root.at("name"), "accelerator name", {expected_name});
+  if (const auto description = root.find("description")) {
+    accelerator.description = description->as_string();
+  }
+  accelerator.arithmetic = one_of(root.at("arithmetic"), "arithmetic", {"fp32", "tf32", "bf16"});
+  accelerator.peak_flops = root.at("peak_flops").as_number(1, kMaxRate);
+  accelerator.flops_fraction = root.at("flops_fraction").as_number(kMinFraction, 1);
+  accelerator.memory_bytes_per_s = root.at("memory_bytes_per_s").as_number(1, kMaxRate);
+  accelerator.bandwidth_fraction = root.at("bandwidth_fraction").as_number(kMinFraction, 1);
+  if (const auto achieved = root.find("achieved")) {
+    read_achieved(*achieved, accelerator);
+  }
+  if (const auto overhead = root.find("layer_overhead_ns")) {
+    accelerator.layer_overhead_ns = overhead->as_number(0, 1e9);
+  }
+  read_throughput(root, accelerator);
+  if (const auto bf16 = root.find("bf16")) {
+    accelerator.bf16 = std::make_shared<const Accelerator>(in_bf16(*bf16, accelerator));
   }
   return accelerator;
 }

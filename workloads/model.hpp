@@ -72,6 +72,7 @@ struct Model {
   /// forward order; of one layer a linear one's bias before its weight, else the weight before the
   /// bias.
   std::vector<std::size_t> ready_order;
+  bool trains_in_bf16 = false;  ///< unless told otherwise, on an accelerator that has bf16
   [[nodiscard]] std::int64_t parameters(const Layer& layer) const;  ///< elements it owns
   [[nodiscard]] std::int64_t total_parameters() const;
   [[nodiscard]] std::int64_t total_macs() const;

@@ -36,8 +36,9 @@ AchievedFractions achieved_by(const Model& model, const Layer& layer,
 Nanoseconds pass_time(double flops, Bytes bytes, const AchievedFractions& achieved,
                       const Accelerator& accelerator) {
   const double arithmetic = flops / (accelerator.peak_flops * achieved.flops);
-  const double memory =
-      static_cast<double>(bytes) / (accelerator.memory_bytes_per_s * achieved.bandwidth);
+  // The bytes are counted as fp32, and bf16 tensors have half of them.
+  const double moved = static_cast<double>(bytes) * (accelerator.arithmetic == "bf16" ? 0.5 : 1);
+  const double memory = moved / (accelerator.memory_bytes_per_s * achieved.bandwidth);
   return accelerator.layer_overhead_ns + 1e9 * std::max(arithmetic, memory);
 }
 

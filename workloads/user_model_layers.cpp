@@ -19,7 +19,8 @@ namespace {
 // Far beyond any network, and small enough that a whole batch stays below 2^63.
 constexpr std::int64_t kMaxSize = std::int64_t{1} << 31;
 constexpr std::int64_t kMaxMacs = std::int64_t{1} << 50;         // of the model
-constexpr std::int64_t kMaxActivations = std::int64_t{1} << 36;  // of the model, in elements
+constexpr std::int64_t kMaxActivations = std::int64_t{1} << 36;  // of a layer, in elements
+constexpr std::int64_t kMaxAllActivations = std::int64_t{1} << 39;
 constexpr std::int64_t kFloatBytes = 4;
 
 class LayerReader {
@@ -147,8 +148,8 @@ class LayerReader {
                             node.at("activations").text(), layer.outputs()));
     }
     activations_ += layer.inputs + layer.activations;
-    if (activations_ > kMaxActivations) {
-      node.fail("the layers move more than 2^36 activations up to here, expected fewer");
+    if (activations_ > kMaxAllActivations) {
+      node.fail("the layers move more than 2^39 activations up to here, expected fewer");
     }
   }
 

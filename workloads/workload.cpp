@@ -65,6 +65,17 @@ Scale scale_to_published(const Model& model, std::int64_t batch, const Accelerat
           scale_note(*published, reference, model, batch)};
 }
 
+const Accelerator& in_arithmetic(const Accelerator& device, const Model& model,
+                                 const std::string& arithmetic) {
+  const bool wants_bf16 = arithmetic.empty() ? model.trains_in_bf16 : arithmetic == "bf16";
+  if (wants_bf16 && device.bf16) return *device.bf16;
+  if (arithmetic.empty() || arithmetic == device.arithmetic) return device;
+  throw InputError(fmt::format(
+      "model '{}': accelerator '{}' has no {} arithmetic, expected {}{}: change the "
+      "arithmetic or the accelerator",
+      model.name, device.name, arithmetic, device.arithmetic, device.bf16 ? " or bf16" : ""));
+}
+
 }  // namespace
 
 const char* name_of(TimesKind kind) {
@@ -94,7 +105,9 @@ Nanoseconds Workload::backward_ns() const {
   return sum;
 }
 
-Workload make_workload(const Model& model, std::int64_t batch, const Accelerator& accelerator) {
+Workload make_workload(const Model& model, std::int64_t batch, const Accelerator& device,
+                       const std::string& arithmetic) {
+  const Accelerator& accelerator = in_arithmetic(device, model, arithmetic);
   MERGEWISE_CHECK(!model.ready_order.empty() && model.ready_order.size() == model.tensors.size(),
                   model.name + ": a workload needs all tensors in ready order");
   Workload workload;

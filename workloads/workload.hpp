@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -43,7 +44,7 @@ struct AchievedFractions {
 struct Accelerator {
   std::string name;  ///< "v100"
   std::string description;
-  std::string arithmetic;  ///< of the products: "fp32", "tf32"; all tensors are fp32
+  std::string arithmetic;  ///< of the products: "fp32", "tf32" of fp32 tensors; "bf16"
   double peak_flops = 0;   ///< FLOP/s of the stated arithmetic
   double memory_bytes_per_s = 0;
   double flops_fraction = 0;      ///< achieved part of the peak for products, 0..1 ...
@@ -51,6 +52,7 @@ struct Accelerator {
   Nanoseconds layer_overhead_ns = 0;  ///< added to each pass of a layer: its kernels' launches
   std::vector<PublishedThroughput> throughput;          ///< layer times are scaled to meet one
   std::map<std::string, AchievedFractions> achieved{};  ///< by achieved_kind_names()
+  std::shared_ptr<const Accelerator> bf16{};  ///< the same device in bf16, where it has both
 };
 /// Loads `id` from the accelerator folder, or a path ending in .yaml. Throws InputError with file,
 /// line and column, or with the ids that exist.
@@ -108,9 +110,10 @@ void set_grad_dtype(Workload& workload, DType dtype);
 /// nearest batch (by ratio), then the first. A layer's backward time belongs to its first ready
 /// tensor, its other tensors have 0; a layer without tensors adds to the next tensor that becomes
 /// ready, or to the last where none follows. The tensors' forward_ns add up to forward_ns. Throws
-/// InputError for a batch below 1 or above 2^20.
+/// InputError for a batch below 1 or above 2^20, and for an `arithmetic` that the accelerator does
+/// not have. Without one, Model::trains_in_bf16 chooses.
 [[nodiscard]] Workload make_workload(const Model& model, std::int64_t batch,
-                                     const Accelerator& accelerator);
+                                     const Accelerator& device, const std::string& arithmetic = "");
 
 /// Samples/s that the roofline gives, unscaled, for a training that was published: with its input,
 /// its batch, its layers and its update.

@@ -23,6 +23,7 @@ struct DescribeArguments {
   ModelArguments sizes;
   std::int64_t batch = 1;
   std::string accelerator = "v100";
+  std::string arithmetic;
   std::string format = "table";
   bool measure = false;
   std::optional<DType> grad_dtype;
@@ -40,7 +41,8 @@ UserModel load(const DescribeArguments& arguments) {
   Model model = build_model(arguments.model, arguments.sizes);
   print_notes(accelerator_notes(arguments.accelerator));
   Workload workload = make_workload(model, arguments.batch,
-                                    load_accelerator(arguments.accelerator, accelerators_folder()));
+                                    load_accelerator(arguments.accelerator, accelerators_folder()),
+                                    arguments.arithmetic);
   return {std::move(model), std::move(workload)};
 }
 
@@ -88,7 +90,12 @@ void add_describe_command(CLI::App& app, Action& action) {
       command
           ->add_option("--accelerator", arguments->accelerator,
                        "GPU whose layer times are modeled, see `mergewise list accelerators`")
-          ->capture_default_str()};
+          ->capture_default_str(),
+      command
+          ->add_option("--arithmetic", arguments->arithmetic,
+                       "Arithmetic of the modeled layer times (default: bf16 for Llama if the GPU "
+                       "has it, else the GPU's own)")
+          ->check(CLI::IsMember({"fp32", "tf32", "bf16"}))};
   command
       ->add_option("--format", arguments->format,
                    "Output format; yaml is a model file that a config can use")

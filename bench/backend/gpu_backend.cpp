@@ -131,8 +131,10 @@ class GpuBackend final : public Backend {
     return make_cuda_gemm_compute(*device_, layers, std::move(backward_layers), precision_);
   }
   // Ranks share no GPU, and each says so itself when its own is full.
-  void check_memory(const std::vector<LayerWork>& /*layers*/, Bytes /*gradients*/,
-                    int /*ranks*/) const override {}
+  void check_memory(const std::vector<LayerWork>& layers, Bytes gradients,
+                    int /*ranks*/) const override {
+    check_cuda_memory(*device_, layers, gradients);
+  }
   [[nodiscard]] int work_threads() const override { return 0; }
   [[nodiscard]] std::unique_ptr<Compute> make_held_times(
       std::vector<Nanoseconds> forward_ns, std::vector<Nanoseconds> backward_ns) override {

@@ -16,7 +16,8 @@ constexpr std::int64_t kMaxSize = 1 << 16;  // of an image's side or a sequence
 
 WorkloadConfig read_workload(const Node& node, const std::filesystem::path& folder,
                              const ConfigVocabulary& vocabulary) {
-  node.allow_keys({"model", "batch", "image_size", "sequence_length", "profile", "file"});
+  node.allow_keys(
+      {"model", "batch", "image_size", "sequence_length", "arithmetic", "profile", "file"});
   WorkloadConfig workload;
   const auto model = node.find("model");
   const auto profile = node.find("profile");
@@ -34,6 +35,9 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& fold
     if (auto size = node.find("image_size")) workload.image_size = size->as_integer(1, kMaxSize);
     if (auto length = node.find("sequence_length")) {
       workload.sequence_length = length->as_integer(1, kMaxSize);
+    }
+    if (auto arithmetic = node.find("arithmetic")) {
+      workload.arithmetic = one_of(*arithmetic, "arithmetic", {"fp32", "tf32", "bf16"});
     }
     return workload;
   }

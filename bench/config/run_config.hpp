@@ -49,6 +49,7 @@ struct WorkloadConfig {
   std::int64_t sequence_length = 0;
   std::filesystem::path profile;
   std::filesystem::path file;
+  std::string arithmetic{};  ///< with model: of its modelled times; "": the model's own
   friend bool operator==(const WorkloadConfig&, const WorkloadConfig&) = default;
 };
 

@@ -89,6 +89,15 @@ void check_real_work(const RunConfig& config, const Workload& workload) {
   }
 }
 
+// A workload that is named after an arithmetic must not be measured in another.
+void check_arithmetic(const RunConfig& config, const WorkloadConfig& workload) {
+  if (config.compute.mode != "gemm" || workload.arithmetic.empty()) return;
+  throw InputError(
+      fmt::format("{}: `arithmetic` of workload '{}' chooses modeled layer times, but `mode: gemm` "
+                  "measures them: leave it out, and set `compute.precision`",
+                  config.source.string(), workload.model));
+}
+
 // Held time cannot be cut short, so a budget could not end it in time.
 void check_budget(const RunConfig& config, const Workload& workload) {
   const Nanoseconds iteration =
@@ -137,13 +146,16 @@ LoadedWorkload load_as_given(const WorkloadConfig& config, const std::string& ac
   if (!config.profile.empty()) return from_profile(config.profile);
   const Model model = build_model(config.model, {config.image_size, config.sequence_length});
   LoadedWorkload loaded{
-      make_workload(model, config.batch, load_accelerator(accelerator, accelerators_folder())), {}};
+      make_workload(model, config.batch, load_accelerator(accelerator, accelerators_folder()),
+                    config.arithmetic),
+      {}};
   // Results tell workloads apart by name and batch.
   if (config.image_size != 0) {
     loaded.workload.name += fmt::format(" at {0} x {0} pixels", config.image_size);
   } else if (config.sequence_length != 0) {
     loaded.workload.name += fmt::format(" at length {}", config.sequence_length);
   }
+  if (!config.arithmetic.empty()) loaded.workload.name += " in " + config.arithmetic;
   return loaded;
 }
 
@@ -184,6 +196,7 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, const Named& named
   std::vector<LoadedWorkload> workloads;
   const auto dtype = named.grad_dtype ? std::optional(config.grad_dtype) : std::nullopt;
   for (const WorkloadConfig& workload : config.workloads) {
+    check_arithmetic(config, workload);
     workloads.push_back(load_workload(workload, config.compute.accelerator, dtype));
   }
   config.grad_dtype = common_dtype(config, workloads);

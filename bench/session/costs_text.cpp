@@ -15,7 +15,8 @@ namespace {
 
 std::string network_options(const RunConfig& config, const WorkloadConfig& workload) {
   if (!workload.file.empty()) return "--file " + shell_word(workload.file);
-  if (workload.model.empty() || workload.image_size > 0 || workload.sequence_length > 0)
+  if (workload.model.empty() || workload.image_size > 0 || workload.sequence_length > 0 ||
+      !workload.arithmetic.empty())
     return "--file MODEL.yaml";
   const std::string options = fmt::format("--model {} --batch {}", workload.model, workload.batch);
   return config.compute.mode == "timed"

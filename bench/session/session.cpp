@@ -100,7 +100,7 @@ bool Session::run(const std::set<std::string>& done, const std::function<void()>
 // Real work's buffers and the gradients of all ranks of this host, before the first of them is
 // made: all ranks have looked at the free memory when this ends.
 void Session::check_memory() {
-  if (timed_) return;
+  const std::vector<LayerWork> no_work;
   // Beside the gradients: the merge buffer and what copies are calibrated with; where they are
   // compressed the means, what is kept of two numbers each, and the messages of a few ranks.
   // These have the same size whatever the gradients' type is.
@@ -111,8 +111,13 @@ void Session::check_memory() {
     control_.choose(ranks);
     if (!takes_part(ranks)) continue;
     for (const LoadedWorkload& loaded : workloads_) {
-      backend_.check_memory(loaded.workload.layers, (1 + copies) * loaded.total_bytes(),
-                            control_.chosen_on_this_machine());
+      try {
+        backend_.check_memory(timed_ ? no_work : loaded.workload.layers,
+                              (1 + copies) * loaded.total_bytes(),
+                              control_.chosen_on_this_machine());
+      } catch (const BackendError& error) {
+        throw BackendError(fmt::format("workload '{}': {}", loaded.workload.name, error.what()));
+      }
     }
   }
   control_.barrier();

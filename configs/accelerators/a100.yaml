@@ -3,7 +3,7 @@
 # default). Plain fp32 is 19.5e12. How the numbers are used and were found: docs/accelerators.md.
 schema: mergewise/accelerator/1
 name: a100
-description: NVIDIA A100 SXM 80 GB (2020), TF32 products of fp32 tensors
+description: NVIDIA A100 SXM 80 GB (2020), TF32 products of fp32 tensors, or bf16
 
 arithmetic: tf32
 peak_flops: 156e12               # NVIDIA A100 data sheet, TF32 tensor cores, dense
@@ -18,6 +18,12 @@ achieved:                        # chosen round so that the trainings below come
   attention: {flops: 0.3}        # a product for each head and sample is small
   norm: {bandwidth: 0.65}        # reductions over a batch need a second kernel
   embedding: {bandwidth: 0.5}    # gathers rows
+
+bf16:                            # Llama's default; kinds of layer that are not named achieve the fractions above
+  peak_flops: 312e12             # NVIDIA A100 data sheet, bf16 tensor cores, dense
+  flops_fraction: 0.65           # assumed; docs/accelerators.md compares the result with a published training of Llama
+  achieved:
+    attention: {flops: 0.5}      # assumed for a fused kernel, of the FLOPs that the causal mask leaves
 
 throughput:                      # on one device; one of a model is what its times are scaled to
   - model: resnet50

@@ -3,7 +3,7 @@
 # were found: docs/accelerators.md.
 schema: mergewise/accelerator/1
 name: h100
-description: NVIDIA H100 SXM (2022), TF32 products of fp32 tensors
+description: NVIDIA H100 SXM (2022), TF32 products of fp32 tensors, or bf16
 
 arithmetic: tf32
 peak_flops: 494.7e12             # NVIDIA H100 data sheet, TF32 tensor cores: 989.4e12 with sparsity, half of it dense
@@ -18,6 +18,12 @@ achieved:                        # chosen round so that the trainings below come
   attention: {flops: 0.2}        # a product for each head and sample is small
   norm: {bandwidth: 0.65}        # as in a100.yaml
   embedding: {bandwidth: 0.5}
+
+bf16:                            # as in a100.yaml
+  peak_flops: 989.4e12           # NVIDIA H100 data sheet, bf16 tensor cores: 1979e12 with sparsity, half of it dense
+  flops_fraction: 0.55           # assumed: less than on the A100, since the peak outgrew the memory's rate
+  achieved:
+    attention: {flops: 0.3}      # assumed for FlashAttention-2, which does not use this GPU's new instructions
 
 throughput:                      # on one device; one of a model is what its times are scaled to
   - model: resnet50

@@ -37,14 +37,24 @@ void check_gemm_memory(const GemmPlan& plan, Bytes gradients, int ranks, Bytes a
                        const std::string& where) {
   const Bytes each = plan.memory() + gradients;
   if (each <= available / ranks) return;
+  const std::string who =
+      ranks == 1 ? "a rank" : fmt::format("each of {} ranks on this host", ranks);
+  const char* fewer = ranks == 1 ? "" : ", fewer ranks on a host";
+  // Neither a smaller batch nor held times help where the gradients alone are too large.
+  const std::string advice =
+      gradients > available / ranks
+          ? fmt::format("use a smaller model{}, or `mergewise simulate`", fewer)
+          : fmt::format("use a smaller batch{}, or compute mode timed", fewer);
+  if (plan.forward.empty()) {
+    throw BackendError(fmt::format(
+        "the gradients and their buffers need {} of memory for {}, but {} are available {}; {}",
+        sized(each), who, human_bytes(available), where, advice));
+  }
   const std::string parts =
       gradients == 0 ? "" : fmt::format(", {} of it for gradients", human_bytes(gradients));
   throw BackendError(fmt::format(
-      "compute mode gemm needs {} for {}{}, and most for layer {}, but {} are available {}; "
-      "use a smaller batch{}, or compute mode timed",
-      sized(each), ranks == 1 ? "a rank" : fmt::format("each of {} ranks on this host", ranks),
-      parts, plan.largest_layer, human_bytes(available), where,
-      ranks == 1 ? "" : ", fewer ranks on a host"));
+      "compute mode gemm needs {} for {}{}, and most for layer {}, but {} are available {}; {}",
+      sized(each), who, parts, plan.largest_layer, human_bytes(available), where, advice));
 }
 
 void default_to_one_blas_thread() {

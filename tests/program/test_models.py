@@ -102,3 +102,32 @@ def test_a_model_that_takes_no_time_has_no_gap(program, make_config, tmp_path):
     done = program.run("run", config, "--out", tmp_path / "out")
     assert done.returncode == 0, done.stderr
     assert "nan" not in done.stdout
+
+
+def test_a_config_chooses_the_arithmetic_of_modelled_times(program, tmp_path):
+    llama = {"model": "llama_3_2_1b", "batch": 1}
+    config = tmp_path / "config.yaml"
+    config.write_text(json.dumps({
+        "name": "both", "workloads": [llama, {**llama, "arithmetic": "tf32"}], "accelerators": ["h100"],
+        "strategies": ["single"], "clusters": ["ethernet_25g"], "ranks": [8]}))
+    done = program.run("simulate", config, "--out", tmp_path / "out")
+    assert done.returncode == 0, done.stderr
+    bf16, tf32 = json.loads((tmp_path / "out/result.json").read_text())["cases"]
+    assert "(bf16)" in bf16["workload"]["times_from"] and "(tf32)" in tf32["workload"]["times_from"]
+    assert tf32["workload"]["name"] == "llama_3_2_1b in tf32"
+    assert tf32["compute_alone_ns"] > 2 * bf16["compute_alone_ns"]
+    assert "(bf16)" in described(program, "gpt2", "--accelerator", "a100", "--arithmetic", "bf16")
+
+
+def test_real_work_takes_no_arithmetic_of_modelled_times(program, make_config, tmp_path):
+    config = make_config(workloads=[{"model": "gpt2", "batch": 1, "arithmetic": "fp32"}], compute={"mode": "gemm"})
+    done = program.run("run", config, "--out", tmp_path / "out")
+    assert done.returncode == 2
+    assert "compute.precision" in done.stderr
+
+
+def test_gradients_that_do_not_fit_into_memory_are_refused_with_their_size(program, make_config, tmp_path):
+    done = program.run("run", make_config(tensors=[(2**42, 1.0)] * 16), "--out", tmp_path / "out")
+    assert done.returncode == 3
+    assert done.stderr.count(f"({2**46} bytes) of memory for each of 2 ranks") == 1, done.stderr
+    assert "workload 'small'" in done.stderr and "mergewise simulate" in done.stderr

@@ -167,7 +167,8 @@ Value Builder::linear(std::string_view name, const Value& x, std::int64_t out_fe
                       const LinearOptions& options) {
   Layer& layer = add_layer(name, LayerKind::kLinear);
   const std::int64_t in_features = x.shape.back();
-  const Shape weight{out_features, in_features};
+  const Shape weight =
+      options.transposed ? Shape{in_features, out_features} : Shape{out_features, in_features};
   if (options.tied_weight.empty()) {
     layer.tensors.push_back(add_tensor(full_name(name) + ".weight", weight));
   } else {
@@ -175,8 +176,10 @@ Value Builder::linear(std::string_view name, const Value& x, std::int64_t out_fe
     MERGEWISE_CHECK(model_.tensors[tied].shape == weight, layer.name + ": tied to another shape");
     layer.shared.push_back(tied);
   }
-  layer.tensors.push_back(add_tensor(
-      options.bias_name.empty() ? full_name(name) + ".bias" : options.bias_name, {out_features}));
+  if (options.bias) {
+    layer.tensors.push_back(add_tensor(
+        options.bias_name.empty() ? full_name(name) + ".bias" : options.bias_name, {out_features}));
+  }
   Value y{x.shape};
   y.shape.back() = out_features;
   layer.gemms.push_back({.m = x.elements() / in_features, .n = out_features, .k = in_features});
@@ -186,10 +189,12 @@ Value Builder::linear(std::string_view name, const Value& x, std::int64_t out_fe
 }
 
 Value Builder::normalise(std::string_view name, const Value& x, std::int64_t width,
-                         std::int64_t passes) {
+                         std::int64_t passes, bool bias) {
   Layer& layer = add_layer(name, LayerKind::kNorm);
   layer.tensors.push_back(add_tensor(full_name(name) + ".weight", {width}));
-  layer.tensors.push_back(add_tensor(full_name(name) + ".bias", {width}));
+  if (bias) {
+    layer.tensors.push_back(add_tensor(full_name(name) + ".bias", {width}));
+  }
   layer.first = x.is_input;
   return put_out(layer, x.elements(), {x.shape}, passes);
 }
@@ -202,6 +207,23 @@ Value Builder::batch_norm(std::string_view name, const Value& x) {
 Value Builder::layer_norm(std::string_view name, const Value& x) {
   // A row stays in registers.
   return normalise(name, x, x.shape.back(), 1);
+}
+
+Value Builder::rms_norm(std::string_view name, const Value& x) {
+  return normalise(name, x, x.shape.back(), 1, false);
+}
+
+Value Builder::multiply(std::string_view name, const Value& left, const Value& right) {
+  Layer& layer = add_layer(name, LayerKind::kActivation);
+  MERGEWISE_CHECK(left.shape == right.shape, layer.name + " multiplies different shapes");
+  return put_out(layer, left.elements() + right.elements(), {left.shape});
+}
+
+Value Builder::with_parameter(std::string_view name, const Value& x, Shape parameter,
+                              Shape output) {
+  Layer& layer = add_layer(name, LayerKind::kAdd);
+  layer.tensors.push_back(add_tensor(full_name(name), std::move(parameter)));
+  return put_out(layer, x.elements(), {std::move(output)});
 }
 
 Value Builder::activation(std::string_view name, const Value& x) {
@@ -268,6 +290,22 @@ Value Builder::attention(std::string_view name, const Value& query, const Value&
   context.gemms.push_back(
       {.m = positions, .n = width, .k = keys, .count = heads, .batch_in_count = true});
   return put_out(context, x.elements() + value.elements(), {query.shape});
+}
+
+Value Builder::fused_attention(std::string_view name, const Value& query, const Value& key,
+                               const Value& value, const AttentionOptions& options) {
+  Layer& layer = add_layer(name, LayerKind::kAttention);
+  MERGEWISE_CHECK(query.shape.size() == 2 && query.shape.back() % options.heads == 0 &&
+                      key.shape == value.shape && query.shape.back() % key.shape.back() == 0,
+                  layer.name + " needs matching {positions, width}");
+  const std::int64_t width = query.shape.back() / options.heads;
+  const std::int64_t positions = query.shape.front();
+  // Under a causal mask a position sees half of the keys on average.
+  const std::int64_t keys = options.causal ? (key.shape.front() + 1) / 2 : key.shape.front();
+  layer.gemms = {
+      {.m = positions, .n = keys, .k = width, .count = options.heads, .batch_in_count = true},
+      {.m = positions, .n = width, .k = keys, .count = options.heads, .batch_in_count = true}};
+  return put_out(layer, query.elements() + key.elements() + value.elements(), {query.shape});
 }
 
 void Builder::define_before(std::string_view prefix, std::string_view anchor) {

@@ -45,6 +45,13 @@ struct ConvOptions {
 struct LinearOptions {
   std::string tied_weight{};  ///< full name of an earlier layer's tensor that serves as the weight
   std::string bias_name{};    ///< full name of the bias where it is not "<layer>.bias"
+  bool bias = true;
+  bool transposed = false;  ///< the weight is [in, out], as that of Hugging Face's Conv1D
+};
+
+struct AttentionOptions {
+  std::int64_t heads = 1;  ///< of the queries; narrower keys and values serve several heads each
+  bool causal = false;
 };
 
 /// Builds a Model by running its forward pass over shapes. Each call adds one layer and gives what
@@ -81,6 +88,12 @@ class Builder {
                const LinearOptions& options = {});
   Value batch_norm(std::string_view name, const Value& x);
   Value layer_norm(std::string_view name, const Value& x);
+  /// A layer norm without a bias.
+  Value rms_norm(std::string_view name, const Value& x);
+  /// The product of two values of one shape, element by element.
+  Value multiply(std::string_view name, const Value& left, const Value& right);
+  /// Puts out `output` of `x` and a parameter that has the layer's name: a sum or a concatenation.
+  Value with_parameter(std::string_view name, const Value& x, Shape parameter, Shape output);
   /// Any function of each element: relu, gelu, tanh, dropout.
   Value activation(std::string_view name, const Value& x);
   Value pool(std::string_view name, const Value& x, const Window& window);
@@ -97,6 +110,11 @@ class Builder {
   Value attention(std::string_view name, const Value& query, const Value& key, const Value& value,
                   std::int64_t heads);
 
+  /// The same as one layer, as scaled_dot_product_attention() computes it: the probabilities never
+  /// reach the memory, and the products that a causal mask hides are left out.
+  Value fused_attention(std::string_view name, const Value& query, const Value& key,
+                        const Value& value, const AttentionOptions& options);
+
   /// Moves the tensors whose full names begin with `prefix` to directly before the first one that
   /// begins with `anchor`.
   void define_before(std::string_view prefix, std::string_view anchor);
@@ -110,7 +128,8 @@ class Builder {
   Layer& add_layer(std::string_view name, LayerKind kind);
   std::size_t add_tensor(std::string name, Shape shape);
   [[nodiscard]] std::size_t find_tensor(std::string_view name) const;
-  Value normalise(std::string_view name, const Value& x, std::int64_t width, std::int64_t passes);
+  Value normalise(std::string_view name, const Value& x, std::int64_t width, std::int64_t passes,
+                  bool bias = true);
   [[nodiscard]] Shape slide(const std::string& layer, const Shape& image,
                             const Window& window) const;
 

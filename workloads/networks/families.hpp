@@ -45,4 +45,26 @@ inline constexpr BertSize kBertLarge{"bert_large", 24, 1024, 16, 4096};
 /// is the word embedding's.
 [[nodiscard]] Model bert(const BertSize& size, const ModelArguments& arguments);
 
+/// Hugging Face's GPT2LMHeadModel with 124 million parameters (Radford et al., 2019); the head's
+/// weight is the token embedding's.
+[[nodiscard]] Model gpt2(const ModelArguments& arguments);
+
+/// A Llama's sizes (Grattafiori et al., arXiv 2407.21783).
+struct LlamaSize {
+  const char* name;
+  int layers;
+  std::int64_t hidden;
+  std::int64_t intermediate;
+  bool tied;  ///< the head's weight is the token embedding's
+};
+inline constexpr LlamaSize kLlama1B{"llama_3_2_1b", 16, 2048, 8192, true};
+inline constexpr LlamaSize kLlama8B{"llama_3_8b", 32, 4096, 14336, false};
+
+/// Hugging Face's LlamaForCausalLM.
+[[nodiscard]] Model llama(const LlamaSize& size, const ModelArguments& arguments);
+
+/// Hugging Face's ViTForImageClassification, ViT-B/16 (Dosovitskiy et al., arXiv 2010.11929), 1000
+/// classes. It has a position embedding for each patch of the image that it is built for.
+[[nodiscard]] Model vit_b16(const ModelArguments& arguments);
+
 }  // namespace mergewise

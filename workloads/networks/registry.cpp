@@ -14,7 +14,7 @@ struct Entry {
   Model (*build)(const ModelArguments& arguments);
 };
 
-constexpr std::array<Entry, 20> kModels{{
+constexpr std::array<Entry, 24> kModels{{
     {"resnet18", [](const ModelArguments& arguments) { return resnet(18, arguments); }},
     {"resnet34", [](const ModelArguments& arguments) { return resnet(34, arguments); }},
     {"resnet50", [](const ModelArguments& arguments) { return resnet(50, arguments); }},
@@ -37,6 +37,10 @@ constexpr std::array<Entry, 20> kModels{{
     {"densenet201", [](const ModelArguments& arguments) { return densenet(201, arguments); }},
     {"bert_base", [](const ModelArguments& arguments) { return bert(kBertBase, arguments); }},
     {"bert_large", [](const ModelArguments& arguments) { return bert(kBertLarge, arguments); }},
+    {"gpt2", gpt2},
+    {"llama_3_2_1b", [](const ModelArguments& arguments) { return llama(kLlama1B, arguments); }},
+    {"llama_3_8b", [](const ModelArguments& arguments) { return llama(kLlama8B, arguments); }},
+    {"vit_b16", vit_b16},
 }};
 
 }  // namespace

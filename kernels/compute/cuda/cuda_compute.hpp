@@ -30,6 +30,10 @@ enum class GemmPrecision {
     CudaDevice& device, const std::vector<LayerWork>& layers,
     std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision);
 
+/// Throws BackendError, with the size, when the GPU has less memory free than the buffers of this
+/// work (of none, without layers) and `gradients` bytes beside them.
+void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients);
+
 /// As make_timed_compute() on the host, by the GPU's own clock: a kernel of so many small blocks
 /// (>= 1) holds the stream.
 [[nodiscard]] std::unique_ptr<Compute> make_cuda_timed_compute(CudaDevice& device,

@@ -65,12 +65,18 @@ const char* to_string(GemmPrecision precision) {
   return precision == GemmPrecision::kTf32 ? "tf32" : "bf16";
 }
 
+void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients) {
+  const Bytes workspace = layers.empty() ? 0 : Cublas::kWorkspace;
+  check_gemm_memory(make_gemm_plan(layers, kFewestGpuRows), gradients, 1,
+                    std::max<Bytes>(free_memory(device) - workspace, 0),
+                    fmt::format("on GPU {}", device.gpu().number));
+}
+
 std::unique_ptr<Compute> make_cuda_gemm_compute(
     CudaDevice& device, const std::vector<LayerWork>& layers,
     std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision) {
+  check_cuda_memory(device, layers, 0);
   GemmPlan plan = make_gemm_plan(layers, kFewestGpuRows);
-  check_gemm_memory(plan, 0, 1, std::max<Bytes>(free_memory(device) - Cublas::kWorkspace, 0),
-                    fmt::format("on GPU {}", device.gpu().number));
   return std::make_unique<CudaGemmCompute>(device, std::move(plan), std::move(backward_layers),
                                            precision);
 }

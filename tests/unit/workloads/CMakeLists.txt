@@ -8,6 +8,7 @@ mergewise_test(unit_workloads
     ready_times_test.cpp
     roofline_table_test.cpp
     timings_test.cpp
+    transformers_test.cpp
     user_model_layers_test.cpp
     user_model_test.cpp
     workload_test.cpp

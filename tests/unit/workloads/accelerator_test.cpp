@@ -57,6 +57,18 @@ class AcceleratorFile : public testing::Test {
   std::filesystem::path folder_;
 };
 
+TEST_F(AcceleratorFile, MayHaveBf16BesideItsOwnArithmetic) {
+  const std::string bf16 = "bf16: {peak_flops: 2e12, flops_fraction: 0.5";
+  const std::string trained = ", throughput: [{model: resnet50, samples_per_s: 40}]}\n";
+  ASSERT_EQ(refusal("throughput:", bf16 + trained + "throughput:"), "accepted");
+  const Accelerator device = load_accelerator("mine", folder_);
+  EXPECT_EQ(make_workload(build_model("resnet50"), 32, device, "bf16").times_from,
+            "roofline mine (bf16), scaled to 40 samples/s");
+  EXPECT_THAT(refusal("arithmetic: fp32", "arithmetic: bf16\n" + bf16 + "}"), HasSubstr("already"));
+  EXPECT_THAT(refusal("throughput:", "bf16: {flops_fraction: 1}\nthroughput:"),
+              HasSubstr("peak_flops"));
+}
+
 TEST(Accelerator, ListsTheShippedOnes) {
   EXPECT_THAT(accelerator_ids(kShipped), ElementsAre("a100", "h100", "v100"));
 }

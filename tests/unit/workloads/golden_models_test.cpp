@@ -213,6 +213,8 @@ TEST(BuildModel, HasTheInputItWasPublishedWith) {
     const std::vector<std::int64_t> input = build_model(id).input_shape;
     if (id.starts_with("bert")) {
       EXPECT_EQ(input, (std::vector<std::int64_t>{128})) << id;
+    } else if (id == "gpt2" || id.starts_with("llama")) {
+      EXPECT_EQ(input, (std::vector<std::int64_t>{id == "gpt2" ? 1024 : 8192})) << id;
     } else {
       const std::int64_t size = id.starts_with("inception") ? 299 : 224;
       EXPECT_EQ(input, (std::vector<std::int64_t>{3, size, size})) << id;

@@ -95,9 +95,15 @@ TEST_F(UserModelLayers, AreRefusedAtTheirPlace) {
 
 TEST_F(UserModelLayers, AreBoundedTogether) {
   const std::string half = "inputs: 0, activations: 34359738369}";  // 2^35 + 1
-  const std::string layer = "  - {name: more, kind: pool, output: [5], " + half + "\n";
-  EXPECT_EQ(refusal("inputs: 5, activations: 10}", half), "accepted");
-  EXPECT_THAT(refusal("inputs: 5, activations: 10}", half + "\n" + layer), HasSubstr("2^36"));
+  const auto layers = [&](int count) {
+    std::string text = half;
+    for (int i = 1; i < count; ++i) {
+      text += "\n  - {name: more" + std::to_string(i) + ", kind: pool, output: [5], " + half;
+    }
+    return text;
+  };
+  EXPECT_EQ(refusal("inputs: 5, activations: 10}", layers(15)), "accepted");
+  EXPECT_THAT(refusal("inputs: 5, activations: 10}", layers(16)), HasSubstr("2^39"));
   const std::string product = "{m: 1073741824, n: 1024, k: 512}";  // 2^49
   EXPECT_EQ(refusal("activations: 10}", "activations: 10, products: [" + product + "]}"),
             "accepted");
