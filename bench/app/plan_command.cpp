@@ -10,6 +10,7 @@
 #include "bench/cost/profile.hpp"
 #include "bench/frameworks/export_ddp.hpp"
 #include "bench/frameworks/export_horovod.hpp"
+#include "bench/frameworks/export_size.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/plan_file.hpp"
 #include "bench/prepare/planning.hpp"
@@ -131,6 +132,25 @@ void print_buckets(const PlanArguments& arguments, const Profile& profile, const
         arguments.export_for.empty() ? nlohmann::json() : ddp_document(plan));
 }
 
+/// An export of a size brings its own strategy, and everything else needs one.
+PlanArguments with_strategy(PlanArguments arguments) {
+  const std::string& framework = arguments.export_for;
+  if (!exports_a_size(framework)) {
+    if (!arguments.strategy.empty()) return arguments;
+    throw InputError("--strategy is required: see `mergewise list strategies`");
+  }
+  if (arguments.find_unused) {
+    throw InputError("--find-unused-parameters is an argument of DDP: leave it out for " +
+                     framework);
+  }
+  if (!arguments.strategy.empty() && make_strategy(arguments.strategy)->id() != framework) {
+    print_notes({fmt::format("{} makes its own buckets from one size, so --strategy {} is not used",
+                             framework, arguments.strategy)});
+  }
+  arguments.strategy = framework;
+  return arguments;
+}
+
 ExitCode plan(const PlanArguments& arguments) {
   check_not_input(arguments.output, "--output", {arguments.profile});
   check_output_file(arguments.output, "--output");
@@ -144,6 +164,13 @@ ExitCode plan(const PlanArguments& arguments) {
   const ProfileCases cases =
       cases_of(profile, {{arguments.strategy, options}}, named_compressor(arguments.compressor));
   set_compressor(profile, cases.compressors[0].id, cases.compressors[0].options);
+  if (exports_a_size(arguments.export_for)) {
+    const SizeExport best = export_size(arguments.export_for, profile, cases.strategies[0].options);
+    print_notes(cases.notes);
+    print_notes(best.notes);
+    print(arguments, best.options, best.planned, TimeModel(profile), profile, best.document);
+    return ExitCode::kOk;
+  }
   if (plans_buckets(arguments, profile, cases.strategies[0].options)) {
     print_notes(cases.notes);
     print_buckets(arguments, profile, cases.strategies[0].options);
@@ -167,10 +194,9 @@ void add_plan_command(CLI::App& app, Action& action) {
   const auto arguments = std::make_shared<PlanArguments>();
   command->add_option("--profile", arguments->profile, "Profile file (mergewise/profile/1)")
       ->required();
-  command
-      ->add_option("--strategy", arguments->strategy,
-                   "Strategy id, see `mergewise list strategies`")
-      ->required();
+  command->add_option("--strategy", arguments->strategy,
+                      "Strategy id, see `mergewise list strategies`; required, except with "
+                      "--export megatron or deepspeed");
   command->add_option("--option", arguments->options,
                       "Strategy option as name=value; may be repeated; overrides the profile");
   add_compressor_option(*command, arguments->compressor,
@@ -183,12 +209,14 @@ void add_plan_command(CLI::App& app, Action& action) {
   command
       ->add_option("--export", arguments->export_for,
                    "Print the buckets for a framework instead of the plan: ddp gives PyTorch's "
-                   "bucket_cap_mb_list, horovod gives tensor groups")
-      ->check(CLI::IsMember({"ddp", "horovod"}));
+                   "bucket_cap_mb_list, horovod gives tensor groups, megatron and deepspeed give "
+                   "the best bucket size")
+      ->check(CLI::IsMember({"ddp", "horovod", "megatron", "deepspeed"}));
   command->add_flag("--find-unused-parameters", arguments->find_unused,
                     "Plan for DDP with find_unused_parameters=True, which buckets the tensors in "
                     "reverse order of registration");
-  command->callback([&action, arguments] { action = [arguments] { return plan(*arguments); }; });
+  command->callback(
+      [&action, arguments] { action = [arguments] { return plan(with_strategy(*arguments)); }; });
 }
 
 }  // namespace mergewise
