@@ -116,16 +116,17 @@ std::string describe_table(const UserModel& user_model) {
                 "count as "
                 "MACs.\n\n";
   text += model.layers.empty() ? tensor_table(workload) : layer_table(model);
-  text += fmt::format("\nA batch of {}: forward {}, backward {} ({}: {}).\n", workload.batch,
-                      human_time(workload.forward_ns), human_time(workload.backward_ns()),
-                      name_of(workload.times), workload.times_from);
+  text += "\n" + wrapped_line(fmt::format("A batch of {}: forward {}, backward {} ({}: {}).",
+                                          workload.batch, human_time(workload.forward_ns),
+                                          human_time(workload.backward_ns()),
+                                          name_of(workload.times), workload.times_from));
   if (!model.layers.empty()) {
     text += fmt::format("Its activations: {}.\n",
                         human_bytes(workload.batch * total_activation_bytes(model)));
   }
-  return text +
-         fmt::format("Gradients become ready from {} to {}; `--format json` has the order.\n",
-                     workload.tensors.front().name, workload.tensors.back().name);
+  return text + wrapped_line(fmt::format(
+                    "Gradients become ready from {} to {}; `--format json` has the order.",
+                    workload.tensors.front().name, workload.tensors.back().name));
 }
 
 std::string describe_json(const UserModel& user_model) {

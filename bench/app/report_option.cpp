@@ -7,6 +7,7 @@
 
 #include <CLI/CLI.hpp>
 #include <strings.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
@@ -35,16 +36,20 @@ std::vector<std::filesystem::path> report_command_folders() {
 
 void leave_report(const std::filesystem::path& result, const std::string& format) {
   std::fflush(stdout);
+  // A reader such as `head` may have left meanwhile, which must not change the exit code.
+  std::signal(SIGPIPE, SIG_IGN);
+  const int out = ::fileno(format == "json" ? stderr : stdout);
+  // Programs that read JSON get a single line about the page.
+  if (format != "json" || ::isatty(out) != 0) {
+    ::dprintf(out, "Making the report page (--no-report skips it) ...\n");
+  }
   try {
     make_report(result, report_command_folders(), stop_requested);
   } catch (const std::exception& error) {
     print_notes({std::string("no report: ") + error.what()});
     return;
   }
-  // A reader such as `head` may have left meanwhile, which must not change the exit code.
-  std::signal(SIGPIPE, SIG_IGN);
-  ::dprintf(::fileno(format == "json" ? stderr : stdout), "Report: %s\n",
-            report_file(result).c_str());
+  ::dprintf(out, "Report: %s\n", report_file(result).c_str());
 }
 
 }  // namespace mergewise

@@ -7,6 +7,8 @@
 #include "bench/app/rank_options.hpp"
 #include "bench/app/report_option.hpp"
 #include "bench/backend/backend.hpp"
+#include "bench/backend/gpu_module.hpp"
+#include "bench/config/config_keys.hpp"
 #include "bench/core/text.hpp"
 #include "bench/launch/launcher.hpp"
 #include "bench/launch/terms.hpp"
@@ -36,6 +38,7 @@ struct RunArguments {
   int launches = 1;
   std::string budget;
   std::optional<DType> grad_dtype;
+  std::string device;
   std::string nvtx;
   std::string format = "table";
   bool report = true;
@@ -58,6 +61,23 @@ RunConfig config_with(const RunArguments& arguments, const Node& root,
   return config;
 }
 
+// Applies --device, and returns the notes about it.
+std::vector<std::string> choose_device(const RunArguments& arguments, const RankIdentity& identity,
+                                       const Node& root, RunConfig& config) {
+  if (arguments.device == "cpu") {
+    config.device = "cpu";
+    config.collective = "gloo";
+  }
+  if (arguments.device != "cuda" || (config.device == "cuda" && !config.link)) return {};
+  const auto here = static_cast<int>(load_gpu_module().devices().size());
+  const int gpus = is_alone(identity) ? arguments.rank.ranks.value_or(here) : identity.size;
+  // The default, a V100's layer times, would pass for those of the GPUs that are there.
+  const bool real_work = !root.find("compute") &&
+                         std::none_of(config.workloads.begin(), config.workloads.end(),
+                                      [](const WorkloadConfig& one) { return one.model.empty(); });
+  return {move_to_gpus(config, gpus, real_work)};
+}
+
 ExitCode run(const RunArguments& arguments) {
   const RankIdentity identity = identity_of(arguments.rank);
   const auto local = local_launch();
@@ -66,6 +86,9 @@ ExitCode run(const RunArguments& arguments) {
   if (speaks) print_notes(found.notes);
   const Node root = parse_file(found.file, kConfigLimits);
   RunConfig config = config_with(arguments, root, found.file);
+  if (speaks) print_notes(ignored_key_notes(ConfigReader::kRun, root));
+  const auto device_notes = choose_device(arguments, identity, root, config);
+  if (speaks) print_notes(device_notes);
   const NetworkOptions network = network_of(arguments.rank, config.deadline_ns);
   config.deadline_ns = network.deadline_ns;
   const std::string out = arguments.out.empty() ? "out/" + config.name : arguments.out;
@@ -92,7 +115,7 @@ ExitCode run(const RunArguments& arguments) {
   if (speaks) print_notes(accelerator_notes(config.compute.accelerator));
   const Named named{!arguments.compressors.empty() || root.find("compressors"),
                     names_all(arguments.compressors),
-                    arguments.grad_dtype || root.find("grad_dtype")};
+                    arguments.grad_dtype || root.find("grad_dtype"), names_all_strategies(root)};
   const auto workloads = load_workloads(config, named);
   check_device_rules(config);  // Profiles may have brought compressors.
   for (const LoadedWorkload& workload : workloads) {
@@ -134,6 +157,11 @@ void add_run_command(CLI::App& app, Action& action) {
   add_compressor_option(*command, arguments->compressors,
                         "Compressor to use instead of the config's (may be repeated)");
   add_grad_dtype_option(*command, arguments->grad_dtype);
+  command
+      ->add_option("--device", arguments->device,
+                   "Device to use instead of the config's; cuda drops the emulated link and uses "
+                   "all GPUs that are there")
+      ->check(CLI::IsMember(device_ids()));
   command->add_option("--budget", arguments->budget,
                       "Time limit, e.g. 150s or 10m; overrides the config");
   command->add_option("--nvtx", arguments->nvtx,

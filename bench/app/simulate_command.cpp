@@ -3,6 +3,7 @@
 #include "bench/app/commands.hpp"
 #include "bench/app/compressor_option.hpp"
 #include "bench/app/report_option.hpp"
+#include "bench/config/config_keys.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/shipped_configs.hpp"
 #include "bench/prepare/unit_notes.hpp"
@@ -35,6 +36,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   const FoundConfig found = find_config(arguments.config);
   print_notes(found.notes);
   SimulateConfig config = load_simulate_config(found.file, simulation_vocabulary());
+  print_notes(ignored_key_notes(ConfigReader::kSimulate, *config.root));
   if (!arguments.compressors.empty()) {
     config.compressors = parse_compressors(arguments.compressors);
     config.own_compressors = false;

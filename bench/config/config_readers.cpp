@@ -92,6 +92,30 @@ Options to_tell_apart(const std::vector<OptionSpec>& specs, const Options& given
   return options;
 }
 
+struct Choices {
+  std::vector<ChoiceConfig> given;
+  std::vector<ChoiceConfig> complete;  // {dear: {cap_bytes: 26214400}} is dear once more
+};
+
+// One for each entry, none of them twice. With `plans`, the directory that their paths begin at,
+// they are strategies: {plan: FILE} and `all` are then choices too.
+Choices read_choices(const std::vector<Node>& list, const std::string& kind, const Specs& known,
+                     const std::filesystem::path& plans = {}) {
+  Choices choices;
+  for (const Node& entry : list) {
+    std::optional<ChoiceConfig> special;
+    if (!plans.empty()) {
+      special = is_all(entry) ? ChoiceConfig{"all", {}} : read_given_plan(entry, plans);
+    }
+    choices.given.push_back(special ? *special : read_choice(entry, kind, known));
+    ChoiceConfig resolved = choices.given.back();
+    if (!special) resolved.options = to_tell_apart(known.at(resolved.id), resolved.options);
+    refuse_repeated(choices.complete, resolved, list, kind);
+    choices.complete.push_back(std::move(resolved));
+  }
+  return choices;
+}
+
 }  // namespace
 
 int small_integer(const Node& node, std::int64_t minimum, std::int64_t maximum) {
@@ -141,24 +165,40 @@ std::string read_name(const Node& node) {
   return name;
 }
 
-std::vector<ChoiceConfig> read_choices(const Node& node, const std::string& kind,
-                                       const Specs& known, const std::filesystem::path& plans) {
-  const std::vector<Node>& list = filled_list(node, kind);
-  std::vector<ChoiceConfig> choices;
-  std::vector<ChoiceConfig> complete;  // {dear: {cap_bytes: 26214400}} is dear once more
-  for (const Node& entry : list) {
-    const auto given = plans.empty() ? std::nullopt : read_given_plan(entry, plans);
-    choices.push_back(given ? *given : read_choice(entry, kind, known));
-    ChoiceConfig resolved = choices.back();
-    if (!given) resolved.options = to_tell_apart(known.at(resolved.id), resolved.options);
-    refuse_repeated(complete, resolved, list, kind);
-    complete.push_back(std::move(resolved));
+bool is_all(const Node& node) { return node.is_scalar() && as_id(node.text()) == "all"; }
+
+std::vector<ChoiceConfig> read_strategies(const Node& node, const std::filesystem::path& folder,
+                                          const ConfigVocabulary& vocabulary) {
+  if (node.is_scalar() && !is_all(node)) {
+    node.fail(fmt::format("'{}' is not valid here, expected a list such as [wfbp, ddp], or all",
+                          excerpt(node.text())));
   }
-  return choices;
+  const Specs& known = vocabulary.strategies;
+  const std::vector<Node> list = is_all(node) ? std::vector{node} : filled_list(node, "strategy");
+  const Choices listed = read_choices(list, "strategy", known, folder);
+  std::vector<std::string> all = vocabulary.all_strategies;
+  if (all.empty()) {
+    for (const auto& [id, specs] : known) all.push_back(id);
+  }
+  std::vector<ChoiceConfig> strategies;
+  for (std::size_t i = 0; i < list.size(); ++i) {
+    if (!is_all(list[i])) {
+      strategies.push_back(listed.given[i]);
+      continue;
+    }
+    for (const std::string& id : all) {
+      const ChoiceConfig plain{id, to_tell_apart(known.at(id), {})};
+      if (std::count(listed.complete.begin(), listed.complete.end(), plain) == 0) {
+        strategies.push_back({id, {}});
+      }
+    }
+  }
+  return strategies;
 }
 
 std::vector<ChoiceConfig> read_compressors(const Node& node, const ConfigVocabulary& vocabulary) {
-  std::vector<ChoiceConfig> choices = read_choices(node, "compressor", vocabulary.compressors);
+  std::vector<ChoiceConfig> choices =
+      read_choices(filled_list(node, "compressor"), "compressor", vocabulary.compressors).given;
   if (!vocabulary.check_compressor) return choices;
   for (std::size_t i = 0; i < choices.size(); ++i) {
     at_place(node.as_list()[i], "", [&] {

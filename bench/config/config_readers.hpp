@@ -74,12 +74,13 @@ auto read_distinct(const Node& node, std::string_view what, const Read& read) {
 [[nodiscard]] std::vector<WorkloadConfig> read_workloads(const Node& node,
                                                          const std::filesystem::path& folder,
                                                          const ConfigVocabulary& vocabulary);
-/// Strategies or compressors, none of them twice.
-/// With `plans`, the folder that their paths begin at, {plan: FILE} is a choice too.
-[[nodiscard]] std::vector<ChoiceConfig> read_choices(const Node& node, const std::string& kind,
-                                                     const Specs& known,
-                                                     const std::filesystem::path& plans = {});
-/// The same of compressors, whose options go together.
+[[nodiscard]] bool is_all(const Node& node);
+/// None of them twice. {plan: FILE} is a strategy too. The word `all`, alone or in the list, stands
+/// for those of the vocabulary's `all_strategies` that the list does not have with their defaults.
+[[nodiscard]] std::vector<ChoiceConfig> read_strategies(const Node& node,
+                                                        const std::filesystem::path& folder,
+                                                        const ConfigVocabulary& vocabulary);
+/// None of them twice, each with options that go together.
 [[nodiscard]] std::vector<ChoiceConfig> read_compressors(const Node& node,
                                                          const ConfigVocabulary& vocabulary);
 [[nodiscard]] std::vector<int> read_ranks(const Node& node);

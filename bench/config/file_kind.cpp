@@ -59,8 +59,14 @@ std::string kind_of_file(const Node& root) {
 void refuse_other_kind(const Node& root, std::string_view expected) {
   const auto found = file_kinds().find(kind_of_file(root));
   if (found == file_kinds().end() || found->first == expected) return;
-  root.fail(fmt::format("this is {}, expected {}: {}", found->second.what,
-                        file_kinds().at(expected).what, found->second.use));
+  const char* both = "";
+  if (expected == "run" && found->first == "simulate") {
+    both = ", or add `device: cpu` to run it with as many real ranks";
+  } else if (expected == "simulate" && found->first == "run") {
+    both = ", or add `clusters` to simulate it too";
+  }
+  root.fail(fmt::format("this is {}, expected {}: {}{}", found->second.what,
+                        file_kinds().at(expected).what, found->second.use, both));
 }
 
 }  // namespace mergewise

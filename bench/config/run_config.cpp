@@ -2,8 +2,8 @@
 #include "bench/config/run_config.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
-#include "bench/config/file_kind.hpp"
 #include "bench/config/grad_dtype.hpp"
 
 #include <fmt/format.h>
@@ -26,7 +26,7 @@ Nanoseconds duration(const Node& node) {
 
 RunConfig::Compute read_compute(const Node& node, const std::filesystem::path& folder,
                                 const ConfigVocabulary& vocabulary) {
-  node.allow_keys({"mode", "accelerator", "precision", "priority"});
+  node.allow_keys(keys_inside("compute"));
   RunConfig::Compute compute;
   if (auto mode = node.find("mode"))
     compute.mode = one_of(*mode, "compute mode", {"timed", "gemm"});
@@ -43,7 +43,7 @@ RunConfig::Compute read_compute(const Node& node, const std::filesystem::path& f
 }
 
 RunConfig::Link read_link(const Node& node) {
-  node.allow_keys({"a_us", "gbps", "ranks"});
+  node.allow_keys(keys_inside("link"));
   RunConfig::Link link{
       node.at("a_us").as_number(0, RunConfig::Link::kMostUs),
       node.at("gbps").as_number(RunConfig::Link::kLeastGbps, RunConfig::Link::kMostGbps)};
@@ -52,8 +52,7 @@ RunConfig::Link read_link(const Node& node) {
 }
 
 RunConfig::Nccl read_nccl(const Node& node, RunConfig::Nccl nccl = {}) {
-  node.allow_keys(
-      {"min_ctas", "max_ctas", "cta_policy", "register_buffers", "uneven_shards", "merge"});
+  node.allow_keys(keys_inside("nccl"));
   const auto min = node.find("min_ctas");
   const auto max = node.find("max_ctas");
   if (min) nccl.min_ctas = small_integer(*min, 0, RunConfig::Nccl::kMostCtas);
@@ -91,7 +90,7 @@ std::vector<RunConfig::Nccl> read_nccl_sweep(const Node& node, const RunConfig::
 }
 
 RunConfig::Iterations read_iterations(const Node& node) {
-  node.allow_keys({"block", "max", "target"});
+  node.allow_keys(keys_inside("iterations"));
   RunConfig::Iterations iterations;
   const auto block = node.find("block");
   const auto max = node.find("max");
@@ -133,6 +132,7 @@ void read_settings(const Node& root, const std::filesystem::path& folder,
   if (auto node = root.find("buffers"))
     config.buffers = one_of(*node, "buffers", {"slice", "copy"});
   if (auto node = root.find("iterations")) config.iterations = read_iterations(*node);
+  if (auto node = root.find("search")) config.search = one_of(*node, "search", {"replay", "model"});
   if (auto node = root.find("budget")) config.budget_ns = duration(*node);
   if (auto node = root.find("seed")) {
     config.seed = static_cast<std::uint64_t>(node->as_integer(0));
@@ -163,25 +163,25 @@ void refuse_too_many_cases(const Node& root, const RunConfig& config) {
 
 }  // namespace
 
+bool names_all_strategies(const Node& root) {
+  const Node node = root.at("strategies");
+  if (!node.is_list()) return detail::is_all(node);
+  return std::any_of(node.as_list().begin(), node.as_list().end(), detail::is_all);
+}
+
 RunConfig load_run_config(const std::filesystem::path& file, const ConfigVocabulary& vocabulary) {
   return run_config_from(parse_file(file, kConfigLimits), file, vocabulary);
 }
 
 RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
                           const ConfigVocabulary& vocabulary) {
-  refuse_other_kind(root, "run");
-  root.allow_keys({"name",         "workloads",  "strategies", "compressors", "ranks",
-                   "device",       "collective", "compute",    "link",        "nccl",
-                   "accumulation", "grad_dtype", "buffers",    "iterations",  "budget",
-                   "seed",         "deadline",   "nvtx",       "graphs",      "activity",
-                   "nccl_sweep",   "placement"});
+  check_config_keys(ConfigReader::kRun, root);
   const std::filesystem::path folder = std::filesystem::absolute(source).parent_path();
   RunConfig config;
   config.source = source;
   config.name = detail::read_name(root.at("name"));
   config.workloads = detail::read_workloads(root.at("workloads"), folder, vocabulary);
-  config.strategies =
-      detail::read_choices(root.at("strategies"), "strategy", vocabulary.strategies, folder);
+  config.strategies = detail::read_strategies(root.at("strategies"), folder, vocabulary);
   if (auto node = root.find("compressors")) {
     config.compressors = detail::read_compressors(*node, vocabulary);
   }

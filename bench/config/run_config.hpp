@@ -38,6 +38,8 @@ struct ConfigVocabulary {
   std::vector<std::string> clusters;  ///< of simulations
   std::vector<std::string> devices;
   std::vector<std::string> collectives;
+  /// What `strategies: all` stands for in this command, in order; empty: all of `strategies`.
+  std::vector<std::string> all_strategies{};
 };
 
 /// {model: resnet50, batch: 64} (and image_size or sequence_length) | {profile: FILE} |
@@ -102,7 +104,8 @@ struct RunConfig {
     double target = 0.02;  ///< half width of the median's interval, relative: narrow enough to stop
     friend bool operator==(const Iterations&, const Iterations&) = default;
   } iterations;
-  Nanoseconds budget_ns = 0;  ///< 0: none. "150s", "10m", "2h", "500ms"
+  std::string search = "replay";  ///< replay | model: what times the plans that a strategy tries
+  Nanoseconds budget_ns = 0;      ///< 0: none. "150s", "10m", "2h", "500ms"
   std::uint64_t seed = 1;
   Nanoseconds deadline_ns = 60e9;  ///< after which a silent rank counts as failed
   std::string nvtx = "off";        ///< off | groups | layers: ranges for profilers
@@ -124,6 +127,9 @@ struct RunConfig {
                                         const ConfigVocabulary& vocabulary);
 [[nodiscard]] RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
                                         const ConfigVocabulary& vocabulary);
+
+/// Whether the config's `strategies` is the word `all`, or a list that has it.
+[[nodiscard]] bool names_all_strategies(const Node& root);
 
 /// The config as it was understood, complete with defaults, in the config file's own form: read
 /// again it gives an equal one (but for `source`).

@@ -90,6 +90,8 @@ json to_json(const RunConfig& config) {
       {"graphs", config.graphs},
       {"activity", config.activity},
   };
+  // Results from before there was this key have none, and --resume compares the configs.
+  if (config.search != RunConfig().search) object["search"] = config.search;
   if (config.link) object["link"] = link_json(*config.link);
   if (config.nccl) object["nccl"] = nccl_json(*config.nccl);
   if (!config.nccl_sweep.empty()) {

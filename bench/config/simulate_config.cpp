@@ -2,8 +2,8 @@
 #include "bench/config/simulate_config.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
-#include "bench/config/file_kind.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -29,8 +29,16 @@ void read_accelerators(const Node& root, const std::filesystem::path& folder,
   config.accelerators = detail::read_distinct(*node, "accelerator", [&](const Node& entry) {
     return detail::id_or_file(entry, "accelerator", vocabulary.accelerators, folder);
   });
-  if (count_models(config) == 0) {
+  if (count_models(config) > 0) return;
+  const bool compresses = std::any_of(config.compressors.begin(), config.compressors.end(),
+                                      [](const ChoiceConfig& one) { return one.id != "none"; });
+  if (!compresses) {
     node->fail("no workload here is a model: files and profiles bring their own layer times");
+  }
+  if (config.accelerators.size() > 1) {
+    node->fail(
+        "no workload here is a model, so the accelerator only gives the costs of compression: "
+        "expected a single one");
   }
 }
 
@@ -40,7 +48,8 @@ void read_networks(const Node& root, const std::filesystem::path& folder,
     config.clusters = detail::read_distinct(*node, "cluster", [&](const Node& entry) {
       return detail::id_or_file(entry, "cluster", vocabulary.clusters, folder);
     });
-    config.ranks = detail::read_ranks(root.at("ranks"));
+    const auto own_ranks = root.find("simulated_ranks");
+    config.ranks = detail::read_ranks(own_ranks ? *own_ranks : root.at("ranks"));
     if (const auto bandwidths = root.find("bandwidths_gbps")) {
       config.bandwidths_gbps = detail::read_distinct(
           *bandwidths, "bandwidth",
@@ -48,7 +57,9 @@ void read_networks(const Node& root, const std::filesystem::path& folder,
     }
     return;
   }
-  for (const char* key : {"ranks", "bandwidths_gbps"}) {
+  const bool also_runs = !keys_only_for(ConfigReader::kRun, root).empty();
+  for (const std::string_view key : {"ranks", "simulated_ranks", "bandwidths_gbps"}) {
+    if (also_runs && key == "ranks") continue;
     if (const auto node = root.find(key)) {
       node->fail(fmt::format("`{}` goes with `clusters`, which is missing here", key));
     }
@@ -107,18 +118,14 @@ SimulateConfig load_simulate_config(const std::filesystem::path& file,
 
 SimulateConfig simulate_config_from(const Node& root, const std::filesystem::path& source,
                                     const ConfigVocabulary& vocabulary) {
-  refuse_other_kind(root, "simulate");
-  root.allow_keys({"name", "workloads", "strategies", "compressors", "accelerators", "clusters",
-                   "ranks", "bandwidths_gbps", "grad_dtype", "accumulation", "compressor_costs",
-                   "pack", "unpack", "update"});
+  check_config_keys(ConfigReader::kSimulate, root);
   const std::filesystem::path folder = std::filesystem::absolute(source).parent_path();
   SimulateConfig config;
   config.source = source;
   config.root = root;
   config.name = detail::read_name(root.at("name"));
   config.workloads = detail::read_workloads(root.at("workloads"), folder, vocabulary);
-  config.strategies =
-      detail::read_choices(root.at("strategies"), "strategy", vocabulary.strategies, folder);
+  config.strategies = detail::read_strategies(root.at("strategies"), folder, vocabulary);
   if (const auto node = root.find("compressors")) {
     config.compressors = detail::read_compressors(*node, vocabulary);
   }
@@ -142,7 +149,9 @@ nlohmann::json to_json(const SimulateConfig& config) {
       {"strategies", detail::json_list(config.strategies, detail::choice_json)},
       {"compressors", detail::json_list(config.compressors, detail::choice_json)},
   };
-  if (count_models(config) > 0) object["accelerators"] = config.accelerators;
+  if (count_models(config) > 0 || (config.root && config.root->find("accelerators"))) {
+    object["accelerators"] = config.accelerators;
+  }
   if (!config.clusters.empty()) {
     object["clusters"] = config.clusters;
     object["ranks"] = config.ranks;

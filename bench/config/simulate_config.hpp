@@ -42,7 +42,7 @@ struct SimulateConfig {
 };
 
 /// Reads and validates. Throws InputError for the first thing wrong, as load_run_config() does;
-/// refused beside what that refuses: more than 200,000 cases, accelerators without a model, and
+/// refused beside what that refuses: more than 200,000 cases, accelerators that nothing uses, and
 /// what `clusters` says above. What the cost models hold is checked by who reads them.
 [[nodiscard]] SimulateConfig load_simulate_config(const std::filesystem::path& file,
                                                   const ConfigVocabulary& vocabulary);

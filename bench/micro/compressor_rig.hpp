@@ -18,8 +18,12 @@ class CompressorRig {
  public:
   /// Throws InputError for an unknown id, UnsupportedError where there is no GPU.
   CompressorRig(const std::string& id, std::size_t elements)
-      : coder_(make_cuda_compressor(compressor_spec(id, {}, 1), as_cuda(*stream_))),
+      : CompressorRig(compressor_spec(id, {}, 1), elements, 1) {}
+  /// As one of `ranks` ranks that all have the same gradient; see decompress_gathered().
+  CompressorRig(const CompressorSpec& spec, std::size_t elements, std::uint32_t ranks)
+      : coder_(make_cuda_compressor(spec, as_cuda(*stream_))),
         group_(0, {elements}),
+        step_{.ranks = ranks},
         gradient_(allocate<float>(elements)),
         mean_(allocate<float>(elements)),
         memory_(allocate<float>(elements * coder_->memory_floats())),
@@ -47,6 +51,28 @@ class CompressorRig {
     // Its own size stands for what the ranks would have said.
     coder_->decompress(group_, step_, message_, {&facts_.front().bytes, coder_->varies() ? 1U : 0U},
                        mean_);
+  }
+
+  /// Decompresses the latest message as if every rank had sent it in one part.
+  void decompress_gathered() {
+    if (coder_->summed_as()) return decompress();
+    stream_->synchronize();
+    std::vector<std::byte> message(message_.size());
+    device_->download(message_.data(), message.data(), static_cast<Bytes>(message.size()));
+    MessageFacts facts{};
+    device_->download(std::as_bytes(facts_).data(), reinterpret_cast<std::byte*>(&facts),
+                      sizeof(facts));
+    const auto received = allocate<std::byte>(message.size() * step_.ranks);
+    const auto sizes = allocate<std::uint64_t>(step_.ranks);
+    for (std::size_t rank = 0; rank < step_.ranks; ++rank) {
+      device_->upload(message.data(), &received[rank * message.size()],
+                      static_cast<Bytes>(message.size()));
+      device_->upload(reinterpret_cast<const std::byte*>(&facts.bytes),
+                      reinterpret_cast<std::byte*>(&sizes[rank]), sizeof(facts.bytes));
+    }
+    coder_->decompress(group_, step_, received, sizes.first(coder_->varies() ? sizes.size() : 0),
+                       mean_);
+    stream_->synchronize();
   }
 
   /// What one pass would read and write: gradient and message, and the memory both ways.

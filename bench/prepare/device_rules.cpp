@@ -2,6 +2,7 @@
 #include "bench/prepare/device_rules.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 
 #include <fmt/format.h>
@@ -84,6 +85,22 @@ std::vector<Objection> gpu_objections(const RunConfig& config) {
 
 bool can_be_emulated(const RunConfig::Nccl& nccl) {
   return nccl == RunConfig::Nccl{.max_ctas = nccl.max_ctas, .merge = nccl.merge};
+}
+
+std::string move_to_gpus(RunConfig& config, int gpus, bool real_work) {
+  std::string note = fmt::format("--device cuda: measuring on {} with NCCL", counted(gpus, "GPU"));
+  if (config.link) note += ", without the emulated link";
+  config.device = "cuda";
+  config.collective = "nccl";
+  config.link.reset();
+  config.ranks = {gpus};
+  if (real_work) {
+    config.compute.mode = "gemm";
+    config.compute.precision = "tf32";
+    note += "; the layers run as real GEMMs in TF32";
+  }
+  if (gpus == 1) note += "; a single GPU sends nothing, so no strategy can gain from overlap";
+  return note;
 }
 
 const std::vector<DeviceRules>& device_rules() {

@@ -28,6 +28,11 @@ struct DeviceRules {
 /// Throws InputError, naming the config's file, for the first key that does not go with its device.
 void check_device_rules(const RunConfig& config);
 
+/// Makes a config that was written for processors, or for an emulated link, one for `gpus` real
+/// GPUs. With `real_work` they compute the layers themselves. Returns a note that says what
+/// changed.
+[[nodiscard]] std::string move_to_gpus(RunConfig& config, int gpus, bool real_work);
+
 /// Whether it sets only what a single GPU on an emulated link can show.
 [[nodiscard]] bool can_be_emulated(const RunConfig::Nccl& nccl);
 

@@ -141,6 +141,24 @@ DType common_dtype(const RunConfig& config, const std::vector<LoadedWorkload>& w
   return first.grad_dtype;
 }
 
+// `all` must not end a run because a profile lacks the cost of one strategy's collective.
+void keep_plannable(ProfileCases& cases, const Profile& profile) {
+  if (!profile.all_reduce) return;
+  Profile dense = profile;
+  set_compressor(dense, "none", {});
+  const TimeModel model(dense);
+  std::erase_if(cases.strategies, [&](const ChoiceConfig& choice) {
+    for (const Collective collective :
+         make_strategy(choice.id)->collectives(model, choice.options)) {
+      if (model.has_cost(collective)) continue;
+      cases.notes.push_back(fmt::format("strategy '{}' is left out: the profile has no cost of {}",
+                                        choice.id, name_of(collective)));
+      return true;
+    }
+    return false;
+  });
+}
+
 LoadedWorkload load_as_given(const WorkloadConfig& config, const std::string& accelerator) {
   if (!config.file.empty()) return {load_user_model(config.file).workload, {}};
   if (!config.profile.empty()) return from_profile(config.profile);
@@ -212,6 +230,7 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, const Named& named
     Profile whole = loaded.profile;
     whole.tensors = times_of(loaded.workload).tensors;
     loaded.cases = cases_of(whole, config.strategies, compressors);
+    if (named.all_strategies) keep_plannable(*loaded.cases, whole);
     loaded.cases->compressors =
         compressors_for(config.grad_dtype, loaded.cases->compressors, false, where);
     for (const ChoiceConfig& strategy : loaded.cases->strategies) {

@@ -43,6 +43,7 @@ struct Named {
   bool compressors = false;
   bool all_compressors = false;  ///< by that word: those that the gradients' type allows
   bool grad_dtype = false;
+  bool all_strategies = false;  ///< by that word: those that a profile has the costs for
 };
 
 /// Throws InputError for strategies and profiles that cannot be replayed, for compressors whose

@@ -2,6 +2,7 @@
 #include "bench/prepare/shipped_configs.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/config/config_keys.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/prepare/data_folder.hpp"
@@ -29,8 +30,10 @@ std::vector<ShippedConfig> shipped_configs() {
   std::vector<ShippedConfig> configs;
   for (const std::string& id : yaml_ids(configs_folder(), "config")) {
     const auto file = configs_folder() / (id + ".yaml");
-    const bool simulated = parse_file(file, kConfigLimits).find("clusters").has_value();
-    configs.push_back({id, simulated ? "simulate" : "run", first_clause(file)});
+    const Node root = parse_file(file, kConfigLimits);
+    const bool runs = !keys_only_for(ConfigReader::kRun, root).empty();
+    const char* simulated = runs ? "run, simulate" : "simulate";
+    configs.push_back({id, root.find("clusters") ? simulated : "run", first_clause(file)});
   }
   return configs;
 }

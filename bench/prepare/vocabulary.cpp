@@ -15,7 +15,9 @@ ConfigVocabulary vocabulary() {
   ConfigVocabulary words;
   words.models = model_ids();
   for (const std::string& id : strategy_ids()) {
-    words.strategies[id] = make_strategy(id)->options();
+    const auto strategy = make_strategy(id);
+    words.strategies[id] = strategy->options();
+    if (strategy->replayable()) words.all_strategies.push_back(id);
   }
   for (const CompressorEntry& entry : compressors()) {
     words.compressors[entry.id] = entry.options;
@@ -30,6 +32,7 @@ ConfigVocabulary vocabulary() {
 
 ConfigVocabulary simulation_vocabulary() {
   ConfigVocabulary words = vocabulary();
+  words.all_strategies = strategy_ids();
   words.clusters = cluster_ids(clusters_folder());
   return words;
 }

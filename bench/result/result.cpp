@@ -235,6 +235,9 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
            {"predicted_spans", predicted_json(record.predicted)},
            {"flags", record.flags}};
   if (!record.hosts.empty()) out["hosts"] = record.hosts;
+  if (!record.compression_modelled_on.empty()) {
+    out["compression_modelled_on"] = record.compression_modelled_on;
+  }
   if (!record.sweep.empty()) out["sweep"] = record.sweep;
   if (!record.not_used.empty()) out["not_used"] = record.not_used;
   if (record.arrivals) out["arrivals"] = *record.arrivals;

@@ -99,6 +99,8 @@ struct CaseRecord {
   std::string cluster;             ///< simulated: id of its description; "" for a run
   std::string accelerator;  ///< whose layer times these are; "" where no accelerator was modelled
   double gbps = 0;          ///< simulated: bandwidth of the cluster's network; 0 where unknown
+  /// Simulated: the accelerator for which the compressor's costs were modelled; "" for given ones.
+  std::string compression_modelled_on;
   CaseStatus status = CaseStatus::kSkipped;
   std::string reason;  ///< why not ok; "" when ok
   bool verified = false;

@@ -226,8 +226,9 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
   CaseSet set = describe_set(loaded, workload, ranks, compressor);
   if (!loaded.has_copy_costs() && !add_packing(set.profile, ranks, loaded.total_bytes()))
     return false;
+  const bool by_model = shortlist_ > 0 || config_.search == "model";
   plan_strategies(set, loaded.cases ? loaded.cases->strategies : config_.strategies,
-                  shortlist_ > 0 ? Searcher{} : searcher(set, replayer, sets_left));
+                  by_model ? Searcher{} : searcher(set, replayer, sets_left));
   if (stopped_searching_) return false;
   if (shortlist_ > 0) keep_best(set, shortlist_);
   measure_errors(set);

@@ -66,9 +66,21 @@ std::string set_key(const Set& set) {
   return fmt::format("{}/{} ranks/{}", key, set.ranks, label_of(*set.compressor));
 }
 
+// Null where the compressor's costs are given.
+const KernelDevice* modelled_on(const Set& set) {
+  const SimulatedWorkload& workload = *set.workload;
+  const std::string& id = set.compressor->id;
+  const bool given = id == "none" || workload.profile.compressors.contains(id);
+  return given || !workload.kernels ? nullptr : &*workload.kernels;
+}
+
 Profile profile_of(const Set& set) {
   Profile profile = set.workload->profile;
   set_compressor(profile, set.compressor->id, set.compressor->options);
+  if (const KernelDevice* device = modelled_on(set)) {
+    profile.compressors[profile.compressor] =
+        modelled_cost(compressor_of(profile), profile.grad_dtype, set.ranks, *device);
+  }
   if (set.network == nullptr) return profile;
   set_costs(profile, set.ranks, costs_of(set.network->cluster, set.ranks));
   return profile;
@@ -107,6 +119,10 @@ CaseRecord blank_record(const Set& set, const ChoiceConfig& strategy) {
   if (set.network != nullptr) {
     record.cluster = set.network->cluster.name;
     record.gbps = set.network->gbps;
+  }
+  if (const KernelDevice* device = modelled_on(set)) {
+    record.compression_modelled_on = device->name;
+    record.flags.emplace_back("compression_modelled");
   }
   record.compute_alone_ns = compute_alone(workload.profile);
   return record;

@@ -7,11 +7,13 @@
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/result/result.hpp"
+#include "bench/simulation/kernel_costs.hpp"
 
 #include <nlohmann/json.hpp>
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,6 +28,8 @@ struct SimulatedWorkload {
   std::string times = "given";  ///< as CaseRecord::times
   std::string times_from;
   std::string accelerator;  ///< "" where none was modelled
+  /// On it the costs of compressors are modelled that the profile has none of.
+  std::optional<KernelDevice> kernels{};
 };
 
 struct SimulatedNetwork {
@@ -48,8 +52,8 @@ struct Simulation {
 
 /// Loads everything that the config names. Throws InputError for what is wrong with it, for two
 /// workloads that results could not tell apart, for a profile without ranks where there are no
-/// clusters, for a bandwidth given to a cluster of published lines, and for a compressor without
-/// costs, naming it.
+/// clusters, for a bandwidth given to a cluster of published lines, and for a compressor with
+/// neither costs nor an accelerator to model them on, naming it.
 [[nodiscard]] Simulation load_simulation(const SimulateConfig& config);
 
 /// Up to this many cases and, in all cases together, tensors a result keeps everything; a larger

@@ -100,16 +100,32 @@ SimulatedWorkload from_profile(const std::filesystem::path& file, bool own_costs
   return simulated;
 }
 
+KernelDevice kernels_on(const std::string& id) {
+  const Accelerator accelerator = load_accelerator(id, accelerators_folder());
+  return {accelerator.name, accelerator.memory_bytes_per_s * accelerator.bandwidth_fraction};
+}
+
+// A file or a profile does not say which GPU it is of, so the config must leave no doubt.
+SimulatedWorkload with_own_times(const WorkloadConfig& workload, const SimulateConfig& config) {
+  SimulatedWorkload simulated = workload.file.empty()
+                                    ? from_profile(workload.profile, config.clusters.empty())
+                                    : from_workload(load_workload(workload, "").workload, "");
+  if (config.root->find("accelerators") && config.accelerators.size() == 1) {
+    simulated.kernels = kernels_on(config.accelerators.front());
+  }
+  return simulated;
+}
+
 std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
                                         const SimulateConfig& config) {
-  if (!workload.profile.empty()) return {from_profile(workload.profile, config.clusters.empty())};
-  if (!workload.file.empty()) return {from_workload(load_workload(workload, "").workload, "")};
+  if (workload.model.empty()) return {with_own_times(workload, config)};
   std::vector<SimulatedWorkload> on_each;
   for (const std::string& accelerator : config.accelerators) {
     const bool is_path = names_a_file(accelerator);
     on_each.push_back(
         from_workload(load_workload(workload, accelerator).workload,
                       is_path ? std::filesystem::path(accelerator).stem().string() : accelerator));
+    on_each.back().kernels = kernels_on(accelerator);
   }
   return on_each;
 }
@@ -143,13 +159,14 @@ void check_compressors(const SimulateConfig& config,
     const std::string& id = config.compressors[i].id;
     if (id == "none") continue;
     for (const SimulatedWorkload& workload : workloads) {
-      if (workload.profile.compressors.contains(id)) continue;
+      if (workload.kernels || workload.profile.compressors.contains(id)) continue;
       const std::string message = fmt::format(
-          "what compressing by '{0}' costs is not known for workload '{1}': add "
-          "`compressor_costs: {{{0}: {{compress: {{model: linear, a_ns: .., b_ns_per_byte: "
-          "..}}, decompress: {{..}}}}}}` to the config (functions of a group's bytes before "
-          "compression), or take a profile that has them: `mergewise calibrate --compressor {0}` "
-          "measures them",
+          "what compressing by '{0}' costs is not known for workload '{1}', which names no GPU: "
+          "to model the costs, put the compressor and one GPU, such as `accelerators: [a100]`, "
+          "into the config; to give them, add `compressor_costs: {{{0}: {{compress: {{model: "
+          "linear, a_ns: .., b_ns_per_byte: ..}}, decompress: {{..}}}}}}` (functions of a "
+          "bucket's bytes before compression), or take a profile that has them: `mergewise "
+          "calibrate --compressor {0}` measures them",
           id, workload.profile.name);
       if (!config.own_compressors) {
         throw InputError(fmt::format("{}: {}", config.source.string(), message));

@@ -4,7 +4,9 @@
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
+#include "bench/prepare/planning.hpp"
 #include "bench/result/case_labels.hpp"
+#include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
 
@@ -13,6 +15,7 @@
 #include <limits>
 #include <map>
 #include <numeric>
+#include <set>
 #include <span>
 
 namespace mergewise {
@@ -21,6 +24,7 @@ namespace {
 using Cases = std::span<const CaseRecord>;
 
 constexpr double kSame = 0.01;  // times that differ by less are no different, as in reports
+constexpr std::size_t kMostListedSets = 50;
 
 Nanoseconds time_of(const CaseRecord& record) {
   return record.predicted_ns.value_or(std::numeric_limits<double>::infinity());
@@ -79,7 +83,8 @@ std::string title_of(const CaseRecord& record) {
   std::string text = workload_text(record) + ", " + counted(record.ranks, "rank");
   text += record.cluster.empty() ? ", the profile's own costs" : ", " + record.cluster;
   if (record.gbps > 0) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
-  return "Simulated: " + text + fmt::format(", compressor {} (times in ms)", record.compressor);
+  return wrapped_line(
+      fmt::format("Simulated: {}, compressor {} (times in ms)", text, record.compressor));
 }
 
 std::vector<std::string> row_of(const CaseRecord& record, const std::string& label,
@@ -215,17 +220,60 @@ std::string workloads_table(const std::vector<Cases>& sets) {
                       rows, 2);
 }
 
+// What changing DDP's default gains in each set; nothing where there is no DDP, or too many sets.
+std::string gains_table(const std::vector<Cases>& sets) {
+  if (sets.size() > kMostListedSets) return "";
+  std::vector<std::vector<std::string>> rows;
+  for (const Cases set : sets) {
+    const auto ddp = std::find_if(set.begin(), set.end(), [](const CaseRecord& record) {
+      return record.strategy == kToday && record.predicted_ns &&
+             record.options == make_strategy(kToday)->recorded({});
+    });
+    if (ddp == set.end()) continue;
+    const Nanoseconds least = fastest(set);
+    std::string network = ddp->cluster.empty() ? "the profile's" : ddp->cluster;
+    if (ddp->gbps > 0) network += fmt::format(" at {:.6g} Gbit/s", ddp->gbps);
+    rows.push_back({workload_text(*ddp), ddp->compressor, network, fmt::format("{}", ddp->ranks),
+                    milliseconds(time_of(*ddp)), milliseconds(least),
+                    percent(times_as_long(time_of(*ddp), least) - 1)});
+  }
+  if (rows.empty()) return "";
+  return format_table({"workload", "compressor", "cluster", "ranks", "ddp, ms", "fastest, ms",
+                       "ddp over it"},
+                      rows, 3) +
+         "\n";
+}
+
+std::string modelled_text(Cases cases) {
+  std::set<std::string> compressors;
+  std::set<std::string> accelerators;
+  for (const CaseRecord& record : cases) {
+    if (record.compression_modelled_on.empty()) continue;
+    compressors.insert(record.compressor);
+    accelerators.insert(record.compression_modelled_on);
+  }
+  if (compressors.empty()) return "";
+  return wrapped_line(fmt::format(
+      "The costs of {} are modelled, not measured: our kernels' launches and bytes on {}.",
+      fmt::join(compressors, ", "), fmt::join(accelerators, ", ")));
+}
+
 std::string remarks_text(const std::vector<CaseRecord>& cases) {
   std::map<std::string, std::size_t> reasons;
   for (const CaseRecord& record : cases) {
-    if (!record.predicted_ns) ++reasons[record.reason];
+    if (record.predicted_ns) continue;
+    // A reason that holds for all workloads is then given once.
+    const std::string own = fmt::format("profile '{}'", record.workload);
+    ++reasons[record.reason.starts_with(own) ? "the workload" + record.reason.substr(own.size())
+                                             : record.reason];
   }
-  std::string text;
+  std::string text = modelled_text(cases);
   if (const auto count = std::count_if(cases.begin(), cases.end(), is_wasteful); count > 0) {
     text += fmt::format("in {} the compressor sends more than none\n", counted(count, "case"));
   }
   for (const auto& [reason, count] : reasons) {
-    text += fmt::format("skipped {} case{}: {}\n", count, count == 1 ? "" : "s", reason);
+    text +=
+        wrapped_line(fmt::format("skipped {} case{}: {}", count, count == 1 ? "" : "s", reason));
   }
   return text;
 }
@@ -244,10 +292,11 @@ std::string simulated_ranking(const std::vector<CaseRecord>& cases) {
     });
     std::vector<std::vector<std::string>> rows;
     for (const std::size_t i : order) rows.push_back(row_of(set[i], labels[i], least));
-    text += fmt::format("{}\n{}\n", title_of(set.front()),
+    text += fmt::format("{}{}{}\n", title_of(set.front()),
                         format_table({"strategy", "groups", "iteration", "cost of comm.", "hidden",
                                       "over fastest", "over optimum", "remarks"},
-                                     rows));
+                                     rows),
+                        modelled_text(set));
   }
   return text;
 }
@@ -258,9 +307,9 @@ std::string simulated_summary(const std::vector<CaseRecord>& cases) {
       "Simulated in virtual time, nothing was run: {} cases, {} strategies on {} sets of workload, "
       "network, ranks and compressor.\nTimes that differ by less than {:.0f} % count as "
       "equal.\n\n{}\n{}"
-      "\n{}",
+      "\n{}{}",
       cases.size(), sets.front().size(), sets.size(), kSame * 100, strategies_table(sets),
-      workloads_table(sets), remarks_text(cases));
+      workloads_table(sets), gains_table(sets), remarks_text(cases));
 }
 
 }  // namespace mergewise

@@ -103,7 +103,8 @@ def test_the_page_has_exactly_the_keys_of_the_reader(refusal: Refusal) -> None:
     known = valid_names(refusal(config_with("no_such_key", 1)))
     for parent in sorted(known):
         known |= {f"{parent}.{name}" for name in valid_names(refusal(config_with(f"{parent}.no_such_key", 1)))}
-    assert set(KEYS) == known
+    ignored = re.findall(r"`(\w+)`", rows_of(CONFIG_PAGE, "read by")["only simulate"]["keys"])
+    assert set(KEYS) == known - set(ignored) and set(ignored) < known
     assert [key for key, row in KEYS.items() if not all(row.values())] == []
 
 
@@ -137,7 +138,8 @@ def test_the_defaults_are_those_of_a_run(program: Program, folder: Path) -> None
         elif key not in REQUIRED[""]:
             found[key] = as_documented(value)
     defaults = {key: row["default"] for key, row in KEYS.items() if row["default"].startswith("`")}
-    assert {key: value for key, value in defaults.items() if not key.startswith("nccl.")} == found
+    assert {key: value for key, value in defaults.items() if not key.startswith("nccl.")} == {
+        "search": "`replay`", **found}  # A result has this key only where it is not the default.
 
 
 def test_the_defaults_of_nccl_change_nothing(refusal: Refusal) -> None:

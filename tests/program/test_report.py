@@ -27,6 +27,7 @@ def test_a_command_ends_with_the_path_of_its_report(program, tmp_path, command, 
     done = program.run(*command.split(), MERGEWISE_REPORT="")
     assert done.returncode == 0, done.stderr
     assert done.stdout.endswith(f"Report: {page}\n") and done.stdout.count("Report:") == 1, done.stderr
+    assert done.stdout.splitlines()[-2].startswith("Making the report page")
     assert "</html>" in (tmp_path / page).read_text()
 
 

@@ -118,7 +118,7 @@ def test_where_nothing_can_be_simulated_it_fails_with_the_reason(program, make_s
     ({"ranks": [0]}, "expected an integer from 1"),
     ({"clusters": ["ethernet_10"]}, "did you mean 'ethernet_1"),
     ({"strategies": [{"ddp": {"cap": 1}}]}, "cap"),
-    ({"seed": 1}, "unknown key 'seed'"),
+    ({"sead": 1}, "unknown key 'sead'"),
     ({"pack": {"model": "linear", "a_ns": -1, "b_ns_per_byte": 0}}, "a number from 0 to"),
 ])
 def test_wrong_configs_are_refused_before_anything_is_written(program, make_simulation, tmp_path, changes, message):

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // What each compressor's kernels do with a gradient of one tensor, as lines of JSON for count.py.
-// Usage: ptx_count ELEMENTS [COMPRESSOR...]
+// Usage: ptx_count ELEMENTS [COMPRESSOR[,OPTION=VALUE...][,ranks=N]...]
 #include "bench/micro/compressor_rig.hpp"
 #include "tests/ptx/runtime.hpp"
 
 #include <fmt/format.h>
 
 #include <exception>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -23,12 +24,25 @@ void print_counts(const std::string& id, const char* direction) {
 }
 
 void count(const std::string& id, std::size_t elements) {
-  CompressorRig rig(id, elements);
+  std::istringstream words(id);
+  std::string name;
+  std::getline(words, name, ',');
+  Options options;
+  std::uint32_t ranks = 1;
+  for (std::string word; std::getline(words, word, ',');) {
+    const auto [option, value] = parse_assignment(word);
+    if (option == "ranks") {
+      ranks = static_cast<std::uint32_t>(std::stoul(word.substr(word.find('=') + 1)));
+    } else {
+      options.set(option, value);
+    }
+  }
+  CompressorRig rig(compressor_spec(name, options, 1), elements, ranks);
   rig.compress();  // Later iterations find something in the compressor's memory.
   (void)ptx::take_counts();
   rig.compress();
   print_counts(id, "compress");
-  rig.decompress();
+  rig.decompress_gathered();
   print_counts(id, "decompress");
 }
 

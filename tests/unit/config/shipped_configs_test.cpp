@@ -65,6 +65,7 @@ TEST(ShippedConfigs, OfSimulationsLoadAndAreNamedAsTheirFiles) {
   ConfigVocabulary words = vocabulary();
   words.clusters = cluster_ids(kConfigs / "clusters");
   EXPECT_THAT(configs(true), Contains(kConfigs / "break_even.yaml"));
+  EXPECT_THAT(configs(true), Contains(kConfigs / "suite.yaml"));
   for (const fs::path& file : configs(true)) {
     SCOPED_TRACE(file.string());
     SimulateConfig config;

@@ -143,7 +143,7 @@ INSTANTIATE_TEST_SUITE_P(
     Values, SimulateConfigRefuses,
     ::testing::Values(
         Wrong{"UnknownKey", with("bandwidth_gbps: [1]"), "6:1", "did you mean 'bandwidths_gbps'?"},
-        Wrong{"KeyOfARun", with("seed: 1"), "6:1", "unknown key 'seed'"},
+        Wrong{"MisspeltKeyOfARun", with("sead: 1"), "6:1", "did you mean 'seed'?"},
         Wrong{"NoRanks",
               "name: demo\nworkloads: [{model: resnet50, batch: 64}]\nstrategies: [wfbp]\n"
               "clusters: [ethernet_10g]\n",

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/config/config_keys.hpp"
+
+#include "bench/config/file_kind.hpp"
+#include "bench/core/text.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+namespace mergewise {
+namespace {
+
+using Keys = std::vector<std::string>;
+
+// A config that was written for simulations alone may ask for thousands of ranks, which a run would
+// start as local processes.
+constexpr std::int64_t kMostRanksOfASimulation = 8;
+
+const Keys& own_keys(ConfigReader reader) {
+  static const Keys kOfRun{
+      "device", "collective", "compute",  "link", "nccl",   "buffers",  "iterations", "search",
+      "budget", "seed",       "deadline", "nvtx", "graphs", "activity", "nccl_sweep", "placement"};
+  static const Keys kOfSimulate{
+      "accelerators",     "clusters", "simulated_ranks", "bandwidths_gbps",
+      "compressor_costs", "pack",     "unpack",          "update"};
+  return reader == ConfigReader::kRun ? kOfRun : kOfSimulate;
+}
+
+const std::map<std::string, Keys>& maps_of_a_run() {
+  static const std::map<std::string, Keys> kMaps{
+      {"compute", {"mode", "accelerator", "precision", "priority"}},
+      {"link", {"a_us", "gbps", "ranks"}},
+      {"nccl",
+       {"min_ctas", "max_ctas", "cta_policy", "register_buffers", "uneven_shards", "merge"}},
+      {"iterations", {"block", "max", "target"}}};
+  return kMaps;
+}
+
+ConfigReader other_than(ConfigReader reader) {
+  return reader == ConfigReader::kRun ? ConfigReader::kSimulate : ConfigReader::kRun;
+}
+
+const char* command_of(ConfigReader reader) {
+  return reader == ConfigReader::kRun ? "run" : "simulate";
+}
+
+bool has_few_ranks(const Node& root) {
+  const auto ranks = root.find("ranks");
+  if (!ranks) return true;
+  const auto few = [](const Node& node) { return node.as_integer() <= kMostRanksOfASimulation; };
+  if (!ranks->is_list()) return few(*ranks);
+  return std::all_of(ranks->as_list().begin(), ranks->as_list().end(), few);
+}
+
+bool has_only_profiles(const Node& root) {
+  const Node workloads = root.at("workloads");
+  return workloads.is_list() &&
+         std::all_of(workloads.as_list().begin(), workloads.as_list().end(),
+                     [](const Node& entry) { return entry.is_map() && entry.find("profile"); });
+}
+
+// Whether the command has all that it needs, whichever command the config was written for.
+bool serves(ConfigReader reader, const Node& root) {
+  if (!root.is_map() || !root.find("workloads") || root.find("schema")) return false;
+  if (!keys_only_for(reader, root).empty()) return true;
+  if (keys_only_for(other_than(reader), root).empty()) return true;
+  return reader == ConfigReader::kRun ? has_few_ranks(root) : has_only_profiles(root);
+}
+
+}  // namespace
+
+std::vector<std::string> keys_only_for(ConfigReader reader, const Node& root) {
+  const Keys& own = own_keys(reader);
+  Keys found;
+  for (const auto& [key, value] : root.as_map()) {
+    if (std::find(own.begin(), own.end(), key.text()) != own.end()) found.push_back(key.text());
+  }
+  return found;
+}
+
+void check_config_keys(ConfigReader reader, const Node& root) {
+  if (!serves(reader, root)) refuse_other_kind(root, command_of(reader));
+  Keys all{"name", "workloads", "strategies", "compressors", "ranks", "accumulation", "grad_dtype"};
+  for (const ConfigReader owner : {reader, other_than(reader)}) {
+    all.insert(all.end(), own_keys(owner).begin(), own_keys(owner).end());
+  }
+  root.allow_keys(all);
+  if (reader == ConfigReader::kRun) return;
+  for (const auto& [name, keys] : maps_of_a_run()) {
+    if (const auto map = root.find(name); map && map->is_map()) map->allow_keys(keys);
+  }
+}
+
+std::vector<std::string> ignored_key_notes(ConfigReader reader, const Node& root) {
+  const Keys ignored = keys_only_for(other_than(reader), root);
+  if (ignored.empty()) return {};
+  return {fmt::format("ignoring the keys that only `mergewise {}` reads: {}",
+                      command_of(other_than(reader)), join(ignored))};
+}
+
+const std::vector<std::string>& keys_inside(const std::string& map) {
+  return maps_of_a_run().at(map);
+}
+
+}  // namespace mergewise

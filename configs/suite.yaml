@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+# The whole suite: ResNet, Inception, DenseNet and BERT under every strategy, with and without top-k, in one report.
+#   mergewise run suite                  measures on two local ranks over an emulated link
+#   mergewise run suite --device cuda    measures on the GPUs that are there
+#   mergewise simulate suite             predicts three clusters
+# docs/suite.md explains the choices.
+name: suite
+
+workloads:
+  - {model: resnet50, batch: 64}
+  - {model: inception_v3, batch: 64}
+  - {model: densenet121, batch: 64}
+  - {model: bert_base, batch: 32, sequence_length: 128}
+
+# For `run`, these are all strategies that can be replayed.
+strategies: all
+compressors: [none, topk]
+
+# What only `mergewise run` reads. Two ranks fit two cores, and the link is slow enough that it sets the pace.
+ranks: [2]
+link: {a_us: 1000, gbps: 4}
+iterations: {block: 2, max: 10}
+# mergecomp and tuned try their candidate plans in the calibrated performance model. The chosen plan is measured.
+search: model
+
+# What only `mergewise simulate` reads.
+clusters: [v100_pcie_10g, a100_nvlink, h100_nvlink]
+simulated_ranks: [64]
