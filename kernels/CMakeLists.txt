@@ -57,6 +57,8 @@ mergewise_cuda_library(kernels_cuda
 if(mergewise_cuda)
   target_compile_options(mergewise_kernels_cuda PRIVATE
                          $<$<COMPILE_LANGUAGE:CUDA>:--extended-lambda;--fmad=false>)
+  # bench/capi takes this object alone, and CMake 3.31 or later would merge it with the other CUDA source.
+  set_source_files_properties(compress/cuda_compressor.cu PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
 mergewise_cuda_library(kernels_compute_cuda

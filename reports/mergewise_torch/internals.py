@@ -214,6 +214,40 @@ def is_reducing(ddp: Any) -> bool:
     return False
 
 
+def is_scaler(scaler: Any) -> bool:
+    return hasattr(scaler, "_get_scale_async")
+
+
+def scale_of(scaler: Any) -> Any:
+    """The loss scale as a tensor, without waiting for the GPU. It is None before the scaler's first use."""
+    return scaler._get_scale_async()
+
+
+def sparse_values(tensor: Any) -> Any:
+    """Also of a sparse tensor that is not coalesced."""
+    return tensor._values()
+
+
+def uncompiled_name(name: str) -> str:
+    """A parameter's name without the parts that torch.compile() adds."""
+    return ".".join(part for part in name.split(".") if part != "_orig_mod")
+
+
+def has_rebuilt_buckets(ddp: Any) -> bool:
+    return bool(ddp._has_rebuilt_buckets)
+
+
+def parameters_to_reduce(ddp: Any) -> list[Any]:
+    return list(ddp._build_params_for_reducer()[0])
+
+
+def buckets_after_rebuild(ddp: Any, parameters: list[Any], sparse: list[bool]) -> list[list[int]]:
+    """The positions in `parameters` that each bucket will have, if the gradients become ready in this order."""
+    first = dist._DEFAULT_FIRST_BUCKET_BYTES if getattr(ddp, "bucket_bytes_cap_default", True) else ddp.bucket_bytes_cap
+    limits = list(getattr(ddp, "bucket_bytes_cap_list", None) or [first, ddp.bucket_bytes_cap])
+    return list(dist._compute_bucket_assignment_by_size(parameters, limits, sparse, list(range(len(parameters))))[0])
+
+
 class SpareReducer:
     """A second reducer for a living DDP, with other buckets. Making one sends nothing and leaves the DDP as it is.
 

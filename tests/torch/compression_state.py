@@ -12,7 +12,7 @@ import torch
 import torch.distributed as dist
 from compression_means import TOPK, Mixed
 from compression_models import SPECS, Dictated, assert_equal, drawn, hooked, means, raises, residuals
-from mergewise_torch import CompressionError
+from mergewise_torch import CompressionError, compression
 from mergewise_torch.compressing import compression_hook
 from torch import nn
 
@@ -223,6 +223,15 @@ def loading_refuses_what_does_not_fit():
     for change, _ in droppable:
         state.load_state_dict({**saved, **change}, drop_residuals=True)
         assert (residuals(state), state.steps) == ({}, 1)
+
+
+def names_do_not_depend_on_the_compiler():
+    model = Dictated([(30, 5), (7,)])
+    ddp = torch.nn.parallel.DistributedDataParallel(torch.compile(model, backend="eager"))
+    state, hook = compression(torch.compile(ddp, backend="eager"), TOPK)
+    ddp.register_comm_hook(state, hook)
+    ddp(drawn(model, 0)).backward()
+    assert sorted(residuals(state)) == ["p0", "p1"]
 
 
 def a_model_with_the_hook_can_be_copied():

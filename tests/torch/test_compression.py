@@ -15,9 +15,10 @@ from needs import NEW_TORCH_PYTHON, TORCH_PYTHON, skip_or_fail
 HERE = Path(__file__).resolve().parent
 CASES = [f"{module}.{name}" for module in ("call", "means", "state")
          for name in re.findall(r"^def ([a-z]\w*)\(\)", (HERE / f"compression_{module}.py").read_text(), re.MULTILINE)]
-LONG = ["state.every_compressor_resumes"]
-# PyTorch 1.13 has no GradScaler for CPUs, no list of caps and no untyped storage, and cannot all-reduce bf16.
-NEED_NEW_TORCH = re.compile("scale|overflow|every_compressor_resumes|allocate")
+LONG = ["state.every_compressor_resumes", "state.resuming_with_other_options_of_ddp",
+        "state.resuming_with_a_scaler_or_a_list_of_caps", "state.names_do_not_depend_on_the_compiler"]
+# PyTorch 1.13 has no GradScaler for CPUs, list of caps, untyped storage or compiler, and cannot all-reduce bf16.
+NEED_NEW_TORCH = re.compile("scale|overflow|every_compressor_resumes|allocate|compiler")
 LAUNCHES = {
     "two": (NEW_TORCH_PYTHON, 2, [case for case in CASES if case not in LONG]),
     "four": (NEW_TORCH_PYTHON, 4, CASES),

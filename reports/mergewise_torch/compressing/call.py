@@ -9,6 +9,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from mergewise_torch import internals
 from mergewise_torch.compressing import library
 from mergewise_torch.compressing.codec import Codec
 from mergewise_torch.compressing.parameters import Parameters
@@ -59,7 +60,7 @@ def checked_start(start: object) -> int:
 
 
 def enabled_scaler(scaler: Any) -> Any:
-    if scaler is not None and not hasattr(scaler, "_get_scale_async"):
+    if scaler is not None and not internals.is_scaler(scaler):
         raise TypeError(f"scaler is a {type(scaler).__name__}, expected the training's torch.amp.GradScaler")
     return scaler if scaler is not None and scaler.is_enabled() else None
 
@@ -81,7 +82,7 @@ def _group_of(model: torch.nn.Module, group: Any) -> Any:
     if not dist.is_initialized():
         raise ValueError("torch.distributed is not initialized: call init_process_group() before compression()")
     if group is None:
-        ddp = getattr(model, "_orig_mod", model)
+        ddp = internals.without_compiler(model)[0]
         group = ddp.process_group if isinstance(ddp, torch.nn.parallel.DistributedDataParallel) else dist.group.WORLD
     if not isinstance(group, dist.ProcessGroup):
         raise TypeError(f"process_group is {group!r}, expected a process group that has this rank")

@@ -12,6 +12,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from mergewise_torch import internals
 from mergewise_torch.compressing.codec import Codec
 from mergewise_torch.compressing.parameters import Names, Parameters
 from mergewise_torch.compressing.residuals import Residuals, beside
@@ -43,7 +44,7 @@ class Exchange:
     def _checked(self, mean: torch.Tensor) -> torch.Tensor:
         # The scaler judges the mean, which can overflow even where every rank's gradient was finite.
         if self._finite is not None:
-            values = mean._values() if mean.is_sparse else mean
+            values = internals.sparse_values(mean) if mean.is_sparse else mean
             if values.numel() > 0:
                 torch.all(torch.stack(torch.aminmax(values)).isfinite(), dim=0, out=self._finite)
             else:

@@ -9,6 +9,8 @@ from typing import Any
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
+from mergewise_torch import internals
+
 Names = tuple[str, ...]
 
 
@@ -16,9 +18,10 @@ class Parameters:
     """The names are those of the bare model, so that saved state does not depend on DDP or torch.compile."""
 
     def __init__(self, model: torch.nn.Module) -> None:
-        while isinstance(model, DistributedDataParallel) or "_orig_mod" in dict(model.named_children()):
-            model = model.module if isinstance(model, DistributedDataParallel) else model._orig_mod
-        self.by_name: dict[str, Any] = {".".join(part for part in name.split(".") if part != "_orig_mod"): parameter
+        model = internals.without_compiler(model)[0]
+        if isinstance(model, DistributedDataParallel):
+            model = model.module
+        self.by_name: dict[str, Any] = {internals.uncompiled_name(name): parameter
                                         for name, parameter in model.named_parameters()}
         self._names = {id(parameter): name for name, parameter in self.by_name.items()}
         # The parameters that got a gradient since their bucket was last sent, in the order in which they got it.

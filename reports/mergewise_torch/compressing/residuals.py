@@ -6,6 +6,7 @@ from typing import Any
 
 import torch
 
+from mergewise_torch import internals
 from mergewise_torch.compressing.parameters import Names, Parameters, shaped_like
 
 
@@ -96,7 +97,7 @@ class Residuals:
     def _follow_scale(self, unscaled: bool) -> None:
         if self._scaler is not None:
             # get_scale() would wait for the GPU, except before the scaler's first use.
-            now = self._scaler._get_scale_async()
+            now = internals.scale_of(self._scaler)
             now = torch.tensor(self._scaler.get_scale(), dtype=torch.float32, device="cpu") if now is None else now
             self.scale = now.reshape(()).clone()
         old, self._unit = self._unit, None if unscaled else self.scale

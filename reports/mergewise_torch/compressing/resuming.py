@@ -14,6 +14,7 @@ import torch
 import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
+from mergewise_torch import internals
 from mergewise_torch.compressing.parameters import Names, Parameters
 
 
@@ -48,7 +49,7 @@ class Resumption:
         if self._ddp is None or not self._ddp.static_graph:
             return False
         if self._reduced is None:
-            self._reduced = set(self._parameters.names_of(self._ddp._build_params_for_reducer()[0]))
+            self._reduced = set(self._parameters.names_of(internals.parameters_to_reduce(self._ddp)))
         return self._reduced <= seen
 
     def collect(self, names: Names, buffer: torch.Tensor) -> Any:
@@ -87,9 +88,8 @@ class Resumption:
         used = self._parameters.used
         order = [name for name in self._parameters.by_name if name in pieces and name not in used]
         order += [name for name in used if name in pieces]
-        indices, _ = dist._compute_bucket_assignment_by_size(
-            [self._parameters.by_name[name] for name in order], _bucket_limits(self._ddp),
-            [pieces[name].is_sparse for name in order], list(range(len(order))))
+        indices = internals.buckets_after_rebuild(self._ddp, [self._parameters.by_name[name] for name in order],
+                                                  [pieces[name].is_sparse for name in order])
         buckets = [[tuple(order[index] for index in bucket) for bucket in indices]]
         first = 0 if self._group is None else dist.get_global_rank(self._group, 0)
         dist.broadcast_object_list(buckets, first, group=self._group, device=pieces[order[0]].device)
@@ -101,24 +101,17 @@ def _ddp_of(parameters: Parameters) -> Any:
     found = [ddp for ddp in gc.get_objects() if issubclass(type(ddp), DistributedDataParallel)
              and "reducer" in vars(ddp) and parameters.has_any(ddp.parameters())]
     # An earlier wrapper of the same model may still be around. It has rebuilt its buckets if it has trained.
-    return min(found, key=lambda ddp: ddp._has_rebuilt_buckets, default=None)
+    return min(found, key=internals.has_rebuilt_buckets, default=None)
 
 
 def _provisional_steps(ddp: Any) -> int:
     if ddp is None:
         return 1
-    if ddp._has_rebuilt_buckets:
+    if internals.has_rebuilt_buckets(ddp):
         return 0
     if ddp.static_graph:
         return 2
     return 0 if ddp.find_unused_parameters else 1
-
-
-def _bucket_limits(ddp: Any) -> list[int]:
-    if limits := getattr(ddp, "bucket_bytes_cap_list", None):
-        return list(limits)
-    small_first = getattr(ddp, "bucket_bytes_cap_default", True)
-    return [dist._DEFAULT_FIRST_BUCKET_BYTES if small_first else ddp.bucket_bytes_cap, ddp.bucket_bytes_cap]
 
 
 def _fit_together(names: Names, pieces: dict[str, torch.Tensor]) -> bool:
