@@ -21,6 +21,7 @@ from mergewise_torch.buckets.costs import (
 from mergewise_torch.buckets.planner import DTYPES, Profile, as_variants
 from mergewise_torch.buckets.ranks import Ranks
 from mergewise_torch.buckets.subject import Subject
+from mergewise_torch.compressing import library
 from mergewise_torch.compressing.exchange import start_all_gather
 from mergewise_torch.tuning.settings import Compress
 
@@ -34,7 +35,8 @@ def whole_codec(subject: Subject, compress: Compress, ranks: int) -> compressing
 
 def with_compression(profile: Profile, subject: Subject, ranks: Ranks, compress: Compress, seconds: float) -> Profile:
     """The profile with the compressor's costs, and with those of the all-gather if it needs one."""
-    dtype = main_type(subject)
+    dtype, device = main_type(subject), subject.devices[0]
+    library.load(device.type).mw_check_device(device.index or 0)
     whole = whole_codec(subject, compress, ranks.size)
     sizes = sizes_up_to(whole.elements * dtype.itemsize // 8)
     times = ranks.largest([time for size in sizes for time in _codec_times(subject, ranks, compress, size, dtype)])
