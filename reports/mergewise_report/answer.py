@@ -165,8 +165,8 @@ def _advised(made: Answer, one: Setting, advice: Advice) -> Answer:
         said, action = "Too little was measured to compare with DDP's default.", _LONGER
     elif saving.low > 0 and saving.part >= metrics.SAME:
         said = f"Other buckets save {percent(saving.part)} over DDP's default: use the plan of {whose}."
-        action = (f"The 95{NBSP}% interval of that saving is {percent(saving.low)} to {percent(saving.high)}. "
-                  "With any PyTorch, give plan.json to load_plan() of mergewise_torch (docs/torch.md).")
+        action = (f"Change the buckets, to save {percent(saving.low)} to {percent(saving.high)} (95{NBSP}% interval). "
+                  "With any PyTorch, you can give plan.json to `mergewise_torch.load_plan()`.")
     elif saving.part < metrics.SAME:
         said = f"DDP's default is within {_ONE} of the best buckets that DDP can use: leave it."
         action = "Keep DDP's default bucket sizes."
@@ -257,6 +257,7 @@ def _tiles_of_several(found: Sequence[Setting]) -> list[Tile]:
         one, best = max(pairs, key=lambda pair: pair[0].saving(pair[1]))
         if best and one.default:
             remark = f"down from {duration(one.default.time_ns)}: {one.title}, {best.name}{_with(best)}"
+            remark += ", which DDP cannot run" if best is one.best_plain and not best.suits_ddp else ""
             tiles.append(Tile(duration(best.time_ns), what, "; ".join([remark, *best.estimates]), _change(one, best)))
     return tiles
 

@@ -155,6 +155,8 @@ def _run(whole, ident, left, errors):
     for index, cases in enumerate(shown):
         section = metrics.section(cases, result.simulated)
         views.append(_section(section, f"{ident}s{index + 1}", index in illustrated))
+        if result.advice and result.advice.saving:
+            views[-1].lead = words.under_a_verdict(section) or views[-1].lead
         if len({own[0].compressor for own in found}) > 1:
             views[-1].lead = f"{words.scope(cases[0].compressor)}: {views[-1].lead}"
     settings = gains.settings(result)

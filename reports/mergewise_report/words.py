@@ -118,6 +118,17 @@ def scope(compressor):
     return "Without compression" if compressor == compression.DENSE else f"With {compressor}"
 
 
+def under_a_verdict(section):
+    """The headline of a ranking whose ties would seem to contradict the verdict of `recommend`; else ""."""
+    tied = [row.name for row in section.timed if row.standing == "tied"]
+    if not tied:
+        return ""
+    return (
+        f"The confidence intervals of {_leaders([section.timed[0].name, *tied])} overlap. "
+        "The verdict above uses the interval of their ratio, which is a sharper test."
+    )
+
+
 def _leaders(names):
     return join_words(names) if len(names) <= 4 else f"{len(names)} strategies"
 
@@ -369,7 +380,7 @@ def _flag_banners(result):
         ),
     }
     found = []
-    ran = [c for c in result.cases if c.status != "skipped" or c.flags]
+    ran = [c for c in result.cases if c.status != "skipped"]
     for flag, (title, text) in texts.items():
         count = sum(flag in c.flags for c in ran)
         if count:

@@ -123,6 +123,14 @@ def test_the_page_of_recommend_has_its_verdict_and_its_list(answer_of, given, le
     assert lead in plain(made.lead) and made.code.endswith("bucket_cap_mb_list=[1.5,25])")
 
 
+def test_the_ranking_does_not_contradict_the_verdict_and_skipped_cases_dilute_no_warning(undrawn):
+    ran = [case(name, ms, 4, flags=["unstable"]) for name, ms in (("ddp", 100), ("tuned", 95))]
+    skipped = case("xla", 99, 4, status="skipped", summary=None, flags=["one_host"])
+    text = words_of(undrawn(document_of(*ran, skipped, recommendation=advice(0.05, 0.01, 0.09))))
+    assert "intervals of tuned and ddp overlap. The verdict above" in text and "tie for first" not in text
+    assert "Warm-up never settled (all cases)" in text
+
+
 def test_an_older_result_of_recommend_has_a_list_and_the_default_under_another_name(answer_of):
     skipped = case("ddp", 100, 1, [5], status="skipped", summary=None)
     made = answer_of(case("single", 100, 1, [5]), skipped, case("wfbp", 200, 1), name="recommend")
