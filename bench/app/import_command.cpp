@@ -86,7 +86,8 @@ CLI::App* add_kind(CLI::App& import, const std::string& name, const std::string&
 
 void add_import_command(CLI::App& app, Action& action) {
   auto* import = app.add_subcommand(
-      "import", "Create a model file from a PyTorch profiler trace or from published layer times");
+      "import",
+      "Create a model file from a trace or from layer times, or a cluster file from nccl-tests");
   import->require_subcommand(1);
   const auto arguments = std::make_shared<ImportArguments>();
   auto* trace =
@@ -116,6 +117,8 @@ void add_import_command(CLI::App& app, Action& action) {
       return deliver(import_timings(arguments->file, arguments->model), arguments->out);
     };
   });
+  // It is only listed here: tracking_action() passes its command line on.
+  import->add_subcommand("nccl-tests", "Create a cluster file from the logs of nccl-tests");
 }
 
 }  // namespace mergewise

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// `mergewise compare`, `ab` and `history`: they are written in Python (reports/mergewise_track).
+// `mergewise compare`, `ab`, `history` and `import nccl-tests`: they are written in Python
+// (reports/mergewise_track).
 #include "bench/app/commands.hpp"
 #include "bench/app/report_option.hpp"
+#include "bench/core/text.hpp"
 #include "bench/result/report_page.hpp"
 
 #include <CLI/CLI.hpp>
@@ -23,12 +25,13 @@ void add_tracking_commands(CLI::App& app) {
 }
 
 Action tracking_action(const std::vector<std::string>& arguments) {
+  bool is_python = arguments.size() > 1 && arguments[0] == "import" &&
+                   as_id(arguments[1]) == as_id("nccl-tests");
   for (const auto& command : kTrackingCommands) {
-    if (arguments.empty() || arguments[0] != command.first) continue;
-    return
-        [arguments]() -> ExitCode { become_report_command(arguments, report_command_folders()); };
+    is_python = is_python || (!arguments.empty() && arguments[0] == command.first);
   }
-  return {};
+  if (!is_python) return {};
+  return [arguments]() -> ExitCode { become_report_command(arguments, report_command_folders()); };
 }
 
 }  // namespace mergewise

@@ -3,10 +3,12 @@
 #include "bench/cost/cluster.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/cost/measured_cluster.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -95,43 +97,43 @@ CollectiveCosts hierarchical(const Cluster& cluster, int ranks) {
   return {least_of(reduces), least_of(gathers), least_of(scatters)};
 }
 
-std::string ranks_of(const std::map<int, LinearCost>& lines) {
+std::string ranks_of(const Cluster& cluster, Collective collective,
+                     const std::map<int, LinearCost>& lines) {
+  std::set<int> all;
+  for (const auto& [ranks, line] : lines) all.insert(ranks);
+  for (const Measurement& one : cluster.measurements) {
+    if (one.collective == collective) all.insert(one.ranks);
+  }
   std::string text;
-  for (const auto& [ranks, line] : lines)
-    text += fmt::format("{}{}", text.empty() ? "" : ", ", ranks);
+  for (const int ranks : all) text += fmt::format("{}{}", text.empty() ? "" : ", ", ranks);
   return text.empty() ? "none" : text;
 }
 
 CollectiveCosts published(const Cluster& cluster, int ranks) {
-  const auto find = [&](const std::map<int, LinearCost>& lines) -> std::optional<CollectiveCost> {
+  const auto find = [&](Collective collective,
+                        const std::map<int, LinearCost>& lines) -> std::optional<CollectiveCost> {
+    if (const Measurement* measured = cluster.measurement(collective, ranks)) {
+      return CollectiveCost{without_formula(measured->cost), std::nullopt, std::nullopt};
+    }
     const auto found = lines.find(ranks);
     if (found == lines.end()) return std::nullopt;
     return least_of({found->second});
   };
-  CollectiveCosts costs{find(cluster.all_reduce), find(cluster.all_gather),
-                        find(cluster.reduce_scatter)};
+  CollectiveCosts costs{find(Collective::kAllReduce, cluster.all_reduce),
+                        find(Collective::kAllGather, cluster.all_gather),
+                        find(Collective::kReduceScatter, cluster.reduce_scatter)};
   if (!costs.all_reduce && !costs.all_gather && !costs.reduce_scatter) {
     throw InputError(fmt::format(
         "cluster '{}' has no published costs between {} GPUs, expected a number that it has: "
         "all-reduce {}; all-gather {}; reduce-scatter {}",
-        cluster.name, ranks, ranks_of(cluster.all_reduce), ranks_of(cluster.all_gather),
-        ranks_of(cluster.reduce_scatter)));
+        cluster.name, ranks, ranks_of(cluster, Collective::kAllReduce, cluster.all_reduce),
+        ranks_of(cluster, Collective::kAllGather, cluster.all_gather),
+        ranks_of(cluster, Collective::kReduceScatter, cluster.reduce_scatter)));
   }
   return costs;
 }
 
-}  // namespace
-
-CollectiveCosts costs_of(const Cluster& cluster, int ranks) {
-  if (ranks < 1) {
-    throw InputError(
-        fmt::format("cluster '{}' is asked for {} GPUs, expected at least 1", cluster.name, ranks));
-  }
-  if (ranks == 1) {
-    const CollectiveCost nothing{CostModel(), std::nullopt, std::nullopt};
-    return {nothing, nothing, nothing};
-  }
-  if (cluster.published()) return published(cluster, ranks);
+CollectiveCosts by_formulas(const Cluster& cluster, int ranks) {
   const int gpus = cluster.gpus_per_node;
   if (gpus == 1) return costs_of_links(cluster.network, cluster.algorithm, ranks);
   MERGEWISE_CHECK(gpus > 1 && cluster.node, "a node of several GPUs has links inside");
@@ -145,6 +147,29 @@ CollectiveCosts costs_of(const Cluster& cluster, int ranks) {
   return hierarchical(cluster, ranks);
 }
 
+}  // namespace
+
+const Measurement* Cluster::measurement(Collective collective, int ranks) const {
+  for (const Measurement& one : measurements) {
+    if (one.collective == collective && one.ranks == ranks) return &one;
+  }
+  return nullptr;
+}
+
+CollectiveCosts costs_of(const Cluster& cluster, int ranks) {
+  if (ranks < 1) {
+    throw InputError(
+        fmt::format("cluster '{}' is asked for {} GPUs, expected at least 1", cluster.name, ranks));
+  }
+  if (ranks == 1) {
+    const CollectiveCost nothing{CostModel(), std::nullopt, std::nullopt};
+    return {nothing, nothing, nothing};
+  }
+  if (cluster.published()) return published(cluster, ranks);
+  if (cluster.measurements.empty()) return by_formulas(cluster, ranks);
+  return scaled_costs(cluster, ranks, [&](int count) { return by_formulas(cluster, count); });
+}
+
 void set_costs(Profile& profile, int ranks, const CollectiveCosts& costs) {
   profile.ranks = ranks;
   profile.all_reduce = costs.all_reduce;
@@ -153,6 +178,12 @@ void set_costs(Profile& profile, int ranks, const CollectiveCosts& costs) {
 }
 
 Cluster with_bandwidth(Cluster cluster, double gbps) {
+  if (!cluster.measurements.empty()) {
+    throw InputError(fmt::format(
+        "cluster '{}' has measured points, which have no bandwidth to change: take one that is "
+        "described by its links alone",
+        cluster.name));
+  }
   if (cluster.published()) {
     throw InputError(fmt::format(
         "cluster '{}' has published lines, which have no bandwidth to change: take one that is "

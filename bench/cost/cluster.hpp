@@ -5,6 +5,7 @@
 #include "bench/core/units.hpp"
 #include "bench/cost/algorithm.hpp"
 #include "bench/cost/profile.hpp"
+#include "bench/cost/wire.hpp"
 
 #include <filesystem>
 #include <map>
@@ -25,8 +26,17 @@ struct CollectiveCosts {
 /// The profile's number of ranks, and what its collectives cost between them.
 void set_costs(Profile& profile, int ranks, const CollectiveCosts& costs);
 
+/// The measured times of a collective between a number of ranks. Sizes are above 0, and those of an
+/// all-gather are what one rank contributes.
+struct Measurement {
+  Collective collective = Collective::kAllReduce;
+  int ranks = 2;
+  MeasuredCost cost;
+  friend bool operator==(const Measurement&, const Measurement&) = default;
+};
+
 /// Either links, from which costs follow by formulas for any number of ranks, or published lines
-/// for some numbers of ranks.
+/// for some numbers of ranks. Measurements may stand beside either, or alone.
 struct Cluster {
   std::string name;  ///< "ethernet_10g": the file's name
   std::string description;
@@ -40,11 +50,19 @@ struct Cluster {
   std::map<int, LinearCost> all_reduce;
   std::map<int, LinearCost> all_gather;
   std::map<int, LinearCost> reduce_scatter;
+  /// With links, what they lack comes from the formulas, scaled to the nearest of them.
+  std::vector<Measurement> measurements;
+  /// Its GPU: an id in configs/accelerators, or a path. Empty where it names none.
+  std::string accelerator;
   friend bool operator==(const Cluster&, const Cluster&) = default;
 
+  /// Whether it has costs only for the numbers of ranks that it lists.
   [[nodiscard]] bool published() const {
-    return !all_reduce.empty() || !all_gather.empty() || !reduce_scatter.empty();
+    return !all_reduce.empty() || !all_gather.empty() || !reduce_scatter.empty() ||
+           (!measurements.empty() && network == LinkCosts{});
   }
+  /// Null where there is none.
+  [[nodiscard]] const Measurement* measurement(Collective collective, int ranks) const;
 };
 
 /// The costs between `ranks` GPUs, which fill nodes one after the other. On more than one node with
@@ -55,7 +73,7 @@ struct Cluster {
 [[nodiscard]] CollectiveCosts costs_of(const Cluster& cluster, int ranks);
 
 /// The same cluster with another network bandwidth (Gbit/s, > 0). Throws InputError for published
-/// lines.
+/// lines and for measurements.
 [[nodiscard]] Cluster with_bandwidth(Cluster cluster, double gbps);
 
 /// Loads `id` from the folder, or a path ending in .yaml. Throws InputError with file, line and

@@ -13,6 +13,8 @@ namespace {
 
 constexpr const char* kSchema = "mergewise/cluster/1";
 constexpr int kMostGpus = 4096;
+constexpr int kMostMeasuredGpus = 1 << 20;
+constexpr Bytes kMostBytes = Bytes{1} << 40;
 constexpr double kMostTime = 1e15;
 constexpr double kLeastGbps = 1e-6;
 constexpr double kMostGbps = 1e9;
@@ -44,24 +46,70 @@ LinkCosts link_from(const Node& node) {
   return link;
 }
 
-std::map<int, LinearCost> lines_from(const Node& root, const char* collective) {
+MeasuredCost points_from(const Node& list) {
+  MeasuredCost cost;
+  for (const Node& point : list.as_list()) {
+    if (!point.is_list() || point.as_list().size() != 2) {
+      point.fail("this is no point, expected [bytes, ns]");
+    }
+    const Node& size = point.as_list()[0];
+    const Bytes bytes = size.as_integer(1, kMostBytes);
+    if (!cost.points.empty() && bytes <= cost.points.back().first) {
+      size.fail(fmt::format("{} bytes follow {} bytes, expected points by increasing bytes", bytes,
+                            cost.points.back().first));
+    }
+    cost.points.emplace_back(bytes, point.as_list()[1].as_number(1, kMostTime));
+  }
+  if (cost.points.empty()) list.fail("'points' is empty, expected at least one [bytes, ns]");
+  return cost;
+}
+
+// Returns the lines, and adds the points to the cluster, whose links are known by now.
+std::map<int, LinearCost> read_costs(const Node& root, Collective collective, Cluster& cluster) {
   std::map<int, LinearCost> lines;
-  const auto list = root.find(collective);
+  const auto list = root.find(name_of(collective));
   if (!list) return lines;
   if (list->as_list().empty()) {
-    list->fail(fmt::format("'{}' is empty, expected at least one line", collective));
+    list->fail(fmt::format("'{}' is empty, expected at least one line", name_of(collective)));
   }
   for (const Node& entry : list->as_list()) {
-    entry.allow_keys({"ranks", "a_us", "a_ns", "b_ns_per_byte"});
+    entry.allow_keys({"ranks", "a_us", "a_ns", "b_ns_per_byte", "points"});
+    const auto points = entry.find("points");
     const Node number = entry.at("ranks");
-    const auto ranks = static_cast<int>(number.as_integer(2, kMostGpus));
-    const LinearCost line{time_from(entry, "a"), entry.at("b_ns_per_byte").as_number(0, kMostTime)};
-    if (!lines.emplace(ranks, line).second) {
+    const auto ranks =
+        static_cast<int>(number.as_integer(2, points ? kMostMeasuredGpus : kMostGpus));
+    if (lines.contains(ranks) || cluster.measurement(collective, ranks) != nullptr) {
       number.fail(
           fmt::format("there is a line for {} ranks already, expected one for each number", ranks));
     }
+    if (!points) {
+      lines[ranks] = {time_from(entry, "a"), entry.at("b_ns_per_byte").as_number(0, kMostTime)};
+      continue;
+    }
+    if (entry.as_map().size() > 2) entry.fail("this has points and a line, expected one of them");
+    if (ranks > cluster.gpus_per_node && ranks % cluster.gpus_per_node != 0) {
+      number.fail(fmt::format("{} ranks do not fill nodes of {} GPUs, expected a multiple of that",
+                              ranks, cluster.gpus_per_node));
+    }
+    cluster.measurements.push_back({collective, ranks, points_from(*points)});
   }
   return lines;
+}
+
+// The formulas need links for all but listed costs, and have no use beside lines.
+bool needs_links(const Node& root) {
+  bool has_points = false;
+  for (const Collective collective : kCollectives) {
+    const auto list = root.find(name_of(collective));
+    if (!list) continue;
+    if (list->as_list().empty()) return false;
+    for (const Node& entry : list->as_list()) {
+      if (!entry.find("points")) return false;
+      has_points = true;
+    }
+  }
+  return !has_points || root.find("network") || root.find("node") || root.find("gpus_per_node") ||
+         root.find("algorithm");
 }
 
 void read_links(const Node& root, Cluster& cluster) {
@@ -87,23 +135,28 @@ void read_links(const Node& root, Cluster& cluster) {
   }
 }
 
-Cluster cluster_from(const Node& root, const std::string& expected_name) {
+Cluster cluster_from(const Node& root, const std::filesystem::path& file) {
   refuse_other_kind(root, "cluster");
   root.allow_keys({"schema", "name", "description", "source", "gpus_per_node", "network", "node",
-                   "algorithm", "all_reduce", "all_gather", "reduce_scatter"});
+                   "algorithm", "accelerator", "all_reduce", "all_gather", "reduce_scatter"});
   static_cast<void>(one_of(root.at("schema"), "schema", {kSchema}));
   Cluster cluster;
   // One id everywhere: results name the cluster, so the name must lead back to the file.
-  cluster.name = one_of(root.at("name"), "cluster name", {expected_name});
+  cluster.name = one_of(root.at("name"), "cluster name", {file.stem().string()});
   cluster.description = said(root.at("description"), "description");
   cluster.source = said(root.at("source"), "source");
-  cluster.all_reduce = lines_from(root, "all_reduce");
-  cluster.all_gather = lines_from(root, "all_gather");
-  cluster.reduce_scatter = lines_from(root, "reduce_scatter");
-  if (!cluster.published()) {
-    read_links(root, cluster);
-    return cluster;
+  if (const auto accelerator = root.find("accelerator")) {
+    const std::string text = accelerator->as_string();
+    if (text.empty()) accelerator->fail("'accelerator' is empty, expected an id or a file");
+    cluster.accelerator =
+        names_a_file(text) ? std::filesystem::absolute(file.parent_path() / text).string() : text;
   }
+  const bool has_links = needs_links(root);
+  if (has_links) read_links(root, cluster);
+  cluster.all_reduce = read_costs(root, Collective::kAllReduce, cluster);
+  cluster.all_gather = read_costs(root, Collective::kAllGather, cluster);
+  cluster.reduce_scatter = read_costs(root, Collective::kReduceScatter, cluster);
+  if (has_links) return cluster;
   for (const char* key : {"network", "node", "algorithm", "gpus_per_node"}) {
     if (root.find(key)) {
       root.at(key).fail(fmt::format(
@@ -121,7 +174,7 @@ std::vector<std::string> cluster_ids(const std::filesystem::path& folder) {
 
 Cluster load_cluster(const std::string& id, const std::filesystem::path& folder) {
   const std::filesystem::path file = yaml_file(id, folder, "cluster");
-  return cluster_from(parse_file(file, kConfigLimits), file.stem().string());
+  return cluster_from(parse_file(file, kConfigLimits), file);
 }
 
 }  // namespace mergewise

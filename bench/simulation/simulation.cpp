@@ -2,6 +2,7 @@
 #include "bench/simulation/simulation.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/cost/measured_cluster.hpp"
 #include "bench/prepare/compressor_choice.hpp"
 #include "bench/prepare/planning.hpp"
 #include "bench/prepare/profile_cases.hpp"
@@ -37,7 +38,10 @@ std::vector<Set> sets_of(const Simulation& simulation, const std::vector<Profile
         sets.push_back({&workload, &compressor, nullptr, workload.profile.ranks.value_or(1),
                         &cases[i].strategies});
       }
-      for (const SimulatedNetwork& network : simulation.networks) {
+      const std::vector<std::size_t>& own = workload.networks;
+      for (std::size_t index = 0; index < simulation.networks.size(); ++index) {
+        if (!own.empty() && std::find(own.begin(), own.end(), index) == own.end()) continue;
+        const SimulatedNetwork& network = simulation.networks[index];
         for (const int ranks : simulation.ranks) {
           sets.push_back({&workload, &compressor, &network, ranks, &cases[i].strategies});
         }
@@ -71,7 +75,9 @@ const KernelDevice* modelled_on(const Set& set) {
   const SimulatedWorkload& workload = *set.workload;
   const std::string& id = set.compressor->id;
   const bool given = id == "none" || workload.profile.compressors.contains(id);
-  return given || !workload.kernels ? nullptr : &*workload.kernels;
+  const std::optional<KernelDevice>& device =
+      workload.kernels || set.network == nullptr ? workload.kernels : set.network->kernels;
+  return given || !device ? nullptr : &*device;
 }
 
 Profile profile_of(const Set& set) {
@@ -161,6 +167,28 @@ bool sends_more(const MergePlan& plan, const TimeModel& model, int ranks) {
              static_cast<double>(model.bytes(0, model.tensor_count()));
 }
 
+// Whether the time of a message is a scaled formula, on a cluster that has measurements.
+bool sends_unmeasured(const MergePlan& plan, const TimeModel& model, const Set& set) {
+  if (set.network == nullptr || set.network->cluster.measurements.empty()) return false;
+  return std::any_of(plan.groups.begin(), plan.groups.end(), [&](const Group& group) {
+    const auto scaled = [&](Collective collective, Bytes bytes) {
+      return is_scaled(set.network->cluster, collective, set.ranks, bytes);
+    };
+    if (!model.wire().dense()) {
+      return scaled(model.collective(),
+                    model.wire_bytes(group.begin, group.end) / model.wire().messages());
+    }
+    const Bytes bytes = model.bytes(group.begin, group.end) + group.padding;
+    if (plan.chunking) {
+      const Bytes chunk = plan.chunking->partition;
+      return scaled(group.collective, std::min(bytes, chunk)) ||
+             scaled(group.collective, bytes % chunk);
+    }
+    const Bytes share = group.collective == Collective::kAllGather ? set.ranks : 1;
+    return scaled(group.collective, (bytes + share - 1) / share);
+  });
+}
+
 void plan(CaseRecord& record, const Options& given, const Set& set, const TimeModel& model,
           Optima& optima, bool compact) {
   record.optimal_ns = optima.of(record.options);
@@ -173,6 +201,7 @@ void plan(CaseRecord& record, const Options& given, const Set& set, const TimeMo
     record.predicted = std::move(planned.timeline);
     record.predicted_ns = record.predicted.iteration_ns;
     if (sends_more(planned.plan, model, set.ranks)) record.flags.emplace_back("sends_more");
+    if (sends_unmeasured(planned.plan, model, set)) record.flags.emplace_back("costs_scaled");
     if (compact) {
       record.predicted.spans = {};
       return;

@@ -30,11 +30,15 @@ struct SimulatedWorkload {
   std::string accelerator;  ///< "" where none was modelled
   /// On it the costs of compressors are modelled that the profile has none of.
   std::optional<KernelDevice> kernels{};
+  /// The networks that brought its accelerator, as indices. Empty: it is simulated on all.
+  std::vector<std::size_t> networks{};
 };
 
 struct SimulatedNetwork {
   Cluster cluster;
-  double gbps = 0;  ///< of the network between its nodes; 0 where it has published lines instead
+  double gbps = 0;  ///< of the network between its nodes; 0 where it has lines or points instead
+  /// Its own GPU where the config names none, for workloads that have no `kernels`.
+  std::optional<KernelDevice> kernels{};
 };
 
 /// What is simulated: the product of all lists. Without networks each workload counts at its own

@@ -8,6 +8,7 @@
 #include "bench/prepare/data_folder.hpp"
 #include "bench/prepare/load_workloads.hpp"
 #include "bench/prepare/profile_cases.hpp"
+#include "bench/prepare/unit_notes.hpp"
 #include "bench/prepare/workload_profile.hpp"
 #include "bench/simulation/simulation.hpp"
 
@@ -116,16 +117,63 @@ SimulatedWorkload with_own_times(const WorkloadConfig& workload, const SimulateC
   return simulated;
 }
 
+bool has_model(const SimulateConfig& config) {
+  return std::any_of(config.workloads.begin(), config.workloads.end(),
+                     [](const WorkloadConfig& workload) { return !workload.model.empty(); });
+}
+
+// An accelerator for the models, and the networks that it is for; none for all of them.
+using Accelerators = std::vector<std::pair<std::string, std::vector<std::size_t>>>;
+
+// Those of the config; where it gives none, each cluster's own, or else the default.
+Accelerators choose_accelerators(const SimulateConfig& config, Simulation& simulation) {
+  Accelerators chosen;
+  if (config.root->find("accelerators") || simulation.networks.empty()) {
+    for (const std::string& id : config.accelerators) chosen.push_back({id, {}});
+    return chosen;
+  }
+  for (std::size_t index = 0; index < simulation.networks.size(); ++index) {
+    SimulatedNetwork& network = simulation.networks[index];
+    const std::string& own = network.cluster.accelerator;
+    std::string id = config.accelerators.front();
+    if (!own.empty()) {
+      id = names_a_file(own) ? own : as_id(own);
+      try {
+        network.kernels = kernels_on(id);
+      } catch (const InputError& error) {
+        throw InputError(fmt::format("cluster '{}': {}", network.cluster.name, error.what()));
+      }
+      // Given again, the list would put all its accelerators on every cluster.
+      if (id != config.accelerators.front()) simulation.config.erase("accelerators");
+    } else if (!network.cluster.measurements.empty() && has_model(config)) {
+      simulation.notes.push_back(
+          fmt::format("cluster '{}' names no accelerator, so the layer times are those of {}: "
+                      "choose one with `accelerators`",
+                      network.cluster.name, id));
+    }
+    auto found = std::find_if(chosen.begin(), chosen.end(),
+                              [&](const auto& entry) { return entry.first == id; });
+    if (found == chosen.end()) {
+      found = chosen.insert(found, {id, {}});
+      for (const std::string& note : accelerator_notes(id)) simulation.notes.push_back(note);
+    }
+    found->second.push_back(index);
+  }
+  return chosen;
+}
+
 std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
-                                        const SimulateConfig& config) {
+                                        const SimulateConfig& config,
+                                        const Accelerators& accelerators) {
   if (workload.model.empty()) return {with_own_times(workload, config)};
   std::vector<SimulatedWorkload> on_each;
-  for (const std::string& accelerator : config.accelerators) {
+  for (const auto& [accelerator, networks] : accelerators) {
     const bool is_path = names_a_file(accelerator);
     on_each.push_back(
         from_workload(load_workload(workload, accelerator).workload,
                       is_path ? std::filesystem::path(accelerator).stem().string() : accelerator));
     on_each.back().kernels = kernels_on(accelerator);
+    on_each.back().networks = networks;
   }
   return on_each;
 }
@@ -153,12 +201,14 @@ void check_distinct(const std::vector<SimulatedWorkload>& workloads,
   }
 }
 
-void check_compressors(const SimulateConfig& config,
-                       const std::vector<SimulatedWorkload>& workloads) {
+void check_compressors(const SimulateConfig& config, const Simulation& simulation) {
+  const auto has_gpu = [](const SimulatedNetwork& network) { return network.kernels.has_value(); };
+  const std::vector<SimulatedNetwork>& networks = simulation.networks;
+  if (!networks.empty() && std::all_of(networks.begin(), networks.end(), has_gpu)) return;
   for (std::size_t i = 0; i < config.compressors.size(); ++i) {
     const std::string& id = config.compressors[i].id;
     if (id == "none") continue;
-    for (const SimulatedWorkload& workload : workloads) {
+    for (const SimulatedWorkload& workload : simulation.workloads) {
       if (workload.kernels || workload.profile.compressors.contains(id)) continue;
       const std::string message = fmt::format(
           "what compressing by '{0}' costs is not known for workload '{1}', which names no GPU: "
@@ -179,7 +229,8 @@ void check_compressors(const SimulateConfig& config,
 // Rounded to a bit/s, since 8 / (8 / x) need not be x.
 double described_gbps(const Cluster& cluster) {
   const Nanoseconds beta = cluster.network.beta_ns_per_byte;
-  return cluster.published() || beta <= 0 ? 0 : std::round(8e9 / beta) / 1e9;
+  const bool has_times = cluster.published() || !cluster.measurements.empty();
+  return has_times || beta <= 0 ? 0 : std::round(8e9 / beta) / 1e9;
 }
 
 std::vector<SimulatedNetwork> networks_of(const Cluster& cluster, const SimulateConfig& config) {
@@ -220,10 +271,12 @@ Simulation load_simulation(const SimulateConfig& config) {
   Simulation simulation;
   simulation.name = config.name;
   simulation.config = config_json(config, costs);
+  simulation.networks = load_networks(config);
+  const Accelerators accelerators = choose_accelerators(config, simulation);
   const std::vector<Node>& entries = config.root->at("workloads").as_list();
   std::vector<const Node*> nodes;  // of each workload
   for (std::size_t i = 0; i < config.workloads.size(); ++i) {
-    for (SimulatedWorkload& loaded : load_one(config.workloads[i], config)) {
+    for (SimulatedWorkload& loaded : load_one(config.workloads[i], config, accelerators)) {
       apply(costs, loaded.profile);
       if (config.grad_dtype) change_dtype(loaded.profile, config.root->at("grad_dtype"));
       if (config.accumulation) loaded.profile.accumulation = *config.accumulation;
@@ -232,8 +285,7 @@ Simulation load_simulation(const SimulateConfig& config) {
     }
   }
   check_distinct(simulation.workloads, nodes);
-  check_compressors(config, simulation.workloads);
-  simulation.networks = load_networks(config);
+  check_compressors(config, simulation);
   simulation.ranks = config.ranks;
   simulation.compressors = config.compressors;
   simulation.strategies = config.strategies;

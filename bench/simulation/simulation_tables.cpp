@@ -45,6 +45,24 @@ bool is_wasteful(const CaseRecord& record) {
   return std::count(record.flags.begin(), record.flags.end(), "sends_more") > 0;
 }
 
+bool has_scaled_costs(const CaseRecord& record) {
+  return std::count(record.flags.begin(), record.flags.end(), "costs_scaled") > 0;
+}
+
+std::string remark_of(const CaseRecord& record) {
+  if (!has_scaled_costs(record)) return is_wasteful(record) ? "sends more than none" : "";
+  return is_wasteful(record) ? "scaled, sends more than none" : "scaled";
+}
+
+std::string scaled_text(Cases cases) {
+  const auto count = std::count_if(cases.begin(), cases.end(), has_scaled_costs);
+  if (count == 0) return "";
+  return wrapped_line(
+      fmt::format("In {} the costs are scaled: a size, rank count or collective was not measured, "
+                  "so it is a formula scaled to the nearest measurement.",
+                  counted(count, "case")));
+}
+
 bool same_workload(const CaseRecord& a, const CaseRecord& b) {
   return a.workload == b.workload && a.batch == b.batch && a.accelerator == b.accelerator &&
          a.compressor == b.compressor;
@@ -106,7 +124,7 @@ std::vector<std::string> row_of(const CaseRecord& record, const std::string& lab
             : "-",
       percent(time / least - 1),
       record.optimal_ns && *record.optimal_ns > 0 ? percent(time / *record.optimal_ns - 1) : "-",
-      is_wasteful(record) ? "sends more than none" : ""};
+      remark_of(record)};
 }
 
 const CaseRecord* find(Cases set, const std::string& strategy) {
@@ -267,7 +285,7 @@ std::string remarks_text(const std::vector<CaseRecord>& cases) {
     ++reasons[record.reason.starts_with(own) ? "the workload" + record.reason.substr(own.size())
                                              : record.reason];
   }
-  std::string text = modelled_text(cases);
+  std::string text = modelled_text(cases) + scaled_text(cases);
   if (const auto count = std::count_if(cases.begin(), cases.end(), is_wasteful); count > 0) {
     text += fmt::format("in {} the compressor sends more than none\n", counted(count, "case"));
   }
@@ -296,7 +314,7 @@ std::string simulated_ranking(const std::vector<CaseRecord>& cases) {
                         format_table({"strategy", "groups", "iteration", "cost of comm.", "hidden",
                                       "over fastest", "over optimum", "remarks"},
                                      rows),
-                        modelled_text(set));
+                        modelled_text(set) + scaled_text(set));
   }
   return text;
 }

@@ -4,6 +4,7 @@ name: a100_nvlink
 description: "boxes of 8 A100 with NVLink and NVSwitch, InfiniBand HDR for each GPU between them (DGX A100)"
 source: "NVIDIA's data sheets for the links of a box; what they achieve, and latencies, from NCCL's own model: github.com/NVIDIA/nccl, src/graph/topo.h and tuning.cc"
 
+accelerator: a100
 gpus_per_node: 8
 network:
   alpha_us: 9.6                  # a step of a ring over the network, Simple protocol

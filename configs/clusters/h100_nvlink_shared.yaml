@@ -4,6 +4,7 @@ name: h100_nvlink_shared
 description: "boxes of 8 H100 with NVLink and NVSwitch that share one InfiniBand NDR adapter"
 source: "NVIDIA's data sheets for the links of a box; what they achieve, and latencies, from NCCL's own model: github.com/NVIDIA/nccl, src/graph/topo.h and tuning.cc"
 
+accelerator: h100
 gpus_per_node: 8
 network:
   alpha_us: 9.6                  # a step of a ring over the network, Simple protocol

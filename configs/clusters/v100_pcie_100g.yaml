@@ -4,6 +4,7 @@ name: v100_pcie_100g
 description: "nodes of 4 V100 on PCIe, 100 Gbit/s InfiniBand between them"
 source: "the test bed of github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247): 4 V100 a node on PCIe; network as infiniband_100g"
 
+accelerator: v100
 gpus_per_node: 4
 network:
   alpha_us: 9.6                  # as infiniband_100g

@@ -4,6 +4,7 @@ name: v100_pcie_10g
 description: "nodes of 4 V100 on PCIe, 10 Gbit/s Ethernet with TCP between them"
 source: "the test bed of github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247): 4 V100 a node on PCIe; network as ethernet_10g"
 
+accelerator: v100
 gpus_per_node: 4
 network:
   alpha_us: 30.3                 # as ethernet_10g

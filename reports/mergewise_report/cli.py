@@ -22,7 +22,7 @@ def main(arguments=None):
         return tracking.main(arguments)
     parser = argparse.ArgumentParser(
         prog="mergewise-report", description="Creates reports from Mergewise result files.",
-        epilog="It also runs compare, ab and history, as `mergewise` does: see docs/tracking.md.",
+        epilog="It also runs compare, ab, history and import nccl-tests, as `mergewise` does.",
     )
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     html = commands.add_parser(

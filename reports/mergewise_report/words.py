@@ -357,7 +357,7 @@ def _flag_banners(result):
         ),
         "costs_scaled": (
             "Collective costs are scaled, not measured",
-            "The cluster has no measurement of this collective with this number of ranks. The cost comes from the "
+            "The cluster has no measurement of a collective at this size or number of ranks. Its cost comes from the "
             "formulas, scaled to the nearest measurement.",
         ),
         "one_host": ("One host, no network", "All ranks ran on one host, so no data crossed a network."),

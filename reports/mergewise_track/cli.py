@@ -12,7 +12,7 @@ from mergewise_report.document import ResultError
 from mergewise_track.cases import defused, printable
 from mergewise_track.errors import BadInput, NotMeasured
 
-COMMANDS = ("compare", "ab", "history")
+COMMANDS = ("compare", "ab", "history", "import")
 _EXIT_CODES = ("Exit codes: 0 success; 1 a case is slower, differs or is missing, or a new run died; 2 bad input or "
                "usage; 3 too little was measured or decided, or some hosts are far slower. See docs/tracking.md.")
 
@@ -28,7 +28,8 @@ def main(arguments: list[str]) -> int:
         sys.stdout.reconfigure(errors="backslashreplace")
     try:
         command = importlib.import_module(f"mergewise_track.{arguments[0]}_command")
-        parser = argparse.ArgumentParser(f"mergewise {arguments[0]}", description=command.__doc__, epilog=_EXIT_CODES)
+        parser = argparse.ArgumentParser(f"mergewise {arguments[0]}", description=command.__doc__,
+                                         epilog=getattr(command, "EXIT_CODES", _EXIT_CODES))
         command.declare(parser)
         return int(command.run(parser.parse_args(arguments[1:])))
     except (BadInput, ResultError) as error:

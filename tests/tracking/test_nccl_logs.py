@@ -68,7 +68,7 @@ def test_any_prefix_is_read(prefix):
 @pytest.mark.parametrize("between", [
     "[1,0]<stdout>:", "[0] ", "\nn01:7:9 [0] transport/net_ib.cc:115 NCCL WARN NET/IB : Got async event 1 2.0 3.0 4\n",
     "\n[2026-03-03 10:00:00] n01:7:9 [0] misc/ibvwrap.cc:5 NCCL WARN a\n", "n01:7:9 [0] NCCL INFO Ring 0 : 1 2 3 4\n",
-    "libfabric:7:1767225600::core:mr:f():82<warn> 1.0 2.0 3.0 4\n", "\nWarning: low on memory\n 1 2 3 4\n",
+    "libfabric:7:1767225600::core:mr:f():82<warn> 1.0 2.0 3.0 4\n", "\nWarning: 3 4 int values\n 1 2 3 4\n",
     "[1,3]<stdout>:n02:7:9 [1] NCCL INFO half of a li[1,0]<stdout>:"])
 def test_text_inside_a_row_is_passed_over(between):
     tag = "[1,0]<stdout>:" * ("<" in between[:9])

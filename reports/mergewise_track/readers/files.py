@@ -169,6 +169,11 @@ def nccl_runs_in(text: str) -> list[Run] | None:
     return [nccl_json.run_of(document)] if "nccl_version" in document and "schema" not in document else None
 
 
+def names_of(file: Path, side: Path) -> list[str]:
+    """The file's name, and then those of its directories within the side."""
+    return [*reversed(file.relative_to(side).parts)] or [file.name]
+
+
 def _of_document(document: dict[str, object], file: Path) -> list[Measured | LeftOut] | None:
     context = document.get("context")
     about = context if isinstance(context, dict) else {}
@@ -194,7 +199,7 @@ def _launches_in(content: bytes, file: Path, side: Path) -> list[Measured | Left
         return [_launch(file, ours.readings(result), result.started or str(file))]
     text = content.decode(errors="replace")
     if (runs := nccl_runs_in(text)) is not None:
-        return nccl_tests.launches_of(runs, str(file), [*reversed(file.relative_to(side).parts)] or [file.name])
+        return nccl_tests.launches_of(runs, str(file), names_of(file, side))
     try:
         found = _of_document(document_in(text), file)
     except json.JSONDecodeError:

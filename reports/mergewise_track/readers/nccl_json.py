@@ -60,6 +60,10 @@ class _Test(Struct):
     errors: list[str] = []
 
 
+class _Configured(Struct):
+    config: _Setup = msgspec.field(default_factory=_Setup)
+
+
 class _Results(Struct):
     results: list[_Line]
 
@@ -92,7 +96,7 @@ def _row(line: _Line) -> Row:
 
 def run_of(raw: dict[str, object]) -> Run:
     test = msgspec.convert(raw, _Test)
-    config, setup = test.config, msgspec.convert(test.config, _Setup)
+    config, setup = test.config, msgspec.convert(raw, _Configured).config
     per_process = setup.ngpus * setup.nthreads
     run = Run(program=test.args[0] if test.args else "", ranks=len(setup.devices) * per_process or None)
     run.devices = [Device(index * per_process, one.hostname, one.device_info, one.group, one.pid)

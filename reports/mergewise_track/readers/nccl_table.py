@@ -63,6 +63,8 @@ class Table:
             return True
         if start := _START.search(line) or _START_OF_ANY_TYPE.match(line):
             rest = self._start.match(line, start.end())
+            if not rest and line[:start.start()].strip():
+                return False  # Someone's sentence happens to hold two numbers and a type.
             if not rest or len(self.units) < len(self.places) or not set(self.units) <= NANOSECONDS.keys():
                 self._damaged.append(number)
                 self._awaited = []

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/cost/measured_cluster.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <set>
+#include <tuple>
+
+namespace mergewise {
+namespace {
+
+// A table goes on in a straight line from here, as the formulas do.
+constexpr Bytes kLargestTabled = Bytes{1} << 36;
+// Below it, a formula is its latency.
+constexpr Bytes kLeastTabled = 256;
+
+const CostModel& model_in(const CollectiveCosts& costs, Collective collective) {
+  if (collective == Collective::kAllReduce) return costs.all_reduce->planning();
+  return (collective == Collective::kAllGather ? costs.all_gather : costs.reduce_scatter)
+      ->planning();
+}
+
+// Messages of different collectives and rank counts compare by the size of the whole buffer.
+double whole_per_byte(Collective collective, int ranks) {
+  return collective == Collective::kAllGather ? ranks : 1;
+}
+
+// A measurement inside one node says nothing about the network, so that comes first.
+const Measurement& nearest_measurement(const Cluster& cluster, Collective collective, int ranks) {
+  const auto distance = [&](const Measurement& one) {
+    return std::tuple((one.ranks > cluster.gpus_per_node) != (ranks > cluster.gpus_per_node),
+                      one.collective != collective,
+                      std::max(one.ranks, ranks) / static_cast<double>(std::min(one.ranks, ranks)),
+                      -one.ranks);
+  };
+  return *std::min_element(
+      cluster.measurements.begin(), cluster.measurements.end(),
+      [&](const Measurement& a, const Measurement& b) { return distance(a) < distance(b); });
+}
+
+// No algorithm sends less through a node's network. Two nodes need half of what many need, so their
+// measurement alone could promise more than the wire carries.
+Nanoseconds least_ns_per_byte(const Cluster& cluster, Collective collective, int ranks) {
+  const int nodes = std::max(1, ranks / cluster.gpus_per_node);
+  return (collective == Collective::kAllReduce ? 2 : 1) * whole_per_byte(collective, ranks) *
+         (nodes - 1) / nodes * cluster.network.beta_ns_per_byte;
+}
+
+Bytes whole_bytes(double bytes) { return std::max<Bytes>(1, std::llround(bytes)); }
+
+CollectiveCost scaled_cost(const Cluster& cluster, Collective collective, int ranks,
+                           const Formulas& formulas) {
+  const Measurement& reference = nearest_measurement(cluster, collective, ranks);
+  const auto& points = reference.cost.points;
+  const CostModel measured(reference.cost);
+  const CostModel own_formula = model_in(formulas(ranks), collective);
+  const CostModel its_formula = model_in(formulas(reference.ranks), reference.collective);
+  const double its_bytes_per_own =
+      whole_per_byte(collective, ranks) / whole_per_byte(reference.collective, reference.ranks);
+
+  std::set<Bytes> sizes;
+  for (const auto& point : points) {
+    sizes.insert(whole_bytes(static_cast<double>(point.first) / its_bytes_per_own));
+  }
+  for (Bytes size = *sizes.begin() / 2; size >= kLeastTabled; size /= 2) sizes.insert(size);
+  // Two more at least, so that the line that goes on is the formula's.
+  const Bytes largest = *sizes.rbegin();
+  for (Bytes size = 2 * largest; size <= std::max(kLargestTabled, 4 * largest); size *= 2) {
+    sizes.insert(size);
+  }
+
+  const bool is_measured = reference.collective == collective && reference.ranks == ranks;
+  const Nanoseconds least = is_measured ? 0 : least_ns_per_byte(cluster, collective, ranks);
+  MeasuredCost table;
+  for (const Bytes size : sizes) {
+    const Bytes its_size = std::clamp(whole_bytes(static_cast<double>(size) * its_bytes_per_own),
+                                      points.front().first, points.back().first);
+    const Nanoseconds scaled = measured(its_size) * (own_formula(size) / its_formula(its_size));
+    table.points.emplace_back(size, std::max(scaled, least * static_cast<double>(size)));
+  }
+  return {CostModel(std::move(table)), std::nullopt, std::nullopt};
+}
+
+}  // namespace
+
+CollectiveCosts scaled_costs(const Cluster& cluster, int ranks, const Formulas& formulas) {
+  return {scaled_cost(cluster, Collective::kAllReduce, ranks, formulas),
+          scaled_cost(cluster, Collective::kAllGather, ranks, formulas),
+          scaled_cost(cluster, Collective::kReduceScatter, ranks, formulas)};
+}
+
+CostModel without_formula(MeasuredCost points) {
+  const Bytes largest = points.points.back().first;
+  const Nanoseconds time = CostModel(points)(largest);
+  points.points.emplace_back(2 * largest, 2 * time);
+  return points;
+}
+
+bool is_scaled(const Cluster& cluster, Collective collective, int ranks, Bytes bytes) {
+  if (cluster.measurements.empty() || ranks == 1 || bytes <= 0) return false;
+  const Measurement* found = cluster.measurement(collective, ranks);
+  if (found == nullptr) return !cluster.published();
+  return bytes < found->cost.points.front().first || bytes > found->cost.points.back().first;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns runs of nccl-tests into the curves and links of a cluster description (docs/simulation.md)."""
+
+import re
+from collections import defaultdict
+from dataclasses import dataclass, field
+from itertools import accumulate
+from statistics import median
+from typing import NamedTuple
+
+from mergewise_track.errors import BadInput
+from mergewise_track.readers.nccl_run import IN_PLACE, OUT_OF_PLACE, Run
+from mergewise_track.readers.nccl_tests import cycles_of, problem_of
+
+COLLECTIVES = ("all_reduce", "all_gather", "reduce_scatter")
+LEAST_FOR_BANDWIDTH = 1 << 20
+# The latencies of a step in NCCL's own model, as in the built-in clusters. The measurements scale them.
+NODE_ALPHA_US, NETWORK_ALPHA_US = 3.4, 9.6
+# For a link that no run used, in Gbit/s: NVLink, and the network of one GPU in NVIDIA's own servers.
+_USUAL_GBPS = {"v100": (960, 50), "a100": (1880, 200), "h100": (2966, 400)}
+_PCIE_GBPS, _ADAPTER_GBPS = 192, 100
+
+
+def size_text(count: int) -> str:
+    """Rounded, since nccl-tests rounds its sizes down to a multiple of the ranks."""
+    power = min(4, max(0, round(count * 1.01).bit_length() - 1) // 10)
+    return f"{float(f'{count / 1024**power:.3g}'):g} {('B', 'KiB', 'MiB', 'GiB', 'TiB')[power]}"
+
+
+class Found(NamedTuple):
+    place: str  # The file, with the line if it holds several runs.
+    collective: str
+    run: Run
+
+
+@dataclass
+class Curve:
+    collective: str
+    ranks: int
+    runs: int
+    points: dict[int, float]  # By increasing size, as nccl-tests counts it: nanoseconds.
+
+    def __str__(self) -> str:
+        return f"{self.collective} on {self.ranks} ranks"
+
+    @property
+    def own_points(self) -> list[tuple[int, int]]:
+        """nccl-tests gives the total size of an all-gather, and Mergewise what one rank contributes."""
+        share = self.ranks if self.collective == "all_gather" else 1
+        return list({size // share: max(1, round(ns)) for size, ns in self.points.items() if size >= share}.items())
+
+    @property
+    def bus_gbps(self) -> float:
+        """What each link of a ring carries. The slope towards the largest size leaves the latency out."""
+        largest = max(self.points)
+        rate = largest / self.points[largest]
+        if smaller := [size for size in self.points if size <= largest / 4]:
+            took = self.points[largest] - self.points[smaller[-1]]
+            rate = min(max(rate, (largest - smaller[-1]) / max(took, 1)), 2 * rate)
+        return 8 * rate * (2 if self.collective == "all_reduce" else 1) * (self.ranks - 1) / self.ranks
+
+
+@dataclass
+class Cluster:
+    gpu: str
+    gpus_per_node: int
+    curves: list[Curve] = field(default_factory=list)
+    used: list[Found] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+
+    @property
+    def accelerator(self) -> str | None:
+        return next((name for name in _USUAL_GBPS if re.search(rf"(?i)\b{name}\b", self.gpu)), None)
+
+    def measured_gbps(self, between_nodes: bool) -> float | None:
+        curves = [curve for curve in self.curves if (curve.ranks > self.gpus_per_node) == between_nodes
+                  and max(curve.points) >= LEAST_FOR_BANDWIDTH]
+        best = max(curves, key=lambda curve: (curve.collective == "all_reduce", curve.ranks), default=None)
+        return best.bus_gbps if best else None
+
+    def assumed_gbps(self, between_nodes: bool) -> float:
+        node, adapter = _USUAL_GBPS.get(self.accelerator or "", (_PCIE_GBPS, _ADAPTER_GBPS))
+        if between_nodes:
+            return adapter * self.gpus_per_node
+        # The data of a ring that spans nodes went through these links too.
+        return max(_PCIE_GBPS if "pcie" in self.gpu.lower() else node, self.measured_gbps(between_nodes=True) or 0)
+
+
+def _times(run: Run) -> dict[int, float]:
+    """Training sums in place, so such rows are preferred."""
+    by_kind: dict[tuple[bool, bool, bool], dict[int, list[float]]] = defaultdict(lambda: defaultdict(list))
+    for row, place, timings in cycles_of(run):
+        if not timings[0].on_cpu and (us := median(timing.us for timing in timings)) > 0:
+            by_kind[row.redop in ("sum", "none"), row.type == "float", place == IN_PLACE][row.size].append(1e3 * us)
+    return {size: median(times) for size, times in by_kind[max(by_kind)].items()} if by_kind else {}
+
+
+def _objection(found: Found) -> str:
+    """Why a run is of no use whatever the others are."""
+    run = found.run
+    if run.death:
+        return run.death + (f": {run.error}" if run.error else "")
+    if " or " in found.collective and "all_gather" in found.collective:
+        return "it does not say whether it is all_gather or alltoall; put that into the file's name"
+    if found.collective not in COLLECTIVES:
+        return f"no strategy uses {found.collective or 'its collective'}"
+    if problem := problem_of(run, [timing for row in run.rows for timing in row.timings.values()]):
+        return problem
+    if not _times(run):
+        return f"it has no time on the GPU, neither {IN_PLACE} nor {OUT_OF_PLACE}"
+    if not run.ranks or not run.host_count:
+        return "it lists no devices; give --ranks and --gpus-per-node"
+    if run.ranks == 1:
+        return "one rank sends nothing"
+    if len(run.groups) > 1:
+        return "its ranks were split into groups"
+    per_host = [sum(device.host == host for device in run.devices) for host in run.hosts]
+    if run.ranks % run.host_count or (len(run.devices) == run.ranks and len(set(per_host)) > 1):
+        return "its hosts have different numbers of ranks"
+    return ""
+
+
+def _per_node(run: Run) -> int:
+    return (run.ranks or 0) // (run.host_count or 1)
+
+
+def _curve(collective: str, ranks: int, runs: list[Found], notes: list[str]) -> Curve:
+    by_size: dict[int, list[tuple[float, str]]] = defaultdict(list)
+    for found in runs:
+        for size, ns in _times(found.run).items():
+            by_size[size].append((ns, found.place))
+    sizes = sorted(by_size)
+    medians = [median(ns for ns, _ in by_size[size]) for size in sizes]
+    # A cost must not fall with the size. Raising later points instead would spread one slow row over the whole curve.
+    times = [*accumulate(reversed(medians), min)][::-1]
+    curve = Curve(collective, ranks, len(runs), dict(zip(sizes, times, strict=True)))
+    if spikes := [size for size, given, kept in zip(sizes, medians, times, strict=True) if given > 1.25 * kept]:
+        notes.append(f"{curve} takes longer at {', '.join(map(size_text, spikes))} than at a larger size, whose time "
+                     "is used instead")
+    fastest, slowest = min(by_size[sizes[-1]]), max(by_size[sizes[-1]])
+    if slowest[0] > 1.25 * fastest[0]:
+        notes.append(f"the runs of {curve} disagree: at {size_text(sizes[-1])}, {slowest[1]} takes "
+                     f"{slowest[0] / fastest[0]:.1f} times as long as {fastest[1]}; the median is used")
+    return curve
+
+
+def cluster_of(all_found: list[Found], gpus_per_node: int | None) -> Cluster:
+    """Throws BadInput for runs on different GPUs, and where no run is of use."""
+    objections = {index: why for index, found in enumerate(all_found) if (why := _objection(found))}
+    usable = [found for index, found in enumerate(all_found) if index not in objections]
+    gpus = {found.run.gpu: found.place for found in reversed(usable) if found.run.gpu}
+    if len(gpus) > 1:
+        raise BadInput("the logs are of different GPUs, expected those of one cluster: "
+                       + "; ".join(f"{gpu} in {place}" for gpu, place in sorted(gpus.items())))
+    size = gpus_per_node or max((_per_node(found.run) for found in usable), default=1)
+    cluster = Cluster(next(iter(gpus), ""), size)
+    runs: dict[tuple[int, int], list[Found]] = defaultdict(list)
+    for index, found in enumerate(all_found):
+        per_node = _per_node(found.run)
+        if index not in objections and (per_node > size or (per_node < size and found.run.host_count != 1)):
+            objections[index] = f"it used {per_node} of {size} GPUs per node; import it with --gpus-per-node {per_node}"
+        if index not in objections:
+            runs[COLLECTIVES.index(found.collective), found.run.ranks or 0].append(found)
+            cluster.used.append(found)
+    places: dict[str, list[str]] = defaultdict(list)
+    for index, why in sorted(objections.items()):
+        places[why].append(all_found[index].place)
+    left_out = [f"{files[0]}{f' and {len(files) - 1} more' * (len(files) > 1)}: {why}" for why, files in places.items()]
+    if not runs:
+        raise BadInput(f"no run can be used, expected a finished {', '.join(COLLECTIVES[:2])} or {COLLECTIVES[2]} on "
+                       f"two or more ranks: {'; '.join(left_out)}")
+    cluster.notes = [f"left out {text}" for text in left_out]
+    cluster.curves = [_curve(COLLECTIVES[index], ranks, runs[index, ranks], cluster.notes)
+                      for index, ranks in sorted(runs)]
+    if max(max(curve.points) for curve in cluster.curves) < LEAST_FOR_BANDWIDTH:
+        raise BadInput("no run reaches 1 MiB, so the bandwidth is unknown: run the test with -b 8 -e 1G -f 2")
+    return cluster
