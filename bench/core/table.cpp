@@ -62,9 +62,11 @@ Row take_long_remarks(std::vector<Row>& rows) {
   for (std::size_t i = 1; i < rows.size(); ++i) {
     if (rows[i].size() == widths.size() && rows[i].back().size() > room) {
       std::swap(taken[i], rows[i].back());
-      // "skipped:" stays in the row where the reason would otherwise be broken.
+      // "skipped:" stays in the row if the reason then fits on one line.
       const std::size_t colon = taken[i].find(": ");
-      if (taken[i].size() <= kTerminalColumns - kIndent || colon >= room) continue;
+      constexpr std::size_t kLine = kTerminalColumns - kIndent;
+      if (colon >= room || taken[i].size() <= kLine || taken[i].size() - colon - 2 > kLine)
+        continue;
       rows[i].back() = taken[i].substr(0, colon + 1);
       taken[i].erase(0, colon + 2);
     }
@@ -128,7 +130,9 @@ std::string format_table(const std::vector<std::string>& header,
   all.insert(all.end(), rows.begin(), rows.end());
   const bool has_remarks = !header.empty() && header.back() == "remarks";
   const Row below = has_remarks ? take_long_remarks(all) : Row(all.size());
-  const auto widths = header.empty() ? std::vector<std::size_t>{} : fitted(all, left_columns);
+  // A row that ends with its "why" is an inequality, which cannot be read once it is wrapped.
+  const bool keeps_lines = header.empty() || header.back() == "why";
+  const auto widths = keeps_lines ? widths_of(all) : fitted(all, left_columns);
   std::string text;
   for (std::size_t i = 0; i < all.size(); ++i) {
     text += row_text(all[i], widths, left_columns);
