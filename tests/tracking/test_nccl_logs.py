@@ -222,12 +222,15 @@ def test_runs_of_one_file_with_other_settings_are_other_cases():
     assert found[::4] == [SMALL.replace(", 4 r", f", graph={graph}, 4 r") for graph in (0, 1)]
 
 
-@pytest.mark.parametrize("layout", [json.dumps, lambda lines: "\n".join(map(json.dumps, lines))])
+@pytest.mark.parametrize("layout", [json.dumps, lambda lines: "\n".join(map(json.dumps, lines)),
+                                    lambda lines: f"```json\n{json.dumps(lines, indent=1)}\n```\n"])
 def test_rccls_json_gives_the_cases_of_its_table(layout):
     lines = [{"numCycle": 0, "name": "AllReduce", "nodes": 2, "ranks": 2, "ranksPerNode": 1, "gpusPerRank": 2,
               "size": size, "type": "float", "redop": "sum", "inPlace": place, "time": round(time_of(size), 2),
               "algBw": 1, "busBw": 1, "wrong": "0"} for size in SIZES for place in (0, 1)]
     assert cases(layout(lines)) == cases(log(gpu=""))
+    with pytest.raises(BadInput, match="damaged"):
+        read(layout(lines).replace('"0"', '"0",', 1))
 
 
 def test_every_finished_table_of_the_real_logs_is_read():

@@ -17,7 +17,7 @@ _SETTINGS = {"warmup_iters": "warmup iters", "iterations": "iters", "aggregated_
              "validation": "validation", "graph": "graph", "unalign": "unalign"}
 _MODES = {"blocking_collectives": "blocking", "parallel_init": "parallel init", "per_iter_timing": "per-iteration"}
 _BEGINNING = re.compile(r'\s*\{\s*"version"\s*:\s*\d+\s*,\s*"(start_time|args)"')
-_RCCL = re.compile(r'\s*\[?\s*\{[^{}]{0,1000}"inPlace"\s*:')
+_RCCL = re.compile(r'^[ \t]*(\[\s*)?\{[^{}]{0,1000}"inPlace"\s*:', re.MULTILINE)
 
 
 class _Side(Struct):
@@ -141,10 +141,12 @@ def _rccl_runs(raw: object) -> list[Run]:
 
 
 def runs_in(text: str) -> list[Run] | None:
-    """None for a text that does not begin like one of the two."""
-    is_rccl = _RCCL.match(text)
+    """None for a text that is neither of the two."""
+    is_rccl = _RCCL.search(text, 0, 1 << 14) if '"inPlace"' in text else None
     if not is_rccl and not _BEGINNING.match(text):
         return None
+    lines_before = text.count("\n", 0, is_rccl.start()) if is_rccl else 0
+    text = text[is_rccl.start():] if is_rccl else text
     # C prints these for a bandwidth over no time.
     text = re.sub(r'(?<=":)\s*-?(inf|nan)\b', '"nan"', text).strip()
     if is_rccl and not text.startswith("["):
@@ -153,6 +155,9 @@ def runs_in(text: str) -> list[Run] | None:
         raw = json.JSONDecoder().raw_decode(text)[0] if is_rccl else json.loads(text)
     except json.JSONDecodeError as error:
         if re.search(r"[]}]", text[error.pos:]) and not error.msg.startswith("Unterminated"):
+            if is_rccl:
+                error.lineno += lines_before
+                raise
             return None  # It is damaged in the middle, which the reader of any JSON reports.
         return [Run(death="its JSON is cut off")]
     if is_rccl:
