@@ -9,7 +9,7 @@ from torch_ranks import run_ranks
 
 STEPS = 52
 TOPK = ["wins", "options", "fewest steps", "views", "unused", "static", "bf16", "copied", "omgs", "mergecomp",
-        "omgs untimed", "wfbp"]
+        "omgs untimed", "wfbp", "own buckets"]
 OTHER_COMPRESSORS = ["fp16", "randk", "onebit", "qsgd"]
 NEVER_LOSSY = {"no promise": "No step is compressed: the measured costs predict", "none": "The search took",
                "no promise for wfbp": "has to gain 5 %. Training with the plan of wfbp, 4 buckets",
@@ -66,6 +66,10 @@ def test_the_paragraph_compares_with_the_dense_steps(of):
 @pytest.mark.parametrize("strategy", ["omgs", "mergecomp"])
 def test_the_papers_systems_compress_against_costs_and_trial(of, strategy):
     assert re.search(rf"the plan of {strategy}, .* \(100.0 % slower", paragraph(of(strategy)))
+
+
+def test_the_users_buckets_are_tried_with_the_hook_too(of):
+    assert "and 3 buckets" in paragraph(of("own buckets")) and "0.20 ms against 1.00 ms" in paragraph(of("own buckets"))
 
 
 def test_ddp_builds_the_plan_of_the_strategy(of):

@@ -134,6 +134,17 @@ def with_scaler(**options):
     return found
 
 
+def only_own_buckets_win():
+    """The user's cap makes three buckets, which the planner does not choose, and only those are fast."""
+
+    def timings(self):
+        return [search.Timing(1e6 if not rival else 2e5 if len(self.built(True)) == 3 else 5e5, 1e5)
+                for rival in self.asked]
+
+    with dictated(), mock.patch.object(search.Search, "timings", timings):
+        return heard(lambda: train(partial(tune, steps=SEARCH, compress=TOPK), arguments={"bucket_cap_mb": 0.001}))
+
+
 def fails_in_trial():
     real = search.Search.built
 
@@ -204,6 +215,7 @@ SCENARIOS = {
     "dense": lambda: train(lambda _: None),
     # It compresses.
     "wins": tuned,
+    "own buckets": only_own_buckets_win,
     "options": partial(tuned, call={"compress": "topk", "density": 0.01, "apart": True}),
     "fewest steps": partial(tuned, call={"steps": 20}),
     "views": partial(tuned, arguments=VIEWS, passes=2),

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -77,9 +78,11 @@ def compressed_candidates(program: str, job: Subject, profile: Profile, compress
         planner = _Planner(program, Path(folder) / "profile.json", job.finds_unused, compressor)
         if strategy is not None:
             return [planner.predict(profile, {"bucket_cap_mb_list": planner.best_list(profile, strategy)})]
-        # The toll is a part of the compressed step, which may be far shorter than today's.
-        plans = planner.worth_a_trial(profile, planner.predict(profile, job.arguments).predicted_ns)
-    return _distinct(sorted(plans, key=lambda buckets: buckets.predicted_ns))
+        today = planner.as_list(profile, job.arguments)
+        plans = sorted(planner.worth_a_trial(profile, today.predicted_ns), key=lambda buckets: buckets.predicted_ns)
+        # The hook's Python and its threads cost time for each bucket that the profile lacks, most on busy cores.
+        coarse = planner.best_list(_with_toll(profile, "isolated", 0.02 * today.predicted_ns), "optimal")
+        return _distinct([plans[0], today, planner.predict(profile, {"bucket_cap_mb_list": coarse}), *plans[1:]])
 
 
 def candidates(program: str, job: Subject, profile: Profile, strategy: str | None = None) -> list[Buckets]:
@@ -143,6 +146,10 @@ class _Planner:
             return list(self._plan(plain, strategy)["bucket_cap_mb_list"])
 
     def predict(self, profile: Profile, caps: Arguments) -> Buckets:
+        return replace(self.as_list(profile, caps), caps=caps)
+
+    def as_list(self, profile: Profile, caps: Arguments) -> Buckets:
+        """The buckets of these arguments of DDP, with the list that gives the same."""
         options: dict[str, object] = {}
         if caps.get("bucket_cap_mb_list"):
             options["caps"] = list(caps["bucket_cap_mb_list"])
@@ -150,7 +157,7 @@ class _Planner:
             options["cap_bytes"] = int(caps["bucket_cap_mb"] * MIB)
             options["first_cap_bytes"] = MIB if ALWAYS_SMALL_FIRST else "auto"
         plan = self._plan({**profile, "options": options}, "ddp")
-        return Buckets(caps, plan["bucket_bytes"], plan["iteration_ns"])
+        return Buckets({"bucket_cap_mb_list": plan["bucket_cap_mb_list"]}, plan["bucket_bytes"], plan["iteration_ns"])
 
     def _plan(self, profile: Profile, strategy: str) -> dict[str, Any]:
         self._file.write_text(json.dumps(profile), encoding="utf-8")

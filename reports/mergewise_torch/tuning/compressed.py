@@ -26,6 +26,7 @@ from mergewise_torch.tuning.trial import Steps, Timing, at_equal_work
 
 # A smaller predicted gain is within the model's error, and is not worth a lossy step.
 LEAST_PROMISE = 0.05
+MOST_PLANS = 4
 STEPS_BETWEEN_MEETINGS = 100
 
 
@@ -87,15 +88,16 @@ class CompressedSearch(Search):
             return self._kept(plans[0], verdicts.untimed(name, strategy, Contender(plans[0], [], self.built(True))))
         yield [False] * LEAST_ROUNDS
         dense = self.timings()
-        has_time = self.steps_left >= 3 * self.steps_to_bring + 2 * (1 + LEAST_ROUNDS)
+        has_time_for = (self.steps_left - self.steps_to_bring) // (self.steps_to_bring + 1 + LEAST_ROUNDS)
         # The most promising one comes last, since it need not be built again if it stays.
-        tried = list(reversed(plans[:2 if has_time else 1]))
+        tried = list(reversed(plans[:min(max(has_time_for, 1), MOST_PLANS)]))
         timings, built = [], []
         for plan in tried:
             timings.append((yield from self._time(plan)))
             built.append(self.built(True))
         before, *times = at_equal_work(dense, *timings)
-        best = 0 if len(tried) == 2 and gain_of(times[1], times[0]).low > 0 else len(tried) - 1
+        over_last = [gain_of(times[-1], other).part for other in times]
+        best = over_last.index(max(over_last)) if max(over_last) >= WORTH else len(tried) - 1
         gain = gain_of(before, times[best], len(tried))
         rival = Contender(tried[best], times[best], built[best])
         if strategy not in ALWAYS_COMPRESS and not (gain.low > 0 and gain.part >= WORTH):
