@@ -6,6 +6,7 @@
 #include "bench/core/error.hpp"
 #include "bench/plan/next_forward.hpp"
 #include "bench/plan/production.hpp"
+#include "bench/plan/shown_passes.hpp"
 
 #include <fmt/format.h>
 
@@ -73,6 +74,10 @@ void record_accumulating(const TimeModel& model, bool from_backward, Sink&& sink
                                  from_backward ? Activity::kForward : Activity::kBackward};
   for (int i = 0; i + 1 < model.micro_batches(); ++i) {
     const Nanoseconds begin = i * (forward + backward);
+    if (i == kMostShownMicroBatches) {
+      sink(activities[1], 0, begin, model.accumulating(), model.accumulating() - begin);
+      return;
+    }
     const Nanoseconds end = (i + 1) * (forward + backward);
     sink(activities[0], 0, begin, begin + first, first);
     sink(activities[1], 0, begin + first, end, end - begin - first);

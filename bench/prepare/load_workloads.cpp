@@ -98,6 +98,19 @@ void check_arithmetic(const RunConfig& config, const WorkloadConfig& workload) {
                   config.source.string(), workload.model));
 }
 
+// A CUDA graph and the activity records keep every kernel of an iteration in memory.
+void check_kept_kernels(const RunConfig& config, const Workload& workload) {
+  constexpr std::int64_t kMostSteps = 100'000;
+  const std::int64_t tensors = std::max<std::int64_t>(std::ssize(workload.tensors), 1);
+  const std::int64_t most = std::max<std::int64_t>(kMostSteps / tensors, 1);
+  if ((config.graphs || config.activity) && config.accumulation > most) {
+    throw InputError(fmt::format(
+        "{}: `{}` keeps every kernel of an iteration in memory, which limits `accumulation` to {} "
+        "for workload '{}': lower it, or leave that key out",
+        config.source.string(), config.graphs ? "graphs" : "activity", most, workload.name));
+  }
+}
+
 // Held time cannot be cut short, so a budget could not end it in time.
 void check_budget(const RunConfig& config, const Workload& workload) {
   const Nanoseconds iteration =
@@ -276,6 +289,7 @@ void check_workload(const RunConfig& config, const LoadedWorkload& workload) {
   check_compressors(config, workload);
   check_real_work(config, workload.workload);
   check_budget(config, workload.workload);
+  check_kept_kernels(config, workload.workload);
 }
 
 }  // namespace mergewise

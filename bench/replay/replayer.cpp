@@ -2,6 +2,7 @@
 #include "bench/replay/replayer.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/plan/shown_passes.hpp"
 #include "bench/replay/gradients.hpp"
 #include "bench/replay/replayable.hpp"
 
@@ -274,9 +275,14 @@ void Replayer::enqueue_iteration(const Pass& pass) {
   compute_.resume(*compute_stream_);
   open(pass, Lane::kCompute);
   for (int batch = 1; batch < iteration_.accumulation; ++batch) {
-    if (reaches_forward) enqueue_backward(pass);
-    enqueue_forward(pass);
-    if (!reaches_forward) enqueue_backward(pass);
+    const Pass silent{pass.plan, pass.backward_start,
+                      batch <= kMostShownMicroBatches ? pass.spans : nullptr};
+    if (reaches_forward) enqueue_backward(silent);
+    enqueue_forward(silent);
+    if (!reaches_forward) enqueue_backward(silent);
+  }
+  if (iteration_.accumulation - 1 > kMostShownMicroBatches) {
+    close(pass, reaches_forward ? Activity::kForward : Activity::kBackward, 0);
   }
   if (!reaches_forward) enqueue_forward(pass);
   enqueue_communicating_backward(pass);
