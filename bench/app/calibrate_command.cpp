@@ -138,7 +138,8 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
   const RankIdentity identity = identity_of(arguments.rank);
   if (identity.rank == 0 && !local_launch())
     print_notes(accelerator_notes(arguments.network.accelerator));
-  const NetworkOptions network = network_of(arguments.rank, NetworkOptions{}.deadline_ns);
+  const NetworkOptions network =
+      network_of(arguments.rank, NetworkOptions{}.deadline_ns, arguments.device);
   const std::filesystem::path folder = request.out.parent_path();
   if (identity.rank == 0) {
     prepare_output_folder(folder.empty() ? "." : folder);

@@ -24,7 +24,8 @@ ExitCode check_here(CheckArguments arguments) {
   arguments.request.budget_ns = parse_duration(arguments.budget);
   check_device(arguments.request.device);
   const RankIdentity identity = identity_of(arguments.rank);
-  const NetworkOptions network = network_of(arguments.rank, NetworkOptions{}.deadline_ns);
+  const NetworkOptions network =
+      network_of(arguments.rank, NetworkOptions{}.deadline_ns, arguments.request.device);
   const int ranks = arguments.rank.ranks.value_or(1);
   if (is_alone(identity) && ranks > 1) return launch_local_ranks(ranks);
   const bool local = become_rank();

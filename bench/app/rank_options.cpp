@@ -8,7 +8,8 @@
 #include "bench/launch/launcher.hpp"
 #include "bench/launch/meeting_place.hpp"
 #include "bench/launch/slurm.hpp"
-#include "bench/net/socket.hpp"
+#include "bench/net/interfaces.hpp"
+#include "bench/net/open_files.hpp"
 #include "bench/session/stop_signals.hpp"
 
 #include <CLI/CLI.hpp>
@@ -43,7 +44,7 @@ Rendezvous place_of(const RankArguments& arguments, const RankIdentity& identity
 }  // namespace
 
 void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help) {
-  command.add_option("--ranks", arguments.ranks, ranks_help)->check(CLI::Range(1, 1024));
+  command.add_option("--ranks", arguments.ranks, ranks_help)->check(CLI::Range(1, kMostLocalRanks));
   command.add_option("--deadline", arguments.deadline,
                      "Timeout after which a silent rank counts as failed (default: the config's "
                      "deadline, else 60s)");
@@ -65,9 +66,11 @@ void add_rank_options(CLI::App& command, RankArguments& arguments, const std::st
                   "else derived from mpirun or srun)")
       ->group(kLauncher);
   command
-      .add_option("--interface", arguments.interface,
-                  "Network interface, e.g. eth0. NCCL uses it unless NCCL_SOCKET_IFNAME is set, "
-                  "but still sends data over InfiniBand unless NCCL_IB_DISABLE=1")
+      .add_option(
+          "--interface", arguments.interface,
+          "Network interface, subnet or list of them, e.g. eth0 or ib0,10.1.0.0/16 (default on "
+          "CPUs: GLOO_SOCKET_IFNAME). NCCL uses it unless NCCL_SOCKET_IFNAME is set, "
+          "but still sends data over InfiniBand unless NCCL_IB_DISABLE=1")
       ->group(kLauncher);
   command
       .add_option("--address", arguments.address,
@@ -107,21 +110,38 @@ Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& ide
   return rendezvous;
 }
 
-NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns) {
+NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns,
+                          const std::string& device) {
   if (!arguments.deadline.empty()) deadline_ns = parse_duration(arguments.deadline);
-  // Local ranks and a single one bind nothing to it, and would never notice a wrong name. A
-  // launcher's ranks notice it at the meeting, where all of them hear of it.
-  if (!arguments.interface.empty() &&
-      find_identity(arguments.identity, environment_variable).size == 1) {
-    (void)detail::interface_endpoint(arguments.interface, 0);
+  NetworkOptions network{arguments.interface, arguments.address, deadline_ns};
+  if (network.address.size() > 2 && network.address.starts_with('[') &&
+      network.address.ends_with(']')) {
+    network.address = network.address.substr(1, network.address.size() - 2);
   }
-  if (local_launch()) return {"", "127.0.0.1", deadline_ns, arguments.interface};
-  return {arguments.interface, arguments.address, deadline_ns, arguments.interface};
+  if (local_launch() || find_identity(arguments.identity, environment_variable).size == 1) {
+    // Local ranks and a single one bind nothing to it, and would never notice a wrong name. A
+    // launcher's ranks notice it at the meeting, where all of them hear of it.
+    if (!network.interface.empty()) {
+      network.library_interface = detail::matching_addresses(network.interface).front().label;
+    }
+    if (!local_launch()) return network;
+    return {"", "127.0.0.1", deadline_ns, network.library_interface};
+  }
+  // A training run over Gloo takes this network, so that is the one to measure.
+  constexpr const char* kGlooVariable = "GLOO_SOCKET_IFNAME";
+  const std::string named = environment_variable(kGlooVariable).value_or("");
+  if (device == "cpu" && network.interface.empty() && network.address.empty() && !named.empty()) {
+    network.interface = named;
+    network.interface_source = kGlooVariable;
+  }
+  network.tell = [](const std::string& note) { print_notes({note}); };
+  return network;
 }
 
 bool become_rank() {
   const bool local = local_launch().has_value();
   if (local) prctl(PR_SET_PDEATHSIG, SIGTERM);
+  detail::raise_open_files_limit();
   install_stop_signals();
   // The kernel tells of no end that came before it was asked to.
   if (local && launcher_is_gone()) std::raise(SIGTERM);

@@ -38,8 +38,9 @@ void add_rank_options(CLI::App& command, RankArguments& arguments, const std::st
 /// says so.
 [[nodiscard]] Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& identity,
                                        const Terms& terms = {});
-/// With --deadline, or else this one.
-[[nodiscard]] NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns);
+/// With --deadline, or else this one. The device says whether Gloo's variable counts.
+[[nodiscard]] NetworkOptions network_of(const RankArguments& arguments, Nanoseconds deadline_ns,
+                                        const std::string& device);
 
 /// A process that is about to work as one rank: stop signals are noticed, and a local rank ends
 /// with the process that started it. True for such a local rank.

@@ -137,7 +137,8 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config, const Session
 }
 
 ExitCode recommend_here(const RecommendArguments& arguments) {
-  const NetworkOptions network = network_of(arguments.rank, RunConfig{}.deadline_ns);
+  const NetworkOptions network =
+      network_of(arguments.rank, RunConfig{}.deadline_ns, RunConfig{}.device);
   const RankIdentity identity = identity_of(arguments.rank);
   if (identity.rank == 0 && !local_launch())
     print_notes(accelerator_notes(arguments.network.accelerator));

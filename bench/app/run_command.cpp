@@ -89,13 +89,19 @@ ExitCode run(const RunArguments& arguments) {
   if (speaks) print_notes(ignored_key_notes(ConfigReader::kRun, root));
   const auto device_notes = choose_device(arguments, identity, root, config);
   if (speaks) print_notes(device_notes);
-  const NetworkOptions network = network_of(arguments.rank, config.deadline_ns);
+  const NetworkOptions network = network_of(arguments.rank, config.deadline_ns, config.device);
   config.deadline_ns = network.deadline_ns;
   const std::string out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_folder_spares_inputs(out, {"result.json", "trace.json"}, config.source, config.workloads);
 
   const bool alone = is_alone(identity);
   const int ranks = alone ? arguments.rank.ranks.value_or(most_ranks(config)) : identity.size;
+  if (alone && ranks > kMostLocalRanks) {
+    throw InputError(
+        fmt::format("{} asks for {} ranks, but at most {} are started on one host: start them with "
+                    "a launcher (docs/clusters.md), or change `ranks`",
+                    arguments.config, ranks, kMostLocalRanks));
+  }
   if (arguments.rank.ranks && config.ranks.size() == 1 && config.ranks[0] != ranks) {
     if (alone) {
       print_notes({fmt::format("--ranks beats the config: {} instead of {}", counted(ranks, "rank"),

@@ -11,6 +11,7 @@
 #include "bench/device/activity.hpp"
 #include "bench/device/device.hpp"
 #include "bench/replay/replayer.hpp"
+#include "bench/result/host_records.hpp"
 #include "kernels/compress/stream_compressor.hpp"
 #include "kernels/compute/compute.hpp"
 #include "workloads/layer_work.hpp"
@@ -31,6 +32,7 @@ struct Connection {
   std::unique_ptr<EmulatedLink> link;     ///< around it; null without an emulated link
   std::optional<double> gbps;             ///< what the slowest link states or emulates; if known
   std::vector<std::string> flags{};       ///< of all that is measured over it: docs/result.md
+  std::vector<Finding> findings{};  ///< hosts whose data take another interface than was meant
 
   /// What collectives go through; null on ranks that take no part.
   [[nodiscard]] Communicator* communicator() const {

@@ -2,6 +2,7 @@
 // GPUs and NCCL: all of the module that gpu_module.hpp loads.
 #include "bench/backend/end_process.hpp"
 #include "bench/backend/gpu_module.hpp"
+#include "bench/backend/link_speed.hpp"
 #include "bench/collective/cuda_link/solo_link.hpp"
 #include "bench/collective/nccl/nccl_choices.hpp"
 #include "bench/collective/nccl/nccl_communicator.hpp"
@@ -50,9 +51,10 @@ NcclOptions nccl_options(const RunConfig::Nccl& nccl) {
 }
 
 // NCCL reads it when it makes its first id. Without the "=" it would take eth10 for eth1 too.
-void name_interface(const NetworkOptions& network) {
-  const std::string& name =
-      network.interface.empty() ? network.library_interface : network.interface;
+// Of a list or a subnet, it gets the interface that the ranks have agreed on.
+void name_interface(const ControlPlane& control, const NetworkOptions& network) {
+  const std::string name =
+      network.interface.empty() ? network.library_interface : interface_of(control.local_address());
   if (!name.empty()) setenv("NCCL_SOCKET_IFNAME", ("=" + name).c_str(), 0);
 }
 
@@ -107,7 +109,7 @@ class GpuBackend final : public Backend {
       connection.gbps = link->gbps;
       return connection;
     }
-    name_interface(network);
+    name_interface(control, network);
     NcclOptions options = nccl_;
     options.deadline_ns = network.deadline_ns;
     options.on_stuck = [&control](const std::string& failure) { leave(control, failure); };

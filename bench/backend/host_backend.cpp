@@ -2,7 +2,10 @@
 // The processor and Gloo.
 #include "bench/backend/backend.hpp"
 #include "bench/backend/link_speed.hpp"
+#include "bench/backend/paths.hpp"
 #include "bench/collective/gloo/gloo_communicator.hpp"
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
 #include "bench/device/host/host_device.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "kernels/compute/gemm_compute.hpp"
@@ -19,9 +22,16 @@ class HostBackend final : public Backend {
   [[nodiscard]] Connection connect(ControlPlane& control, int ranks, const NetworkOptions& network,
                                    const std::optional<LinkModel>& link,
                                    int /*link_ranks*/) override {
+    const Paths paths = try_paths(control, network, ring_pairs(ranks));
+    std::vector<std::string> failures;
+    for (const Finding& failure : paths.failures)
+      failures.push_back(failure.text + ": " + failure.remedy);
+    if (!failures.empty()) throw BackendError(join(failures, ". Also, "));
     Connection connection;
-    connection.network = make_gloo_communicator(control, ranks, network);
-    connection.gbps = slowest_link_gbps(control, ranks);
+    connection.findings = paths.detours;
+    connection.network =
+        make_gloo_communicator(control, ranks, network, join(paths.interfaces, " and "));
+    connection.gbps = slowest_link_gbps(control, ranks, paths.interfaces);
     if (link) {
       connection.link = make_emulated_link(connection.network.get(), control, *link);
       connection.gbps = link->gbps;

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace mergewise {
 
@@ -19,7 +20,9 @@ namespace mergewise {
                                               const std::filesystem::path& sys = "/sys/class/net");
 
 /// The slowest known link of the first `ranks` ranks; nothing where none is known. Collective over
-/// the control plane.
-[[nodiscard]] std::optional<double> slowest_link_gbps(ControlPlane& control, int ranks);
+/// the control plane. `used` are the interfaces that this rank sends by; without any, the one that
+/// has its address counts.
+[[nodiscard]] std::optional<double> slowest_link_gbps(ControlPlane& control, int ranks,
+                                                      std::vector<std::string> used = {});
 
 }  // namespace mergewise

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/check/check.hpp"
 
+#include "bench/backend/paths.hpp"
 #include "bench/check/fact_findings.hpp"
 #include "bench/check/link_survey.hpp"
 #include "bench/check/rank_facts.hpp"
@@ -53,6 +54,19 @@ void connect_all(CheckRecord& record, ControlPlane& control, Backend& backend,
   }
 }
 
+// NCCL finds its own ways, which need not be those of TCP.
+Paths try_all_paths(ControlPlane& control, const NetworkOptions& network, const CheckRecord& record,
+                    const std::vector<Round>& rounds) {
+  if (record.device != "cpu") return {};
+  control.set_phase("trying the connections");
+  RankPairs pairs = ring_pairs(control.size());
+  for (const Round& round : rounds) {
+    for (const auto& [one, other] : round)
+      pairs.emplace_back(record.hosts.first_rank[one], record.hosts.first_rank[other]);
+  }
+  return try_paths(control, network, pairs);
+}
+
 void add_findings(CheckRecord& record, const std::vector<Finding>& findings) {
   record.findings.insert(record.findings.end(), findings.begin(), findings.end());
 }
@@ -68,26 +82,33 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
   record.started = utc_now();
   record.device = backend.device().id();
   record.hosts = list_hosts(control, control.size());
-  record.ranks = gather_facts(control, backend);
+  const std::vector<Round> rounds = all_pairs(record.hosts.names.size());
+  const Paths paths = try_all_paths(control, network, record, rounds);
+  control.set_phase("describing its host");
+  record.ranks =
+      gather_facts(control, backend, paths.interfaces.empty() ? "" : paths.interfaces.front());
   for (std::size_t rank = 0; rank < record.ranks.size(); ++rank) {
     record.ranks[rank]["host"] = record.hosts.name_of_rank(rank);
     record.ranks[rank]["library"] = nullptr;
   }
   settings.on_hosts(record);
   record.findings = shared_gpus(record.ranks, record.hosts);
+  add_findings(record, paths.failures);
   if (record.findings.empty()) {
-    connect_all(record, control, backend, network);
+    NetworkOptions tried = network;
+    tried.paths_tried = true;
+    connect_all(record, control, backend, tried);
     const SurveyLimits limits{
         record.untimed ? kLargestUntimedTransfer : kLargestTransfer,
         std::max(settings.budget_ns - static_cast<double>(now() - begin), 1.0),
         settings.stop_requested};
-    const LinkSurvey survey = survey_links(control, backend, network, record.hosts,
-                                           all_pairs(record.hosts.names.size()), limits);
+    const LinkSurvey survey = survey_links(control, backend, network, record.hosts, rounds, limits);
     if (!record.untimed) {
       record.links = survey.links;
       add_findings(record, survey.findings);
     }
   }
+  add_findings(record, paths.detours);
   add_findings(record, fact_findings(record.ranks, record.hosts));
   std::stable_partition(record.findings.begin(), record.findings.end(),
                         [](const Finding& finding) { return finding.mend; });

@@ -83,7 +83,9 @@ class RoundRunner {
  public:
   RoundRunner(ControlPlane& control, Backend& backend, const NetworkOptions& network,
               const HostList& hosts, const SurveyLimits& limits)
-      : control_(control), backend_(backend), network_(network), hosts_(hosts), limits_(limits) {}
+      : control_(control), backend_(backend), network_(network), hosts_(hosts), limits_(limits) {
+    network_.paths_tried = true;
+  }
 
   RoundTimes run(const Round& round) {
     const std::string scope = control_.numbered("pairs");
@@ -129,7 +131,7 @@ class RoundRunner {
 
   ControlPlane& control_;
   Backend& backend_;
-  const NetworkOptions& network_;
+  NetworkOptions network_;
   const HostList& hosts_;
   const SurveyLimits& limits_;
   Stamp begin_ = now();
@@ -185,12 +187,14 @@ LinkSurvey survey_neighbours(ControlPlane& control, Backend& backend, const Netw
   if (hosts.names.size() < 2) return {};
   // Ranks outside the ring do not know how it is connected.
   if (from_rank0<char>(control, ring.link != nullptr || why_untimed(ring.flags) ? 1 : 0) != 0) {
-    return {};
+    return {{}, ring.findings};
   }
   const Nanoseconds time_ns =
       budget_ns > 0 ? std::min(budget_ns / 10, kTimeForNeighbours) : kTimeForNeighbours;
-  return survey_links(control, backend, network, hosts, neighbour_pairs(hosts.of_rank),
-                      {kLargestBetweenNeighbours, time_ns, stop_requested});
+  LinkSurvey survey = survey_links(control, backend, network, hosts, neighbour_pairs(hosts.of_rank),
+                                   {kLargestBetweenNeighbours, time_ns, stop_requested});
+  survey.findings.insert(survey.findings.begin(), ring.findings.begin(), ring.findings.end());
+  return survey;
 }
 
 }  // namespace mergewise

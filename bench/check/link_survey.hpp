@@ -37,14 +37,16 @@ struct SurveyLimits {
 };
 
 /// The same between the first ranks of the hosts, each pair by a connection of its own. Collective;
-/// all ranks get the same. Throws BackendError, naming both hosts, where a pair fails.
+/// all ranks get the same. Throws BackendError, naming both hosts, where a pair fails. The
+/// caller has tried the paths between them.
 [[nodiscard]] LinkSurvey survey_links(ControlPlane& control, Backend& backend,
                                       const NetworkOptions& network, const HostList& hosts,
                                       const std::vector<Round>& rounds, const SurveyLimits& limits);
 
 /// The short survey before a calibration: only of neighbours in the ring that `ring` connects, and
 /// in at most a tenth of `budget_ns` (0: there is none). It takes no time and finds nothing on a
-/// single host, and where the ring's times say nothing of the network. Collective.
+/// single host, and where the ring's times say nothing of the network. The ring's own findings come
+/// first. Collective.
 [[nodiscard]] LinkSurvey survey_neighbours(ControlPlane& control, Backend& backend,
                                            const NetworkOptions& network, const HostList& hosts,
                                            const Connection& ring, Nanoseconds budget_ns,

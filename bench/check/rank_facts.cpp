@@ -55,9 +55,9 @@ Stamp wall_origin(const ClockSample& sample) {
   return wall.count() - now() + static_cast<Stamp>(sample.offset_ns);
 }
 
-json own_facts(ControlPlane& control, const Backend& backend) {
+json own_facts(ControlPlane& control, const Backend& backend, const std::string& routed) {
   const ClockSample clock = control.sample_clock();
-  const std::string used = interface_of(control.local_address());
+  const std::string used = !routed.empty() ? routed : interface_of(control.local_address());
   return {{"rank", control.rank()},
           {"boot_id", or_null(read_line("/proc/sys/kernel/random/boot_id"))},
           {"processors", affinity()},
@@ -71,10 +71,11 @@ json own_facts(ControlPlane& control, const Backend& backend) {
 
 }  // namespace
 
-std::vector<json> gather_facts(ControlPlane& control, const Backend& backend) {
+std::vector<json> gather_facts(ControlPlane& control, const Backend& backend,
+                               const std::string& routed) {
   // The value of a variable need not be UTF-8.
   const std::string mine =
-      own_facts(control, backend).dump(-1, ' ', false, json::error_handler_t::replace);
+      own_facts(control, backend, routed).dump(-1, ' ', false, json::error_handler_t::replace);
   std::vector<json> ranks;
   for (const std::string& text : control.all_gather(mine)) ranks.push_back(json::parse(text));
   const auto origin = ranks.front().at("clock_offset_ns").get<Stamp>();

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/control_plane.hpp"
 
+#include "bench/control/agree_on_addresses.hpp"
 #include "bench/control/meeting.hpp"
 #include "bench/control/star_control_plane.hpp"
 #include "bench/core/error.hpp"
 #include "bench/net/host_name.hpp"
+#include "bench/net/open_files.hpp"
 
 #include <fmt/format.h>
 
@@ -56,25 +58,33 @@ std::unique_ptr<ControlPlane> ControlPlane::connect(const RankIdentity& identity
                                                     const Rendezvous& rendezvous,
                                                     const NetworkOptions& network,
                                                     FailureHandler on_failure) {
+  detail::raise_open_files_limit();
   if (identity.size == 1) {
-    const auto own = detail::own_endpoint(network);
-    return std::make_unique<LocalControlPlane>(own ? own->host() : "127.0.0.1");
+    const auto own = detail::own_addresses(network);
+    return std::make_unique<LocalControlPlane>(own.empty() ? "127.0.0.1"
+                                                           : own.front().endpoint.host());
   }
-  if (identity.rank != 0) {
-    detail::Membership membership = detail::join_rank0(identity, rendezvous, network);
-    return std::make_unique<detail::StarControlPlane>(identity, std::move(membership.channel),
-                                                      membership.welcome, network.deadline_ns,
-                                                      std::move(on_failure), nullptr);
+  detail::Membership membership;
+  std::unique_ptr<detail::Hub> hub;
+  if (identity.rank == 0) {
+    detail::Gathering gathering = detail::gather_ranks(identity, rendezvous, network);
+    auto [mine, hubs] = detail::socket_pair();
+    gathering.channels[0] = detail::Channel(std::move(hubs), detail::Channel::kLimit);
+    hub = std::make_unique<detail::Hub>(std::move(gathering.channels), gathering.welcome.hosts,
+                                        network.deadline_ns);
+    membership = {detail::Channel(std::move(mine), detail::Channel::kLimit), gathering.welcome};
+  } else {
+    membership = detail::join_rank0(identity, rendezvous, network);
   }
-  detail::Gathering gathering = detail::gather_ranks(identity, rendezvous, network);
-  auto [mine, hubs] = detail::socket_pair();
-  gathering.channels[0] = detail::Channel(std::move(hubs), detail::Channel::kLimit);
-  auto hub = std::make_unique<detail::Hub>(std::move(gathering.channels), gathering.hosts,
-                                           network.deadline_ns);
-  return std::make_unique<detail::StarControlPlane>(
-      identity, detail::Channel(std::move(mine), detail::Channel::kLimit),
-      detail::Welcome{gathering.single_host, gathering.address, gathering.hosts},
-      network.deadline_ns, std::move(on_failure), std::move(hub));
+  auto star = std::make_unique<detail::StarControlPlane>(identity, std::move(membership.channel),
+                                                         membership.welcome, network.deadline_ns,
+                                                         std::move(on_failure), std::move(hub));
+  if (membership.welcome.choosing) {
+    star->set_phase("choosing addresses");
+    star->set_local_address(
+        detail::agree_on_addresses(*star, detail::own_addresses(network), network.deadline_ns));
+  }
+  return star;
 }
 
 }  // namespace mergewise

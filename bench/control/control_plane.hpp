@@ -46,12 +46,13 @@ class ControlPlane {
 
   [[nodiscard]] virtual int rank() const = 0;
   [[nodiscard]] virtual int size() const = 0;
-  /// The address other ranks reach this one at, as used on the control connection (what Gloo binds
-  /// to).
+  /// The address other ranks reach this one at, which Gloo binds to: one that --interface or
+  /// --address allow, else that of the control connection.
   [[nodiscard]] virtual std::string local_address() const = 0;
   /// True when all ranks run on this host (equal boot id and network namespace).
   [[nodiscard]] virtual bool single_host() const = 0;
-  /// Every rank's host_name(), in rank order; the same on all ranks.
+  /// Every rank's host_name(), in rank order; the same on all ranks. Hosts that share a name have
+  /// a mark after it: "NAME (ADDRESS)".
   [[nodiscard]] virtual const std::vector<std::string>& hosts() const = 0;
 
   virtual void barrier() = 0;

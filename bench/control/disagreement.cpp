@@ -38,12 +38,13 @@ std::optional<std::string> disagreement(const Terms& own, const std::string& own
   return std::nullopt;
 }
 
-std::optional<std::string> unreachable(const std::optional<Endpoint>& own,
+std::optional<std::string> unreachable(const std::vector<LocalAddress>& own,
+                                       const std::string& source,
                                        const std::vector<const Hello*>& others) {
   Hello rank0;
   rank0.host = this_host();
-  rank0.address = own ? own->host() : "";
-  rank0.address_fixed = own.has_value();
+  rank0.address = own.empty() ? "" : own.front().endpoint.host();
+  rank0.address_fixed = !own.empty();
   std::vector<const Hello*> all = others;
   all.insert(all.begin(), &rank0);
   for (const Hello* one : all) {
@@ -52,8 +53,8 @@ std::optional<std::string> unreachable(const std::optional<Endpoint>& own,
       if (other->host.same_host(one->host)) continue;
       return fmt::format(
           "rank {} on {} is to use the loopback address {}, which rank {} on {} cannot reach: give "
-          "--interface the network between the hosts, or leave it out",
-          one->rank, one->host.name, one->address, other->rank, other->host.name);
+          "{} the network between the hosts, or leave it out",
+          one->rank, one->host.name, one->address, other->rank, other->host.name, source);
     }
     break;  // All share its host.
   }

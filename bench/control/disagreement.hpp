@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/control/message.hpp"
-#include "bench/net/socket.hpp"
+#include "bench/net/interfaces.hpp"
 
 #include <optional>
 #include <string>
@@ -17,8 +17,9 @@ namespace mergewise::detail {
                                                       const std::vector<const Hello*>& others);
 
 /// One sentence where ranks run on several hosts and one of them asked for a loopback address.
-/// `own` is what rank 0 asked for.
-[[nodiscard]] std::optional<std::string> unreachable(const std::optional<Endpoint>& own,
+/// `own` is what rank 0 asked for, and `source` is the option or variable that asks.
+[[nodiscard]] std::optional<std::string> unreachable(const std::vector<LocalAddress>& own,
+                                                     const std::string& source,
                                                      const std::vector<const Hello*>& others);
 
 }  // namespace mergewise::detail

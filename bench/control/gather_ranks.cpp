@@ -6,11 +6,13 @@
 #include "bench/control/wrong_host.hpp"
 #include "bench/core/error.hpp"
 #include "bench/net/host_name.hpp"
+#include "bench/net/open_files.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <list>
 #include <map>
 #include <optional>
@@ -19,6 +21,7 @@ namespace mergewise::detail {
 namespace {
 
 constexpr std::size_t kMaxStrangers = 1024;  // waiting connections without a hello
+constexpr std::int64_t kSpareFiles = 16;     // for the listener, Gloo and the result
 constexpr Stamp kHelloLimit = 5'000'000'000;
 constexpr Stamp kFirstNote = 2'000'000'000;
 
@@ -36,15 +39,17 @@ class Host {
         expected_(identity.size - (identity.rank == 0 ? 1 : 2)),
         rendezvous_(rendezvous),
         where_(describe(rendezvous)),
+        interface_source_(network.interface_source),
         deadline_ns_(network.deadline_ns),
         until_(now() + static_cast<Stamp>(network.deadline_ns)),
         grace_(std::min(kUsualDelay, static_cast<Stamp>(network.deadline_ns / 4))),
         next_note_(now() + std::min(grace_, kFirstNote)) {
     try {
-      own_ = own_endpoint(network);
+      own_ = own_addresses(network);
     } catch (const InputError& error) {
       refuse("rank 0 on {}: {}", host_name(), error.what());
     }
+    check_open_files();
     reception_ = open_reception(rendezvous, network, own_);
   }
 
@@ -68,10 +73,22 @@ class Host {
   }
 
  private:
+  void check_open_files() {
+    const std::int64_t limit = raise_open_files_limit();
+    const std::int64_t needed = count_open_files() + size_ + kSpareFiles;
+    if (needed <= limit) return;
+    few_files_ = true;
+    refuse(
+        "rank 0 on {} needs {} open files for {} ranks, but its hard limit is {}: raise it with "
+        "`ulimit -n` or in the settings of the launcher, or start fewer ranks",
+        here_.name, needed, size_, limit);
+  }
+
   void refuse_wrong_host(Rank0Call& call, Stamp doubt_from) {
     if (const auto reason = call.answer()) throw InputError(*reason);
     // A name or a chosen interface may mean that connections are forwarded to this host.
-    if (!call.elsewhere() || !is_literal(rendezvous_.host) || own_ || now() < doubt_from) return;
+    if (!call.elsewhere() || !is_literal(rendezvous_.host) || !own_.empty() || now() < doubt_from)
+      return;
     throw InputError(
         fmt::format("rank 0 runs on {}, but the rendezvous {} is no address of that host: name the "
                     "host of rank 0 in MASTER_ADDR or --rendezvous",
@@ -100,6 +117,7 @@ class Host {
         guests_.push_back({Channel(std::move(socket)), now(), std::nullopt});
       }
     }
+    if (errno == EMFILE || errno == ENFILE) accept_error_ = errno;
     // Who has closed goes first, so that a rank's second try is not taken for a second process.
     std::vector<Guest*> speakers;
     for (auto guest = guests_.begin(); guest != guests_.end();) {
@@ -184,7 +202,7 @@ class Host {
     for (const Guest& guest : guests_) {
       if (guest.hello) others[static_cast<std::size_t>(guest.hello->rank - 1)] = &*guest.hello;
     }
-    if (const auto found = unreachable(own_, others)) refuse("{}", *found);
+    if (const auto found = unreachable(own_, interface_source_, others)) refuse("{}", *found);
     if (const auto found = disagreement(rendezvous_.terms, host_name(), others))
       refuse("{}", *found);
   }
@@ -216,6 +234,11 @@ class Host {
                                            name_ranks(missing), size_, where_)};
       return;
     }
+    if (accept_error_ != 0) {
+      refusal_ = Reject{false, fmt::format("rank 0 on {} could not accept {} of {}: {}", here_.name,
+                                           name_ranks(missing), size_, error_text(accept_error_))};
+      return;
+    }
     const auto gone = std::find_if(missing.begin(), missing.end(),
                                    [this](int rank) { return gone_.contains(rank); });
     if (gone != missing.end()) {
@@ -228,7 +251,8 @@ class Host {
     refusal_ = Reject{
         false,
         fmt::format("{} of {} did not come to the rendezvous {} within {}; the others stop. Was it "
-                    "started, with the same rendezvous, and can its host reach rank 0?",
+                    "started, with the same rendezvous, and can its host reach rank 0? A firewall "
+                    "must leave that port open.",
                     name_ranks(missing), size_, where_, human_time(deadline_ns_))};
   }
 
@@ -236,7 +260,17 @@ class Host {
   /// their own deadline otherwise.
   [[noreturn]] void turn_away() {
     const Stamp until = now() + (refusal_->bad_input ? grace_ : 0);
-    while (present() < expected_ && now() < until && !stops(rendezvous_)) take_in(until);
+    int told = 0;
+    while (told + present() < expected_ && now() < until && !stops(rendezvous_)) {
+      take_in(until);
+      if (few_files_) told += send_refusal();  // That makes room for the next ones.
+    }
+    send_refusal();
+    if (refusal_->bad_input) throw InputError(refusal_->reason);
+    throw BackendError(refusal_->reason);
+  }
+
+  int send_refusal() {
     std::vector<Channel*> channels;
     for (Guest& guest : guests_) {
       if (!guest.hello) continue;
@@ -244,50 +278,63 @@ class Host {
       channels.push_back(&guest.channel);
     }
     close_politely(channels, now() + 1'000'000'000);
-    if (refusal_->bad_input) throw InputError(refusal_->reason);
-    throw BackendError(refusal_->reason);
+    guests_.remove_if([](const Guest& guest) { return !guest.channel.open(); });
+    return static_cast<int>(channels.size());
   }
 
   Gathering welcome() {
-    const HostInfo here = this_host();
-    Gathering gathering;
-    gathering.single_host = true;
-    gathering.hosts.assign(static_cast<std::size_t>(size_), here.name);
+    const auto size = static_cast<std::size_t>(size_);
+    Welcome own{true, "", {}, own_.size() > 1};
     // Ranks of other hosts say best under which address rank 0 is reached.
     const Guest* judge = nullptr;
     for (const Guest& guest : guests_) {
       if (!guest.hello) continue;
-      gathering.hosts[static_cast<std::size_t>(guest.hello->rank)] = guest.hello->host.name;
-      const bool far = !guest.hello->host.same_host(here);
-      if (far) gathering.single_host = false;
-      if (judge == nullptr || (far && judge->hello->host.same_host(here))) judge = &guest;
+      const bool far = !guest.hello->host.same_host(here_);
+      if (far) own.single_host = false;
+      if (guest.hello->choosing) own.choosing = true;
+      if (judge == nullptr || (far && judge->hello->host.same_host(here_))) judge = &guest;
     }
-    gathering.address = (own_ ? *own_ : local_endpoint(judge->channel.fd())).host();
-    gathering.channels.resize(static_cast<std::size_t>(size_));
+    if (own.single_host) own.choosing = false;
+    own.address =
+        (own_.empty() ? local_endpoint(judge->channel.fd()) : own_.front().endpoint).host();
+    std::vector<HostInfo> hosts(size, here_);
+    std::vector<std::string> addresses(size, own.address);
+    for (const Guest& guest : guests_) {
+      if (!guest.hello) continue;
+      const Hello& hello = *guest.hello;
+      hosts[static_cast<std::size_t>(hello.rank)] = hello.host;
+      // A rank beside rank 0 may have reached it over loopback, where nobody else can reach it.
+      if (own.single_host || !hello.host.same_host(here_) || hello.address_fixed) {
+        addresses[static_cast<std::size_t>(hello.rank)] = hello.address;
+      }
+    }
+    own.hosts = distinct_names(hosts, addresses);
+    Gathering gathering{std::vector<Channel>(size), own};
     for (Guest& guest : guests_) {
       if (!guest.hello) continue;
-      Welcome message{gathering.single_host, guest.hello->address, gathering.hosts};
-      // A rank beside rank 0 may have reached it over loopback, where nobody else can reach it.
-      const bool beside = guest.hello->host.same_host(here);
-      if (!gathering.single_host && beside && !guest.hello->address_fixed) {
-        message.address = gathering.address;
-      }
+      const auto rank = static_cast<std::size_t>(guest.hello->rank);
+      Welcome message = own;
+      message.address = addresses[rank];
       guest.channel.set_limit(Channel::kLimit);
       guest.channel.send(MessageKind::kWelcome, message.encode());
-      gathering.channels[static_cast<std::size_t>(guest.hello->rank)] = std::move(guest.channel);
+      gathering.channels[rank] = std::move(guest.channel);
     }
     return gathering;
   }
 
+  HostInfo here_ = this_host();
   int size_;
   int expected_;  // Those who come: all but rank 0 and this one.
   Rendezvous rendezvous_;
   std::string where_;
+  std::string interface_source_;
   Nanoseconds deadline_ns_;
   Stamp until_;
   Stamp grace_;
   Stamp next_note_;
-  std::optional<Endpoint> own_;
+  bool few_files_ = false;
+  int accept_error_ = 0;
+  std::vector<LocalAddress> own_;
   Reception reception_;
   std::list<Guest> guests_;
   std::map<std::int64_t, std::string> gone_;  // The hosts of ranks that came and closed again.

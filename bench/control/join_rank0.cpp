@@ -43,7 +43,7 @@ class Seeker {
         until_(now() + static_cast<Stamp>(network.deadline_ns)),
         warn_at_(now() + std::min(kUsualDelay, static_cast<Stamp>(network.deadline_ns / 4))) {
     try {
-      own_ = own_endpoint(network);
+      own_ = own_addresses(network);
     } catch (const InputError& error) {
       // It goes to rank 0 all the same, so that the others hear of it instead of waiting.
       hello_.problem = error.what();
@@ -55,7 +55,8 @@ class Seeker {
     hello_.host = this_host();
     hello_.job = rendezvous.job;
     hello_.terms = rendezvous.terms;
-    hello_.address_fixed = own_.has_value();
+    hello_.address_fixed = !own_.empty();
+    hello_.choosing = own_.size() > 1;
   }
 
   Membership join() {
@@ -105,7 +106,8 @@ class Seeker {
     }
     throw BackendError(
         fmt::format("rank {} found no rank 0 at the rendezvous {} within {} ({}). Was rank 0 "
-                    "started, with the same rendezvous, and can this host reach it?",
+                    "started, with the same rendezvous, and can this host reach it? A firewall "
+                    "must leave that port open.",
                     hello_.rank, describe(rendezvous_), human_time(deadline_ns_), reason_));
   }
 
@@ -150,7 +152,7 @@ class Seeker {
     Descriptor socket =
         connect_to(endpoint, nullptr, static_cast<Nanoseconds>(std::min(left, kSecond)), reason_);
     if (!socket) return std::nullopt;
-    hello_.address = (own_ ? *own_ : local_endpoint(socket.get())).host();
+    hello_.address = (own_.empty() ? local_endpoint(socket.get()) : own_.front().endpoint).host();
     Channel channel(std::move(socket));
     channel.send(MessageKind::kHello, hello_.encode());
     const auto answer = await(channel, std::min(until_, now() + 2 * kSecond), rendezvous_);
@@ -173,7 +175,7 @@ class Seeker {
   Stamp until_;
   Stamp warn_at_;
   Lookout lookout_;
-  std::optional<Endpoint> own_;
+  std::vector<LocalAddress> own_;
   Hello hello_;
   std::string reason_ = "no attempt was made";
 };

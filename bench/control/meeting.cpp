@@ -7,12 +7,19 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 namespace mergewise::detail {
 
-std::optional<Endpoint> own_endpoint(const NetworkOptions& network) {
-  if (!network.interface.empty()) return interface_endpoint(network.interface, 0);
-  if (network.address.empty()) return std::nullopt;
+std::vector<LocalAddress> own_addresses(const NetworkOptions& network) {
+  try {
+    if (!network.interface.empty()) return matching_addresses(network.interface);
+  } catch (const InputError& error) {
+    if (network.interface_source.starts_with("--")) throw;
+    throw InputError(fmt::format("{}: {}. Correct the variable, or give --interface",
+                                 network.interface_source, error.what()));
+  }
+  if (network.address.empty()) return {};
   Endpoint endpoint;
   try {
     endpoint = resolve(network.address, 0).front();
@@ -29,7 +36,7 @@ std::optional<Endpoint> own_endpoint(const NetworkOptions& network) {
     throw InputError(fmt::format("--address {} is not an address of this host: give one that is",
                                  network.address));
   }
-  return endpoint;
+  return {{"", endpoint, 0, true}};
 }
 
 std::string loopback_warning(const Rendezvous& rendezvous, const std::vector<Endpoint>& endpoints) {
@@ -55,6 +62,29 @@ std::vector<Endpoint> endpoints_of(const Rendezvous& rendezvous) {
     }
   }
   return found;
+}
+
+std::vector<std::string> distinct_names(const std::vector<HostInfo>& hosts,
+                                        const std::vector<std::string>& addresses) {
+  std::map<std::string, std::vector<std::size_t>> first_ranks;  // of all hosts of a name
+  std::vector<std::size_t> numbers;  // by rank: its host among those of that name
+  for (std::size_t rank = 0; rank < hosts.size(); ++rank) {
+    std::vector<std::size_t>& known = first_ranks[hosts[rank].name];
+    const auto same = [&](std::size_t first) { return hosts[first].same_host(hosts[rank]); };
+    numbers.push_back(
+        static_cast<std::size_t>(std::find_if(known.begin(), known.end(), same) - known.begin()));
+    if (numbers.back() == known.size()) known.push_back(rank);
+  }
+  std::vector<std::string> names;
+  for (std::size_t rank = 0; rank < hosts.size(); ++rank) {
+    const std::vector<std::size_t>& known = first_ranks[hosts[rank].name];
+    const std::string& address = addresses[known[numbers[rank]]];
+    const auto sharing = std::count_if(
+        known.begin(), known.end(), [&](std::size_t first) { return addresses[first] == address; });
+    const std::string mark = sharing > 1 ? fmt::format("#{}", numbers[rank] + 1) : address;
+    names.push_back(hosts[rank].name + (known.size() > 1 ? " (" + mark + ")" : ""));
+  }
+  return names;
 }
 
 bool stops(const Rendezvous& rendezvous) {

@@ -5,6 +5,7 @@
 
 #include "bench/control/channel.hpp"
 #include "bench/control/rank.hpp"
+#include "bench/net/interfaces.hpp"
 
 #include <string>
 #include <vector>
@@ -19,9 +20,7 @@ inline constexpr Stamp kUsualDelay = 5'000'000'000;
 /// What rank 0 has once all are there.
 struct Gathering {
   std::vector<Channel> channels;  ///< by rank; rank 0's is empty
-  bool single_host = false;
-  std::string address;             ///< where the others reached rank 0
-  std::vector<std::string> hosts;  ///< by rank
+  Welcome welcome;                ///< its own
 };
 
 /// What every other rank has then.
@@ -45,10 +44,10 @@ struct Membership {
 [[nodiscard]] Membership join_rank0(const RankIdentity& identity, const Rendezvous& rendezvous,
                                     const NetworkOptions& network);
 
-/// The end that --interface or --address asks for, port 0; nullopt when neither is given. Throws
-/// InputError for an interface or address that is not there and for a host name that stands for a
-/// loopback address.
-[[nodiscard]] std::optional<Endpoint> own_endpoint(const NetworkOptions& network);
+/// The addresses that --interface or --address allow, the preferred one first; none when neither is
+/// given. Throws InputError for an interface or address that is not there and for a host name that
+/// stands for a loopback address.
+[[nodiscard]] std::vector<LocalAddress> own_addresses(const NetworkOptions& network);
 
 /// Where rank 0 may be at a tcp rendezvous. Throws BackendError when none of its hosts resolves.
 [[nodiscard]] std::vector<Endpoint> endpoints_of(const Rendezvous& rendezvous);
@@ -57,6 +56,11 @@ struct Membership {
 /// has; else "".
 [[nodiscard]] std::string loopback_warning(const Rendezvous& rendezvous,
                                            const std::vector<Endpoint>& endpoints);
+
+/// By rank, the name of its host. Containers and cloned machines often share a name. Such hosts are
+/// called "NAME (ADDRESS)" after their first rank's address, or "NAME (#2)" if they share that too.
+[[nodiscard]] std::vector<std::string> distinct_names(const std::vector<HostInfo>& hosts,
+                                                      const std::vector<std::string>& addresses);
 
 [[nodiscard]] bool stops(const Rendezvous& rendezvous);
 

@@ -54,8 +54,14 @@ std::string Reader::text() {
 }
 
 HostInfo this_host() {
+  // It is read once, since a later attempt may find no file descriptor left.
+  static const std::string kBootId = [] {
+    std::string id;
+    std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
+    return id;
+  }();
   HostInfo info;
-  std::ifstream("/proc/sys/kernel/random/boot_id") >> info.boot_id;
+  info.boot_id = kBootId;
   struct stat status {};
   if (stat("/proc/self/ns/net", &status) == 0) {
     info.network_namespace = static_cast<std::int64_t>(status.st_ino);
@@ -77,6 +83,7 @@ std::string Hello::encode() const {
       .text(host.name)
       .text(address)
       .number(address_fixed ? 1 : 0)
+      .number(choosing ? 1 : 0)
       .text(problem)
       .text(job)
       .number(static_cast<std::int64_t>(terms.size()));
@@ -99,6 +106,7 @@ Hello Hello::decode(std::string_view bytes) {
   hello.host.name = reader.text();
   hello.address = reader.text();
   hello.address_fixed = reader.number() != 0;
+  hello.choosing = reader.number() != 0;
   hello.problem = reader.text();
   hello.job = reader.text();
   for (auto left = reader.number(); left > 0; --left) {
@@ -112,7 +120,7 @@ std::string Welcome::encode() const {
   Writer writer;
   writer.number(single_host ? 1 : 0).text(address).number(static_cast<std::int64_t>(hosts.size()));
   for (const std::string& host : hosts) writer.text(host);
-  return writer.take();
+  return writer.number(choosing ? 1 : 0).take();
 }
 
 Welcome Welcome::decode(std::string_view bytes) {
@@ -121,6 +129,7 @@ Welcome Welcome::decode(std::string_view bytes) {
   welcome.single_host = reader.number() != 0;
   welcome.address = reader.text();
   for (auto left = reader.number(); left > 0; --left) welcome.hosts.push_back(reader.text());
+  welcome.choosing = reader.number() != 0;
   return welcome;
 }
 

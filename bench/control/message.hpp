@@ -70,7 +70,7 @@ struct HostInfo {
 [[nodiscard]] HostInfo this_host();
 
 struct Hello {
-  static constexpr std::int64_t kProtocol = 2;
+  static constexpr std::int64_t kProtocol = 3;
   std::int64_t protocol = kProtocol;
   std::string token;     ///< of the rendezvous file; empty for tcp
   std::string instance;  ///< random: tells a second try from a second process
@@ -79,6 +79,7 @@ struct Hello {
   HostInfo host;
   std::string address;         ///< the one it asked for, else its end of the connection
   bool address_fixed = false;  ///< by --interface or --address
+  bool choosing = false;       ///< --interface allows it further addresses
   std::string problem;         ///< why it cannot use its --interface or --address; else ""
   std::string job;
   Terms terms;
@@ -92,7 +93,8 @@ struct Hello {
 struct Welcome {
   bool single_host = false;
   std::string address;             ///< where the others reach this rank
-  std::vector<std::string> hosts;  ///< by rank
+  std::vector<std::string> hosts;  ///< by rank; no two hosts have the same name
+  bool choosing = false;           ///< some rank has several addresses, so all agree on them next
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static Welcome decode(std::string_view bytes);
 };

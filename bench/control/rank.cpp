@@ -2,9 +2,14 @@
 #include "bench/control/rank.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/net/socket.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
+#include <array>
 #include <charconv>
 #include <cstdint>
 #include <string_view>
@@ -111,20 +116,91 @@ void refuse_inherited_rank(const RankIdentity& identity, const Launcher& launche
       identity.rank, identity.size, launcher.rank, *rank, launcher.size, *size));
 }
 
+// The step's own number of tasks counts, since the job's may be larger.
+const char* slurm_size(const VariableLookup& environment) {
+  return environment("SLURM_STEP_NUM_TASKS") ? "SLURM_STEP_NUM_TASKS" : "SLURM_NTASKS";
+}
+
+/// Whether this is a command that was typed into the shell of `srun --pty`. The variable alone does
+/// not say so, since an srun in that shell hands it on to its tasks. But those have no terminal,
+/// and only an interactive shell gives a command another process group than the task's.
+bool typed_in_pty(const VariableLookup& environment) {
+  if (!environment("SLURM_PTY_PORT") || environment("SLURM_PROCID") != "0") return false;
+  const auto task = environment("SLURM_TASK_PID");
+  if (!task) return true;
+  const detail::Descriptor terminal(open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  return terminal && parse_integer(*task) != getpgrp();
+}
+
+/// A task of srun without peers is as good as no task. This hides what srun and its PMI plugin
+/// have told it, but not what a launcher inside of it has.
+VariableLookup without_lone_task(const VariableLookup& environment) {
+  const auto tasks = environment(slurm_size(environment));
+  if (!inside_srun(environment) || (tasks != "1" && !typed_in_pty(environment))) return environment;
+  const bool its_pmi = environment("PMI_SIZE") == tasks && !environment("MPI_LOCALRANKID");
+  return [its_pmi, environment](const std::string& name) {
+    const bool hides =
+        name == "SLURM_STEP_ID" || (its_pmi && (name == "PMI_RANK" || name == "PMI_SIZE"));
+    return hides ? std::nullopt : environment(name);
+  };
+}
+
+/// These launchers start several processes but give them no whole identity. Each would measure
+/// local ranks on its own host, and the job would end well without having used the network.
+void refuse_other_launchers(const VariableLookup& environment) {
+  constexpr std::string_view kLocal = "To measure local ranks on purpose, unset the variable";
+  const std::string nodes = environment("PET_NNODES").value_or("1");
+  if (nodes != "1" && nodes != "1:1" && !nodes.empty()) {
+    throw InputError(fmt::format(
+        "PET_NNODES={} says that this job has several nodes, as in a Kubeflow TrainJob, but this "
+        "process has no rank: start it as `torchrun --no-python mergewise ...` "
+        "(docs/clusters.md). {}",
+        excerpt(nodes), kLocal));
+  }
+  // Slurm's MPI plugins set some of the variables below, also for a lone task. For Cray's, the id
+  // is JOB.STEP, and PALS itself makes a UUID.
+  if (environment("PALS_APID").value_or("").find('.') != std::string::npos ||
+      (environment("PMIX_NAMESPACE").value_or("").starts_with("slurm.") &&
+       !environment("PALS_RANKID"))) {
+    return;
+  }
+  struct Other {
+    const char* rank;
+    const char* size;  // "" where the launcher does not tell it
+  };
+  constexpr std::array<Other, 6> kOthers{{{"PALS_RANKID", ""},
+                                          {"ALPS_APP_PE", ""},
+                                          {"PMIX_RANK", ""},
+                                          {"PMI_ID", ""},
+                                          {"MV2_COMM_WORLD_RANK", "MV2_COMM_WORLD_SIZE"},
+                                          {"HOROVOD_RANK", "HOROVOD_SIZE"}}};
+  for (const Other& other : kOthers) {
+    const auto rank = environment(other.rank);
+    if (!rank || environment(other.size) == "1") continue;
+    throw InputError(fmt::format(
+        "{0}={1} says that a launcher started this process, but not in a way that gives it its "
+        "peers: start it as `sh -c 'exec mergewise ... --rank ${0} --world-size N --rendezvous "
+        "file:DIR'` (docs/clusters.md). {2}",
+        other.rank, excerpt(*rank), kLocal));
+  }
+}
+
 }  // namespace
 
 // Batch scripts and salloc's shells carry SLURM_PROCID=0 too, or run in a step of their own whose
-// number is one of Slurm's reserved ones: neither means that srun started this rank.
+// number is one of Slurm's reserved ones, which Slurm 26.05 prints as negative. Neither means that
+// srun started this rank.
 bool inside_srun(const VariableLookup& environment) {
   const auto step = environment("SLURM_STEP_ID");
   if (!step || !environment("SLURM_PROCID")) return false;
   constexpr std::int64_t kFirstReservedStep = 0xfffffff0;
   const auto number = parse_integer(*step);
-  return number && *number < kFirstReservedStep;
+  return number && *number >= 0 && *number < kFirstReservedStep;
 }
 
-RankIdentity find_identity(const RankFlags& flags, const VariableLookup& environment) {
+RankIdentity find_identity(const RankFlags& flags, const VariableLookup& variables) {
   if (auto identity = from_flags(flags)) return *identity;
+  const VariableLookup environment = without_lone_task(variables);
   // Beside Open MPI's variables, those of PMI belong to the srun that started its daemons.
   const bool open_mpi = environment(kOpenMpi.rank) || environment(kOpenMpi.size);
   const Launcher mpi = open_mpi ? kOpenMpi : pmi_launcher(environment);
@@ -134,13 +210,10 @@ RankIdentity find_identity(const RankFlags& flags, const VariableLookup& environ
   }
   if (auto identity = from_launcher(mpi, environment)) return *identity;
   if (inside_srun(environment)) {
-    // The step's own number of tasks: the job's may be larger.
-    const char* size =
-        environment("SLURM_STEP_NUM_TASKS") ? "SLURM_STEP_NUM_TASKS" : "SLURM_NTASKS";
-    if (auto identity = from_launcher({"SLURM_PROCID", size, "SLURM_LOCALID"}, environment)) {
-      return *identity;
-    }
+    const Launcher slurm{"SLURM_PROCID", slurm_size(environment), "SLURM_LOCALID"};
+    if (auto identity = from_launcher(slurm, environment)) return *identity;
   }
+  refuse_other_launchers(environment);
   return {0, 1, 0, "alone"};
 }
 

@@ -32,11 +32,11 @@ struct RankFlags {
 };
 
 /// The identity by flags, else RANK / WORLD_SIZE / LOCAL_RANK, else Open MPI's, else PMI's
-/// variables, else Slurm's (only inside an srun step: SLURM_STEP_ID set and SLURM_PROCID present),
-/// else a single rank. `environment(name)` gives a variable's value or nullopt. Throws InputError
-/// for a half-given or impossible identity, and for a RANK that is not torchrun's and contradicts
-/// Open MPI or PMI, naming the variables.
-[[nodiscard]] RankIdentity find_identity(const RankFlags& flags, const VariableLookup& environment);
+/// variables, else Slurm's (only in one of several tasks of srun, and not in the shell of `srun
+/// --pty`), else a single rank. `variables(name)` gives a variable's value or nullopt. Throws
+/// InputError, naming the variables, for a half-given or impossible identity, for a RANK that is
+/// not torchrun's and contradicts Open MPI or PMI, and under a launcher that gives no identity.
+[[nodiscard]] RankIdentity find_identity(const RankFlags& flags, const VariableLookup& variables);
 
 /// True in a task that srun started, and in whatever that task starts.
 [[nodiscard]] bool inside_srun(const VariableLookup& environment);
@@ -62,13 +62,16 @@ struct Rendezvous {
 
 /// How ranks reach one another.
 struct NetworkOptions {
-  std::string interface;  ///< bind to this interface; "" = let `address` decide
+  std::string interface;  ///< a list of interfaces and subnets; "" = let `address` decide
   std::string address;  ///< bind to this address; "" = loopback when all ranks are local children,
                         ///< else the address that reaches rank 0 (never 127.x from a host name)
   Nanoseconds deadline_ns =
       60e9;  ///< for the rendezvous, for silence of a rank, and for collectives
   /// For a library that finds its own network: the one that was named, also among local children.
   std::string library_interface{};
+  std::string interface_source = "--interface";  ///< or the variable that `interface` comes from
+  bool paths_tried = false;  ///< the hosts are known to reach one another, so none tries again
+  std::function<void(const std::string&)> tell{};  ///< takes notes for people while ranks wait
 };
 
 }  // namespace mergewise

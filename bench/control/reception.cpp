@@ -10,7 +10,7 @@ namespace mergewise::detail {
 namespace {
 
 // The place of the meeting need not be on the network that is to carry the gradients.
-Reception at_port(const Rendezvous& rendezvous, const std::optional<Endpoint>& own) {
+Reception at_port(const Rendezvous& rendezvous, const std::vector<LocalAddress>& own) {
   Reception reception;
   try {
     reception.endpoints = endpoints_of(rendezvous);
@@ -21,8 +21,8 @@ Reception at_port(const Rendezvous& rendezvous, const std::optional<Endpoint>& o
   const bool one_address = is_literal(rendezvous.host) && rendezvous.other_hosts.empty();
   if (one_address && mine != reception.endpoints.end()) {
     reception.listener = listen_on(*mine);
-  } else if (one_address && own) {
-    reception.listener = listen_on(resolve(own->host(), rendezvous.port).front());
+  } else if (one_address && own.size() == 1) {
+    reception.listener = listen_on(with_port(own.front().endpoint.address(), rendezvous.port));
   } else {
     // A host's own name may stand for 127.0.1.1 on that host: listen on every address instead.
     reception.listener = listen_everywhere(rendezvous.port);
@@ -31,16 +31,18 @@ Reception at_port(const Rendezvous& rendezvous, const std::optional<Endpoint>& o
 }
 
 Reception in_file(const Rendezvous& rendezvous, const NetworkOptions& network,
-                  const std::optional<Endpoint>& own) {
+                  const std::vector<LocalAddress>& own) {
   Reception reception;
   // With `--interface lo`, ranks of other hosts must get through to hear why that cannot work.
-  const bool only_own = own && (network.interface.empty() || !own->loopback());
-  reception.listener = only_own ? listen_on(*own) : listen_everywhere(0);
+  const bool loopback = !own.empty() && own.front().endpoint.loopback();
+  const bool only_own = !own.empty() && (network.interface.empty() || !loopback);
+  reception.listener =
+      only_own && own.size() == 1 ? listen_on(own.front().endpoint) : listen_everywhere(0);
   Publication publication{random_name(), {}};
   const int port = local_endpoint(reception.listener.get()).port();
-  if (own) publication.addresses.emplace_back(own->host(), port);
+  for (const LocalAddress& one : own) publication.addresses.emplace_back(one.endpoint.host(), port);
   if (!only_own) {
-    for (const Endpoint& endpoint : usable_endpoints(port))
+    for (const Endpoint& endpoint : usable_endpoints())
       publication.addresses.emplace_back(endpoint.host(), port);
   }
   reception.token = publication.token;
@@ -52,7 +54,7 @@ Reception in_file(const Rendezvous& rendezvous, const NetworkOptions& network,
 }  // namespace
 
 Reception open_reception(const Rendezvous& rendezvous, const NetworkOptions& network,
-                         const std::optional<Endpoint>& own) {
+                         const std::vector<LocalAddress>& own) {
   return rendezvous.kind == Rendezvous::Kind::kFile ? in_file(rendezvous, network, own)
                                                     : at_port(rendezvous, own);
 }

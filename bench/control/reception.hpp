@@ -4,10 +4,9 @@
 
 #include "bench/control/rank.hpp"
 #include "bench/control/rendezvous_file.hpp"
-#include "bench/net/socket.hpp"
+#include "bench/net/interfaces.hpp"
 
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,6 +22,6 @@ struct Reception {
 /// `own`: what --interface or --address asks for. Throws InputError for a port in use and for a
 /// directory that cannot be written.
 [[nodiscard]] Reception open_reception(const Rendezvous& rendezvous, const NetworkOptions& network,
-                                       const std::optional<Endpoint>& own);
+                                       const std::vector<LocalAddress>& own);
 
 }  // namespace mergewise::detail

@@ -32,9 +32,12 @@ class StarControlPlane : public ControlPlane {
 
   [[nodiscard]] int rank() const override { return rank_; }
   [[nodiscard]] int size() const override { return size_; }
-  [[nodiscard]] std::string local_address() const override { return welcome_.address; }
+  [[nodiscard]] std::string local_address() const override { return address_; }
   [[nodiscard]] bool single_host() const override { return welcome_.single_host; }
   [[nodiscard]] const std::vector<std::string>& hosts() const override { return welcome_.hosts; }
+
+  /// Before any other thread uses this object.
+  void set_local_address(std::string address) { address_ = std::move(address); }
 
   void barrier() override;
   std::vector<std::string> all_gather(std::string_view mine) override;
@@ -75,6 +78,7 @@ class StarControlPlane : public ControlPlane {
   const Patience patience_;
   const FailureHandler on_failure_;
 
+  std::string address_ = welcome_.address;
   PhaseBox phase_;
   std::atomic<std::int64_t> group_{-1};
 

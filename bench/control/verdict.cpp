@@ -144,7 +144,10 @@ std::string signal_verdict(const std::vector<std::string>& hosts,
 
 bool rank_0_is_gone(std::string_view verdict) {
   const auto says = [verdict](std::string_view subject, std::string_view verb) {
-    const std::size_t host_end = std::min(verdict.find(' ', subject.size()), verdict.size());
+    std::size_t host_end = std::min(verdict.find(' ', subject.size()), verdict.size());
+    if (verdict.substr(host_end).starts_with(" (")) {  // It is told from a host of the same name.
+      host_end = std::min(verdict.find(' ', host_end + 1), verdict.size());
+    }
     return verdict.starts_with(subject) && verdict.substr(host_end).starts_with(verb);
   };
   return says("rank 0 on ", " died ") || says("rank 0 on ", " stalled ") ||

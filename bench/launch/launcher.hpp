@@ -11,6 +11,9 @@
 
 namespace mergewise {
 
+/// Neither --ranks nor a config starts more processes.
+inline constexpr int kMostLocalRanks = 1024;
+
 /// What a local rank is told beside RANK, WORLD_SIZE and LOCAL_RANK. It beats the command line,
 /// which is that of the process that started it.
 struct LocalLaunch {

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/launch/meeting_place.hpp"
 
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
 #include "bench/launch/digest.hpp"
 #include "bench/launch/job.hpp"
 #include "bench/launch/slurm.hpp"
+#include "bench/net/socket.hpp"
 
 #include <fmt/format.h>
 
@@ -87,7 +90,15 @@ std::vector<std::string> hosts_of_mpirun(const VariableLookup& environment) {
 
 Rendezvous at_master(const std::string& host, const std::string& port,
                      const VariableLookup& environment) {
-  Rendezvous rendezvous = parse_rendezvous(fmt::format("tcp:{}:{}", host, port));
+  // PyTorch takes an IPv6 address without brackets.
+  const bool bare = host.find(':') != std::string::npos && !host.starts_with('[');
+  if (bare && !detail::is_literal(host.substr(0, host.find('%')))) {
+    throw InputError(fmt::format(
+        "MASTER_ADDR='{}' is neither a host name nor an address: the port belongs in MASTER_PORT",
+        excerpt(host)));
+  }
+  Rendezvous rendezvous =
+      parse_rendezvous(fmt::format("tcp:{}:{}", bare ? "[" + host + "]" : host, port));
   // torchrun's agent listens there itself, and says so: the next one is ours.
   if (environment("TORCHELASTIC_USE_AGENT_STORE") == "True") ++rendezvous.port;
   return rendezvous;

@@ -87,7 +87,10 @@ std::optional<std::string> note_without_srun(const std::vector<std::string>& wor
   const std::string nodes = environment("SLURM_JOB_NUM_NODES").value_or("1");
   const std::string tasks = environment("SLURM_NTASKS").value_or("1");
   if (nodes == "1" && tasks == "1") return std::nullopt;
-  std::string line = "srun";
+  // A step such as the shell of `srun --pty` holds the job's resources, for which another one
+  // waits.
+  const bool in_step = inside_srun(environment);
+  std::string line = in_step ? "srun --overlap" : "srun";
   for (std::size_t i = 0; i < words.size(); ++i) {
     // These start local ranks, and are refused under a launcher.
     const std::string option = words[i].substr(0, words[i].find('='));
@@ -98,9 +101,10 @@ std::optional<std::string> note_without_srun(const std::vector<std::string>& wor
     }
   }
   return fmt::format(
-      "this Slurm job has {}, but without srun only local ranks on {} are measured; to use the "
+      "this Slurm job has {}, but without {} only local ranks on {} are measured; to use the "
       "job's, write: {}",
-      nodes == "1" ? tasks + " tasks" : nodes + " nodes", host_name(), line);
+      nodes == "1" ? tasks + " tasks" : nodes + " nodes",
+      in_step ? "an srun for all of them" : "srun", host_name(), line);
 }
 
 }  // namespace mergewise

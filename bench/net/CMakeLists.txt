@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(net
-  SOURCES host_name.cpp link_signs.cpp socket.cpp
+  SOURCES address_choice.cpp host_name.cpp interfaces.cpp link_signs.cpp open_files.cpp socket.cpp trial.cpp
   DEPENDS mergewise::core
   PRIVATE fmt::fmt)

@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/net/link_signs.hpp"
 
+#include "bench/net/interfaces.hpp"
 #include "bench/net/socket.hpp"
 
-#include <ifaddrs.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
-#include <cstring>
 #include <fstream>
-#include <memory>
 
 namespace mergewise::detail {
 
@@ -29,17 +27,10 @@ bool host_is_silent(int fd, Stamp duration) {
 }
 
 std::string interface_under(int fd) {
-  ifaddrs* first = nullptr;
-  if (getifaddrs(&first) != 0) return "";
-  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owner(first, &freeifaddrs);
+  if (std::string routed = sending_interface(fd); !routed.empty()) return routed;
   const std::string own = local_endpoint(fd).host();
-  for (const ifaddrs* entry = first; entry != nullptr; entry = entry->ifa_next) {
-    const int family = entry->ifa_addr == nullptr ? AF_UNSPEC : entry->ifa_addr->sa_family;
-    if (family != AF_INET && family != AF_INET6) continue;
-    Endpoint endpoint;
-    endpoint.length = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
-    std::memcpy(&endpoint.storage, entry->ifa_addr, endpoint.length);
-    if (endpoint.host() == own) return entry->ifa_name;
+  for (const LocalAddress& address : local_addresses()) {
+    if (address.endpoint.host() == own) return address.card();
   }
   return "";
 }

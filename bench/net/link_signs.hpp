@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the kernel knows of the network behind a control connection. Private to this folder.
+// What the kernel knows of the network behind a control connection.
 #pragma once
 
 #include "bench/core/units.hpp"
@@ -16,7 +16,7 @@ namespace mergewise::detail {
 /// way, that tells a cut link or a dead host from a stopped process, whose kernel still answers.
 [[nodiscard]] bool host_is_silent(int fd, Stamp duration);
 
-/// The interface that has the connection's own address; "" when none has.
+/// The interface that the connection sends by, else the one that has its address, else "".
 [[nodiscard]] std::string interface_under(int fd);
 
 /// All that the interface has sent so far; 0 where that is unknown.

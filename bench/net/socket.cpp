@@ -6,8 +6,6 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <ifaddrs.h>
-#include <net/if.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -20,12 +18,9 @@
 #include <cerrno>
 #include <cstring>
 #include <memory>
-#include <set>
 
 namespace mergewise::detail {
 namespace {
-
-std::string error_text(int code) { return std::generic_category().message(code); }
 
 const sockaddr_in& v4(const Endpoint& endpoint) {
   return *reinterpret_cast<const sockaddr_in*>(&endpoint.storage);
@@ -44,64 +39,24 @@ void set_option(int fd, int level, int option, int value) {
   setsockopt(fd, level, option, &value, sizeof value);  // Best effort: only speed depends on these.
 }
 
-Endpoint with_port(const sockaddr* address, int port) {
-  Endpoint endpoint;
-  const auto network_port = htons(static_cast<std::uint16_t>(port));
-  if (address->sa_family == AF_INET) {
-    endpoint.length = sizeof(sockaddr_in);
-    std::memcpy(&endpoint.storage, address, endpoint.length);
-    reinterpret_cast<sockaddr_in*>(&endpoint.storage)->sin_port = network_port;
-  } else {
-    endpoint.length = sizeof(sockaddr_in6);
-    std::memcpy(&endpoint.storage, address, endpoint.length);
-    reinterpret_cast<sockaddr_in6*>(&endpoint.storage)->sin6_port = network_port;
-  }
-  return endpoint;
-}
-
 Endpoint any_address(sa_family_t family, int port) {
   sockaddr_storage any{};
   any.ss_family = family;
   return with_port(reinterpret_cast<const sockaddr*>(&any), port);
 }
 
-struct Interface {
-  std::string name;
-  bool up;
-  Endpoint endpoint;
-};
-
-std::vector<Interface> interfaces(int port) {
-  ifaddrs* first = nullptr;
-  if (getifaddrs(&first) != 0) {
-    throw BackendError(
-        fmt::format("the network interfaces cannot be listed: {}", error_text(errno)));
-  }
-  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owner(first, &freeifaddrs);
-  std::vector<Interface> found;
-  for (const ifaddrs* item = first; item != nullptr; item = item->ifa_next) {
-    if (item->ifa_addr == nullptr) continue;
-    const int family = item->ifa_addr->sa_family;
-    if (family != AF_INET && family != AF_INET6) continue;
-    Endpoint endpoint = with_port(item->ifa_addr, port);
-    if (family == AF_INET6 && v6(endpoint).sin6_addr.s6_addr[0] == 0xfe) continue;  // link-local
-    found.push_back({item->ifa_name, (item->ifa_flags & IFF_UP) != 0, endpoint});
-  }
-  std::stable_sort(found.begin(), found.end(), [](const Interface& a, const Interface& b) {
-    return a.endpoint.family() == AF_INET && b.endpoint.family() != AF_INET;
-  });
-  return found;
-}
-
-Descriptor tcp_socket(int family) {
-  Descriptor fd(socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_TCP));
-  if (fd) set_option(fd.get(), IPPROTO_TCP, TCP_NODELAY, 1);
+// A link that loses large packets must not stop the ranks from telling each other about it. Every
+// IPv6 link and every usual tunnel carries packets of this size.
+Descriptor control_socket(int family) {
+  constexpr int kSafeSegment = 1024;
+  Descriptor fd = tcp_socket(family);
+  if (fd) set_option(fd.get(), IPPROTO_TCP, TCP_MAXSEG, kSafeSegment);
   return fd;
 }
 
 /// 0 or the error. The listening socket takes connections of a whole large job at once.
 int try_listen(const Endpoint& endpoint, Descriptor& listener) {
-  listener = tcp_socket(endpoint.family());
+  listener = control_socket(endpoint.family());
   if (!listener) return errno;
   set_option(listener.get(), SOL_SOCKET, SO_REUSEADDR, 1);
   if (endpoint.family() == AF_INET6) set_option(listener.get(), IPPROTO_IPV6, IPV6_V6ONLY, 0);
@@ -124,6 +79,34 @@ int try_listen(const Endpoint& endpoint, Descriptor& listener) {
 
 }  // namespace
 
+std::string error_text(int code) {
+  std::string text = std::generic_category().message(code);
+  if (code == EMFILE) return text + "; raise the limit of open files (ulimit -n)";
+  if (code == ENFILE) return text + "; raise the host's limit of open files (fs.file-max)";
+  return text;
+}
+
+Endpoint with_port(const sockaddr* address, int port) {
+  Endpoint endpoint;
+  const auto network_port = htons(static_cast<std::uint16_t>(port));
+  if (address->sa_family == AF_INET) {
+    endpoint.length = sizeof(sockaddr_in);
+    std::memcpy(&endpoint.storage, address, endpoint.length);
+    reinterpret_cast<sockaddr_in*>(&endpoint.storage)->sin_port = network_port;
+  } else {
+    endpoint.length = sizeof(sockaddr_in6);
+    std::memcpy(&endpoint.storage, address, endpoint.length);
+    reinterpret_cast<sockaddr_in6*>(&endpoint.storage)->sin6_port = network_port;
+  }
+  return endpoint;
+}
+
+Descriptor tcp_socket(int family) {
+  Descriptor fd(socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_TCP));
+  if (fd) set_option(fd.get(), IPPROTO_TCP, TCP_NODELAY, 1);
+  return fd;
+}
+
 void Descriptor::close() {
   if (fd_ >= 0) ::close(std::exchange(fd_, -1));
 }
@@ -141,6 +124,11 @@ std::string Endpoint::host() const {
     inet_ntop(AF_INET6, &v6(*this).sin6_addr, text.data(), text.size());
   }
   return text.data();
+}
+
+std::string Endpoint::bytes() const {
+  if (family() == AF_INET) return {reinterpret_cast<const char*>(&v4(*this).sin_addr), 4};
+  return {reinterpret_cast<const char*>(&v6(*this).sin6_addr), 16};
 }
 
 int Endpoint::port() const {
@@ -195,27 +183,6 @@ bool is_own(const Endpoint& endpoint) {
   return static_cast<bool>(datagram_socket(endpoint, 0, false));
 }
 
-Endpoint interface_endpoint(const std::string& interface, int port) {
-  std::set<std::string> names;
-  for (const Interface& item : interfaces(port)) {
-    if (item.name == interface) return item.endpoint;
-    names.insert(item.name);
-  }
-  throw InputError(fmt::format("no network interface '{}' with an address on this host. Valid: {}",
-                               interface, fmt::join(names, ", ")));
-}
-
-std::vector<Endpoint> usable_endpoints(int port) {
-  std::vector<Endpoint> found;
-  for (const Interface& item : interfaces(port)) {
-    if (item.up) found.push_back(item.endpoint);
-  }
-  std::stable_sort(found.begin(), found.end(), [](const Endpoint& a, const Endpoint& b) {
-    return !a.loopback() && b.loopback();
-  });
-  return found;
-}
-
 Descriptor listen_on(const Endpoint& endpoint) {
   Descriptor listener;
   const int error = try_listen(endpoint, listener);
@@ -243,7 +210,7 @@ Descriptor accept_from(int listener) {
 
 Descriptor connect_to(const Endpoint& to, const Endpoint* from, Nanoseconds limit,
                       std::string& reason) {
-  Descriptor fd = tcp_socket(to.family());
+  Descriptor fd = control_socket(to.family());
   if (fd && from != nullptr && bind(fd.get(), from->address(), from->length) != 0) {
     throw InputError(fmt::format("{} is not an address of this host ({}): give one that is",
                                  from->host(), error_text(errno)));

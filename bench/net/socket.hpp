@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Descriptors, addresses and TCP sockets (never inherited by children). Private to this folder.
+// Descriptors, addresses and TCP sockets (never inherited by children).
 #pragma once
 
 #include "bench/core/units.hpp"
@@ -44,10 +44,17 @@ struct Endpoint {
   [[nodiscard]] sockaddr* address();
   /// The number form; an IPv4 address inside an IPv6 one is shown as IPv4.
   [[nodiscard]] std::string host() const;
+  [[nodiscard]] std::string bytes() const;  ///< of the address, in network order
   [[nodiscard]] int port() const;
   [[nodiscard]] std::string text() const;  ///< "10.0.0.1:29500", "[::1]:29500"
   [[nodiscard]] bool loopback() const;
 };
+
+/// What an errno means, and for the limits of open files what to do.
+[[nodiscard]] std::string error_text(int code);
+
+/// `address` is an IPv4 or IPv6 one.
+[[nodiscard]] Endpoint with_port(const sockaddr* address, int port);
 
 /// What a host name or number stands for. Throws BackendError when it stands for nothing.
 [[nodiscard]] std::vector<Endpoint> resolve(const std::string& host, int port);
@@ -58,21 +65,16 @@ struct Endpoint {
 /// True for an address of this host.
 [[nodiscard]] bool is_own(const Endpoint& endpoint);
 
-/// The address of an interface, IPv4 if it has one. Throws InputError naming the interfaces there
-/// are.
-[[nodiscard]] Endpoint interface_endpoint(const std::string& interface, int port);
-
-/// Addresses of this host that others may reach: IPv4 first, link-local ones left out, loopback
-/// ones last.
-[[nodiscard]] std::vector<Endpoint> usable_endpoints(int port);
+/// An unconnected, non-blocking socket; an empty descriptor, with errno set, where there is none.
+[[nodiscard]] Descriptor tcp_socket(int family);
 
 /// A non-blocking listening socket. Throws InputError for a port in use or an address that is not
-/// this host's.
+/// this host's. Its connections and those of connect_to() send only small packets.
 [[nodiscard]] Descriptor listen_on(const Endpoint& endpoint);
 /// The same on every address of this host.
 [[nodiscard]] Descriptor listen_everywhere(int port);
 
-/// A waiting connection as a non-blocking socket; none: an empty descriptor.
+/// A waiting connection as a non-blocking socket; none: an empty descriptor, with errno set.
 [[nodiscard]] Descriptor accept_from(int listener);
 
 /// A non-blocking socket for datagrams, at this port of the endpoint's address or, `everywhere`, of

@@ -47,7 +47,7 @@ def environment() -> Iterator[dict[str, str]]:
 
 @pytest.fixture(scope="session")
 def sandbox(environment: dict[str, str]) -> Iterator[Sandbox]:
-    for tool in ("munged", "slurmctld", "slurmd", "srun", "mpirun", "torchrun"):
+    for tool in ("munged", "slurmctld", "slurmd", "srun", "mpirun", "mpiexec.hydra", "torchrun"):
         if not shutil.which(tool, path=environment["PATH"]):
             skip_or_fail(f"there is no {tool}: run ci/setup.sh --tests")
     box = Sandbox(dict(environment))

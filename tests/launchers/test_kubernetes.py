@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 import yaml
 from kubeflow.training import models
+from kubeflow_trainer_api.models import TrainerV1alpha1TrainJob
 from sandbox import PAGE, Sandbox, cases_in
 
 TEXTS = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
@@ -69,3 +70,30 @@ def test_the_launcher_of_the_mpi_job_measures(sandbox: Sandbox, folder: Path) ->
     done = sandbox.run(command_of(MANIFESTS["MPIJob"]["spec"]["mpiReplicaSpecs"]["Launcher"]), folder)
     assert done.returncode == 0, done.stderr
     assert [case["ranks"] for case in cases_in(folder)] == [2, 4]
+
+
+def test_the_train_job_is_what_the_model_describes() -> None:
+    """The model drops the keys that it does not know."""
+    assert TrainerV1alpha1TrainJob.from_dict(MANIFESTS["TrainJob"]).to_dict() == MANIFESTS["TrainJob"]
+
+
+def pods_of_the_train_job(command: list[str]) -> str:
+    """Runs the command with the variables that Kubeflow Trainer sets, and prints the exit codes."""
+    trainer = MANIFESTS["TrainJob"]["spec"]["trainer"]
+    variables = (f"PET_NNODES={trainer['numNodes']} PET_NPROC_PER_NODE={trainer['numProcPerNode']} "
+                 "PET_MASTER_ADDR=10.78.0.1 PET_MASTER_PORT=29500")
+    return "\n".join([*(f"(PET_NODE_RANK={pod} {variables} {shlex.join(command)} || echo exit $?) &"
+                       for pod in range(trainer["numNodes"])), "wait"])
+
+
+@pytest.mark.nightly
+def test_the_pods_of_the_train_job_measure_together(sandbox: Sandbox, folder: Path) -> None:
+    command = [word.replace("/bench/", "") for word in MANIFESTS["TrainJob"]["spec"]["trainer"]["command"]]
+    done = sandbox.run(pods_of_the_train_job(command), folder)
+    assert done.stdout.count("Result: ") == 1 and "exit " not in done.stdout, done.stderr
+    assert [case["ranks"] for case in cases_in(folder)] == [2, 4]
+
+
+def test_no_pod_of_a_train_job_measures_alone(sandbox: Sandbox, folder: Path) -> None:
+    done = sandbox.run(pods_of_the_train_job(["mergewise", "run", "bench.yaml"]), folder)
+    assert done.stdout == "exit 2\n" * 2 and done.stderr.count("`torchrun --no-python mergewise") == 2

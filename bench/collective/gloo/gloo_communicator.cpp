@@ -12,14 +12,14 @@ namespace {
 
 class GlooCommunicator : public Communicator {
  public:
-  GlooCommunicator(ControlPlane& control, int ranks, Nanoseconds deadline_ns)
-      : rank_(control.rank()), ring_(control, ranks, deadline_ns) {}
+  GlooCommunicator(ControlPlane& control, int ranks, Nanoseconds deadline_ns, std::string route)
+      : rank_(control.rank()), route_(std::move(route)), ring_(control, ranks, deadline_ns) {}
 
   [[nodiscard]] std::string id() const override { return "gloo"; }
   [[nodiscard]] std::string description() const override {
     return fmt::format(
-        "Gloo ring all-reduce, ring reduce-scatter and all-gather of Gloo's messages, {}",
-        ring_.transport());
+        "Gloo ring all-reduce, ring reduce-scatter and all-gather of Gloo's messages, {}{}",
+        ring_.transport(), route_.empty() ? "" : " via " + route_);
   }
   [[nodiscard]] int rank() const override { return rank_; }
   [[nodiscard]] int size() const override { return ring_.size(); }
@@ -54,19 +54,21 @@ class GlooCommunicator : public Communicator {
 
  private:
   int rank_;
+  std::string route_;
   GlooRing ring_;
 };
 
 }  // namespace
 
 std::unique_ptr<Communicator> make_gloo_communicator(ControlPlane& control, int ranks,
-                                                     const NetworkOptions& network) {
+                                                     const NetworkOptions& network,
+                                                     const std::string& route) {
   if (ranks < 1 || ranks > control.size()) {
     throw InputError(fmt::format("a communicator of {} ranks was asked for, but there are {}",
                                  ranks, control.size()));
   }
   if (control.rank() >= ranks) return nullptr;
-  return std::make_unique<GlooCommunicator>(control, ranks, network.deadline_ns);
+  return std::make_unique<GlooCommunicator>(control, ranks, network.deadline_ns, route);
 }
 
 }  // namespace mergewise

@@ -38,12 +38,16 @@ class MeshContext : public gloo::Context {
     setTimeout(timeout);
     device_ = std::move(device);
     transportContext_ = device_->createContext(own_rank, ranks);
-    transportContext_->setTimeout(timeout);
   }
 
   /// The address that `peer` must connect to, as Gloo's bytes.
   std::vector<char> open_pair(int peer) {
-    return transportContext_->createPair(peer)->address().bytes();
+    // A pair waits five times the timeout that it was made with to connect. Transfers ask the
+    // context for theirs.
+    transportContext_->setTimeout(getTimeout() / 5 + std::chrono::milliseconds(1));
+    std::vector<char> address = transportContext_->createPair(peer)->address().bytes();
+    transportContext_->setTimeout(getTimeout());
+    return address;
   }
   void connect_pair(int peer, const std::vector<char>& address) {
     transportContext_->getPair(peer)->connect(address);
@@ -162,7 +166,7 @@ GlooRing::GlooRing(ControlPlane& control, int ranks, Nanoseconds deadline_ns)
   } catch (const std::exception& error) {
     throw BackendError(fmt::format(
         "rank {} at {} cannot connect to rank {} with Gloo: {}. Can their hosts reach one another "
-        "there? Name the network with --interface or --address",
+        "there? A firewall must leave the ephemeral TCP ports open (docs/clusters.md)",
         rank_, address, peer, error.what()));
   }
 }

@@ -4,6 +4,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <map>
 #include <string>
@@ -85,10 +86,51 @@ TEST(RankIdentity, IgnoresSlurmInABatchScript) {
 }
 
 TEST(RankIdentity, IgnoresSlurmsReservedSteps) {
-  for (const char* step : {"4294967291", "4294967292", "4294967290"}) {
+  for (const char* step : {"4294967291", "4294967292", "4294967290", "-5", "-6"}) {
     expect(find({{"SLURM_STEP_ID", step}, {"SLURM_PROCID", "0"}, {"SLURM_NTASKS", "4"}}), 0, 1, 0,
            "alone");
   }
+}
+
+TEST(RankIdentity, ALoneTaskOfSrunIsAloneWhateverItsMpiPluginSets) {
+  using Variables = std::map<std::string, std::string>;
+  for (const Variables& step : {Variables{{"SLURM_STEP_NUM_TASKS", "1"}},
+                                {{"SLURM_STEP_NUM_TASKS", "2"}, {"SLURM_PTY_PORT", "4711"}}}) {
+    for (Variables all : {Variables{},
+                          {{"PMI_RANK", "0"}, {"PMI_SIZE", step.at("SLURM_STEP_NUM_TASKS")}},
+                          {{"PMIX_RANK", "0"}, {"PMIX_NAMESPACE", "slurm.pmix.7.0"}},
+                          {{"PALS_RANKID", "0"}, {"PALS_APID", "7.0"}}}) {
+      all.insert(step.begin(), step.end());
+      all.insert({{"SLURM_STEP_ID", "0"}, {"SLURM_PROCID", "0"}});
+      expect(find(all), 0, 1, 0, "alone");
+      all.insert({{"RANK", "2"}, {"WORLD_SIZE", "3"}});  // So are its local ranks started.
+      expect(find(all), 2, 3, 2, "RANK");
+    }
+  }
+}
+
+TEST(RankIdentity, TasksThatInheritedThePortOfAPtyAreRanks) {
+  for (const int rank : {0, 1}) {
+    expect(find({{"SLURM_STEP_ID", "1"},
+                 {"SLURM_PROCID", std::to_string(rank)},
+                 {"SLURM_STEP_NUM_TASKS", "2"},
+                 {"SLURM_PTY_PORT", "4711"},
+                 {"SLURM_TASK_PID", std::to_string(getpgrp())}}),
+           rank, 2, rank, "SLURM_PROCID");
+  }
+}
+
+TEST(RankIdentity, IsNotAloneUnderALauncherThatGivesNoSize) {
+  for (const char* name :
+       {"PET_NNODES", "PALS_RANKID", "PMIX_RANK", "ALPS_APP_PE", "HOROVOD_RANK"}) {
+    EXPECT_THAT(
+        [&] {
+          find({{name, "2"}});
+        },
+        ThrowsMessage<InputError>(AllOf(HasSubstr(name), HasSubstr("start it as"))));
+    expect(find({{name, "2"}, {"RANK", "1"}, {"WORLD_SIZE", "2"}}), 1, 2, 1, "RANK");
+  }
+  expect(find({{"PET_NNODES", "1"}}), 0, 1, 0, "alone");
 }
 
 TEST(RankIdentity, IgnoresSlurmUnderSalloc) {

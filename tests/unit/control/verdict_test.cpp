@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/control/verdict.hpp"
 
+#include "bench/control/meeting.hpp"
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -22,6 +24,16 @@ TEST(Patience, LeavesTimeToEndWithinTheDeadline) {
   }
   EXPECT_EQ(Patience(600e9).stall, 599'000'000'000);
   EXPECT_EQ(Patience(60e9).heartbeat, 1'000'000'000);
+}
+
+TEST(Verdict, TellsHostsOfOneNameApart) {
+  const std::vector<HostInfo> hosts{{"a", 1, "n"}, {"a", 1, "n"}, {"b", 1, "n"}, {"c", 1, "m"}};
+  const Hosts names = distinct_names(hosts, {"10.0.0.1", "10.0.0.9", "10.0.0.2", "10.0.0.3"});
+  EXPECT_EQ(names, (Hosts{"n (10.0.0.1)", "n (10.0.0.1)", "n (10.0.0.2)", "m"}));
+  EXPECT_EQ(distinct_names(hosts, Hosts(4, "172.17.0.1")),
+            (Hosts{"n (#1)", "n (#1)", "n (#2)", "m"}));
+  EXPECT_TRUE(rank_0_is_gone(died_verdict(names, {0}, {})));
+  EXPECT_FALSE(rank_0_is_gone(report_verdict(names, 0, "a peer died here", {}, {})));
 }
 
 TEST(Verdict, NamesRankPhaseAndGroup) {

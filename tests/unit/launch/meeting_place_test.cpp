@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/launch/meeting_place.hpp"
 
+#include "bench/core/error.hpp"
 #include "bench/launch/job.hpp"
 #include "bench/launch/slurm.hpp"
 
@@ -54,6 +55,16 @@ Rendezvous place(const Variables& variables) {
   return launchers_place(find_identity({}, lookup(variables)), lookup(variables),
                          [](const std::string& node) { return node + ".example"; })
       .value_or(Rendezvous{});
+}
+
+TEST(MeetingPlace, TakesAnIpv6AddressWithOrWithoutBrackets) {
+  for (const char* master : {"fd88::1", "[fd88::1]"}) {
+    EXPECT_EQ(place({{"MASTER_ADDR", master}, {"MASTER_PORT", "29500"}}).host, "fd88::1");
+    EXPECT_EQ(place(over({{"MASTER_ADDR", master}}, srun())).host, "fd88::1");
+  }
+  const Variables with_port{{"MASTER_ADDR", "n1:29500"}, {"MASTER_PORT", "29500"}};
+  EXPECT_THAT([&] { place(with_port); },
+              testing::ThrowsMessage<InputError>(testing::HasSubstr("MASTER_ADDR='n1:29500'")));
 }
 
 TEST(Job, DiffersBetweenJobsAndStepsButNotBetweenRanks) {

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the trials of paths.hpp found, in words.
+#pragma once
+
+#include "bench/result/host_records.hpp"
+
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+enum class PathStep { kConnect, kSmall, kLarge };
+
+struct PathFailure {
+  int from = 0;  ///< ranks
+  int to = 0;
+  PathStep step = PathStep::kConnect;
+  int error = 0;   ///< an errno; 0 where nothing came back
+  int packet = 0;  ///< bytes of the large one
+};
+
+/// One finding for each cause. `hosts` and `addresses` are by rank.
+[[nodiscard]] std::vector<Finding> failure_findings(const std::vector<PathFailure>& failures,
+                                                    const std::vector<std::string>& hosts,
+                                                    const std::vector<std::string>& addresses);
+
+struct Detour {
+  std::string host;
+  std::string meant;  ///< the interface that has the rank's address
+  std::string taken;
+  bool receives = false;  ///< the data come in by `taken`; else they leave by it
+  bool asked = false;     ///< the user named the interface or the address
+};
+
+/// One finding for the hosts that take the same detour.
+[[nodiscard]] std::vector<Finding> detour_findings(const std::vector<Detour>& detours);
+
+}  // namespace mergewise

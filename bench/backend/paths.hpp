@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tries the connections that Gloo is about to make. Gloo itself only waits when a firewall or an
+// MTU is in the way, and does not know which interface its data take.
+#pragma once
+
+#include "bench/control/control_plane.hpp"
+#include "bench/result/host_records.hpp"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace mergewise {
+
+using RankPairs = std::vector<std::pair<int, int>>;
+
+/// The neighbours in a ring of the first `ranks` ranks.
+[[nodiscard]] RankPairs ring_pairs(int ranks);
+
+struct Paths {
+  /// The interfaces that this rank's data leave by, an unexpected one first; none if it is unknown.
+  std::vector<std::string> interfaces;
+  std::vector<Finding> failures;  ///< pairs that cannot work, by cause
+  std::vector<Finding> detours;   ///< hosts whose data take another interface than their address's
+};
+
+/// Collective; all ranks give the same pairs and get the same findings. Pairs within a host are not
+/// tried. A pair fails only if it fails twice, and all ranks were heard from in between.
+[[nodiscard]] Paths try_paths(ControlPlane& control, const NetworkOptions& network,
+                              const RankPairs& pairs);
+
+}  // namespace mergewise
