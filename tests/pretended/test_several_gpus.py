@@ -106,3 +106,22 @@ def test_a_stalled_rank_is_named(machine):
     os.kill(ranks_of(process.pid)[1], signal.SIGSTOP)
     status, errors = end(process, 60)
     assert status == 3 and "rank 1" in errors.partition("mergewise:")[2]
+
+
+@pytest.mark.parametrize(("arguments", "ranks"), [([], 3), (["--ranks", 2], 2)])
+def test_device_cuda_moves_a_config_to_the_gpus_that_are_there(machine, arguments, ranks):
+    said = machine.run("--device", "cuda", *arguments, device="cpu", collective="gloo", ranks=[4],
+                       link={"a_us": 1000, "gbps": 1}, PTX_GPUS="3")
+    assert said.count(f"measuring on {ranks} GPUs with NCCL, without the emulated link") == 1
+    (case,) = machine.result()["cases"]
+    assert (case["ranks"], case["link"], case["verified"]) == (ranks, None, True)
+    assert case["communicator"].startswith("NCCL")
+
+
+def test_device_cuda_computes_built_in_models_unless_the_config_says_how(machine):
+    """With these options the command stops after its last check: the interpreter would need hours for a ResNet."""
+    only_check = ("--device", "cuda", "--rank", 0, "--world-size", 2, "--launches", 2)
+    keys = {"device": "cpu", "collective": "gloo", "workloads": [{"model": "resnet18", "batch": 1}], "status": 2}
+    said = machine.run(*only_check, **keys)
+    assert "real GEMMs in TF32" in said and "--launches starts the ranks anew" in said
+    assert "GEMMs" not in machine.run(*only_check, compute={"accelerator": "a100"}, **keys)

@@ -189,7 +189,8 @@ TEST(Simulation, WhatANetworkHasNoCostsForIsSkippedWithTheReason) {
   EXPECT_FALSE(result.cases[0].predicted_ns.has_value());
   EXPECT_EQ(result.cases[2].status, CaseStatus::kOk);
   EXPECT_EQ(result.cases[2].gbps, 0);
-  EXPECT_THAT(simulated_ranking(result.cases), HasSubstr("skipped: cluster 'lines'"));
+  EXPECT_THAT(simulated_ranking(result.cases),
+              ::testing::ContainsRegex("skipped:[ \n]+cluster 'lines'"));
 }
 
 TEST(Simulation, WhatAStrategyCannotDoIsSkippedWithTheReason) {
