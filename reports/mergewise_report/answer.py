@@ -106,7 +106,7 @@ def _with(one: Contender) -> str:
 def _action(one: Setting) -> tuple[str, Contender | None]:
     """What to do, and the plan whose bucket sizes follow."""
     if one.default is None:
-        return _ADD_DDP, None
+        return _without_default([one]), None
     said, plan, fastest = [], one.best_for_ddp, one.best_plain
     if compressed := one.best_compressed:
         said.append(f"Try {compressed.compressor} with {_buckets_for(one, compressed)}. {_CONVERGES}")
@@ -125,6 +125,13 @@ def _action(one: Setting) -> tuple[str, Contender | None]:
             "overlap": "Keep DDP's default. A longer run with narrower intervals may still show a gain.",
         }.get(one.outcome, "Keep DDP's default bucket sizes."))
     return " ".join(said), plan
+
+
+def _without_default(found: Sequence[Setting]) -> str:
+    ddp = next((case for one in found for case in one.cases if gains.is_default(case)), None)
+    if ddp is None:
+        return _ADD_DDP
+    return f"Run it again to see the gain over DDP's default, which has no time here: {ddp.reason or ddp.status}."
 
 
 def _buckets_for(one: Setting, compressed: Contender) -> str:
@@ -265,7 +272,7 @@ def _tiles_of_several(found: Sequence[Setting]) -> list[Tile]:
 def _action_of_several(found: Sequence[Setting]) -> str:
     count = Counter(one.outcome for one in found)
     if count["no_default"] == len(found):
-        return _ADD_DDP
+        return _without_default(found)
     steps = {
         "keep DDP's default": count["within"] + count["overlap"] + count["beyond_ddp"],
         "change the bucket sizes": count["resize"],
@@ -308,6 +315,6 @@ def _step(one: Setting) -> str:
         "resize": f"use {resize}",
         "beyond_ddp": "keep DDP's default: DDP cannot run the faster plan",
         "unclear": "measure more iterations",
-        "no_default": "add ddp to compare",
+        "no_default": "DDP's default has no time to compare with",
         "alone": "add strategies to compare",
     }.get(one.outcome, "keep DDP's default")

@@ -72,6 +72,8 @@ def plain(text):
      "DDP's default with topk is within 1 % of the best: leave it.", "Keep DDP's"),
     ([case("wfbp", 100), case("wfbp", 70, compressor="topk")],
      "The shortest iteration takes 70.0 ms with topk.", "Add ddp"),
+    ([case("ddp", 100, 1, status="failed", reason="wrong sums"), case("wfbp", 200, 1)],
+     "The shortest iteration takes 200 ms.", "no time here: wrong sums."),
     ([case("ddp", 100)], "DDP's default takes 100 ms; no other plan has a time.", "Add other strategies"),
     ([case("ddp", 100, 5), case("tuned", 93, 5)],
      "Nothing is measurably faster than DDP's default: leave it.", "A longer run"),

@@ -85,14 +85,16 @@ def test_nothing_overflows_sideways(opened):
 
 
 def test_the_first_screen_has_the_time_the_gain_and_what_to_do(opened):
-    browser, *_ = opened
-    found = browser.evaluate(
+    browser, page, *_ = opened
+    lead, time, gain, action = browser.evaluate(
         """['.lead', '.tiles .value', '.tiles .change', '.action'].map(name => document.querySelector('.answer ' + name))
-          .map(e => [e.textContent, e.getBoundingClientRect().bottom])"""
+          .map(e => e && e.getBoundingClientRect().bottom <= 800 ? e.textContent : '')"""
     )
-    assert [text for text, bottom in found if bottom > 800] == []
-    lead, time, gain, _ = (text for text, _ in found)
-    assert "DDP's default" in lead and time.endswith("s") and gain.endswith("%")
+    assert lead and time.endswith("s") and action.startswith("What to do")
+    if page.stem == "troubled":  # Its ddp was skipped.
+        assert "DDP's default, which has no time" in action and not gain
+    else:
+        assert "DDP's default" in lead and gain.endswith("%")
 
 
 def test_the_console_stays_silent(opened):
@@ -123,7 +125,7 @@ def test_text_in_figures_is_large_enough_to_read(opened):
     least = browser.evaluate(
         """Math.min(...[...document.querySelectorAll('svg text')]
           .filter(e => e.getClientRects().length)
-          .map(e => parseFloat(getComputedStyle(e).fontSize) * e.getScreenCTM().a))"""
+          .map(e => parseFloat(getComputedStyle(e).fontSize) * Math.hypot(e.getScreenCTM().a, e.getScreenCTM().b)))"""
     )
     assert least >= 9.5
 

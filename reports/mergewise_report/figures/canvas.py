@@ -138,6 +138,9 @@ def row_axes(size, height, left, right, top, bottom, largest, unit):
     labels = [f"{t:,g}" for t in ticks]
     labels[-1] += "\u00a0" + unit[0]
     ax.set_xticks(ticks, labels)
+    room = right + (size.width - left - right) * (1 - ticks[-1] / largest)
+    if room < 3 * len(labels[-1]):  # Half of the last label would reach beyond the figure.
+        ax.get_xticklabels()[-1].set_horizontalalignment("right")
     ax.grid(axis="x", color=ink("grid"), linewidth=1)
     return figure, ax
 
