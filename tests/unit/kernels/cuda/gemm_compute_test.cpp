@@ -106,6 +106,15 @@ TEST(CudaGemmCompute, WhatDoesNotFitIntoTheGpuIsRefusedBeforeAnythingRuns) {
   }
 }
 
+TEST(CudaGemmCompute, GradientsThatDoNotFitIntoTheGpuAreRefusedAlsoWithoutLayers) {
+  FakeGpus gpus;
+  const auto device = make_cuda_device();
+  EXPECT_NO_THROW(check_cuda_memory(*device, {}, Bytes{63} << 30));
+  EXPECT_THAT([&] { check_cuda_memory(*device, {}, Bytes{65} << 30); },
+              testing::ThrowsMessage<BackendError>(
+                  AllOf(HasSubstr("need 65.0 GiB"), HasSubstr("available on GPU 0"))));
+}
+
 // The message of the one error that came out, if any.
 std::string failure(CudaDevice& device) {
   try {
