@@ -65,7 +65,8 @@ def _winner(experiment: Experiment, times: StepTimes) -> str:
     if not ranked:
         return f"There are no step times for this model and optimizer at {times.link}."
     close = [pair for pair in ranked if pair[0] <= CLOSE * ranked[0][0]]
-    names = " and ".join(f"{variant.name} ({_figure(seconds)} s)" for seconds, variant in close)
+    *others, last = (f"{variant.name} ({_figure(seconds)} s)" for seconds, variant in close)
+    names = f"{', '.join(others)} and {last}" if others else last
     text = f"At {times.link}, {names} " + ("reaches the dense result first." if len(close) == 1 else
                                            "reach the dense result first, too close to tell apart.")
     # The winner is compared with the other side: our best if it is not ours, and the best without us if it is.
