@@ -86,6 +86,9 @@ def _lead_of_one(one: Setting) -> str:
         return f"Other buckets save {percent(one.saving(plan))} over {default}: use the plan of {plan.name}."
     if plan := one.best_plain:
         return f"{plan.name} would save {percent(one.saving(plan))} over {default}, but DDP cannot run that plan."
+    if one.default is None and not one.simulated:  # The lowest median may be luck, so the headline names no winner.
+        medians = [metrics.time_of(case) for other in one.contenders for case in other.cases]
+        return f"An iteration takes {_span(medians)}; DDP's default has no time to compare with."
     return {
         "no_default": f"The shortest iteration takes {duration(best.time_ns)}{_with(best)}.",
         "alone": f"{default} takes {duration(best.time_ns)}; no other plan has a time.",
@@ -226,7 +229,7 @@ def _lead_of_several(found: Sequence[Setting]) -> str:
     known = [one for one in found if one.outcome not in ("no_default", "alone")]
     if not known:
         times = [one.contenders[0].time_ns for one in found]
-        return f"The shortest iterations of the {len(found):,} settings take {_span(times)}."
+        return f"The best plans of the {len(found):,} settings take {_span(times)}."
     default, outcomes = _default(known), Counter(one.outcome for one in known)
     every = "every setting" if len(known) == len(found) else f"{len(known):,} of {len(found):,} settings"
     plain = max(one.saving(one.best_plain) for one in known)
