@@ -9,7 +9,7 @@ mergewise=${MERGEWISE_PROGRAM:-build/release/bin/mergewise}
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
-ids() { "$mergewise" list "$1" | awk -v form="$2" 'NR > 1 {printf form, $2}'; }
+ids() { "$mergewise" list "$1" | awk -v kind="$1" -v form="$2" 'index($0, kind) == 1 {printf form, $2}'; }
 cat >"$scratch/plans.yaml" <<END
 name: plans
 workloads: [$(ids models '{model: %s, batch: 16}, ')]
