@@ -111,7 +111,6 @@ std::vector<std::string> fit_row(const Calibration& calibration) {
                            fmt::format("{:.4f}", calibration.segments->r_squared),
                            percent(calibration.segments->largest_error)});
   }
-  row.push_back(calibration.used);
   return row;
 }
 
@@ -196,12 +195,12 @@ std::string calibration_text(const CalibrationRecord& record) {
                         record.layers->times_from, human_time(record.layers->forward_ns),
                         human_time(record.layers->backward_ns));
   }
-  text += "\n" + format_table(
-                     {"collective", "variant", "sizes", "interval +-", "a", "b ns/B", "bus Gbit/s",
-                      "R2", "largest error", "segments", "R2", "largest error", "in the profile"},
-                     rows, 2);
+  text +=
+      "\n" + format_table({"collective", "variant", "sizes", "interval", "a", "b ns/B",
+                           "bus Gbit/s", "R2", "largest error", "segments", "R2", "largest error"},
+                          rows, 2);
   text += segments_text(all, record.ranks);
-  text += "\nWhat plans are made from, and why\n";
+  text += "\nWhat is in the profile, and why\n";
   for (const Calibration& calibration : all) {
     text += fmt::format("  {}: {} ({})\n", name_of(calibration), calibration.used, calibration.why);
   }

@@ -17,6 +17,7 @@ using Row = std::vector<std::string>;
 constexpr std::size_t kGap = 2;     // between two columns
 constexpr std::size_t kIndent = 4;  // of what continues a line
 constexpr std::size_t kNarrowestText = 10;
+constexpr std::size_t kLongestId = 20;
 constexpr std::size_t kWidestNumber = 28;  // with its interval
 constexpr double kWeightOfNames = 1e9;
 constexpr double kNever = std::numeric_limits<double>::infinity();
@@ -74,16 +75,30 @@ Row take_long_remarks(std::vector<Row>& rows) {
   return taken;
 }
 
+// For each column the width below which it would cut an id, such as that of a collective.
+std::vector<std::size_t> longest_ids(const std::vector<Row>& rows) {
+  std::vector<std::size_t> widths(rows.front().size(), kNarrowestText);
+  for (const Row& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      if (row[i].size() <= kLongestId && row[i].find_first_of(" ./") == std::string::npos) {
+        widths[i] = std::max(widths[i], row[i].size());
+      }
+    }
+  }
+  return widths;
+}
+
 // Wide columns with few long cells give way first. The first column names the rows, which people
 // search for, so it gives way last.
 std::vector<std::size_t> fitted(const std::vector<Row>& rows, std::size_t left_columns) {
   std::vector<std::size_t> widths = widths_of(rows);
+  const std::vector<std::size_t> ids = longest_ids(rows);
   const auto harm = [&](std::size_t column) {
     const auto cut = std::count_if(rows.begin() + 1, rows.end(), [&](const Row& row) {
       return column < row.size() && row[column].size() >= widths[column];
     });
     const bool numbers = column >= left_columns && cut > 0;  // Their heading may still be wrapped.
-    if (widths[column] <= (numbers ? kWidestNumber : kNarrowestText)) return kNever;
+    if (widths[column] <= (numbers ? kWidestNumber : ids[column])) return kNever;
     const auto width = static_cast<double>(widths[column]);
     return (column == 0 ? kWeightOfNames : 1) * static_cast<double>(cut) / (width * width);
   };
