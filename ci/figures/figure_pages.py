@@ -15,7 +15,7 @@ from tutorial_page import ROOT, with_outputs
 
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
-PICTURE_HEIGHT = 950
+PICTURE_HEIGHT = 1080
 
 
 def write(out: Path, root: Path) -> None:
