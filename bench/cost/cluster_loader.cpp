@@ -14,7 +14,7 @@ namespace {
 constexpr const char* kSchema = "mergewise/cluster/1";
 constexpr int kMostGpus = 4096;
 constexpr int kMostMeasuredGpus = 1 << 20;
-constexpr Bytes kMostBytes = Bytes{1} << 40;
+constexpr Bytes kLargestPoint = Bytes{1} << 40;
 constexpr double kMostTime = 1e15;
 constexpr double kLeastGbps = 1e-6;
 constexpr double kMostGbps = 1e9;
@@ -53,7 +53,7 @@ MeasuredCost points_from(const Node& list) {
       point.fail("this is no point, expected [bytes, ns]");
     }
     const Node& size = point.as_list()[0];
-    const Bytes bytes = size.as_integer(1, kMostBytes);
+    const Bytes bytes = size.as_integer(1, kLargestPoint);
     if (!cost.points.empty() && bytes <= cost.points.back().first) {
       size.fail(fmt::format("{} bytes follow {} bytes, expected points by increasing bytes", bytes,
                             cost.points.back().first));
