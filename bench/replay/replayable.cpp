@@ -33,7 +33,7 @@ bool gathers_what_it_scatters(const MergePlan& plan, std::size_t backward) {
 bool replayable(const MergePlan& plan) {
   const std::size_t all = plan.groups.size();
   const std::size_t backward = backward_groups_of(plan);
-  if (plan.chunking) return false;
+  if (plan.chunking || plan.sharded) return false;
   if (backward == all) return all_are(plan, 0, all, Collective::kAllReduce);
   return all_are(plan, 0, backward, Collective::kReduceScatter) &&
          all_are(plan, backward, all, Collective::kAllGather) &&
