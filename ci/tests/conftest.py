@@ -83,8 +83,8 @@ def repository(tmp_path):
     small = Repository(root)
     for name, text in FILES.items():
         small.write(name, text)
-    # The last two import the packages of reports/, which this repository lacks.
-    left_out = shutil.ignore_patterns("tests", "__pycache__", "figures", "beside_ddp.py")
+    # The last three import the packages of reports/, which this repository lacks.
+    left_out = shutil.ignore_patterns("tests", "__pycache__", "figures", "beside_ddp.py", "compression_*.py")
     shutil.copytree(SOURCE / "ci", root / "ci", ignore=left_out)
     shutil.copytree(SOURCE / ".ci", root / ".ci")
     for name in (".clang-format", ".clang-tidy", "CMakePresets.json", "ruff.toml", "mypy.ini"):
