@@ -38,7 +38,7 @@ TEST_P(RecordedTransformer, HasTheNamesElementsAndReadyOrder) {
   ASSERT_EQ(model.ready_order.size(), recorded.at("tensors").size());
   for (std::size_t i = 0; i < model.ready_order.size(); ++i) {
     const TensorSpec& tensor = model.tensors[model.ready_order[i]];
-    EXPECT_EQ(tensor.name, recorded["tensors"][i].at("name"));
+    EXPECT_EQ(tensor.name, recorded["tensors"][i].at("name").get<std::string>());
     EXPECT_EQ(tensor.elements(), recorded["tensors"][i].at("elements")) << tensor.name;
   }
 }
