@@ -136,9 +136,10 @@ def behind(*makers):
 
 
 def attributes():
+    script = getattr(torch.jit, "script", None)
     return {"rotary": training_of(behind(Rotary)), "first batch": training_of(behind(FromFirstBatch)),
             "containers": training_of(behind(Remembering)),
-            "script": training_of(behind(lambda: torch.jit.script(Counting())))}
+            "script": training_of(behind(lambda: script(Counting()))) if script else None}
 
 
 def frozen():

@@ -11,6 +11,8 @@ EACH_ALONE = {"bucket_cap_mb": 1e-6}
 @both_versions
 @pytest.mark.parametrize("case", ["rotary", "first batch", "containers", "script"])
 def test_a_model_with_state_in_plain_attributes_trains_as_without_the_call(launch, case):
+    if case == "script" and of(launch, "attributes")[0][case] is None:
+        pytest.skip("this PyTorch has no TorchScript")
     assert all(outcome[case] for outcome in of(launch, "attributes"))
 
 

@@ -22,6 +22,7 @@ def main(rank, ranks, directory, cases):
         # Each case has a group of its own, so that one which fails on one rank does not spoil the next.
         dist.init_process_group("gloo", store=dist.FileStore(f"{directory}/{case}", ranks), rank=rank, world_size=ranks,
                                 timeout=timedelta(seconds=90))
+        dist.barrier()  # A case that sends nothing could end the group while another rank is still connecting.
         module, _, name = case.partition(".")
         try:
             getattr(importlib.import_module(f"compression_{module}"), name)()
