@@ -5,7 +5,7 @@ mergewise_test_suite(compressor_contract
 # The sources of bench/capi, since its libraries have copies of their own of core and kernels.
 set(capi ${PROJECT_SOURCE_DIR}/bench/capi)
 mergewise_test(contract_compressors
-  SOURCES capi_host_test.cpp host.cpp unbiased_test.cpp wire_test.cpp
+  SOURCES capi_host_test.cpp host.cpp recorded_test.cpp unbiased_test.cpp wire_test.cpp
           ${capi}/codec.cpp ${capi}/host_processor.cpp ${capi}/mergewise.cpp
   DEPENDS compressor_contract mergewise::kernels mergewise::cost mergewise::replay
   LABELS contract)
