@@ -85,6 +85,28 @@ Nanoseconds CostModel::interpolated(Bytes bytes) const {
   return segment.ns + (size - segment.bytes) * segment.slope;
 }
 
+void CostModel::add_to(std::span<Nanoseconds> times, std::span<const double> sizes) const {
+  MERGEWISE_CHECK(times.size() == sizes.size(), "each size has a time");
+  if (is_zero()) return;
+  const auto first_from = [&](double bytes) {
+    return static_cast<std::size_t>(std::ranges::lower_bound(sizes, bytes) - sizes.begin());
+  };
+  std::size_t k = first_from(1);
+  const auto add_until = [&](std::size_t end, const Segment segment) {
+    for (; k < end; ++k) times[k] += segment.ns + (sizes[k] - segment.bytes) * segment.slope;
+  };
+  if (linear() != nullptr) {
+    add_until(sizes.size(), {0, line_.a_ns, line_.b_ns_per_byte});
+  } else if (measured() != nullptr) {
+    Segment current{0, segments_.front().ns, 0};
+    for (const Segment& next : segments_)
+      add_until(first_from(next.bytes), std::exchange(current, next));
+    add_until(sizes.size(), current);
+  } else {
+    for (; k < sizes.size(); ++k) times[k] += least_line(static_cast<Bytes>(sizes[k]));
+  }
+}
+
 bool CostModel::is_zero() const {
   if (linear() != nullptr) return line_ == LinearCost{};
   if (const BestOfCost* best = best_of()) {

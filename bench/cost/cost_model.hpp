@@ -5,6 +5,7 @@
 
 #include "bench/core/units.hpp"
 
+#include <span>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -51,6 +52,10 @@ class CostModel {
     if (form_.index() == 0) return line_.at(bytes);
     return form_.index() == 1 ? interpolated(bytes) : least_line(bytes);
   }
+
+  /// Adds the cost of each size to the time of the same index: the same bits as the call above,
+  /// several times faster. The sizes are whole numbers of bytes that do not decrease.
+  void add_to(std::span<Nanoseconds> times, std::span<const double> sizes) const;
 
   /// The line, or nullptr for another form (one line is a line, however it was given).
   [[nodiscard]] const LinearCost* linear() const { return std::get_if<LinearCost>(&form_); }

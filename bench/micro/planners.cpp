@@ -100,6 +100,13 @@ void register_optimal() {
         ->Arg(604)
         ->Unit(benchmark::kMillisecond);
   }
+  // What tune() plans for a mixture of experts, on a fast, a middling and a slow network.
+  for (const int ns_per_byte : {3, 25, 80}) {
+    add("plan/optimal/calibrated/" + std::to_string(ns_per_byte), plan, "optimal",
+        synthetic_calibration(ns_per_byte))
+        ->Arg(5000)
+        ->Unit(benchmark::kMillisecond);
+  }
 }
 
 }  // namespace

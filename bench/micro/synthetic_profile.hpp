@@ -82,19 +82,30 @@ inline SyntheticCompression synthetic_decompression() {
   return {0.015625, LinearCost{1e5, 17}, {LinearCost{2e4, 0.03}, LinearCost{4e4, 0.03}}};
 }
 
+/// Points along the line at the powers of two from `first` to 29, each off by up to `noise` of it.
+inline MeasuredCost noisy_table(const LinearCost& line, int first, int step, double noise,
+                                std::mt19937_64& engine) {
+  std::uniform_real_distribution<double> factor(1 - noise, 1 + noise);
+  MeasuredCost cost;
+  for (int power = first; power < 30; power += step) {
+    const Bytes bytes = Bytes{1} << power;
+    cost.points.emplace_back(bytes, factor(engine) * line.at(bytes));
+  }
+  return cost;
+}
+
 /// The same with calibrated tables for all three, with noise of 10 %.
 inline SyntheticCompression synthetic_tables() {
   std::mt19937_64 engine(1);
-  const auto table = [&](const LinearCost& line) {
-    std::uniform_real_distribution<double> noise(0.9, 1.1);
-    MeasuredCost cost;
-    for (int power = 2; power < 30; ++power) {
-      const Bytes bytes = Bytes{1} << power;
-      cost.points.emplace_back(bytes, noise(engine) * line.at(bytes));
-    }
-    return cost;
-  };
+  const auto table = [&](const LinearCost& line) { return noisy_table(line, 2, 1, 0.1, engine); };
   return {0.015625, table({1e5, 17}), {table({2e4, 0.03}), table({4e4, 0.03})}};
+}
+
+/// Top-k on CPUs as a calibration measures it: sizes that grow fourfold, with noise of 5 %.
+inline SyntheticCompression synthetic_calibration(double gather_ns_per_byte) {
+  std::mt19937_64 engine(2);
+  const auto table = [&](const LinearCost& line) { return noisy_table(line, 10, 2, 0.05, engine); };
+  return {0.01, table({3e5, gather_ns_per_byte}), {table({5e4, 0.2}), table({2e4, 0.08})}};
 }
 
 }  // namespace mergewise

@@ -174,6 +174,29 @@ Nanoseconds TimeModel::compressed_transfer(std::size_t begin, std::size_t end) c
   return messages == 1 ? transfer_(sent) : messages * transfer_(sent / messages);
 }
 
+void TimeModel::costs_by_end(std::size_t begin, std::span<const std::size_t> ends,
+                             CostsByEnd& costs) const {
+  for (auto* times : {&costs.before_send, &costs.transfer, &costs.after_send}) {
+    times->assign(ends.size(), 0);
+  }
+  std::vector<double>& sizes = costs.sizes;
+  sizes.resize(ends.size());
+  std::ranges::transform(ends, sizes.begin(),
+                         [&](std::size_t end) { return static_cast<double>(bytes(begin, end)); });
+  for (const CostModel* cost : {&pack_, &compress_}) cost->add_to(costs.before_send, sizes);
+  for (const CostModel* cost : {&decompress_, &unpack_, &update_}) {
+    cost->add_to(costs.after_send, sizes);
+  }
+  const int messages = wire_.dense() ? 1 : wire_.messages();
+  std::ranges::transform(ends, sizes.begin(), [&](std::size_t end) {
+    const Bytes sent = wire_bytes(begin, end);
+    return static_cast<double>(messages == 1 ? sent : sent / messages);
+  });
+  transfer_.add_to(costs.transfer, sizes);
+  if (messages == 1) return;
+  for (Nanoseconds& time : costs.transfer) time *= messages;
+}
+
 Nanoseconds TimeModel::collective_time(Collective collective, Bytes bytes) const {
   const std::optional<CostModel>& cost = costs_[static_cast<std::size_t>(collective)];
   MERGEWISE_CHECK(cost.has_value(), "a collective without a cost was asked for its time");

@@ -10,11 +10,20 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace mergewise {
+
+/// The costs of several groups that begin at the same tensor, by the index of their end.
+struct CostsByEnd {
+  std::vector<Nanoseconds> before_send;
+  std::vector<Nanoseconds> transfer;
+  std::vector<Nanoseconds> after_send;
+  std::vector<double> sizes;  ///< Working memory, kept so that the next call allocates nothing.
+};
 
 /// Read-only view of a profile under its compressor. Groups are half-open ranges [begin, end) in
 /// ready order. Copies what it needs (O(L) memory); all queries are O(1) beside the cost model's
@@ -101,6 +110,10 @@ class TimeModel {
     const Bytes dense = bytes(begin, end);
     return decompress_(dense) + unpack_(dense) + update_(dense);
   }
+
+  /// Overwrites `costs` with before_send(), transfer() and after_send() from `begin` to each of
+  /// the ascending `ends`: the same bits as those calls, several times faster.
+  void costs_by_end(std::size_t begin, std::span<const std::size_t> ends, CostsByEnd& costs) const;
 
   [[nodiscard]] Collective collective() const { return wire_.collective(); }
   [[nodiscard]] const WireFormat& wire() const { return wire_; }

@@ -14,7 +14,7 @@ namespace mergewise {
 /// Dynamic programming over the prefixes of the tensors (docs/strategies.md). Where only transfers
 /// cost: over the earliest end of all communication, O(L) time for a linear cost of dense
 /// gradients, O(L^2) for any other; O(L) memory. Where packing, compression, decompression or
-/// updates cost too: over Pareto fronts, O(L^2) time and memory on real networks, exponential at
+/// updates cost too: over Pareto fronts, O(L^2) time on real networks, exponential at
 /// worst: throws UnsupportedError when a limit is reached.
 class Optimal final : public Strategy {
  private:
@@ -31,7 +31,10 @@ namespace detail {
 [[nodiscard]] std::vector<std::size_t> optimal_ends_linear(const TimeModel& model,
                                                            const LinearCost& line);
 [[nodiscard]] std::vector<std::size_t> optimal_ends_any_cost(const TimeModel& model);
-[[nodiscard]] std::vector<std::size_t> optimal_ends_general(const TimeModel& model);
+/// A model of more than three times `sample_size` (> 0) tensors is first planned on samples of its
+/// borders. That changes the planning time, but not the time of the plan.
+[[nodiscard]] std::vector<std::size_t> optimal_ends_general(const TimeModel& model,
+                                                            std::size_t sample_size = 256);
 }  // namespace detail
 
 }  // namespace mergewise

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/strategies/optimal_costs.hpp"
 
+#include <span>
+#include <utility>
+
 namespace mergewise::detail {
-namespace {
-
-constexpr std::size_t kMostKept = 2000;
-
-}  // namespace
 
 std::vector<std::size_t> borders_of(const TimeModel& model) {
   std::vector<std::size_t> borders{0};
@@ -17,26 +15,34 @@ std::vector<std::size_t> borders_of(const TimeModel& model) {
   return borders;
 }
 
-GroupCosts::GroupCosts(const TimeModel& model) : model_(model), borders_(borders_of(model)) {
-  rows_.resize(count() <= kMostKept ? count() : 1);
-  if (rows_.size() != count()) return;
-  for (std::size_t j = 0; j < count(); ++j) fill(j, rows_[j]);
+std::size_t Candidates::group_count() const {
+  std::size_t count = 0;
+  for (const Reach& ends : reach) count += ends.size();
+  return count;
 }
 
-const std::vector<GroupCost>& GroupCosts::row(std::size_t j) {
-  if (rows_.size() == count()) return rows_[j];
-  fill(j, rows_.front());
-  return rows_.front();
+Candidates all_groups(std::vector<std::size_t> borders) {
+  std::vector<Reach> reach;
+  for (std::size_t i = 1; i < borders.size(); ++i) reach.push_back({i, borders.size()});
+  return {std::move(borders), std::move(reach)};
 }
 
-void GroupCosts::fill(std::size_t j, std::vector<GroupCost>& row) const {
-  row.clear();
-  row.reserve(count() - j);
-  for (std::size_t i = j + 1; i <= count(); ++i) {
-    row.push_back({model_.before_send(borders_[j], borders_[i]),
-                   model_.transfer(borders_[j], borders_[i]),
-                   model_.after_send(borders_[j], borders_[i])});
-  }
+GroupCosts::GroupCosts(const TimeModel& model, Candidates candidates)
+    : model_(model), candidates_(std::move(candidates)), ready_(borders().size()) {
+  for (std::size_t i = 1; i <= count(); ++i) ready_[i] = model.ready(borders()[i] - 1);
+}
+
+GroupCost GroupCosts::group(std::size_t j, std::size_t i) const {
+  const std::size_t begin = borders()[j];
+  const std::size_t end = borders()[i];
+  return {model_.before_send(begin, end), model_.transfer(begin, end),
+          model_.after_send(begin, end)};
+}
+
+CostRow GroupCosts::row(std::size_t j) {
+  const Reach ends = reach(j);
+  model_.costs_by_end(borders()[j], std::span(borders()).subspan(ends.first, ends.size()), row_);
+  return {row_, ends.first};
 }
 
 }  // namespace mergewise::detail

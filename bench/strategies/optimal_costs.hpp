@@ -14,33 +14,78 @@ namespace mergewise::detail {
 /// tensor that has bytes; trailing ones can be a last group of their own.
 [[nodiscard]] std::vector<std::size_t> borders_of(const TimeModel& model);
 
+/// The borders [first, end) at which a group from some border may end.
+struct Reach {
+  std::size_t first = 0;
+  std::size_t end = 0;
+  [[nodiscard]] std::size_t size() const { return end - first; }
+  /// Grows to include border i.
+  void include(std::size_t i) {
+    first = first == end || i < first ? i : first;
+    end = i >= end ? i + 1 : end;
+  }
+};
+
+/// The groups that a search considers.
+struct Candidates {
+  std::vector<std::size_t> borders;  ///< Some of borders_of(), with its first and its last.
+  std::vector<Reach> reach;          ///< One for each border but the last.
+  [[nodiscard]] std::size_t group_count() const;
+};
+
+/// Every group between two of these borders.
+[[nodiscard]] Candidates all_groups(std::vector<std::size_t> borders);
+
 struct GroupCost {
   Nanoseconds before;    ///< p + c
   Nanoseconds transfer;  ///< T
   Nanoseconds after;     ///< d + q + u
 };
 
-/// Costs of the groups between these borders, numbered 0..n. Keeps them all where they fit into
-/// 50 MB, else one row at a time.
-class GroupCosts {
+/// The costs of the groups from one border, by the number of the border at which they end.
+class CostRow {
  public:
-  explicit GroupCosts(const TimeModel& model);
-
-  [[nodiscard]] std::size_t count() const { return borders_.size() - 1; }  ///< n
-  [[nodiscard]] const std::vector<std::size_t>& borders() const { return borders_; }
-  /// R at border i >= 1.
-  [[nodiscard]] Nanoseconds ready(std::size_t i) const { return model_.ready(borders_[i] - 1); }
-  /// When the backward work ends, with that of trailing empty tensors.
-  [[nodiscard]] Nanoseconds ready_last() const { return model_.ready(model_.tensor_count() - 1); }
-  /// The groups from border j to j + 1, j + 2, ..., n; until the next call.
-  [[nodiscard]] const std::vector<GroupCost>& row(std::size_t j);
+  CostRow(const CostsByEnd& costs, std::size_t first)
+      : before_(costs.before_send.data()),
+        transfer_(costs.transfer.data()),
+        after_(costs.after_send.data()),
+        first_(first) {}
+  [[nodiscard]] GroupCost to(std::size_t i) const {
+    return {before_[i - first_], transfer_[i - first_], after_[i - first_]};
+  }
 
  private:
-  void fill(std::size_t j, std::vector<GroupCost>& row) const;
+  const Nanoseconds* before_;
+  const Nanoseconds* transfer_;
+  const Nanoseconds* after_;
+  std::size_t first_;
+};
 
+/// Costs of the candidates, whose borders are numbered 0..n, one row at a time.
+class GroupCosts {
+ public:
+  GroupCosts(const TimeModel& model, Candidates candidates);
+
+  [[nodiscard]] std::size_t count() const { return borders().size() - 1; }  ///< n
+  [[nodiscard]] const Candidates& candidates() const { return candidates_; }
+  [[nodiscard]] const std::vector<std::size_t>& borders() const { return candidates_.borders; }
+  [[nodiscard]] Reach reach(std::size_t j) const { return candidates_.reach[j]; }
+  /// Gives up the groups from border j that end outside `reach`, which is a part of reach(j).
+  void narrow(std::size_t j, Reach reach) { candidates_.reach[j] = reach; }
+  /// R at border i >= 1.
+  [[nodiscard]] Nanoseconds ready(std::size_t i) const { return ready_[i]; }
+  /// When the backward work ends, with that of trailing empty tensors.
+  [[nodiscard]] Nanoseconds ready_last() const { return model_.ready(model_.tensor_count() - 1); }
+  /// The group from border j to border i.
+  [[nodiscard]] GroupCost group(std::size_t j, std::size_t i) const;
+  /// The groups from border j to reach(j); until the next call.
+  [[nodiscard]] CostRow row(std::size_t j);
+
+ private:
   const TimeModel& model_;
-  std::vector<std::size_t> borders_;
-  std::vector<std::vector<GroupCost>> rows_;  // one for each j, or a single one
+  Candidates candidates_;
+  std::vector<Nanoseconds> ready_;
+  CostsByEnd row_;
 };
 
 }  // namespace mergewise::detail

@@ -4,6 +4,8 @@
 #include "bench/core/error.hpp"
 #include "bench/strategies/optimal.hpp"
 #include "bench/strategies/optimal_costs.hpp"
+#include "bench/strategies/optimal_narrowing.hpp"
+#include "bench/strategies/optimal_times.hpp"
 
 #include <fmt/format.h>
 
@@ -12,64 +14,31 @@
 #include <cstdint>
 #include <limits>
 #include <tuple>
+#include <utility>
 
 namespace mergewise::detail {
 namespace {
 
-constexpr Nanoseconds kNever = std::numeric_limits<Nanoseconds>::infinity();
-constexpr double kRounding = 1e-13;  // relative: what is not better by more is not looked for
 constexpr std::size_t kWiden = 2;
 constexpr std::size_t kMostSteps = std::size_t{1} << 30;  // two seconds, about
-constexpr std::size_t kStepsPerGroup = 8;                 // what working out its cost takes
+constexpr std::size_t kStepsPerGroup = 4;                 // what working out its cost takes
+constexpr std::size_t kSampleWidth = 2;
+constexpr std::size_t kAnyWidth = std::numeric_limits<std::size_t>::max();
 
-/// Of a prefix under some plan: its packing and compression so far; these with its unpacking; when
-/// its last group has arrived; and when that would be unpacked if only arrivals held unpacking up.
-/// Of a rest under some plan: how long after each of the four the iteration ends at the earliest.
-struct Times {
-  Nanoseconds packed = 0;
-  Nanoseconds worked = 0;
-  Nanoseconds sent = 0;
-  Nanoseconds done = 0;
+/// What the searches of one model share.
+struct Progress {
+  BestPlan best;
+  std::size_t steps = 0;
+
+  void spend(std::size_t more, const TimeModel& model) {
+    steps += more;
+    if (steps <= kMostSteps) return;
+    throw UnsupportedError(fmt::format(
+        "strategy 'optimal': the optimum of profile '{}' is not proven within the limit "
+        "of {} steps: fewer tensors ('unit: layer') or smoother tables of costs need less",
+        model.name(), kMostSteps));
+  }
 };
-
-constexpr Times kLatest{kNever, kNever, kNever, kNever};
-
-/// Nowhere later. Sums and maxima keep that order, rounded or not: whatever follows, `a` then ends
-/// no later than `b`.
-bool covers(const Times& a, const Times& b) {
-  return a.packed <= b.packed && a.worked <= b.worked && a.sent <= b.sent && a.done <= b.done;
-}
-
-Times least(const Times& a, const Times& b) {
-  return {std::min(a.packed, b.packed), std::min(a.worked, b.worked), std::min(a.sent, b.sent),
-          std::min(a.done, b.done)};
-}
-
-Nanoseconds end_of(const Times& prefix, const Times& rest) {
-  return std::max(std::max(prefix.packed + rest.packed, prefix.worked + rest.worked),
-                  std::max(prefix.sent + rest.sent, prefix.done + rest.done));
-}
-
-/// The prefix and one group more, which is ready at `ready` at the earliest.
-Times with_group(const Times& prefix, const GroupCost& group, Nanoseconds ready) {
-  Times next;
-  next.packed = prefix.packed + group.before;
-  next.worked = prefix.worked + group.before + group.after;
-  next.sent = std::max(prefix.sent, ready + next.packed) + group.transfer;
-  next.done = std::max(prefix.done, next.sent) + group.after;
-  return next;
-}
-
-/// The rest with one group before it.
-Times with_group_first(const Times& rest, const GroupCost& group, Nanoseconds ready) {
-  const Nanoseconds arrived = std::max(rest.sent, group.after + rest.done);
-  Times whole;
-  whole.packed = group.before + std::max(rest.packed, ready + group.transfer + arrived);
-  whole.worked = group.before + group.after + rest.worked;
-  whole.sent = group.transfer + arrived;
-  whole.done = group.after + rest.done;
-  return whole;
-}
 
 /// A plan of a prefix: its last group goes back to another prefix's point.
 struct Point {
@@ -135,11 +104,13 @@ void relax(std::vector<Times>& front, std::size_t keep) {
 /// bounds that had to join points are still bounds. Ends when the two meet, or nothing was dropped.
 class Search {
  public:
-  explicit Search(const TimeModel& model);
-  [[nodiscard]] std::vector<std::size_t> best_ends();
+  Search(const TimeModel& model, Candidates candidates, Progress& progress);
+  /// Improves the best plan, with at most `width` points in a bound. With any width, no plan of the
+  /// candidates is better afterwards.
+  void run(std::size_t width);
 
  private:
-  [[nodiscard]] Nanoseconds cutoff() const { return best_ * (1 - kRounding); }
+  [[nodiscard]] Nanoseconds cutoff() const { return progress_.best.cutoff(); }
   void find_earliest();
   void bound_rests(std::size_t keep);
   void bound_rests_from(std::size_t j, std::size_t keep);
@@ -149,8 +120,8 @@ class Search {
   void try_point(const Point& candidate, std::size_t i, std::size_t keep);
   void shorten(std::vector<Point>& front, std::size_t keep);
   void take(const Point& point);
-  void spend(std::size_t steps);
-  void spend_on_all_groups();
+  void spend(std::size_t steps) { progress_.spend(steps, model_); }
+  void spend_on_all_groups() { spend(kStepsPerGroup * costs_.candidates().group_count()); }
 
   const TimeModel& model_;
   GroupCosts costs_;
@@ -159,13 +130,11 @@ class Search {
   std::vector<Times> least_rest_;           // covers them all
   std::vector<std::vector<Point>> fronts_;  // of prefixes but the whole
   bool cut_ = false;                        // a point that could have been good was left out
-  Nanoseconds best_ = kNever;
-  std::vector<std::size_t> best_ends_;
-  std::size_t steps_ = 0;
+  Progress& progress_;
 };
 
-Search::Search(const TimeModel& model) : model_(model), costs_(model) {
-  spend_on_all_groups();  // too many tensors are refused before anything is laid out for them
+Search::Search(const TimeModel& model, Candidates candidates, Progress& progress)
+    : model_(model), costs_(model, std::move(candidates)), progress_(progress) {
   const std::size_t n = costs_.count();
   earliest_.assign(n + 1, kLatest);
   rests_.resize(n + 1);
@@ -173,27 +142,24 @@ Search::Search(const TimeModel& model) : model_(model), costs_(model) {
   fronts_.resize(n);
 }
 
-std::vector<std::size_t> Search::best_ends() {
-  if (costs_.count() == 0) return {model_.tensor_count()};
+void Search::run(std::size_t width) {
   find_earliest();
-  for (std::size_t keep = 1;; keep *= kWiden) {
+  for (std::size_t keep = 1; keep <= width; keep *= kWiden) {
     bound_rests(keep);
     if (bound({}, 0) >= cutoff()) break;
     // Points are cheaper than rests.
     if (extend_prefixes(keep * keep)) break;
   }
-  // Only times beyond a double's range end no earlier than never.
-  if (best_ends_.empty()) best_ends_.push_back(costs_.borders().back());
-  if (best_ends_.back() < model_.tensor_count()) best_ends_.push_back(model_.tensor_count());
-  return best_ends_;
 }
 
 void Search::find_earliest() {
+  spend_on_all_groups();
   earliest_[0] = {};
   for (std::size_t j = 0; j < costs_.count(); ++j) {
-    const std::vector<GroupCost>& row = costs_.row(j);
-    for (std::size_t i = j + 1; i <= costs_.count(); ++i) {
-      earliest_[i] = least(earliest_[i], with_group(earliest_[j], row[i - j - 1], costs_.ready(i)));
+    const Reach reach = costs_.reach(j);
+    const CostRow row = costs_.row(j);
+    for (std::size_t i = reach.first; i < reach.end; ++i) {
+      earliest_[i] = least(earliest_[i], with_group(earliest_[j], row.to(i), costs_.ready(i)));
     }
   }
 }
@@ -207,19 +173,23 @@ void Search::bound_rests(std::size_t keep) {
 }
 
 void Search::bound_rests_from(std::size_t j, std::size_t keep) {
-  const std::vector<GroupCost>& row = costs_.row(j);
+  const Reach reach = costs_.reach(j);
+  const CostRow row = costs_.row(j);
   std::vector<Times>& rests = rests_[j];
   rests.clear();
-  for (std::size_t i = costs_.count(); i > j; --i) {
-    const GroupCost& group = row[i - j - 1];
+  Reach kept;
+  for (std::size_t i = reach.end; i-- > reach.first;) {
+    const GroupCost group = row.to(i);
     spend(rests_[i].size());
     for (const Times& rest : rests_[i]) {
       const Times whole = with_group_first(rest, group, costs_.ready(i));
       if (end_of(earliest_[j], whole) >= cutoff()) continue;
+      kept.include(i);
       spend(add(rests, whole));
       if (rests.size() >= 4 * keep + 8) relax(rests, keep);
     }
   }
+  costs_.narrow(j, kept);
   relax(rests, keep);
   least_rest_[j] = kLatest;
   for (const Times& rest : rests) least_rest_[j] = least(least_rest_[j], rest);
@@ -244,12 +214,13 @@ bool Search::extend_prefixes(std::size_t keep) {
 }
 
 void Search::extend(std::size_t j, std::size_t keep) {
-  const std::vector<GroupCost>& row = costs_.row(j);
+  const Reach reach = costs_.reach(j);
+  const CostRow row = costs_.row(j);
   const std::vector<Point>& front = fronts_[j];
   Times earliest = kLatest;
   for (const Point& point : front) earliest = least(earliest, point.times);
-  for (std::size_t i = j + 1; i <= costs_.count(); ++i) {
-    const GroupCost& group = row[i - j - 1];
+  for (std::size_t i = reach.first; i < reach.end; ++i) {
+    const GroupCost group = row.to(i);
     const Nanoseconds ready = costs_.ready(i);
     if (end_of(with_group(earliest, group, ready), least_rest_[i]) >= cutoff()) continue;
     for (std::size_t k = 0; k < front.size(); ++k) {
@@ -285,34 +256,41 @@ void Search::shorten(std::vector<Point>& front, std::size_t keep) {
 }
 
 void Search::take(const Point& point) {
-  best_ = point.bound;
-  best_ends_.clear();
+  progress_.best.end = point.bound;
+  std::vector<std::size_t>& ends = progress_.best.ends;
+  ends.clear();
   const Point* last = &point;
   for (std::size_t i = costs_.count(); i > 0;) {
-    best_ends_.push_back(costs_.borders()[i]);
+    ends.push_back(costs_.borders()[i]);
     i = last->border;
     last = &fronts_[i][last->point];
   }
-  std::reverse(best_ends_.begin(), best_ends_.end());
-}
-
-void Search::spend(std::size_t steps) {
-  steps_ += steps;
-  if (steps_ <= kMostSteps) return;
-  throw UnsupportedError(fmt::format(
-      "strategy 'optimal': the optimum of profile '{}' is not proven within the limit "
-      "of {} steps: fewer tensors ('unit: layer') or smoother tables of costs need less",
-      model_.name(), kMostSteps));
-}
-
-void Search::spend_on_all_groups() {
-  spend(kStepsPerGroup * (costs_.count() * (costs_.count() + 1) / 2));
+  std::reverse(ends.begin(), ends.end());
 }
 
 }  // namespace
 
-std::vector<std::size_t> optimal_ends_general(const TimeModel& model) {
-  return Search(model).best_ends();
+std::vector<std::size_t> optimal_ends_general(const TimeModel& model, std::size_t sample_size) {
+  Candidates candidates = all_groups(borders_of(model));
+  const std::size_t last = candidates.borders.back();
+  if (last == 0) return {model.tensor_count()};
+  Progress progress;
+  if (candidates.borders.size() > 3 * sample_size) {
+    // Paying first refuses too many tensors before any time is spent on them.
+    progress.spend(2 * kStepsPerGroup * candidates.group_count(), model);
+    const auto search = [&](std::vector<std::size_t> sample) {
+      Search(model, all_groups(std::move(sample)), progress).run(kSampleWidth);
+    };
+    search(spread_sample(candidates.borders, sample_size));
+    search(sample_near(progress.best.ends, candidates.borders, sample_size));
+    candidates = narrowed(model, std::move(candidates), progress.best);
+  }
+  Search(model, std::move(candidates), progress).run(kAnyWidth);
+  std::vector<std::size_t> ends = std::move(progress.best.ends);
+  // Only times beyond a double's range end no earlier than never.
+  if (ends.empty()) ends.push_back(last);
+  if (last < model.tensor_count()) ends.push_back(model.tensor_count());
+  return ends;
 }
 
 }  // namespace mergewise::detail

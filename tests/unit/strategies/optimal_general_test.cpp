@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `optimal` where groups cost packing, compression, decompression or updates: against brute force,
 // against fronts that nothing prunes, against its other forms.
+#include "bench/core/compressor_table.hpp"
 #include "bench/core/error.hpp"
 #include "bench/strategies/optimal.hpp"
 #include "tests/unit/strategies/profiles.hpp"
@@ -8,6 +9,7 @@
 #include <gmock/gmock.h>
 
 #include <array>
+#include <numeric>
 
 namespace mergewise {
 namespace {
@@ -160,6 +162,59 @@ TEST(OptimalGeneral, EqualsFrontsThatNothingPrunesWhereTheyAreLarge) {
     test::Random random(seed);
     const TimeModel model(contended_profile(random, 28));
     expect_same_time(general_optimum(model), least_by_fronts(model));
+  }
+}
+
+TEST(OptimalGeneral, RulingOutGroupsKeepsTheOptimum) {
+  // Tiny samples send short models down the path of long ones, with a poor plan to begin with.
+  const auto check = [](const TimeModel& model) {
+    const Nanoseconds least = least_by_fronts(model);
+    for (const std::size_t sample_size : {1U, 6U}) {
+      expect_same_time(predict_iteration(model, detail::optimal_ends_general(model, sample_size)),
+                       least);
+    }
+  };
+  test::Random random(16);
+  for (const test::Shape& shape : test::all_shapes()) {
+    for (std::size_t count = 4; count < 70; count += 11) {
+      check(TimeModel(random_profile(random, random.tensors(count, shape), shape)));
+    }
+  }
+  for (int round = 0; round < 40; ++round) check(TimeModel(contended_profile(random, 28)));
+}
+
+TEST(OptimalGeneral, ALongModelGetsTheOptimumOfTheSearchAmongAllGroups) {
+  test::Random random(17);
+  for (const test::Shape& shape : test::all_shapes()) {
+    Profile profile = test::profile_of(random.tensors(300, shape), random.line(shape));
+    profile.pack = random.line(shape);
+    const TimeModel model(profile);
+    expect_same_time(predict_iteration(model, detail::optimal_ends_general(model, 32)),
+                     predict_iteration(model, detail::optimal_ends_general(model, 300)));
+  }
+}
+
+TEST(OptimalGeneral, ARowOfCostsHasTheBitsOfSingleGroupsUnderEveryCompressor) {
+  test::Random random(18);
+  CostsByEnd costs;
+  for (const CompressorRow& row : compressor_table()) {
+    for (const test::Shape& shape : test::all_shapes()) {
+      Profile profile = random_profile(random, random.tensors(30, shape), shape);
+      for (ProfileTensor& tensor : profile.tensors) {
+        if (random.one_in(3)) tensor.shape = {tensor.bytes / 4};
+      }
+      profile.compressor = row.id;
+      profile.compressors[row.id] = {random.table(1 << 20), random.line(shape)};
+      const TimeModel model(profile);
+      std::vector<std::size_t> ends(28);
+      std::iota(ends.begin(), ends.end(), 3);
+      model.costs_by_end(2, ends, costs);
+      for (std::size_t k = 0; k < ends.size(); ++k) {
+        ASSERT_EQ(costs.before_send[k], model.before_send(2, ends[k])) << row.id;
+        ASSERT_EQ(costs.transfer[k], model.transfer(2, ends[k])) << row.id;
+        ASSERT_EQ(costs.after_send[k], model.after_send(2, ends[k])) << row.id;
+      }
+    }
   }
 }
 

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/strategies/optimal_narrowing.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace mergewise::detail {
+namespace {
+
+constexpr std::size_t kBlock = 16;  // borders
+
+/// Keeps one bound on the prefixes and one on the rests at each border. A group is ruled out if
+/// these two, with the group between them, reach the cutoff. The next pass computes its bounds from
+/// the remaining groups only, so they rise and rule out more.
+class Narrowing {
+ public:
+  Narrowing(const TimeModel& model, Candidates candidates, BestPlan& best)
+      : costs_(model, std::move(candidates)),
+        best_(best),
+        prefixes_(costs_.count() + 1),
+        rests_(costs_.count() + 1),
+        block_rests_(costs_.count() / kBlock + 1) {}
+
+  void backward();
+  void follow_bounds();
+  void forward();
+  [[nodiscard]] std::size_t group_count() const { return costs_.candidates().group_count(); }
+  [[nodiscard]] Candidates remaining() const;
+
+ private:
+  void trim(std::size_t j);
+
+  GroupCosts costs_;
+  BestPlan& best_;
+  std::vector<Times> prefixes_;
+  std::vector<Times> rests_;
+  std::vector<Times> block_rests_;  // Each covers the rests of kBlock borders.
+};
+
+/// Rules out whole blocks at both ends of the reach of border j, at the price of one group each. No
+/// group that ends in a block costs less than the shortest, since costs do not fall with the size.
+void Narrowing::trim(std::size_t j) {
+  const Nanoseconds cutoff = best_.cutoff();
+  const auto hopeless = [&](std::size_t i) {
+    const Times next = with_group(prefixes_[j], costs_.group(j, i), costs_.ready(i));
+    return end_of(next, block_rests_[i / kBlock]) >= cutoff;
+  };
+  Reach reach = costs_.reach(j);
+  while (reach.size() > 0) {
+    const std::size_t last_block = std::max(reach.first, (reach.end - 1) / kBlock * kBlock);
+    if (!hopeless(last_block)) break;
+    reach.end = last_block;
+  }
+  while (reach.size() > 0 && hopeless(reach.first)) {
+    reach.first = std::min(reach.end, (reach.first / kBlock + 1) * kBlock);
+  }
+  costs_.narrow(j, reach);
+}
+
+void Narrowing::backward() {
+  const Nanoseconds cutoff = best_.cutoff();
+  rests_.back() = {costs_.ready_last(), costs_.ready_last(), 0, 0};
+  std::ranges::fill(block_rests_, kLatest);
+  block_rests_.back() = rests_.back();
+  for (std::size_t j = costs_.count(); j-- > 0;) {
+    trim(j);
+    const Reach reach = costs_.reach(j);
+    const CostRow row = costs_.row(j);
+    const Times prefix = prefixes_[j];
+    Times rest = kLatest;
+    Reach kept;
+    for (std::size_t i = reach.first; i < reach.end; ++i) {
+      const Times whole = with_group_first(rests_[i], row.to(i), costs_.ready(i));
+      if (end_of(prefix, whole) >= cutoff) continue;
+      rest = least(rest, whole);
+      kept.include(i);
+    }
+    rests_[j] = rest;
+    block_rests_[j / kBlock] = least(block_rests_[j / kBlock], rest);
+    costs_.narrow(j, kept);
+  }
+}
+
+/// Makes the plan that always takes the group with the lowest bound. It is often the optimum.
+void Narrowing::follow_bounds() {
+  BestPlan plan;
+  Times prefix;
+  for (std::size_t j = 0; j < costs_.count();) {
+    const Reach reach = costs_.reach(j);
+    const CostRow row = costs_.row(j);
+    plan.end = best_.cutoff();
+    std::size_t chosen = 0;
+    for (std::size_t i = reach.first; i < reach.end; ++i) {
+      const Nanoseconds end = end_of(with_group(prefix, row.to(i), costs_.ready(i)), rests_[i]);
+      if (end >= plan.end) continue;
+      plan.end = end;
+      chosen = i;
+    }
+    if (chosen == 0) return;
+    prefix = with_group(prefix, row.to(chosen), costs_.ready(chosen));
+    plan.ends.push_back(costs_.borders()[chosen]);
+    j = chosen;
+  }
+  best_ = std::move(plan);
+}
+
+void Narrowing::forward() {
+  const Nanoseconds cutoff = best_.cutoff();
+  std::fill(prefixes_.begin() + 1, prefixes_.end(), kLatest);
+  for (std::size_t j = 0; j < costs_.count(); ++j) {
+    const Times prefix = prefixes_[j];
+    if (end_of(prefix, rests_[j]) >= cutoff) costs_.narrow(j, {});
+    trim(j);
+    const Reach reach = costs_.reach(j);
+    const CostRow row = costs_.row(j);
+    Reach kept;
+    for (std::size_t i = reach.first; i < reach.end; ++i) {
+      const Times next = with_group(prefix, row.to(i), costs_.ready(i));
+      if (end_of(next, rests_[i]) >= cutoff) continue;
+      prefixes_[i] = least(prefixes_[i], next);
+      kept.include(i);
+    }
+    costs_.narrow(j, kept);
+  }
+}
+
+/// Leaves out the borders at which no group begins, so that no cost is computed for them.
+Candidates Narrowing::remaining() const {
+  Candidates kept;
+  std::vector<std::size_t> kept_before;
+  for (std::size_t j = 0; j < costs_.count(); ++j) {
+    kept_before.push_back(kept.borders.size());
+    if (j > 0 && costs_.reach(j).size() == 0) continue;
+    kept.borders.push_back(costs_.borders()[j]);
+    kept.reach.push_back(costs_.reach(j));
+  }
+  kept_before.push_back(kept.borders.size());
+  kept.borders.push_back(costs_.borders().back());
+  kept_before.push_back(kept.borders.size());
+  for (Reach& reach : kept.reach) reach = {kept_before[reach.first], kept_before[reach.end]};
+  return kept;
+}
+
+std::vector<std::size_t> sorted_once(std::vector<std::size_t> values) {
+  std::ranges::sort(values);
+  values.erase(std::unique(values.begin(), values.end()), values.end());
+  return values;
+}
+
+}  // namespace
+
+std::vector<std::size_t> spread_sample(const std::vector<std::size_t>& borders, std::size_t size) {
+  constexpr std::size_t kGrowth = 8;  // Distances from an end grow by an eighth.
+  const std::size_t n = borders.size() - 1;
+  const std::size_t stride = std::max<std::size_t>(1, n / size);
+  std::vector<std::size_t> sample;
+  for (std::size_t away = 0; away <= n / 2; away += std::min(stride, 1 + away / kGrowth)) {
+    sample.insert(sample.end(), {borders[away], borders[n - away]});
+  }
+  return sorted_once(std::move(sample));
+}
+
+std::vector<std::size_t> sample_near(const std::vector<std::size_t>& ends,
+                                     const std::vector<std::size_t>& borders, std::size_t size) {
+  const std::size_t radius = std::min(size / (ends.size() + 1), borders.size() / size);
+  std::vector<std::size_t> sample{borders.front(), borders.back()};
+  for (const std::size_t end : ends) {
+    const auto at =
+        static_cast<std::size_t>(std::ranges::lower_bound(borders, end) - borders.begin());
+    const std::size_t beyond = std::min(borders.size(), at + radius + 1);
+    for (std::size_t i = at - std::min(at, radius); i < beyond; ++i) sample.push_back(borders[i]);
+  }
+  return sorted_once(std::move(sample));
+}
+
+Candidates narrowed(const TimeModel& model, Candidates candidates, BestPlan& best) {
+  Narrowing narrowing(model, std::move(candidates), best);
+  for (std::size_t before = narrowing.group_count(); before > 0;) {
+    narrowing.backward();
+    narrowing.follow_bounds();
+    narrowing.forward();
+    const std::size_t after = narrowing.group_count();
+    if (after > before / 4 * 3) break;  // The search's own bounds are stronger from here on.
+    before = after;
+  }
+  return narrowing.remaining();
+}
+
+}  // namespace mergewise::detail
