@@ -203,7 +203,7 @@ class _Session:
             self._driver.before_forward(ddp)
 
     def _resume_in(self, ddp: Any) -> None:
-        if self._resume is None or refusals.of_compression(ddp, self._settings.compress) or refusals.of_ddp(ddp):
+        if self._resume is None or refusals.of_ddp(ddp, self._settings.compress):
             return
         directory, self._resume = self._resume, None
         speaks = dist.get_rank(ddp.process_group) == 0

@@ -21,7 +21,7 @@ from mergewise_torch.tuning import verdicts
 from mergewise_torch.tuning.compression_costs import whole_codec, with_compression
 from mergewise_torch.tuning.lossy import Lossy
 from mergewise_torch.tuning.search import FOR_COSTS, Outcome, Search
-from mergewise_torch.tuning.settings import ALWAYS_COMPRESS, Compress
+from mergewise_torch.tuning.settings import ALWAYS_COMPRESS
 from mergewise_torch.tuning.trial import Steps, Timing, at_equal_work
 
 # A smaller predicted gain is within the model's error, and is not worth a lossy step.
@@ -31,9 +31,9 @@ STEPS_BETWEEN_MEETINGS = 100
 
 
 class CompressedSearch(Search):
-    def __init__(self, *arguments: Any, compress: Compress, lossy: Lossy) -> None:
+    def __init__(self, *arguments: Any, lossy: Lossy) -> None:
         super().__init__(*arguments)
-        self._compress, self._lossy = compress, lossy
+        self._compress, self._lossy = lossy.compress, lossy
 
     def _run(self) -> Steps[Outcome]:
         subject, strategy = self._subject, self._settings.strategy

@@ -71,7 +71,7 @@ class Driver:
         self._rank = dist.get_rank(self._group)
         shapes = [tuple(parameter.shape) for parameter in ddp.module.parameters()]
         self._roll_call = RollCall(self._group, shapes, str(self._settings))
-        if reason := refusals.of_compression(ddp, self._settings.compress) or refusals.of_ddp(ddp):
+        if reason := refusals.of_ddp(ddp, self._settings.compress):
             return self.decline(reason)
         if (parameters := internals.reduced_parameters(ddp)) is None:
             return self.decline(FROZEN)
@@ -85,10 +85,7 @@ class Driver:
         self._meeting = Meeting(self._group, subject.devices[0])
         self._passes = Passes(ddp, subject, parameters, self)
         stage = ddp, subject, self._passes, self._meeting, self._settings, self._roll_call.name
-        if self._settings.compress is None or self._lossy is None:
-            self._search = Search(*stage)
-        else:
-            self._search = CompressedSearch(*stage, compress=self._settings.compress, lossy=self._lossy)
+        self._search = Search(*stage) if self._lossy is None else CompressedSearch(*stage, lossy=self._lossy)
 
     def before_pass(self, ddp: Any) -> bool:
         try:

@@ -15,7 +15,7 @@ class Lossy:
     def __init__(self, compress: Compress) -> None:
         self.caveats: list[str] = []  # The hook's warnings, which every rank would print.
         self.has_residuals = compress.settings.option("memory") == "residual"
-        self._compress = compress
+        self.compress = compress
         self._state: compressing.CompressionState | None = None
         self._earlier_steps = 0
         self._owed: dict[str, torch.Tensor] = {}  # residuals without the loss scale, by the names in the model
@@ -28,11 +28,11 @@ class Lossy:
     def hook_for(self, ddp: Any) -> tuple[Any, Any]:
         """The arguments of register_comm_hook(). All reducers get the same state, and so the same residuals."""
         if self._state is None:
-            settings = self._compress.settings
+            settings = self.compress.settings
             with warnings.catch_warnings(record=True) as warned:
                 warnings.simplefilter("always")
                 self._state, _ = compressing.compression(ddp, settings.text, apart=settings.apart,
-                                                         scaler=self._compress.scaler)
+                                                         scaler=self.compress.scaler)
             self.caveats = [str(warning.message) for warning in warned if warning.category is UserWarning]
         return self._state, compressing.compression_hook
 
@@ -43,7 +43,7 @@ class Lossy:
         """
         self._earlier_steps, state, self._state = self.steps, self._state, None
         if state is not None:
-            scale = self._compress.scaler.get_scale() if self._compress.scaler else 1
+            scale = self.compress.scaler.get_scale() if self.compress.scaler else 1
             self._owe(module, {name: residual.div_(scale) for name, residual in state.take_residuals().items()})
 
     def state_dict(self) -> dict[str, Any]:
@@ -77,6 +77,6 @@ class Lossy:
         if parameter.grad is None:
             return
         handles.pop().remove()
-        residual, scaler = self._owed.pop(name), self._compress.scaler
+        residual, scaler = self._owed.pop(name), self.compress.scaler
         with torch.no_grad():
             parameter.grad.add_(scaler.scale(residual) if scaler else residual)

@@ -33,9 +33,11 @@ def of_wrapper(module: Any) -> str:
     return name and f"{name} reduces this model's gradients, and only DistributedDataParallel is supported"
 
 
-def of_ddp(ddp: Any) -> str:
+def of_ddp(ddp: Any, compress: Compress | None) -> str:
     """What holds for as long as the DDP lives."""
     devices = {parameter.device for parameter in ddp.module.parameters() if parameter.requires_grad}
+    if reason := _of_compression(ddp, compress):
+        return reason
     if dist.get_world_size(ddp.process_group) == 1:
         return SINGLE_RANK
     if setting := internals.bypasses_buckets(ddp):
@@ -49,7 +51,7 @@ def of_ddp(ddp: Any) -> str:
     return of_step(ddp)
 
 
-def of_compression(ddp: Any, compress: Compress | None) -> str:
+def _of_compression(ddp: Any, compress: Compress | None) -> str:
     if compress is None:
         return ""
     if name := internals.comm_hook_name(ddp):
