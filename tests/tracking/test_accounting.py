@@ -7,13 +7,13 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import false_alarms
+import needs
 import pytest
 from mergewise_track.accounting import notes_of
 from mergewise_track.cases import Launch, Reading
-from samples import ROOT, google, hyperfine, name, nccl_table, result, results, side
+from samples import google, hyperfine, name, nccl_table, result, results, side
 
 DIED = "n02: Test CUDA failure common.cu:900 'no CUDA-capable device is detected'\n"
-REAL = ROOT.parent / "shared/reference/nccl_tests"
 
 
 def logs(folder, factors, hosts=None):
@@ -119,9 +119,9 @@ def test_a_spike_is_no_slow_host_but_its_largest_sizes_are(slow, named):
     assert [note.hosts for note in notes_of("new", readings, [])] == [("n2",)] * named
 
 
-@pytest.mark.skipif(not REAL.exists(), reason="the real logs of nccl-tests are not here")
 def test_real_healthy_nodes_pass(mergewise):
-    for at, file in enumerate(sorted(REAL.glob("h100_nccl_N1_G8_*.log"))):
+    real = needs.reference_or_skip("nccl_tests/README.md") / "nccl_tests"
+    for at, file in enumerate(sorted(real.glob("h100_nccl_N1_G8_*.log"))):
         Path("ab"[at % 2]).mkdir(exist_ok=True)
         Path("ab"[at % 2], file.name).symlink_to(file)
     assert mergewise("compare a b").code == 0
