@@ -25,7 +25,10 @@ def origin(result, found):
         facts.append(("clusters" if len(clusters) > 1 else "cluster", _listed(clusters)))
     rates = sorted({c.gbps for c in cases if c.gbps})
     if rates:
-        facts.append(("network", _range(rates) + " Gbit/s"))
+        # A cluster of measured curves has no nominal bandwidth.
+        with_rate = dict.fromkeys(c.cluster for c in cases if c.gbps and c.cluster)
+        which = f" ({_listed(with_rate)})" if 0 < len(with_rate) < len(clusters) else ""
+        facts.append(("network", f"{_range(rates)} Gbit/s{which}"))
     ranks = sorted({r for one in found for r in one.ranks})
     if ranks:
         facts.append(("ranks", _range(ranks)))

@@ -235,3 +235,9 @@ def test_a_map_of_a_strategy_shows_how_far_it_is_behind(field_of):
     found = squares(maps.behind(one, "none", "wfbp"))
     assert {name: (s.text, s.kind) for (name, _), s in found.items()} == {
         "1": ("25", "far1"), "10": ("=", "same")}  # fmt: skip
+
+
+def test_a_bandwidth_is_given_only_for_the_clusters_that_have_one(read):
+    cases = [case_of("wfbp", 10, 2, 5, cluster="formula"), case_of("wfbp", None, 2, 4, cluster="measured")]
+    result = read(document_of(cases))
+    assert dict(simulation_words.origin(result, fields.fields(result)))["network"] == "10 Gbit/s (formula)"
