@@ -24,5 +24,5 @@ iterations: {block: 2, max: 10}
 search: model
 
 # What only `mergewise simulate` reads.
-clusters: [v100_pcie_10g, a100_nvlink, h100_nvlink]
+clusters: [v100_pcie_10g, aws_p4d, h100_nvlink]
 simulated_ranks: [64]
