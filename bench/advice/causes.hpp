@@ -83,8 +83,9 @@ struct Exposure {
 };
 
 /// Gives each instant of `exposed` (any stretches; for a trace, its tail) exactly one cause, the
-/// first of these that applies: a known stall, the last bucket's transfer, a late rank, an earlier
-/// bucket, another collective, and else kNotStarted. O(n log n) in the number of stretches.
+/// first of these that applies: known compression or packing, another known stall, the last
+/// bucket's transfer, a late rank, an earlier bucket, another collective, and else kNotStarted. O(n
+/// log n) in the number of stretches.
 [[nodiscard]] Exposure explain_exposed(const RankStep& step, std::vector<Stretch> exposed);
 
 }  // namespace mergewise

@@ -10,7 +10,7 @@
 namespace mergewise {
 namespace {
 
-constexpr double kLeastGain = 0.01;  // below it nobody would notice
+constexpr double kLeastDifference = 0.01;  // below it nobody would notice
 
 // Those of records that say that a cluster would show other numbers.
 constexpr const char* kDistrusted[] = {"oversubscribed", "link_emulated", "few_samples", "unstable",
@@ -31,7 +31,7 @@ void choose_plan(Recommendation& found) {
   for (const CaseRecord& record : found.measured) {
     if (!is_plain(record.plan)) continue;
     if (!found.advised) found.advised = record;
-    to_beat = std::min(to_beat, record.predicted_ns.value_or(to_beat) * (1 - kLeastGain));
+    to_beat = std::min(to_beat, record.predicted_ns.value_or(to_beat) * (1 - kLeastDifference));
   }
   for (const CaseRecord& record : found.failed) {
     const Nanoseconds predicted = record.predicted_ns.value_or(to_beat);
@@ -111,7 +111,7 @@ const char* name_of(Verdict verdict) {
   return "unknown";
 }
 
-bool Difference::matters() const { return distinguishable() && std::abs(part) >= kLeastGain; }
+bool Difference::matters() const { return distinguishable() && std::abs(part) >= kLeastDifference; }
 
 Recommendation recommend(const std::vector<CaseRecord>& cases, std::size_t block,
                          std::uint64_t seed, bool one_host) {

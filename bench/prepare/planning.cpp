@@ -17,21 +17,34 @@ Nanoseconds iteration_by(const std::string& strategy, const TimeModel& model) {
   return predict_iteration(model, make_strategy(strategy)->plan(model, {}));
 }
 
-std::optional<Nanoseconds> optimal_iteration(const TimeModel& model) {
+std::optional<std::vector<std::size_t>> optimal_ends(const TimeModel& model) {
   const bool linear = model.dense_line() != nullptr && model.only_transfers();
   if (!linear && model.tensor_count() > kMostTensorsQuadratic) return std::nullopt;
   try {
-    return iteration_by("optimal", model);
+    return make_strategy("optimal")->plan(model, {}).ends();
   } catch (const UnsupportedError&) {
     return std::nullopt;
   }
+}
+
+std::optional<Nanoseconds> optimal_iteration(const TimeModel& model) {
+  const auto ends = optimal_ends(model);
+  return ends ? std::optional(predict_iteration(model, *ends)) : std::nullopt;
 }
 
 std::optional<Nanoseconds> Optima::of(const Options& complete) {
   const bool layers =
       complete.is_word("unit", "layer") && model_.layer_ends().size() < model_.tensor_count();
   Known& known = layers ? of_layers_ : of_tensors_;
-  if (!known) known = optimal_iteration(layers ? model_of_units(model_, complete) : model_);
+  if (known) return *known;
+  if (layers) {
+    known = optimal_iteration(model_of_units(model_, complete));
+  } else if (auto ends = optimal_ends(model_)) {
+    ends_ = std::move(*ends);
+    known = predict_iteration(model_, ends_);
+  } else {
+    known.emplace();
+  }
   return *known;
 }
 

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace mergewise {
 
@@ -37,6 +38,9 @@ struct PlannedCase {
 /// the search reaches its limit, or without a cost of the compressor's collective.
 [[nodiscard]] std::optional<Nanoseconds> optimal_iteration(const TimeModel& model);
 
+/// The ends of a plan that takes this time, or nothing in the same cases.
+[[nodiscard]] std::optional<std::vector<std::size_t>> optimal_ends(const TimeModel& model);
+
 /// The optima of one model by unit, each worked out when it is first asked for and then kept: one
 /// for all strategies of a case. The model must outlive it; one thread at a time.
 class Optima {
@@ -44,12 +48,15 @@ class Optima {
   explicit Optima(const TimeModel& model) : model_(model) {}
   /// optimal_iteration() of the units that a strategy with these complete options plans.
   [[nodiscard]] std::optional<Nanoseconds> of(const Options& complete);
+  /// optimal_ends() of the tensors, once of() has found them; else empty.
+  [[nodiscard]] const std::vector<std::size_t>& known_ends() const { return ends_; }
 
  private:
   using Known = std::optional<std::optional<Nanoseconds>>;
   const TimeModel& model_;
   Known of_tensors_;
   Known of_layers_;
+  std::vector<std::size_t> ends_;
 };
 
 /// A plan made with these complete options, its prediction, and its distance to the optimum.
