@@ -35,14 +35,48 @@ struct DeepCompression {
   static void compress(const On& on, const CompressArguments& arguments) {
     const CompressArguments& a = arguments;
     const Scratch scratch(a);
-    accumulate(on, a, scratch.norm);
-    send_vectors(on, a);
-    choose(on, a, scratch);
+    if (a.settings.clip > 0) {
+      on.sums_by_tensor(as_one_piece(a.group), Accumulated{a.gradient, nullptr}, SumOfSquares{},
+                        scratch.norm, nullptr);
+    }
+    const MakeStep make_step{scratch.norm, a.settings.clip, a.settings.momentum};
+    const Least least{a.settings, scratch.thresholds};
+    if constexpr (requires {
+                    on.top_k_of_hits(a.group, a.gradient, a.memory, make_step, least, 0,
+                                     scratch.chosen, a.facts, scratch.count, scratch.candidates);
+                  }) {
+      on.sampled_thresholds(a.group, a.draws, a.settings.density,
+                            NextMagnitude{a.gradient, a.memory, make_step}, scratch.thresholds,
+                            scratch.candidates);
+      on.top_k_of_hits(a.group, a.gradient, a.memory, make_step, least, a.settings.selected,
+                       scratch.chosen, a.facts, scratch.count, scratch.candidates);
+      if (vectors(a.settings) > 0)
+        on.for_each_element_of(a.group, IsVector{a.settings}, SendVector{a});
+    } else {
+      accumulate(on, a, scratch.norm);
+      send_vectors(on, a);
+      choose(on, a, scratch);
+    }
     send_chosen(on, a, scratch);
   }
 
   template <typename On>
-  static void decompress(const On& on, const DecompressArguments& arguments) {
+  static void decompress(const On& on, const DecompressArguments& a) {
+    const Received received{a.messages, a.stride, a.bytes, a.group.elements,
+                            sizeof(float) * vectors(a.settings)};
+    if constexpr (requires { on.mean_of_ascending(0, 0, 1U, received, a.factor, a.mean); }) {
+      on.mean_of_ascending(a.group.elements, a.settings.selected, a.settings.ranks, received,
+                           a.factor, a.mean);
+      if (vectors(a.settings) > 0)
+        on.for_each_element_of(a.group, IsVector{a.settings}, MeanOfVector{a});
+    } else {
+      decompress_in_passes(on, a);
+    }
+  }
+
+  // For primitives without mean_of_ascending().
+  template <typename On>
+  static void decompress_in_passes(const On& on, const DecompressArguments& arguments) {
     const DecompressArguments a = arguments;
     on.for_each_element(a.group, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i, std::uint32_t tensor) {
       float sum = 0;
@@ -103,14 +137,89 @@ struct DeepCompression {
            settings.vector_begins[tensor] != settings.vector_begins[tensor + 1];
   }
 
+  /// Takes a finite element of the gradient into its momentum and velocity.
+  struct Step {
+    float clipped;  ///< the factor that clips the gradient, or 1
+    float decay;
+
+    MERGEWISE_HD void operator()(float x, float& momentum, float& velocity) const {
+      momentum = finite_or_zero(decay * momentum + x * clipped);
+      velocity = finite_or_zero(velocity + momentum);
+    }
+  };
+
+  /// Only the device can read the sum of squares.
+  struct MakeStep {
+    const double* squares;
+    double clip;
+    float decay;
+
+    MERGEWISE_HD Step operator()() const {
+      const double length = clip > 0 ? std::sqrt(*squares) : 0;
+      return {length > clip ? static_cast<float>(clip / length) : 1.0F, decay};
+    }
+  };
+
+  /// Of the velocity after this step, so that thresholds are known before the step's only pass.
+  struct NextMagnitude {
+    const float* gradient;
+    const float* memory;
+    MakeStep make_step;
+
+    MERGEWISE_HD float operator()(std::uint64_t i) const {
+      float momentum = memory[2 * i];
+      float velocity = memory[2 * i + 1];
+      make_step()(finite_or_zero(gradient[i]), momentum, velocity);
+      return absolute(velocity);
+    }
+  };
+
+  /// A tensor's threshold. That of a vector is NaN, which nothing reaches.
+  struct Least {
+    CompressSettings settings;
+    const float* thresholds;
+
+    MERGEWISE_HD float operator()(std::uint32_t tensor) const {
+      return is_vector(settings, tensor) ? float_of(0x7FC00000) : thresholds[tensor];
+    }
+  };
+
+  struct IsVector {
+    CompressSettings settings;
+
+    MERGEWISE_HD bool operator()(std::uint32_t tensor) const { return is_vector(settings, tensor); }
+  };
+
+  struct SendVector {
+    CompressArguments a;
+
+    MERGEWISE_HD void operator()(std::uint64_t i, std::uint32_t tensor) const {
+      store(a.message, a.settings.vector_begins[tensor] + (i - begin_of(a.group, tensor)),
+            a.memory[2 * i]);
+      a.memory[2 * i + 1] = 0;
+    }
+  };
+
+  struct MeanOfVector {
+    DecompressArguments a;
+
+    MERGEWISE_HD void operator()(std::uint64_t i, std::uint32_t tensor) const {
+      const std::uint64_t place =
+          a.settings.vector_begins[tensor] + (i - begin_of(a.group, tensor));
+      float sum = 0;
+      for (std::uint32_t rank = 0; rank < a.settings.ranks; ++rank) {
+        sum +=
+            load<float>(a.messages + rank * a.stride, place) / static_cast<float>(a.settings.ranks);
+      }
+      a.mean[i] = sum;
+    }
+  };
+
+  // accumulate(), send_vectors() and choose() are for primitives without top_k_of_hits().
   template <typename On>
   static void accumulate(const On& on, const CompressArguments& arguments, double* norm) {
     const CompressArguments a = arguments;
     const bool clips = a.settings.clip > 0;
-    if (clips) {
-      on.sums_by_tensor(as_one_piece(a.group), Accumulated{a.gradient, nullptr}, SumOfSquares{},
-                        norm, nullptr);
-    }
     on.for_each_counted(
         a.group.elements, Accumulated{a.gradient, nullptr},
         [=] MERGEWISE_HD_LAMBDA(std::uint64_t i, float x) {

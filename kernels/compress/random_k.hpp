@@ -6,33 +6,21 @@
 #include "bench/core/dtype.hpp"
 #include "kernels/compress/sparse.hpp"
 #include "kernels/primitives/finite.hpp"
+#include "kernels/primitives/permutation.hpp"
 
 #include <optional>
 
 namespace mergewise {
 
-/// Of the network below. Four are too few: of small groups some places come 9 % too often.
-inline constexpr std::uint64_t kRounds = 8;
+/// f with the place of j as its second argument, for a device that computes each place by itself.
+template <typename F>
+struct WithPlace {
+  std::uint64_t n;
+  DrawKey key;
+  F f;
 
-/// Where i goes in a permutation of 0 to n - 1 that belongs to the key: a Feistel network over the
-/// next power of four, repeated until the result is below n (cycle walking: Black, Rogaway: Ciphers
-/// with Arbitrary Finite Domains, CT-RSA 2002). n <= 2^62.
-MERGEWISE_HD inline std::uint64_t permuted(std::uint64_t i, std::uint64_t n, const DrawKey& key) {
-  unsigned half_bits = 1;
-  while ((std::uint64_t{1} << (2 * half_bits)) < n) ++half_bits;
-  const std::uint64_t mask = (std::uint64_t{1} << half_bits) - 1;
-  do {
-    std::uint64_t left = i >> half_bits;
-    std::uint64_t right = i & mask;
-    for (std::uint64_t round = 0; round < kRounds; ++round) {
-      const std::uint64_t mixed = left ^ (draw_block(key, round << 32 | right).word[0] & mask);
-      left = right;
-      right = mixed;
-    }
-    i = left << half_bits | right;
-  } while (i >= n);
-  return i;
-}
+  MERGEWISE_HD void operator()(std::uint64_t j, float x = 0) const { f(j, permuted(j, n, key), x); }
+};
 
 /// kSent: each rank's own places, which it sends.
 template <bool kSent>
@@ -61,7 +49,6 @@ struct RandomK {
     const std::uint64_t k = a.settings.selected;
     if (n == 0) return;
     const DrawKey key = places(a.group, a.draws);
-    const SparseEntries sent = entries_at(a.message, n, k);
     float* const memory = a.memory;
     if (memory != nullptr) {
       on.for_each_counted(
@@ -70,18 +57,13 @@ struct RandomK {
     }
     const float* const values = memory != nullptr ? memory : a.gradient;
     // Without a memory no other element is looked at, nor counted.
-    on.for_each_counted(
-        k, [=] MERGEWISE_HD_LAMBDA(std::uint64_t j) { return values[permuted(j, n, key)]; },
-        [=] MERGEWISE_HD_LAMBDA(std::uint64_t j, float x) {
-          const std::uint64_t place = permuted(j, n, key);
-          if (kSent) {
-            sent.set(j, static_cast<std::int64_t>(place), x);
-          } else {
-            store(a.message, j, x);
-          }
-          if (memory != nullptr) memory[place] = 0;
-        },
-        memory != nullptr ? nullptr : a.facts);
+    MessageFacts* const facts = memory != nullptr ? nullptr : a.facts;
+    const Send send{entries_at(a.message, n, k), a.message, memory};
+    if constexpr (requires { on.for_each_place(n, k, key, values, send, facts); }) {
+      on.for_each_place(n, k, key, values, send, facts);
+    } else {
+      on.for_each_counted(k, ValueAtPlace{n, key, values}, WithPlace<Send>{n, key, send}, facts);
+    }
   }
 
   template <typename On>
@@ -90,16 +72,60 @@ struct RandomK {
     if constexpr (kSent) {
       mean_of_entries(on, arguments);
     } else {
-      const DecompressArguments a = arguments;
+      const DecompressArguments& a = arguments;
+      const std::uint64_t n = a.group.elements;
+      const std::uint64_t k = a.settings.selected;
       const DrawKey key = places(a.group, a.draws);
-      on.for_each(a.group.elements, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i) { a.mean[i] = 0; });
-      on.for_each(a.settings.selected, [=] MERGEWISE_HD_LAMBDA(std::uint64_t j) {
-        const auto sum = load<float>(a.messages, j);
-        a.mean[permuted(j, a.group.elements, key)] =
-            a.factor * (sum / static_cast<float>(a.settings.ranks));
-      });
+      const Receive receive{a.messages, a.mean, a.factor, static_cast<float>(a.settings.ranks)};
+      on.for_each(n, Clear{a.mean});
+      if constexpr (requires { on.for_each_place(n, k, key, a.mean, receive, nullptr); }) {
+        on.for_each_place(n, k, key, a.mean, receive, nullptr);
+      } else {
+        on.for_each(k, WithPlace<Receive>{n, key, receive});
+      }
     }
   }
+
+  // These are not private, because kernels are instantiated with them.
+  struct ValueAtPlace {
+    std::uint64_t n;
+    DrawKey key;
+    const float* values;
+
+    MERGEWISE_HD float operator()(std::uint64_t j) const { return values[permuted(j, n, key)]; }
+  };
+
+  struct Send {
+    SparseEntries sent;
+    std::byte* message;
+    float* memory;
+
+    MERGEWISE_HD void operator()(std::uint64_t j, std::uint64_t place, float x) const {
+      if (kSent) {
+        sent.set(j, static_cast<std::int64_t>(place), x);
+      } else {
+        store(message, j, x);
+      }
+      if (memory != nullptr) memory[place] = 0;
+    }
+  };
+
+  struct Clear {
+    float* mean;
+
+    MERGEWISE_HD void operator()(std::uint64_t i) const { mean[i] = 0; }
+  };
+
+  struct Receive {
+    const std::byte* sums;
+    float* mean;
+    float factor;
+    float ranks;
+
+    MERGEWISE_HD void operator()(std::uint64_t j, std::uint64_t place, float) const {
+      mean[place] = factor * (load<float>(sums, j) / ranks);
+    }
+  };
 };
 
 }  // namespace mergewise

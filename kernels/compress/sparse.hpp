@@ -51,13 +51,29 @@ struct FullMessages {
   }
 };
 
+MERGEWISE_HD inline FullMessages full_messages(const DecompressArguments& a) {
+  return {a.messages,          a.stride,         a.group.elements,
+          a.settings.selected, a.settings.ranks, a.settings.parts};
+}
+
 template <typename On>
 void mean_of_entries(const On& on, const DecompressArguments& a) {
   float* const mean = a.mean;
   on.for_each(a.group.elements, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i) { mean[i] = 0; });
-  add_entries(on, a, a.settings.selected,
-              FullMessages{a.messages, a.stride, a.group.elements, a.settings.selected,
-                           a.settings.ranks, a.settings.parts});
+  add_entries(on, a, a.settings.selected, full_messages(a));
+}
+
+/// The same where each rank's indices ascend.
+template <typename On>
+void mean_of_ascending_entries(const On& on, const DecompressArguments& a) {
+  const std::uint64_t n = a.group.elements;
+  const std::uint64_t k = a.settings.selected;
+  const FullMessages messages = full_messages(a);
+  if constexpr (requires { on.mean_of_ascending(n, k, 1U, messages, a.factor, a.mean); }) {
+    on.mean_of_ascending(n, k, a.settings.ranks, messages, a.factor, a.mean);
+  } else {
+    mean_of_entries(on, a);
+  }
 }
 
 }  // namespace mergewise

@@ -42,7 +42,7 @@ struct TopK {
 
   template <typename On>
   static void decompress(const On& on, const DecompressArguments& arguments) {
-    mean_of_entries(on, arguments);
+    mean_of_ascending_entries(on, arguments);
   }
 };
 

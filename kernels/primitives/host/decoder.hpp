@@ -4,6 +4,7 @@
 
 #include "kernels/primitives/group_layout.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
+#include "kernels/primitives/host/streaming.hpp"
 #include "kernels/primitives/host/tiles.hpp"
 #include "kernels/primitives/host/vectors.hpp"
 
@@ -33,86 +34,78 @@ class Decoder {
  public:
   explicit Decoder(const Messages& messages) : messages_(messages) {}
 
-  void decode(const Chunk& chunk, float* means) const {
+  void decode(const Chunk& chunk, const MeanWriter& mean) const {
     for (std::uint32_t j = 0; j < chunk.count; j += kStep) {
-      const std::uint32_t left = chunk.count - j;
+      const std::uint32_t count = chunk.count - j < kStep ? chunk.count - j : kStep;
       const std::uint64_t begin = chunk.begin + j;
-      if (left > kStep) {
-        step(chunk.tensor, begin, kStep, true, means + begin);
+      alignas(kOverrun) float means[kStep];
+      // A whole step reads beyond the chunk, which the last ones of a message must not.
+      if (begin * Code::kBits / 8 + kStepBytes <= messages_.scales_at) {
+        step(chunk.tensor, begin, means);
       } else {
-        step(chunk.tensor, begin, left, false, means + begin);
+        one_by_one(chunk.tensor, begin, count, means);
       }
+      mean.write(means, count, begin);
     }
   }
 
  private:
-  static constexpr std::uint32_t kStep = Code::kBits == 8 ? kTile : 64 / Code::kBits;
+  static constexpr std::uint32_t kStep = 64;
+  static constexpr std::uint32_t kVectors = kStep / kDecoded;
+  static constexpr std::uint32_t kStepBytes = kStep * Code::kBits / 8 + (Code::kBits < 8 ? 3 : 0);
 
-  // The byte behind the last code may be nobody's, unless there are more.
-  [[gnu::always_inline]] void step(std::uint32_t tensor, std::uint64_t begin, std::uint32_t count,
-                                   bool more, float* means) const {
-    foresee_written<kStep>(means);
-    alignas(kOverrun) float sum[kStep];
-    add_up(tensor, begin, count, more, sum);
-    mean(sum, count, means);
-  }
-
-  [[gnu::always_inline]] void add_up(std::uint32_t tensor, std::uint64_t begin, std::uint32_t count,
-                                     bool more, float* sum) const {
-    if constexpr (Code::kBits == 8) {
-      for (std::uint32_t rank = 0; rank < messages_.ranks; ++rank) {
-        add_bytes(messages_.codes(rank) + begin, count, Code::scale(messages_.scales(rank), tensor),
-                  rank == 0, sum);
-      }
-    } else {
-      Floats sums[kStep / kFloats] = {};
-      for (std::uint32_t rank = 0; rank < messages_.ranks; ++rank) {
-        const auto scale = Code::scale(messages_.scales(rank), tensor);
-        float said[1 << Code::kBits];
-        for (unsigned code = 0; code < 1U << Code::kBits; ++code) {
-          said[code] = Code::decoded(scale, code);
-        }
-        const Meanings<Code::kBits> meanings(said);
-        foresee_read(messages_.codes(rank) + begin * Code::kBits / 8);
-        const std::uint64_t codes =
-            bits_at(messages_.codes(rank), begin * Code::kBits, count * Code::kBits, more);
-        for (std::uint32_t i = 0; i < kStep / kFloats; ++i) {
-          sums[i] += meanings.of(codes >> (i * kFloats * Code::kBits));
-        }
-      }
-      std::memcpy(sum, sums, sizeof sums);
+  [[gnu::always_inline]] void step(std::uint32_t tensor, std::uint64_t begin, float* means) const {
+    Decoded sums[kVectors] = {};
+    for (std::uint32_t rank = 0; rank < messages_.ranks; ++rank) {
+      const std::byte* const codes = messages_.codes(rank) + begin * Code::kBits / 8;
+      foresee_read(codes);
+      add(Code::scale(messages_.scales(rank), tensor), codes,
+          static_cast<std::uint32_t>(begin * Code::kBits % 8), sums);
+    }
+    // The reciprocal of a power of two gives the bits of the division.
+    const bool exact = (messages_.ranks & (messages_.ranks - 1)) == 0;
+    for (std::uint32_t i = 0; i < kVectors; ++i) {
+      const Decoded some = exact ? sums[i] * reciprocal_ : sums[i] / ranks_;
+      std::memcpy(means + i * kDecoded, &some, sizeof some);
     }
   }
 
   template <typename Scale>
-  static void add_bytes(const std::byte* __restrict codes, std::uint32_t count, const Scale scale,
-                        bool first, float* __restrict sum) {
+  [[gnu::always_inline]] static void add(const Scale scale, const std::byte* codes,
+                                         std::uint32_t skipped_bits, Decoded* sums) {
+    if constexpr (Code::kBits == 8) {
+      // A level says its multiple of level 1: kernels/compress/coded.hpp.
+      const float unit = Code::decoded(scale, 1);
+      for (std::uint32_t i = 0; i < kVectors; ++i)
+        sums[i] += unit * levels_at(codes + i * kDecoded);
+    } else {
+      float said[1 << Code::kBits];
+      for (unsigned code = 0; code < 1U << Code::kBits; ++code) {
+        said[code] = Code::decoded(scale, code);
+      }
+      const Meanings<Code::kBits> meanings(said);
+      for (std::uint32_t i = 0; i < kVectors; ++i) {
+        const std::uint32_t bit = i * kDecoded * Code::kBits;
+        sums[i] += meanings.of(load<std::uint32_t>(codes + bit / 8), skipped_bits + bit % 8);
+      }
+    }
+  }
+
+  void one_by_one(std::uint32_t tensor, std::uint64_t begin, std::uint32_t count,
+                  float* means) const {
     for (std::uint32_t j = 0; j < count; ++j) {
-      const float said = Code::decoded(scale, static_cast<unsigned>(codes[j]));
-      sum[j] = (first ? 0.0F : sum[j]) + said;
+      float sum = 0;
+      for (std::uint32_t rank = 0; rank < messages_.ranks; ++rank) {
+        sum += Code::decoded(Code::scale(messages_.scales(rank), tensor),
+                             code_at<Code::kBits>(messages_.codes(rank), begin + j));
+      }
+      means[j] = sum / ranks_;
     }
-  }
-
-  [[gnu::always_inline]] void mean(const float* sum, std::uint32_t count, float* means) const {
-    // Divisions by a constant power of two become multiplications, to the same bits.
-    switch (messages_.ranks) {
-      case 2:
-        return means_of(sum, 2, count, means);
-      case 4:
-        return means_of(sum, 4, count, means);
-      case 8:
-        return means_of(sum, 8, count, means);
-      default:
-        return means_of(sum, messages_.ranks, count, means);
-    }
-  }
-
-  [[gnu::always_inline]] static void means_of(const float* sum, std::uint32_t ranks,
-                                              std::uint32_t count, float* means) {
-    for (std::uint32_t j = 0; j < count; ++j) means[j] = sum[j] / static_cast<float>(ranks);
   }
 
   const Messages messages_;
+  const float ranks_ = static_cast<float>(messages_.ranks);
+  const float reciprocal_ = 1 / ranks_;
 };
 
 }  // namespace mergewise::MERGEWISE_ISA

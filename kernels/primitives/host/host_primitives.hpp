@@ -6,12 +6,15 @@
 #include "kernels/primitives/codes.hpp"
 #include "kernels/primitives/finite.hpp"
 #include "kernels/primitives/group_layout.hpp"
+#include "kernels/primitives/host/chunk_coder.hpp"
 #include "kernels/primitives/host/decoder.hpp"
 #include "kernels/primitives/host/host_tools.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
 #include "kernels/primitives/host/majority.hpp"
 #include "kernels/primitives/host/parts.hpp"
-#include "kernels/primitives/host/tile_coder.hpp"
+#include "kernels/primitives/host/places.hpp"
+#include "kernels/primitives/host/selections.hpp"
+#include "kernels/primitives/host/streaming.hpp"
 #include "kernels/primitives/host/tiles.hpp"
 #include "kernels/primitives/host/vectors.hpp"
 #include "kernels/primitives/message_facts.hpp"
@@ -63,10 +66,17 @@ class HostPrimitives {
 
   template <typename F>
   void for_each_element(const GroupView& group, const F& f) const {
-    for_each_chunk(tools_, group, [&f](const Part& part, const GroupView& view) {
+    for_each_element_of(
+        group, [](std::uint32_t) { return true; }, f);
+  }
+
+  template <typename Wanted, typename F>
+  void for_each_element_of(const GroupView& group, const Wanted& wanted, const F& f) const {
+    for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
       const F own = f;
       for (std::uint64_t c = part.begin; c < part.end; ++c) {
         const Chunk chunk = chunk_of(view, c);
+        if (!wanted(chunk.tensor)) continue;
         for (std::uint64_t j = 0; j < chunk.count; ++j) own(chunk.begin + j, chunk.tensor);
       }
     });
@@ -135,29 +145,29 @@ class HostPrimitives {
   template <typename Code, typename Source>
   void encode(const GroupView& group, const DrawKey& key, const Source& source,
               const std::byte* scales, std::byte* codes, float* memory, MessageFacts* facts) const {
-    auto* const bytes = reinterpret_cast<std::uint8_t*>(codes);
-    PartSpecials specials;
-    PartBorders borders;
-    for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
-      const Source from = source;
-      TileCoder<Code> coder;
-      CodeWriter<Code::kBits> writer(bytes, borders.of[part.index],
-                                     chunk_of(view, part.begin).begin);
-      for (std::uint64_t c = part.begin; c < part.end; ++c) {
-        const Chunk chunk = chunk_of(view, c);
-        const DrawKey own = draw_key_of(view, key, chunk.tensor);
-        const auto scale = Code::scale(scales, chunk.tensor);
-        for_each_tile<TileCoder<Code>::kSize>(
-            chunk.begin, chunk.begin + chunk.count, [&](std::uint64_t begin, std::uint32_t size) {
-              const std::uint64_t drawn = chunk.offset + (begin - chunk.begin);
-              coder.encode(from, begin, size, scale, own, drawn, memory);
-              writer.write(coder.codes(), begin, size);
-            });
-      }
-      specials.of[part.index] = coder.specials();
-    });
-    borders.add_to(bytes);
-    specials.add_to(facts);
+    encode_chunks<Code>(group, key, source, scales, codes, memory, facts, [](auto&&...) {});
+  }
+
+  template <typename Code, typename Source>
+  void scale_and_encode(const GroupView& group, const DrawKey& key, const Source& source,
+                        double* /*sums*/, std::byte* scales, std::byte* codes, float* memory,
+                        MessageFacts* facts) const {
+    // A thread that has all of a tensor codes it right after its sums, while it is in a cache.
+    const bool whole_tensors = tools_.parts == 1 || group.chunk_count == group.tensors;
+    if (!whole_tensors) set_scales<Code>(group, source, scales);
+    encode_chunks<Code>(group, key, source, scales, codes, memory, facts,
+                        [&](auto& coder, const Chunk& chunk, std::uint64_t c, Specials& found) {
+                          if (!whole_tensors || chunk.begin != begin_of(group, chunk.tensor))
+                            return;
+                          // Coding counts what is special, unless it finds the tile still loaded.
+                          Specials again;
+                          const bool one_tile = chunk.count <= TileCoder<Code>::kSize;
+                          set_scale_of<Code>(
+                              group, chunk.tensor, c, scales, [&](std::uint64_t own) {
+                                return coder.totals_of(own == c ? chunk : chunk_of(group, own),
+                                                       one_tile ? found : again);
+                              });
+                        });
   }
 
   template <typename Code>
@@ -165,7 +175,9 @@ class HostPrimitives {
                      std::uint64_t scales_at, std::uint32_t ranks, float* mean) const {
     for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
       const Decoder<Code> decoder({messages, stride, scales_at, ranks});
-      for (std::uint64_t c = part.begin; c < part.end; ++c) decoder.decode(chunk_of(view, c), mean);
+      const MeanWriter writer(mean, view.elements);
+      for (std::uint64_t c = part.begin; c < part.end; ++c)
+        decoder.decode(chunk_of(view, c), writer);
     });
   }
 
@@ -173,9 +185,10 @@ class HostPrimitives {
                 std::uint64_t stride, std::uint32_t ranks, float* mean) const {
     for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
       const Majority majority(messages, stride, ranks);
+      const MeanWriter writer(mean, view.elements);
       for (std::uint64_t c = part.begin; c < part.end; ++c) {
         const Chunk chunk = chunk_of(view, c);
-        majority.decode(chunk, draw_key_of(view, key, chunk.tensor), mean);
+        majority.decode(chunk, draw_key_of(view, key, chunk.tensor), writer);
       }
     });
   }
@@ -214,8 +227,11 @@ class HostPrimitives {
   template <typename Format>
   void from_halves(std::uint64_t count, const std::byte* halves, float* values) const {
     in_parts(tools_, count, [=](const Part& part) {
+      const MeanWriter writer(values, count);
       for_each_tile(part.begin, part.end, [&](std::uint64_t begin, std::uint32_t size) {
-        widen<Format>(halves + 2 * begin, size, values + begin);
+        alignas(kOverrun) float tile[kTile];
+        widen<Format>(halves + 2 * begin, size, tile);
+        writer.write(tile, size, begin);
       });
     });
   }
@@ -228,18 +244,108 @@ class HostPrimitives {
   template <typename F>
   void sampled_thresholds(const GroupView& group, const DrawKey& key, double density,
                           const F& magnitude, float* thresholds, float* scratch) const {
-    for (std::uint32_t tensor = 0; tensor < group.tensors; ++tensor) {
-      const Sample sample = sample_of(count_of(group, tensor), density,
-                                      draw_block(draw_key_of(group, key, tensor), 0).word[0]);
-      const std::uint64_t begin = begin_of(group, tensor);
-      for (std::uint64_t j = 0; j < sample.count; ++j) {
-        scratch[begin + j] = magnitude(begin + sample.place(j));
+    for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
+      for (std::uint64_t c = part.begin; c < part.end; ++c) {
+        const Chunk chunk = chunk_of(view, c);
+        if (chunk.begin != begin_of(view, chunk.tensor)) continue;
+        const Sample sample =
+            sample_of(count_of(view, chunk.tensor), density,
+                      draw_block(draw_key_of(view, key, chunk.tensor), 0).word[0]);
+        gather_sample(sample, chunk.begin, magnitude, scratch + chunk.begin);
+        thresholds[chunk.tensor] =
+            select_largest(scratch + chunk.begin, sample.count, sample.selected);
       }
-      thresholds[tensor] = select_largest(scratch + begin, sample.count, sample.selected);
-    }
+    });
+  }
+
+  template <typename MakeStep, typename Least>
+  void top_k_of_hits(const GroupView& group, const float* gradient, float* pairs,
+                     const MakeStep& make_step, const Least& least, std::uint64_t k,
+                     const SparseEntries& entries, MessageFacts* facts, std::uint64_t* selected,
+                     float* candidates) const {
+    const ChunkHits hits = chunk_hits(*tools_.scratch, group, candidates);
+    PartSpecials specials;
+    for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
+      specials.of[part.index] = collect_hits(view, part, gradient, pairs, make_step(), least, hits);
+    });
+    specials.add_to(facts);
+    select_among_hits(*tools_.scratch, group, hits, k, entries, selected);
+  }
+
+  template <typename Entries>
+  void mean_of_ascending(std::uint64_t n, std::uint64_t count, std::uint32_t ranks,
+                         const Entries& entries, float factor, float* mean) const {
+    if (n == 0) return;
+    const AscendingSum<Entries> sum(entries, count, ranks, factor);
+    in_parts(tools_, n, [&](const Part& part) { sum.write(part, mean, n); });
+  }
+
+  template <typename F>
+  void for_each_place(std::uint64_t n, std::uint64_t k, const DrawKey& key, const float* values,
+                      const F& f, MessageFacts* facts) const {
+    const Places places(n, k, key);
+    PartSpecials specials;
+    in_parts(tools_, k, [&](const Part& part) {
+      const F own = f;
+      Specials found;
+      places.for_each(part.begin, part.end, values, [&](std::uint64_t j, std::uint64_t place) {
+        const float x = values[place];
+        found.nans += is_nan(x) ? 1U : 0U;
+        found.infinities += is_infinite(x) ? 1U : 0U;
+        own(j, place, finite_or_zero(x));
+      });
+      specials.of[part.index] = found;
+    });
+    specials.add_to(facts);
   }
 
  private:
+  template <typename Code, typename Source>
+  void set_scales(const GroupView& group, const Source& source, std::byte* scales) const {
+    constexpr std::uint64_t kDoubles = sizeof(Totals<Code>) / sizeof(double);
+    double* const partial = partial_sums(*tools_.scratch, kDoubles * group.chunk_count);
+    for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
+      ChunkCoder<Code, Source> coder(source);
+      Specials ignored;
+      for (std::uint64_t c = part.begin; c < part.end; ++c) {
+        const Totals<Code> totals = coder.totals_of(chunk_of(view, c), ignored);
+        std::memcpy(partial + kDoubles * c, &totals, sizeof totals);
+      }
+    });
+    std::uint64_t first = 0;
+    for (std::uint32_t tensor = 0; tensor < group.tensors; ++tensor) {
+      first = set_scale_of<Code>(group, tensor, first, scales, [partial](std::uint64_t c) {
+        Totals<Code> totals;
+        std::memcpy(static_cast<void*>(&totals), partial + kDoubles * c, sizeof totals);
+        return totals;
+      });
+    }
+  }
+
+  // Calls before(coder, chunk, its index, the part's specials) before it codes a chunk.
+  template <typename Code, typename Source, typename Before>
+  void encode_chunks(const GroupView& group, const DrawKey& key, const Source& source,
+                     const std::byte* scales, std::byte* codes, float* memory, MessageFacts* facts,
+                     const Before& before) const {
+    auto* const bytes = reinterpret_cast<std::uint8_t*>(codes);
+    PartSpecials specials;
+    PartBorders borders;
+    for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
+      ChunkCoder<Code, Source> coder(source);
+      CodeWriter<Code::kBits> writer(bytes, borders.of[part.index],
+                                     chunk_of(view, part.begin).begin);
+      Specials found;
+      for (std::uint64_t c = part.begin; c < part.end; ++c) {
+        const Chunk chunk = chunk_of(view, c);
+        before(coder, chunk, c, found);
+        coder.encode(chunk, draw_key_of(view, key, chunk.tensor), scales, memory, writer, found);
+      }
+      specials.of[part.index] = found;
+    });
+    borders.add_to(bytes);
+    specials.add_to(facts);
+  }
+
   HostTools tools_;
 };
 

@@ -5,6 +5,7 @@
 #include "kernels/primitives/host/host_scratch.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <functional>
 #include <span>
 
@@ -52,6 +53,44 @@ void select_top_k(HostScratch& scratch, const float* values, std::uint64_t n, st
     select_by(scratch.run, scratch.narrow, all, k, entries, facts, selected);
   } else {
     select_by(scratch.run, scratch.wide, all, k, entries, facts, selected);
+  }
+}
+
+ChunkHits chunk_hits(HostScratch& scratch, const GroupView& group, float* values) {
+  if (scratch.hit_ranges.size() < group.chunk_count) scratch.hit_ranges.resize(group.chunk_count);
+  if (scratch.hit_capacity < group.elements) {
+    scratch.hit_positions = std::make_unique_for_overwrite<std::uint16_t[]>(group.elements);
+    scratch.hit_capacity = group.elements;
+  }
+  return {values, scratch.hit_positions.get(), scratch.hit_ranges.data()};
+}
+
+void select_among_hits(HostScratch& scratch, const GroupView& group, const ChunkHits& hits,
+                       std::uint64_t k, const SparseEntries& entries, std::uint64_t* selected) {
+  // Each thread began its own list, so there are gaps to close.
+  std::uint64_t count = 0;
+  for (const HitRange& range : std::span(hits.of_chunk, group.chunk_count)) {
+    if (range.first != count) {
+      std::memmove(hits.values + count, hits.values + range.first, range.count * sizeof(float));
+    }
+    count += range.count;
+  }
+  // The number of hits varies, and no later call of this size may allocate.
+  const auto reserve = [&](auto& memory) {
+    memory.reserve(static_cast<std::int64_t>(group.elements), static_cast<std::int64_t>(k),
+                   scratch.run.team != nullptr ? scratch.run.team->size() : 1);
+  };
+  entries.index_size == sizeof(std::int32_t) ? reserve(scratch.narrow) : reserve(scratch.wide);
+  select_top_k(scratch, hits.values, count, k, entries, nullptr, selected);
+
+  std::uint64_t chunk = 0;
+  std::uint64_t before = 0;  // hits of earlier chunks
+  for (std::uint64_t j = 0; j < std::min(k, count); ++j) {
+    const auto hit = static_cast<std::uint64_t>(entries.index(j));
+    while (hit >= before + hits.of_chunk[chunk].count) before += hits.of_chunk[chunk++].count;
+    const std::uint64_t index =
+        chunk_of(group, chunk).begin + hits.positions[hits.of_chunk[chunk].first + (hit - before)];
+    entries.set(j, static_cast<std::int64_t>(index), entries.value(j));
   }
 }
 

@@ -5,6 +5,7 @@
 #include "kernels/primitives/group_layout.hpp"
 #include "kernels/primitives/host/coins.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
+#include "kernels/primitives/host/streaming.hpp"
 #include "kernels/primitives/host/vectors.hpp"
 #include "kernels/primitives/philox.hpp"
 
@@ -27,7 +28,7 @@ class Majority {
   }
 
   /// `key`: of the chunk's tensor.
-  void decode(const Chunk& chunk, const DrawKey& key, float* mean) const {
+  void decode(const Chunk& chunk, const DrawKey& key, const MeanWriter& mean) const {
     // Up to 15 ranks the digits stay in registers.
     switch (last_) {
       case 1:
@@ -46,24 +47,20 @@ class Majority {
 
   // kLast: the last digit, where it is known.
   template <std::uint32_t kLast>
-  void decode(const Chunk& chunk, const DrawKey& key, float* mean) const {
+  void decode(const Chunk& chunk, const DrawKey& key, const MeanWriter& mean) const {
     const bool even = ranks_ % 2 == 0;
     const Coins<kChunk> coins(key, chunk.offset, even ? chunk.count : 1);
     const Meanings<1> meanings({-1, 1});
     for (std::uint32_t j = 0; j < chunk.count; j += kStep) {
       const std::uint32_t left = chunk.count - j;
       const std::uint64_t begin = chunk.begin + j;
-      foresee_written<kStep>(mean + begin);
       const std::uint64_t ups = vote<kLast>(begin, left, even ? coins.from(j) : 0);
-      Floats said[kStep / kFloats];
-      for (std::uint32_t i = 0; i < kStep / kFloats; ++i) {
-        said[i] = meanings.of(ups >> (i * kFloats));
+      float said[kStep];
+      for (std::uint32_t i = 0; i < kStep; i += kDecoded) {
+        const Decoded some = meanings.of(static_cast<std::uint32_t>(ups >> (i / 32 * 32)), i % 32);
+        std::memcpy(said + i, &some, sizeof some);
       }
-      if (left >= kStep) {
-        std::memcpy(mean + begin, said, sizeof said);  // a few stores, not a call
-      } else {
-        std::memcpy(mean + begin, said, left * sizeof(float));
-      }
+      mean.write(said, left < kStep ? left : kStep, begin);
     }
   }
 

@@ -37,24 +37,22 @@ class TileCoder {
  public:
   static constexpr std::uint32_t kSize = Code::kDraws == Draws::kAll ? kDrawnTile : kTile;
 
-  /// Codes of the at most kSize elements from `begin` on; the memory, unless null, gets what they
-  /// keep. `drawn`: the number of the first one's draw.
-  template <typename Source, typename Scale>
-  void encode(const Source& source, std::uint64_t begin, std::uint32_t count, const Scale& scale,
-              const DrawKey& key, std::uint64_t drawn, float* memory) {
-    tile_.load(source, begin, count, specials_);
-    const bool zeros = Code::kDraws == Draws::kCoinsOfZeros && tile_.has_zero();
+  /// Codes of the tile's first `count` values; `kept`, unless null, gets what they keep. `drawn`:
+  /// the number of the first one's draw.
+  template <typename Scale>
+  void encode(const Tile& tile, std::uint32_t count, const Scale& scale, const DrawKey& key,
+              std::uint64_t drawn, float* kept) {
+    const bool zeros = Code::kDraws == Draws::kCoinsOfZeros && tile.has_zero();
     if (Code::kDraws == Draws::kAll || zeros) {
       draws_.make(key, drawn, count);
-      encode_values(tile_.value, draws_.draw, count, scale, codes_.code);
+      encode_values(tile.value, draws_.draw, count, scale, codes_.code);
     } else {
-      encode_values(tile_.value, nullptr, count, scale, codes_.code);
+      encode_values(tile.value, nullptr, count, scale, codes_.code);
     }
-    if (memory != nullptr) keep(tile_.value, codes_.code, count, scale, memory + begin);
+    if (kept != nullptr) keep(tile.value, codes_.code, count, scale, kept);
   }
 
   [[nodiscard]] TileCodes<Code::kBits>& codes() { return codes_; }
-  [[nodiscard]] const Specials& specials() const { return specials_; }
 
  private:
   template <typename Scale>
@@ -79,10 +77,8 @@ class TileCoder {
     }
   }
 
-  Tile tile_;
   TileDraws<Code::kDraws> draws_;
   TileCodes<Code::kBits> codes_;
-  Specials specials_;
 };
 
 }  // namespace mergewise::MERGEWISE_ISA

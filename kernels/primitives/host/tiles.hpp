@@ -28,18 +28,11 @@ struct Specials {
 
 /// Asks for a tile a few tiles ahead: what is made of one takes so long that processors do not
 /// foresee the others. Nothing for a source that computes places.
-template <typename Source>
+template <std::uint32_t kSize, typename Source>
 inline void foresee(const Source& source, std::uint64_t begin) {
   if constexpr (requires { source.gradient + begin, source.memory + begin; }) {
-    constexpr std::uint64_t kLine = 64 / sizeof(float);
-    constexpr std::uint64_t kAhead = std::uint64_t{6} * kTile;
-    for (std::uint64_t i = 0; i < kTile; i += kLine) {
-      __builtin_prefetch(source.gradient + begin + kAhead + i);
-    }
-    if (source.memory == nullptr) return;
-    for (std::uint64_t i = 0; i < kTile; i += kLine) {
-      __builtin_prefetch(source.memory + begin + kAhead + i);
-    }
+    foresee_floats<kSize>(source.gradient + begin);
+    if (source.memory != nullptr) foresee_floats<kSize>(source.memory + begin);
   }
 }
 
@@ -52,10 +45,10 @@ struct Tile {
   [[nodiscard]] bool has_zero() const { return least == 0; }
 
   /// The elements from `begin` on as they are; what is special among them is counted.
-  template <typename Source>
+  template <std::uint32_t kSize = kTile, typename Source>
   void load_raw(const Source& source, std::uint64_t begin, std::uint32_t count,
                 Specials& specials) {
-    foresee(source, begin);
+    foresee<kSize>(source, begin);
     std::int32_t low = 0x7FFFFFFF;
     std::int32_t high = 0;
     for (std::uint32_t j = 0; j < count; ++j) {
@@ -75,9 +68,9 @@ struct Tile {
   }
 
   /// The same, but what is special counts as 0.
-  template <typename Source>
+  template <std::uint32_t kSize = kTile, typename Source>
   void load(const Source& source, std::uint64_t begin, std::uint32_t count, Specials& specials) {
-    load_raw(source, begin, count, specials);
+    load_raw<kSize>(source, begin, count, specials);
     if (most < kInfinity) return;
     least = 0;
     most = 0;

@@ -3,79 +3,41 @@
 // code of a shared header, the standard library's included (README.md says why; a test checks it).
 #include "kernels/primitives/host/top_k_loops.hpp"
 
+#include "kernels/primitives/host/hits.hpp"
+
 namespace mergewise::MERGEWISE_ISA {
 namespace {
 
-// Elements that are looked at together; most blocks have nothing to take.
-constexpr std::int64_t kBlock = 128;
-constexpr std::int64_t kSmallBlock = 16;
-
 std::int32_t magnitude(float value) { return __builtin_bit_cast(std::int32_t, value) & 0x7fffffff; }
 
-template <std::int64_t Count>
-bool any_at_least(const float* values, std::int32_t bound) {
-  std::int32_t any = 0;
-  for (std::int64_t i = 0; i < Count; ++i) any |= magnitude(values[i]) >= bound ? 1 : 0;
-  return any != 0;
-}
-
 template <typename Index>
-class Collector {
- public:
-  explicit Collector(const CollectJob<Index>& job) : job_(job), ties_(job.ties) {}
-
-  Collected run() {
-    std::int64_t i = 0;
-    for (; i + kBlock <= job_.count; i += kBlock) {
-      if (!any_at_least<kBlock>(job_.values + i, lowest())) continue;
-      for (std::int64_t j = i; j < i + kBlock; j += kSmallBlock) {
-        if (!any_at_least<kSmallBlock>(job_.values + j, lowest())) continue;
-        const std::int64_t read = take(j, j + kSmallBlock);
-        if (read < j + kSmallBlock) return {taken_, nans_, read};
-      }
-    }
-    const std::int64_t read = take(i, job_.count);
-    return {taken_, nans_, read};
-  }
-
- private:
-  // What need not be looked at is below this; NaN is above, so that it is counted.
-  [[nodiscard]] std::int32_t lowest() const { return job_.threshold + (ties_ == 0 ? 1 : 0); }
-
-  // Takes from [begin, end) without a branch on the data. Returns where it had no room, or end.
-  std::int64_t take(std::int64_t begin, std::int64_t end) {
-    // Locals, since the output might alias members; sums of 0 and 1, which compilers leave without
-    // branches.
-    std::int64_t taken = taken_, ties = ties_, nans = nans_;
-    std::int64_t i = begin;
-    for (; i < end && taken < job_.room; ++i) {
-      const float value = job_.values[i];
-      const std::int32_t bits = magnitude(value);
-      job_.out_values[taken] = value;
-      job_.out_indices[taken] =
-          job_.indices != nullptr ? job_.indices[i] : static_cast<Index>(job_.first + i);
-      const int tie = static_cast<int>(bits == job_.threshold) & static_cast<int>(ties > 0);
+Collected collect(const CollectJob<Index>& given) {
+  const CollectJob<Index> job = given;  // The output might alias the original.
+  constexpr std::int64_t kSize = TileHits::kSize;
+  std::int64_t taken = 0, ties = job.ties, nans = 0;
+  TileHits hits;
+  for (std::int64_t begin = 0; begin < job.count; begin += kSize) {
+    foresee_floats<kSize>(job.values + begin);
+    const auto size =
+        static_cast<std::uint32_t>(job.count - begin < kSize ? job.count - begin : kSize);
+    const std::uint32_t found =
+        hits.find(job.values + begin, size, job.threshold + (ties == 0 ? 1 : 0));
+    for (std::uint32_t hit = 0; hit < found; ++hit) {
+      const std::int64_t i = begin + hits[hit];
+      if (taken == job.room) return {taken, nans, i};
+      const std::int32_t bits = magnitude(job.values[i]);
+      job.out_values[taken] = job.values[i];
+      job.out_indices[taken] =
+          job.indices != nullptr ? job.indices[i] : static_cast<Index>(job.first + i);
+      // Compilers leave sums of 0 and 1 without branches.
+      const int tie = static_cast<int>(bits == job.threshold) & static_cast<int>(ties > 0);
       const int nan = static_cast<int>(bits > kInfinityBits);
-      const int above = static_cast<int>(bits > job_.threshold) - nan;
-      taken += tie + above;
+      taken += tie + static_cast<int>(bits > job.threshold) - nan;
       ties -= tie;
       nans += nan;
     }
-    taken_ = taken;
-    ties_ = ties;
-    nans_ = nans;
-    return i;
   }
-
-  const CollectJob<Index> job_;
-  std::int64_t ties_;
-  std::int64_t taken_ = 0;
-  std::int64_t nans_ = 0;
-};
-
-template <typename Index>
-Collected collect(const CollectJob<Index>& job) {
-  return Collector<Index>(job).run();
+  return {taken, nans, job.count};
 }
 
 void histogram(const HistogramJob& job) {

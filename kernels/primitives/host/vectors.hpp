@@ -23,14 +23,16 @@ namespace mergewise::MERGEWISE_ISA {
 /// How far beyond their end the functions below may read and write.
 inline constexpr std::uint32_t kOverrun = 64;
 
-/// Asks for memory that a loop comes to soon. Messages are read too slowly, many at once, and means
-/// are written in too short rows for processors to foresee: decoding takes half as long again
-/// without.
+/// Asks for memory that a loop comes to soon. Messages are read too slowly, and too many at once,
+/// for processors to foresee.
 inline void foresee_read(const std::byte* codes) { __builtin_prefetch(codes + 512); }
+
+/// The same for a loop that reads kCount floats at a time, and works on them for a while.
 template <std::uint32_t kCount>
-inline void foresee_written(const float* means) {
+inline void foresee_floats(const float* values) {
   constexpr std::uint32_t kLine = 64 / sizeof(float);
-  for (std::uint32_t i = 0; i < kCount; i += kLine) __builtin_prefetch(means + 1024 + i, 1);
+  constexpr std::uint32_t kAhead = 1536;
+  for (std::uint32_t i = 0; i < kCount; i += kLine) __builtin_prefetch(values + kAhead + i);
 }
 
 #if defined(__AVX512BW__)
@@ -75,10 +77,13 @@ inline void pack_pairs(const std::uint8_t* codes, std::uint32_t count, std::uint
 }
 
 /// So many floats that one instruction works on.
-using Floats [[gnu::vector_size(kVectorBytes)]] = float;
 inline constexpr std::uint32_t kFloats = kVectorBytes / sizeof(float);
 
-/// What codes of kBits (1 or 2) stand for, to be picked by kFloats of them at once.
+/// Decoding is bound by memory, so AVX-512 uses the vectors of AVX2 for it.
+inline constexpr std::uint32_t kDecoded = kFloats < 8 ? kFloats : 8;
+using Decoded [[gnu::vector_size(kDecoded * sizeof(float))]] = float;
+
+/// What codes of kBits (1 or 2) stand for, to be picked by kDecoded of them at once.
 template <unsigned kBits>
 class Meanings {
  public:
@@ -86,59 +91,52 @@ class Meanings {
 
   explicit Meanings(const float (&meanings)[kCodes]) {
     constexpr unsigned kLast = kCodes - 1;
-#if defined(__AVX512F__) || defined(__AVX2__)
+#if defined(__AVX2__)
     // Of an index into the table only the lowest bits are a code: it repeats itself.
     const __m128 some = _mm_setr_ps(meanings[0], meanings[1], meanings[2 & kLast], meanings[kLast]);
-#endif
-#if defined(__AVX512F__)
-    table_ = _mm512_broadcast_f32x4(some);
-    first_ = _mm512_set1_ps(meanings[0]);
-    second_ = _mm512_set1_ps(meanings[1]);
-#elif defined(__AVX2__)
     table_ = _mm256_set_m128(some, some);
 #else
     for (unsigned code = 0; code <= kLast; ++code) table_[code] = meanings[code];
 #endif
   }
 
-  /// Of the codes in the lowest bits, the first one lowest.
-  [[nodiscard]] Floats of(std::uint64_t codes) const {
-#if defined(__AVX512F__) || defined(__AVX2__)
+  /// Of the codes from bit `first` on, the first one lowest. They end within the word.
+  [[nodiscard]] Decoded of(std::uint32_t codes, std::uint32_t first) const {
+#if defined(__AVX2__)
     constexpr int kEach = kBits;
-    const auto lower = static_cast<std::int32_t>(codes);
-#endif
-#if defined(__AVX512F__)
-    if constexpr (kBits == 1) {
-      return _mm512_mask_blend_ps(static_cast<__mmask16>(codes), first_, second_);
-    }
-    const __m512i shifts = _mm512_setr_epi32(
-        0, kEach, 2 * kEach, 3 * kEach, 4 * kEach, 5 * kEach, 6 * kEach, 7 * kEach, 8 * kEach,
-        9 * kEach, 10 * kEach, 11 * kEach, 12 * kEach, 13 * kEach, 14 * kEach, 15 * kEach);
-    const __m512i places = _mm512_srlv_epi32(_mm512_set1_epi32(lower), shifts);
-    return _mm512_permutexvar_ps(places, table_);
-#elif defined(__AVX2__)
-    const __m256i shifts = _mm256_setr_epi32(0, kEach, 2 * kEach, 3 * kEach, 4 * kEach, 5 * kEach,
-                                             6 * kEach, 7 * kEach);
-    const __m256i places = _mm256_srlv_epi32(_mm256_set1_epi32(lower), shifts);
-    return _mm256_permutevar8x32_ps(table_, places);
+    const __m256i shifts =
+        _mm256_add_epi32(_mm256_set1_epi32(static_cast<int>(first)),
+                         _mm256_setr_epi32(0, kEach, 2 * kEach, 3 * kEach, 4 * kEach, 5 * kEach,
+                                           6 * kEach, 7 * kEach));
+    return _mm256_permutevar_ps(
+        table_, _mm256_srlv_epi32(_mm256_set1_epi32(static_cast<int>(codes)), shifts));
 #else
-    Floats said;
-    for (unsigned i = 0; i < kFloats; ++i) said[i] = table_[codes >> (i * kBits) & (kCodes - 1)];
+    Decoded said;
+    for (unsigned i = 0; i < kDecoded; ++i) {
+      said[i] = table_[codes >> (first + i * kBits) & (kCodes - 1)];
+    }
     return said;
 #endif
   }
 
  private:
-#if defined(__AVX512F__)
-  __m512 table_;
-  __m512 first_;
-  __m512 second_;
-#elif defined(__AVX2__)
+#if defined(__AVX2__)
   __m256 table_;
 #else
   float table_[kCodes];
 #endif
 };
+
+/// kDecoded signed bytes as floats.
+inline Decoded levels_at(const std::byte* codes) {
+#if defined(__AVX2__)
+  return _mm256_cvtepi32_ps(_mm256_cvtepi8_epi32(_mm_cvtsi64_si128(load<long long>(codes))));
+#else
+  Decoded levels;
+  for (unsigned i = 0; i < kDecoded; ++i) levels[i] = load<std::int8_t>(codes, i);
+  return levels;
+#endif
+}
 
 /// The bits from bit `bit` on, of which the first `wanted` are, at most 64. `more`: 64 are, and the
 /// byte behind them is there to be read too.

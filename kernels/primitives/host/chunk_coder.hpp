@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+// One thread's chunks to scales and codes. A code is what kernels/compress/coded.hpp says.
+#pragma once
+
+#include "kernels/primitives/group_layout.hpp"
+#include "kernels/primitives/host/instruction_set.hpp"
+#include "kernels/primitives/host/parts.hpp"
+#include "kernels/primitives/host/tile_coder.hpp"
+#include "kernels/primitives/host/tiles.hpp"
+
+#include <cstddef>
+#include <cstdint>
+
+namespace mergewise::MERGEWISE_ISA {
+
+/// What a code's scale is made of: the sums and the largest magnitude of a chunk or a tensor.
+template <typename Code>
+struct Totals {
+  using Sum = decltype(typename Code::Sum{}(0.0F));
+
+  double sums[Sum::kCount] = {};
+  std::uint32_t largest = 0;  ///< its bits, which are in the order of magnitudes
+
+  void add(const Totals& next) {
+    for (std::size_t s = 0; s < Sum::kCount; ++s) sums[s] += next.sums[s];
+    largest = next.largest > largest ? next.largest : largest;
+  }
+};
+
+/// Sets the scale of the tensor that begins with chunk `first`, from totals_of(c) of its chunks.
+/// Returns the next tensor's first chunk.
+template <typename Code, typename F>
+std::uint64_t set_scale_of(const GroupView& group, std::uint32_t tensor, std::uint64_t first,
+                           std::byte* scales, const F& totals_of) {
+  const std::uint64_t count = count_of(group, tensor);
+  const std::uint64_t end = first + (count + kChunk - 1) / kChunk;
+  Totals<Code> totals;
+  for (std::uint64_t c = first; c < end; ++c) totals.add(totals_of(c));
+  Code::store_scale(Code::scale_from(totals.sums, float_of(totals.largest), count), scales, tensor);
+  return end;
+}
+
+template <typename Code, typename Source>
+class ChunkCoder {
+ public:
+  explicit ChunkCoder(const Source& source) : source_(source) {}
+
+  [[nodiscard]] Totals<Code> totals_of(const Chunk& chunk, Specials& specials) {
+    using Sum = typename Totals<Code>::Sum;
+    Totals<Code> totals;
+    LaneSums<Sum> sums;
+    for_each_tile<kSize>(chunk.begin, chunk.begin + chunk.count,
+                         [&](std::uint64_t begin, std::uint32_t size) {
+                           load(begin, size, specials);
+                           sums.add(tile_.value, size, typename Code::Sum{});
+                           if (tile_.most > totals.largest) totals.largest = tile_.most;
+                         });
+    for (std::size_t s = 0; s < Sum::kCount; ++s) totals.sums[s] = sums.total(s);
+    return totals;
+  }
+
+  /// `key`: of the chunk's tensor. The memory, unless null, gets what the codes keep.
+  void encode(const Chunk& chunk, const DrawKey& key, const std::byte* scales, float* memory,
+              CodeWriter<Code::kBits>& writer, Specials& specials) {
+    const auto scale = Code::scale(scales, chunk.tensor);
+    for_each_tile<kSize>(
+        chunk.begin, chunk.begin + chunk.count, [&](std::uint64_t begin, std::uint32_t size) {
+          load(begin, size, specials);
+          coder_.encode(tile_, size, scale, key, chunk.offset + (begin - chunk.begin),
+                        memory != nullptr ? memory + begin : nullptr);
+          writer.write(coder_.codes(), begin, size);
+        });
+  }
+
+ private:
+  static constexpr std::uint32_t kSize = TileCoder<Code>::kSize;
+
+  // A tensor of one tile, such as a bucket of QSGD, is still there from its sums.
+  void load(std::uint64_t begin, std::uint32_t size, Specials& specials) {
+    if (begin != loaded_) tile_.load<kSize>(source_, begin, size, specials);
+    loaded_ = begin;
+  }
+
+  const Source source_;
+  std::uint64_t loaded_ = ~std::uint64_t{0};
+  Tile tile_;
+  TileCoder<Code> coder_;
+};
+
+}  // namespace mergewise::MERGEWISE_ISA

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+// The loops of the sparsifiers' primitives: one thread's share of each.
+#pragma once
+
+#include "kernels/primitives/group_layout.hpp"
+#include "kernels/primitives/host/hits.hpp"
+#include "kernels/primitives/host/host_tools.hpp"
+#include "kernels/primitives/host/instruction_set.hpp"
+#include "kernels/primitives/host/parts.hpp"
+#include "kernels/primitives/host/streaming.hpp"
+#include "kernels/primitives/host/tiles.hpp"
+#include "kernels/primitives/sample.hpp"
+#include "kernels/primitives/sparse_entries.hpp"
+
+#include <cstdint>
+#include <cstring>
+
+namespace mergewise::MERGEWISE_ISA {
+
+/// magnitude(begin + sample.place(j)) of every j. It steps from place to place, because divisions
+/// would leave few cache misses under way.
+template <typename F>
+void gather_sample(const Sample sample, std::uint64_t begin, const F magnitude, float* gathered) {
+  const std::uint64_t step = sample.n / sample.count;
+  const std::uint64_t rest = sample.n % sample.count;
+  std::uint64_t place = sample.start;
+  std::uint64_t behind = 0;  // in parts of sample.count
+  for (std::uint64_t j = 0; j < sample.count; ++j) {
+    gathered[j] = magnitude(begin + place);
+    behind += rest;
+    const std::uint64_t carried = behind >= sample.count ? 1 : 0;
+    behind -= carried * sample.count;
+    place += step + carried;
+    if (place >= sample.n) place -= sample.n;
+  }
+}
+
+/// Steps a tile's pairs. The second number of each replaces the tile's value.
+template <typename Step>
+void step_pairs(const Step step, std::uint64_t count, float* __restrict values,
+                float* __restrict pairs) {
+  for (std::uint64_t j = 0; j < count; ++j) {
+    float first = pairs[2 * j];
+    float second = pairs[2 * j + 1];
+    step(values[j], first, second);
+    pairs[2 * j] = first;
+    pairs[2 * j + 1] = second;
+    values[j] = second;
+  }
+}
+
+/// The pass of top_k_of_hits() over a part's chunks.
+template <typename Step, typename Least>
+Specials collect_hits(const GroupView& group, const Part& part, const float* gradient, float* pairs,
+                      const Step step, const Least least, const ChunkHits hits) {
+  const auto source = [gradient](std::uint64_t i) { return gradient[i]; };
+  Specials specials;
+  Tile tile;
+  TileHits found;
+  std::uint64_t next = chunk_of(group, part.begin).begin;
+  for (std::uint64_t c = part.begin; c < part.end; ++c) {
+    const Chunk chunk = chunk_of(group, c);
+    // No finite value reaches the bits of a NaN.
+    const auto bits = static_cast<std::int32_t>(bits_of(absolute(least(chunk.tensor))));
+    const std::uint64_t first = next;
+    for_each_tile<TileHits::kSize>(
+        chunk.begin, chunk.begin + chunk.count, [&](std::uint64_t begin, std::uint32_t size) {
+          foresee_floats<TileHits::kSize>(gradient + begin);
+          foresee_floats<2 * TileHits::kSize>(pairs + 2 * begin);
+          tile.load(source, begin, size, specials);
+          step_pairs(step, size, tile.value, pairs + 2 * begin);
+          const std::uint32_t count = found.find(tile.value, size, bits > 0 ? bits : 1);
+          for (std::uint32_t hit = 0; hit < count; ++hit, ++next) {
+            hits.values[next] = tile.value[found[hit]];
+            hits.positions[next] = static_cast<std::uint16_t>(begin - chunk.begin + found[hit]);
+          }
+        });
+    hits.of_chunk[c] = {first, next - first};
+  }
+  return specials;
+}
+
+/// mean_of_ascending() for one part of the elements.
+template <typename Entries>
+class AscendingSum {
+ public:
+  AscendingSum(const Entries& entries, std::uint64_t most, std::uint32_t ranks, float factor)
+      : entries_(entries), most_(most), ranks_(ranks), factor_(factor) {}
+
+  void write(const Part& part, float* mean, std::uint64_t elements) const {
+    if (elements >= kStreamedElements && ranks_ <= kMostRanks) {
+      return in_blocks(part, MeanWriter(mean, elements));
+    }
+    std::memset(mean + part.begin, 0, (part.end - part.begin) * sizeof(float));
+    for (std::uint32_t rank = 0; rank < ranks_; ++rank) {
+      add(rank, first_from(rank, part.begin), part.begin, part.end, mean + part.begin);
+    }
+  }
+
+ private:
+  static constexpr std::uint32_t kBlock = 4096;
+  static constexpr std::uint32_t kMostRanks = 1024;
+
+  // Each entry would miss the caches, so a block gets all of its entries before it is written.
+  void in_blocks(const Part& part, const MeanWriter& writer) const {
+    std::uint64_t next[kMostRanks];
+    for (std::uint32_t rank = 0; rank < ranks_; ++rank) next[rank] = first_from(rank, part.begin);
+    for_each_tile<kBlock>(part.begin, part.end, [&](std::uint64_t begin, std::uint32_t size) {
+      alignas(kOverrun) float sums[kBlock] = {};
+      for (std::uint32_t rank = 0; rank < ranks_; ++rank) {
+        next[rank] = add(rank, next[rank], begin, begin + size, sums);
+      }
+      writer.write(sums, size, begin);
+    });
+  }
+
+  [[nodiscard]] std::uint64_t count_of(std::uint32_t rank) const {
+    return entries_.count(rank) < most_ ? entries_.count(rank) : most_;
+  }
+
+  // The rank's first entry whose index is at least `element`, or that has none.
+  [[nodiscard]] std::uint64_t first_from(std::uint32_t rank, std::uint64_t element) const {
+    const SparseEntries own = entries_(rank);
+    std::uint64_t low = 0;
+    for (std::uint64_t high = count_of(rank); low < high;) {
+      const std::uint64_t middle = low + (high - low) / 2;
+      if (static_cast<std::uint64_t>(own.index(middle)) < element) {
+        low = middle + 1;
+      } else {
+        high = middle;
+      }
+    }
+    return low;
+  }
+
+  // Adds the rank's entries from j on to the sums of [begin, end). Returns the first one left.
+  std::uint64_t add(std::uint32_t rank, std::uint64_t j, std::uint64_t begin, std::uint64_t end,
+                    float* sums) const {
+    const SparseEntries own = entries_(rank);
+    const float factor = factor_;
+    const auto ranks = static_cast<float>(ranks_);
+    for (const std::uint64_t count = count_of(rank); j < count; ++j) {
+      const std::uint64_t at = static_cast<std::uint64_t>(own.index(j)) - begin;
+      if (at >= end - begin) break;
+      sums[at] += factor * (own.value(j) / ranks);
+    }
+    foresee_read(own.indices + j * own.index_size);
+    foresee_read(own.values + j * sizeof(float));
+    return j;
+  }
+
+  const Entries entries_;
+  std::uint64_t most_;
+  std::uint32_t ranks_;
+  float factor_;
+};
+
+}  // namespace mergewise::MERGEWISE_ISA
