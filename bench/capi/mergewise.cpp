@@ -57,7 +57,7 @@ std::pair<std::string, Options> id_and_options(std::string_view text) {
 std::string completed(std::string_view text) {
   const auto [id, given] = id_and_options(text);
   std::string complete = compressor_spec(id, given).id;
-  const Options options = resolve(compressor_options(id), given);
+  const Options options = stored_options(id, given);
   for (const auto& [name, value] : options.values()) {
     complete += fmt::format(",{}={}", name, to_string(value));
   }

@@ -43,7 +43,7 @@ const char* mw_error(void);
 int mw_check_device(int32_t device);
 
 /// `text` is as on the command line: "topk,density=0.01". `complete` gets the same with all
-/// defaults, and is valid until this thread's next call.
+/// defaults except `entries=plain`, and is valid until this thread's next call.
 int mw_complete(const char* text, const char** complete);
 
 /// The tensors are numbered from `first_id` on, which decides their random draws. `vectors` tells

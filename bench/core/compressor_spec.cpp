@@ -36,6 +36,12 @@ const std::vector<std::string>& compressor_memories(const std::string& id) {
   return kNone;
 }
 
+Options stored_options(const std::string& id, const Options& given) {
+  Options options = resolve(compressor_options(id), given);
+  if (options.is_word("entries", "plain")) options.erase("entries");
+  return options;
+}
+
 CompressorSpec compressor_spec(const std::string& id, const Options& given,
                                std::uint64_t run_seed) {
   Options options;
@@ -56,6 +62,7 @@ CompressorSpec compressor_spec(const std::string& id, const Options& given,
   if (options.contains("bucket")) spec.bucket = options.integer("bucket");
   spec.sends_indices = options.is_word("indices", "sent");
   if (options.contains("messages")) spec.messages = static_cast<int>(options.integer("messages"));
+  spec.compact_entries = options.is_word("entries", "compact");
   spec.dense_vectors = options.is_word("vectors", "dense");
   if (options.contains("momentum")) spec.momentum = options.number("momentum");
   if (options.contains("clip")) spec.clip = options.number("clip");
@@ -72,6 +79,11 @@ CompressorSpec compressor_spec(const std::string& id, const Options& given,
     throw InputError(
         "compressor 'randk': option 'messages' is '2', expected 1 where no indices are sent; say "
         "indices: sent too");
+  }
+  if (spec.compact_entries && spec.messages == 2) {
+    throw InputError(
+        "compressor 'topk': option 'messages' is '2', expected 1 with entries: compact, whose "
+        "positions and values share a word; leave one of the two options out");
   }
   return spec;
 }

@@ -28,6 +28,7 @@ struct CompressorSpec {
   double clip = 0;             ///< dgc's: the largest norm of a rank's gradient of a group; 0: any
   std::int64_t warm_up = 0;    ///< dgc's: iterations in which the density falls from 1/4
   std::uint64_t seed = 0;
+  bool compact_entries = false;  ///< topk sends bf16 values and 16-bit positions
 
   friend bool operator==(const CompressorSpec&, const CompressorSpec&) = default;
 };
@@ -38,6 +39,10 @@ struct CompressorSpec {
 [[nodiscard]] const std::vector<OptionSpec>& compressor_options(const std::string& id);
 /// The memories that it accepts, its default first.
 [[nodiscard]] const std::vector<std::string>& compressor_memories(const std::string& id);
+
+/// `given` checked and completed, as results and checkpoints store it. `entries` is there only if
+/// it is "compact", so that plain top-k is stored as it was before the option existed.
+[[nodiscard]] Options stored_options(const std::string& id, const Options& given);
 
 /// `given` checked and completed; draws are seeded by `run_seed` where no seed is given. Throws
 /// InputError for an unknown id, an option that it does not have or a value that it does not take,

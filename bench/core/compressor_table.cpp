@@ -67,8 +67,13 @@ Bytes pieces(Bytes n, Bytes size) { return n / size + (n % size != 0 ? 1 : 0); }
 Bytes buckets(const MessageContent& group) {
   return group.spec.bucket > 0 ? pieces(group.n, group.spec.bucket) : 1;
 }
+Bytes index_size(const MessageContent& group) { return group.n <= 0x7FFFFFFF ? 4 : 8; }
 // An index, of an int32 where it counts the elements, else of an int64, and an fp32 value.
-Bytes entry(const MessageContent& group) { return (group.n <= 0x7FFFFFFF ? 4 : 8) + kValue; }
+Bytes entry(const MessageContent& group) { return index_size(group) + kValue; }
+// An entry is a bf16 value and a 16-bit position. Each block of 2^16 elements has a count.
+Bytes compact(const MessageContent& group) {
+  return 4 * group.k + index_size(group) * pieces(group.n, Bytes{1} << 16);
+}
 Bytes signs(const MessageContent& group) { return pieces(group.n, 8); }
 
 constexpr bool kReduced = false;
@@ -92,8 +97,10 @@ const std::vector<CompressorRow>& compressor_table() {
       {"topk",
        "the largest values, and where they are",
        kGathered,
-       [](const MessageContent& g) { return entry(g) * g.k; },
-       {density(), memory({"residual", "none"}), messages()}},
+       [](const MessageContent& g) { return g.spec.compact_entries ? compact(g) : entry(g) * g.k; },
+       {density(), memory({"residual", "none"}), messages(),
+        word("entries", "compact sends bf16 values and 16-bit positions, in half the bytes",
+             {"plain", "compact"})}},
       {"dgc",
        "as topk, the largest by a sampled threshold",
        kGathered,

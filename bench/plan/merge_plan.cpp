@@ -119,6 +119,7 @@ void add(Fnv1a& digest, const CompressorSpec& compressor) {
     digest.add(static_cast<std::uint64_t>(number));
   }
   digest.add(compressor.seed);
+  if (compressor.compact_entries) digest.add(std::string_view("compact"));
 }
 
 nlohmann::json to_json(const Release& release) {

@@ -74,7 +74,7 @@ std::optional<CompressionRecord> compression_of(const CaseSet& set,
   const CompressorCost& cost = set.profile.compressors.at(set.compressor.id);
   CompressionRecord record;
   record.id = set.compressor.id;
-  record.options = resolve(compressor_options(record.id), set.compressor.options);
+  record.options = stored_options(record.id, set.compressor.options);
   record.dense_bytes = model.bytes(0, model.tensor_count());
   const std::size_t kept = make_host_compressor(set.spec)->memory_floats() * sizeof(float);
   record.memory_bytes =

@@ -49,6 +49,16 @@ const Kernels& kernels_of(const std::string& id) {
   return found->second;
 }
 
+// Compact entries are packed behind plain top-k. One launch decompresses the messages of all ranks,
+// and each of its threads reads two counts of a message.
+constexpr Kernels kCompactEntries{{1, 0, 12}, {0, 0, 4}, {1, 4}, {0, 0.03125, 12}};
+
+Kernels with_compact_entries(Kernels plain) {
+  plain.compress.add(kCompactEntries.compress);
+  plain.residual.add(kCompactEntries.residual);
+  return {plain.compress, plain.residual, kCompactEntries.decompress, kCompactEntries.each_message};
+}
+
 constexpr Work kClipping{2, 12};
 constexpr Work kSentIndex{0, 0, 4};
 // With one scale for the whole bucket, no element has to look its tensor up.
@@ -64,7 +74,8 @@ constexpr Work kConversion{1, 6};
 
 CompressorCost modelled_cost(const CompressorSpec& compressor, DType grad_dtype, int ranks,
                              const KernelDevice& device) {
-  const Kernels& kernels = kernels_of(compressor.id);
+  const Kernels& counted = kernels_of(compressor.id);
+  const Kernels kernels = compressor.compact_entries ? with_compact_entries(counted) : counted;
   const Bytes element = size_of(grad_dtype);
   const bool gathered = WireFormat(compressor, element).collective() == Collective::kAllGather;
   const double messages = gathered ? ranks : 1;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/core/error.hpp"
+#include "kernels/compress/compact_top_k.hpp"
 #include "kernels/compress/compressor.hpp"
 #include "kernels/compress/deep.hpp"
 #include "kernels/compress/halves.hpp"
@@ -117,6 +118,7 @@ std::unique_ptr<Compressor> make_compressor(const CompressorSpec& spec, Backend 
   };
   if (spec.id == "fp16") return made(Halves<Fp16>{});
   if (spec.id == "bf16") return made(Halves<Bf16>{});
+  if (spec.id == "topk" && spec.compact_entries) return made(CompactTopK{});
   if (spec.id == "topk") return made(TopK{});
   if (spec.id == "dgc") return made(DeepCompression{});
   if (spec.id == "randk" && spec.sends_indices) return made(RandomK<true>{});

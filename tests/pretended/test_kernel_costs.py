@@ -9,7 +9,8 @@ ELEMENTS = 1 << 18
 LAUNCH_NS = 3000
 OPTIONS = ["fp16,memory=residual", "topk,memory=none", "topk,density=0.1", "dgc,density=0.1", "dgc,clip=1",
            "randk,density=0.1,memory=residual", "randk,density=0.1,indices=sent", "qsgd,memory=residual",
-           "qsgd,bucket=0", "qsgd,bucket=8192", "onebit,scale=group", "terngrad,memory=residual"]
+           "qsgd,bucket=0", "qsgd,bucket=8192", "onebit,scale=group", "terngrad,memory=residual",
+           "topk,entries=compact", "topk,density=0.1,entries=compact", "topk,density=0.1,entries=compact,memory=none"]
 
 
 @pytest.mark.parametrize(("ranks", "options"), [

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "kernels/cuda/memory.cuh"
+#include "kernels/primitives/cuda/blocks.cuh"
 #include "kernels/primitives/cuda/codes.cuh"
 #include "kernels/primitives/cuda/elements.cuh"
 #include "kernels/primitives/cuda/sums.cuh"
@@ -53,6 +54,15 @@ class CudaPrimitives {
     if (count == 0) return;
     launch(Kernel{"for_each_counted", &cuda::for_each_counted_kernel<Source, F>}, shape(count),
            stream_, count, source, f, facts);
+  }
+
+  template <typename F>
+  void for_each_block(std::uint64_t n, std::uint64_t full, std::uint32_t rounds, const F& f) const {
+    if (n == 0) return;
+    LaunchShape blocks = shape_for((std::min(n, full) - 1) / 4 + 1);
+    blocks.grid = dim3(static_cast<unsigned>((n - 1) / full + 1));
+    launch(Kernel{"for_each_block", &cuda::for_each_block_kernel<F>}, blocks, stream_, n, full,
+           rounds, f);
   }
 
   template <typename F>

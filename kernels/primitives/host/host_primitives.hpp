@@ -3,6 +3,7 @@
 // sources that are compiled once for each instruction set: README.md says what those may call.
 #pragma once
 
+#include "kernels/primitives/block_share.hpp"
 #include "kernels/primitives/codes.hpp"
 #include "kernels/primitives/finite.hpp"
 #include "kernels/primitives/group_layout.hpp"
@@ -62,6 +63,18 @@ class HostPrimitives {
       specials.of[part.index] = found;
     });
     specials.add_to(facts);
+  }
+
+  template <typename F>
+  void for_each_block(std::uint64_t n, std::uint64_t full, std::uint32_t rounds, const F& f) const {
+    // A block belongs to the part in which it begins.
+    in_parts(tools_, n, [&](const Part& part) {
+      const F own = f;
+      for (std::uint64_t block = (part.begin + full - 1) / full; block * full < part.end; ++block) {
+        const BlockShare share{block, block_size(n, full, block), 0, 1};
+        for (std::uint32_t round = 0; round < rounds; ++round) own(share, round);
+      }
+    });
   }
 
   template <typename F>

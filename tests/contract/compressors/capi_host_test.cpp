@@ -59,6 +59,10 @@ TEST(Capi, CompletesOptionsAndTurnsErrorsIntoAStatus) {
   const char* complete = nullptr;
   ASSERT_EQ(mw_complete("topk,density=1e-2", &complete), 0);
   EXPECT_STREQ(complete, "topk,density=0.01,memory=residual,messages=1");
+  ASSERT_EQ(mw_complete("topk,entries=plain", &complete), 0);
+  EXPECT_STREQ(complete, "topk,density=0.001,memory=residual,messages=1");
+  ASSERT_EQ(mw_complete("topk,entries=compact", &complete), 0);
+  EXPECT_STREQ(complete, "topk,density=0.001,entries=compact,memory=residual,messages=1");
   EXPECT_EQ(mw_complete("topk,densty=1", &complete), 1);
   EXPECT_THAT(mw_error(), testing::HasSubstr("density"));
   MwCodec* codec = nullptr;

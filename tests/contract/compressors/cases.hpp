@@ -32,6 +32,8 @@ inline std::vector<Case> cases() {
   const std::int64_t two = 2;
   const std::vector<Case> variants{
       {"topk", {{"messages", two}}},
+      {"topk", {{"entries", "compact"}}},
+      {"topk", {{"entries", "compact"}, {"memory", "none"}}},
       {"dgc", {{"vectors", "sparse"}}},
       {"dgc", {{"clip", 0.5}}},
       {"randk", {{"indices", "sent"}}},

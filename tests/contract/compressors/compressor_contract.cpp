@@ -44,7 +44,10 @@ TEST_P(ResidualContract, WhatIsSentAndWhatIsKeptAddUp) {
     for (std::size_t i = 0; i < gradient.size(); ++i) {
       const float whole = gradient[i] + before[i];
       const float largest = std::max({std::fabs(whole), std::fabs(sent[i]), std::fabs(memory[i])});
-      if (is_sparse(GetParam().id)) {
+      if (is(GetParam(), "entries", "compact")) {
+        ASSERT_EQ(sent[i] + memory[i], whole) << i;
+        ASSERT_TRUE(sent[i] == 0 || std::fabs(memory[i]) <= 0x1p-8F * std::fabs(whole)) << i;
+      } else if (is_sparse(GetParam().id)) {
         ASSERT_EQ(sent[i] != 0 ? sent[i] : memory[i], whole) << i;
         ASSERT_TRUE(sent[i] == 0 || memory[i] == 0) << i;
       } else {

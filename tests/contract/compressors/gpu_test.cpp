@@ -144,6 +144,18 @@ TEST_P(GpuCompressors, GiveTheHostsBitsForRandomGroups) {
 
 INSTANTIATE_TEST_SUITE_P(All, GpuCompressors, testing::ValuesIn(cases()), name_of_case);
 
+class GpuCompactEntries : public GpuCompressors {};
+
+// One rank has NaNs, and the others choose every position of the first block.
+TEST_P(GpuCompactEntries, GiveTheHostsBitsForAFullBlock) {
+  const auto gpu = make(1.0);
+  const Group group{{65536 + 300}, {}};
+  expect_same(outcome_of(*make_host_compressor(gpu->spec()), group), outcome_of(*gpu, group));
+}
+
+INSTANTIATE_TEST_SUITE_P(All, GpuCompactEntries,
+                         testing::Values(Case{"topk", {{"entries", "compact"}}}), name_of_case);
+
 }  // namespace
 
 std::unique_ptr<Compressor> make_tested(const CompressorSpec& spec) {

@@ -17,8 +17,18 @@ TEST_P(WireContract, MessagesAreAsLargeAsPlansTakeThemToBe) {
     const WireFormat wire(compressor->spec(), sizeof(float));
     EXPECT_EQ(compressor->summed_as().has_value(), wire.collective() == Collective::kAllReduce);
     EXPECT_EQ(compressor->parts(), wire.messages());
-    for (const std::vector<std::size_t>& sizes : std::vector<std::vector<std::size_t>>{
-             {}, {0}, {1}, {7}, {8}, {9}, {511}, {512, 1}, {3, 0, 5}, kSizes}) {
+    for (const std::vector<std::size_t>& sizes : std::vector<std::vector<std::size_t>>{{},
+                                                                                       {0},
+                                                                                       {1},
+                                                                                       {7},
+                                                                                       {8},
+                                                                                       {9},
+                                                                                       {511},
+                                                                                       {512, 1},
+                                                                                       {65536},
+                                                                                       {65536, 1},
+                                                                                       {3, 0, 5},
+                                                                                       kSizes}) {
       std::vector<bool> vectors(sizes.size(), false);
       if (!sizes.empty()) vectors.back() = true;
       const auto tensors = std::count_if(sizes.begin(), sizes.end(), [](auto n) { return n > 0; });

@@ -75,6 +75,8 @@ TEST(CompressorSpec, RefusesWhatACompressorDoesNotTakeWithTheReason) {
               HasSubstr("multiple of 8"));
   EXPECT_THAT(refusal("randk", options({{"messages", std::int64_t{2}}})),
               HasSubstr("indices: sent"));
+  EXPECT_THAT(refusal("topk", options({{"entries", "compact"}, {"messages", std::int64_t{2}}})),
+              HasSubstr("expected 1 with entries: compact"));
 }
 
 }  // namespace

@@ -97,6 +97,13 @@ TEST(WireFormat, IndicesApartAreAMessageOfTheirOwn) {
   EXPECT_EQ(apart.wire_bytes(4'000'000, 1), 8 * 1000);
 }
 
+TEST(WireFormat, CompactEntriesTakeFourBytesAndEachBlockACount) {
+  const WireFormat compact = wire_of("topk", {{"entries", "compact"}});
+  EXPECT_EQ(compact.wire_bytes(0, 0), 0);
+  EXPECT_EQ(compact.wire_bytes(4'000'000, 1), 4 * 1000 + 4 * 16);
+  EXPECT_EQ(compact.wire_bytes(Bytes{4} << 31, 1), 4 * 2'147'483 + 8 * 32768);
+}
+
 TEST(WireFormat, DgcSendsTensorsOfOneDimensionAsTheyAre) {
   const WireFormat dgc = wire_of("dgc", {{"density", 0.01}});
   EXPECT_EQ(dgc.wire_bytes(4 * 1000, 2), 8 * 10) << "no vector";

@@ -139,6 +139,18 @@ TEST_P(HostCompressors, GiveTheSameBitsForEveryTeam) {
   }
 }
 
+// Two threads meet at the border of a block, and three within blocks.
+TEST(HostCompactEntries, GiveTheSameBitsWhereThreadsShareBlocks) {
+  const Case compact{"topk", {{"entries", "compact"}}};
+  const std::vector<std::size_t> sizes{5, 65531, 1, 65535, 0, 0, 0};
+  const Outcome expected =
+      outcome_of(*make_compressor(spec_of(compact), ScalarBackend{}), sizes, 2);
+  for (const int threads : {2, 3}) {
+    Team team(threads);
+    expect_equal(compact, {best_isa(), &team}, sizes, 2, expected);
+  }
+}
+
 TEST_P(HostCompressors, AllocateNothingOnceTheyAreWarm) {
   const std::vector<std::size_t> sizes{5, 30000, 1, 9001};
   const GroupLayout group(0, sizes);

@@ -3,6 +3,7 @@
 // what fast ones must equal bit for bit.
 #pragma once
 
+#include "kernels/primitives/block_share.hpp"
 #include "kernels/primitives/codes.hpp"
 #include "kernels/primitives/finite.hpp"
 #include "kernels/primitives/group_layout.hpp"
@@ -40,6 +41,15 @@ class ScalarPrimitives {
     Counts counts;
     for (std::uint64_t i = 0; i < count; ++i) f(i, counts.clean(source(i)));
     counts.add_to(facts);
+  }
+
+  template <typename F>
+  void for_each_block(std::uint64_t n, std::uint64_t full, std::uint32_t rounds, const F& f) const {
+    for (std::uint32_t round = 0; round < rounds; ++round) {
+      for (std::uint64_t block = 0; block * full < n; ++block) {
+        f(BlockShare{block, block_size(n, full, block), 0, 1}, round);
+      }
+    }
   }
 
   template <typename F>

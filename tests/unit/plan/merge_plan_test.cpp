@@ -195,6 +195,7 @@ TEST(MergePlan, HashChangesWithEveryOptionOfACompressor) {
   specs[9].clip = 1;
   specs[10].warm_up = 3;
   specs.push_back({.id = "topk", .seed = 5});
+  specs.push_back({.id = "topk", .compact_entries = true});
   std::set<std::uint64_t> hashes;
   for (const CompressorSpec& spec : specs) hashes.insert(hash(plan, kSizes, WireFormat(spec, 4)));
   EXPECT_EQ(hashes.size(), specs.size());

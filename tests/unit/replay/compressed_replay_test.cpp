@@ -80,6 +80,8 @@ std::vector<Case> cases() {
     all.push_back(std::move(changed));
   };
   variant("topk_parts", "topk_residual", [](CompressorSpec& spec) { spec.messages = 2; });
+  variant("topk_compact", "topk_residual",
+          [](CompressorSpec& spec) { spec.compact_entries = true; });
   variant("randk_sent", "randk_none", [](CompressorSpec& spec) { spec.sends_indices = true; });
   variant("randk_parts", "randk_sent", [](CompressorSpec& spec) { spec.messages = 2; });
   variant("qsgd_group", "qsgd_residual", [](CompressorSpec& spec) { spec.bucket = 0; });
