@@ -52,7 +52,7 @@ ALLOWED = {
     ],
     "bench/session": [
         *PLANNING, *REPLAYING, "bench/stats", "bench/ranges", "bench/prepare", "bench/result", "bench/backend",
-        "bench/check", "bench/calibration",
+        "bench/check", "bench/calibration", "bench/advice",
     ],
     "bench/app": "*",
     "bench/micro": "*",

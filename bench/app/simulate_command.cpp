@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise simulate CONFIG`: the cases of a config in virtual time.
+#include "bench/advice/case_diagnosis.hpp"
 #include "bench/app/commands.hpp"
 #include "bench/app/compressor_option.hpp"
 #include "bench/app/report_option.hpp"
@@ -47,7 +48,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_folder_spares_inputs(out, {"result.json"}, config.source, config.workloads);
   ResultFolder folder(out);
-  const Result result = simulate(simulation, allowed_processors());
+  Result result = simulate(simulation, allowed_processors());
+  diagnose_cases(result.cases, result.profiles, result.simulated);
   std::string failure;  // The ranking is printed even if the disk is full.
   try {
     folder.save(result);
@@ -59,6 +61,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   } else {
     const bool few = result.cases.size() <= kMostListedCases;
     fmt::print("{}", few ? simulated_ranking(result.cases) : simulated_summary(result.cases));
+    fmt::print("{}", few ? diagnosis_lines(result.cases) : diagnosis_tally(result.cases));
     if (!folder.older().empty()) fmt::print("Older:  {}\n", folder.older().string());
     if (folder.saved()) fmt::print("Result: {} (simulated)\n", folder.file("result").string());
   }

@@ -108,6 +108,7 @@ CaseRecord case_from_json(const json& document) {
   record.flags = document.at("flags").get<std::vector<std::string>>();
   record.sweep = document.value("sweep", "");
   record.not_used = document.value("not_used", "");
+  record.diagnosis = document.value("diagnosis", json());
   if (const json& plan = document.at("plan"); !plan.is_null())
     record.plan =
         plan_from_ends(record.strategy, plan.at("groups").get<std::vector<std::size_t>>());

@@ -243,6 +243,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
   if (record.arrivals) out["arrivals"] = *record.arrivals;
   if (!record.neighbours.empty()) out["neighbours"] = record.neighbours;
   if (!record.findings.empty()) out["findings"] = record.findings;
+  if (!record.diagnosis.is_null()) out["diagnosis"] = record.diagnosis;
   add_times(out, record);
   return out;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/result_book.hpp"
 
+#include "bench/advice/case_diagnosis.hpp"
 #include "bench/core/error.hpp"
 #include "bench/net/host_name.hpp"
 #include "bench/result/resume.hpp"
@@ -118,6 +119,7 @@ void ResultBook::finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase
   traces_.insert(traces_.end(), std::make_move_iterator(traces.begin()),
                  std::make_move_iterator(traces.end()));
   result_.order.insert(result_.order.end(), order.begin(), order.end());
+  diagnose_cases(std::span(result_.cases).last(cases.size()), result_.profiles, false);
   partial_.clear();
   trace_.clear();
   next_write_ = 0;
@@ -127,6 +129,8 @@ void ResultBook::finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase
 void ResultBook::complete() {
   const std::scoped_lock lock(mutex_);
   result_.complete = count_partial(result_.cases) == 0;
+  // Only now can every set be compared with those of all other compressors.
+  diagnose_cases(result_.cases, result_.profiles, false);
   write();
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/session/run_session.hpp"
 
+#include "bench/advice/case_diagnosis.hpp"
 #include "bench/backend/backend.hpp"
 #include "bench/control/control_plane.hpp"
 #include "bench/result/result_folder.hpp"
@@ -40,7 +41,8 @@ ExitCode conclude(const ResultBook& book, const RunConfig& config,
   if (options.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
-    fmt::print("\n{}{}{}{}", ranking(result.cases), where_ranks_ran(result.cases),
+    fmt::print("\n{}{}{}{}{}", ranking(result.cases), diagnosis_lines(result.cases),
+               where_ranks_ran(result.cases),
                costs_text(config, workloads, result, options.local_launch), book.files_text());
   }
   book.check_saved();

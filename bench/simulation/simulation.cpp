@@ -208,6 +208,7 @@ void plan(CaseRecord& record, const Options& given, const Set& set, const TimeMo
     }
     record.plan_hash = fmt::format("{:016x}", hash(planned.plan, model));
     record.plan = std::move(planned.plan);
+    record.optimal_ends = optima.known_ends();
   } catch (const UnsupportedError& reason) {
     record.options.erase("groups");  // as judge() does
     record.reason = reason.what();
