@@ -35,7 +35,7 @@ def main(arguments=None):
         "results",
         nargs="+",
         metavar="RESULT",
-        help="result.json of `mergewise run`, `simulate` or `recommend`, or the output of `reproduce`",
+        help="result.json of `mergewise run`, `simulate` or `recommend`, or the output of `reproduce` or `diagnose`",
     )
     _add_measured(html)
     html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="HTML file to write")
@@ -91,22 +91,29 @@ def _export(options: argparse.Namespace) -> int:
 
 def _html(options):
     documents = [read(path) for path in options.results]
-    page = _reproduction_page(documents, options.measured) or _result_page(documents, options.measured)
+    page = _page_of_its_own(documents, options.measured) or _result_page(documents, options.measured)
     refuse_input(options.output, [*options.results, *options.measured])
     write_atomically(Path(options.output), page)
     return 0
 
 
-def _reproduction_page(documents: list[Node], measured: list[str]) -> str | None:
-    """The page of the papers, or None where no document is a reproduction."""
-    from mergewise_report import reproduction  # Jinja2 takes a while, in which Ctrl-C must be caught.
+def _page_of_its_own(documents: list[Node], measured: list[str]) -> str | None:
+    """The page of the papers or of a diagnosis, or None where all documents are results."""
+    from mergewise_report import diagnosis, reproduction  # Jinja2 takes a while, in which Ctrl-C must be caught.
 
-    found = [root for root in documents if root["schema"].value == reproduction.SCHEMA]
+    kinds = {reproduction.SCHEMA: "reproduction", diagnosis.SCHEMA: "diagnosis"}
+    found = [(root, kind) for root in documents for schema, kind in kinds.items() if root["schema"].value == schema]
     if not found:
         return None
+    root, kind = found[0]
     if len(documents) > 1 or measured:
-        raise ResultError(f"{found[0].file}: is a reproduction, which has a page of its own; give it alone")
-    return reproduction.build(reproduction.papers_from(found[0]))
+        raise ResultError(f"{root.file}: is a {kind}, which has a page of its own; give it alone")
+    if kind == "reproduction":
+        return reproduction.build(reproduction.papers_from(root))
+    traced = diagnosis.diagnosis_from(root)
+    from mergewise_report import diagnosis_page  # It needs matplotlib, which errors should not wait for.
+
+    return diagnosis_page.build(traced)
 
 
 def _result_page(documents: list[Node], measured: list[str]) -> str:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from mergewise_report import (
     answer,
     compression,
+    exposure,
     gains,
     gpu,
     metrics,
@@ -19,6 +20,7 @@ from mergewise_report import (
     untimed,
     words,
 )
+from mergewise_report.exposure import Table
 from mergewise_report.figures import (
     bars,
     canvas,
@@ -79,6 +81,7 @@ class SectionView:
     illustrated: bool = True
     arrivals: slow_hosts.HeatMap | None = None
     links: slow_hosts.LinkTable | None = None
+    exposure: Table | None = None
 
 
 @dataclass
@@ -250,6 +253,7 @@ def _section(section, ident, illustrated):
         illustrated=illustrated,
         arrivals=slow_hosts.heat_map(section) if illustrated else None,
         links=slow_hosts.link_table(section),
+        exposure=exposure.table(section),
     )
     if illustrated:
         view.left_out = max(0, len(section.timed) - MOST_ROWS_IN_A_FIGURE)

@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass, replace
 
-from mergewise_report import advice, document, gpu, limits, wire
+from mergewise_report import advice, causes, document, gpu, limits, wire
 from mergewise_report.advice import Advice
 from mergewise_report.document import Node
 from mergewise_report.host_records import HostRecords, host_records
@@ -131,6 +131,7 @@ class Case:
     sweep: str = ""  # its setting in a sweep of NCCL's
     not_used: str = ""
     host_records: HostRecords = HostRecords()
+    diagnosis: causes.Diagnosis | None = None
     variant: str = ""  # the options that tell it from the result's other cases of its strategy
 
     @property
@@ -261,6 +262,7 @@ def _case(node):
         sweep=node.get("sweep").text(),
         not_used=node.get("not_used").text(),
         host_records=host_records(node),
+        diagnosis=_optional(node.get("diagnosis"), causes.diagnosis),
     )
 
 

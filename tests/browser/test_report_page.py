@@ -225,3 +225,23 @@ def test_markup_in_a_name_does_nothing(browser, tmp_path):
     assert browser.evaluate("document.querySelector('h1').textContent") == document["name"]
     assert browser.evaluate("document.querySelectorAll('script, img').length") == 0
     assert browser.complaints() == []
+
+
+@pytest.mark.parametrize("kind", ["traces", "result"])
+def test_a_diagnosis_can_be_read_at_both_widths(browser: Browser, tmp_path: Path, kind: str) -> None:
+    document, page = tmp_path / "diagnosis.json", tmp_path / "page.html"
+    subprocess.run([sys.executable, ROOT / "reports/tests/sample_diagnosis.py", kind, "-o", document], check=True)
+    subprocess.run([sys.executable, "-m", "mergewise_report", "html", document, "-o", page], cwd=ROOT / "reports", check=True)
+    for width in WIDTHS:
+        browser.open(page, width)
+        for check in (test_nothing_overflows_sideways, test_text_in_figures_is_large_enough_to_read,
+                      test_text_in_figures_stays_inside_and_apart, test_the_console_stays_silent):
+            check((browser, page, width, "light"))
+        first_screen = browser.evaluate(
+            """[...document.querySelectorAll('.lead, .tiles .value, .action')]
+              .filter(e => e.getBoundingClientRect().bottom <= 800).map(e => e.textContent).join(' ')"""
+        )
+        if kind == "traces":
+            assert all(part in first_screen for part in ("45.0", "Rank 3 is late", "What to do. Buckets will not help"))
+        else:
+            assert browser.evaluate("document.querySelector('.exposure code').textContent") == "wte.weight"

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """One iteration of every strategy on a common time axis: measured lanes, predicted ones below."""
 
-from mergewise_report.figures import canvas, footer
+from mergewise_report.causes import Mark
+from mergewise_report.figures import canvas, cause_marks, footer
 from mergewise_report.figures.names import fitted
 from mergewise_report.metrics import is_timed
+from mergewise_report.results import Case
 from mergewise_report.units import duration, time_unit
 
 _LEGEND = (
@@ -25,6 +27,7 @@ def draw(rows, size):
     left, right = (62, 12) if size.narrow else (96, 16)
     bands = _bands(rows, size)
     step = _LINE + sum(2 * thick + 6 for _, thick, _ in bands) + _SPACE - 4
+    step += cause_marks.HEIGHT + 2 if any(r.case.diagnosis for r in rows) else 0
     height = step * len(rows) + 26
     figure, ax = canvas.row_axes(size, height, left, right, 0, 26, largest, unit)
     pixel = largest / (size.width - left - right)
@@ -68,7 +71,17 @@ def legend(rows):
             times[colour] = times.get(colour, 0.0) + span.end_ns - span.begin_ns
         least = _VISIBLE * min(end_of(row.case), axis_end(rows))
         found |= {colour for colour, time in times.items() if time > least}
-    return [(colour, text) for colour, text in _LEGEND if colour in found]
+    marks = [mark for row in rows for mark in marks_of(row.case)]
+    causes = cause_marks.visible(marks, _VISIBLE * axis_end(rows))
+    return [(colour, text) for colour, text in _LEGEND if colour in found] + [
+        (cause.colour, f"exposed: {cause.words}") for cause in causes
+    ]
+
+
+def marks_of(case: Case) -> tuple[Mark, ...]:
+    """The exposed time by its cause; none of a measurement whose spans are not shown."""
+    shown = case.diagnosis and (spans_of(case) or not case.diagnosis.measured)
+    return case.diagnosis.marks if case.diagnosis and shown else ()
 
 
 def spans_of(case):
@@ -92,11 +105,15 @@ def _strategy(ax, case, y, bands, unit, pixel):
             if name:
                 colour = "muted" if spans else "grid"
                 canvas.beside(ax, middle, name, colour=colour, size=10.5, offset=7)
-            _lane(ax, [s for s in spans if s.lane == lane], y, thick, unit, pixel)
+            draw_lane(ax, [s for s in spans if s.lane == lane], y, thick, unit, pixel)
             y += thick + 2
         end = max((s.end_ns for s in spans), default=0.0) / unit[1]
         if 0 < end <= ax.get_xlim()[1] * 1.0001:
             canvas.strokes(ax, [(end, y - 2 * thick - 4, end, y - 2)], "ink", 1.2)
+        if case.diagnosis and spans_in is bands[0][0]:
+            canvas.beside(ax, y + cause_marks.HEIGHT / 2, "exposed", colour="muted", size=10.5, offset=7)
+            cause_marks.draw(ax, marks_of(case), y, unit, pixel)
+            y += cause_marks.HEIGHT + 2
         y += 2
 
 
@@ -113,7 +130,7 @@ def _ends(case, narrow):
     )
 
 
-def _lane(ax, spans, top, thick, unit, pixel):
+def draw_lane(ax, spans, top, thick, unit, pixel):
     drawn, limit = {}, ax.get_xlim()[1] * unit[1]
     for span in spans:
         if span.begin_ns >= limit:
@@ -133,6 +150,8 @@ def _look(span, thick):
     shade = "-2" if span.group % 2 else ""
     if span.activity == "wait":
         return "wait", 0.36 * thick
+    if span.activity == "other":
+        return "other", 0.0
     if span.activity == "forward":
         return "forward", 0.0
     if span.lane == "communication":

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The page of `mergewise diagnose`, and the diagnosis in the report of a result."""
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+import sample_diagnosis
+from mergewise_report import exposure, metrics
+from mergewise_report.cli import main
+from mergewise_report.figures import timeline
+
+MARKUP = "<script>alert(1)</script>"
+
+
+def page(tmp_path: Path, document: dict[str, Any]) -> str:
+    (tmp_path / "diagnosis.json").write_text(json.dumps(document))
+    assert main(["html", str(tmp_path / "diagnosis.json"), "-o", str(tmp_path / "page.html")]) == 0
+    return (tmp_path / "page.html").read_text().replace("\u00a0", " ")
+
+
+def test_the_answer_comes_first_and_every_mark_is_explained(tmp_path: Path) -> None:
+    text = page(tmp_path, sample_diagnosis.traces())
+    places = [
+        text.index(part)
+        for part in (
+            "Rank 3 is late",
+            ">45.0 ms<",
+            "Buckets will not help",
+            "<b>ready:</b>",
+            "<b>waiting:</b>",
+            "<b>other collective:</b>",
+            "<b>late rank:</b>",
+            "<b>last transfer:</b>",
+            ">rank 3 (late)<",
+            "The last bucket, enlarged",
+            ">25.0 MB<",
+        )
+    ]
+    assert places == sorted(places)
+    assert "line busy" not in text
+
+
+def test_a_proposal_can_be_pasted_and_texts_stay_text(tmp_path: Path) -> None:
+    changes = {
+        "bucket_cap_mb_list": [0.000123456, 25],
+        "predicted_step_ns": 36e6,
+        "timeline": None,
+        "advice": [f"Try `{MARKUP}`."],
+        "unsure": [{"text": MARKUP}],
+        "notes": [MARKUP],
+        "summary": MARKUP,
+    }
+    text = page(tmp_path, sample_diagnosis.traces() | changes)
+    assert "bucket_cap_mb_list=[0.000123456, 25]" in text and "−20 %, predicted" in text
+    assert "<script" not in text and "<svg" not in text
+
+
+def test_the_late_one_of_many_ranks_is_drawn(tmp_path: Path) -> None:
+    document = sample_diagnosis.traces(17)
+    for step in document["timeline"]["ranks"]:
+        step["buckets"] = []
+    text = page(tmp_path, document)
+    assert set(re.findall(r">rank (\d+)(?: \(late\))?<", text)) == {*map(str, range(15)), "16"}
+    assert "16 of 17 ranks are drawn" in text
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"), [({"step_ns": "long"}, "step_ns must be a number"), ({"cases": []}, "result.json")]
+)
+def test_what_has_no_page_is_rejected(tmp_path: Path, capsys: Any, changes: dict[str, Any], said: str) -> None:
+    (tmp_path / "d.json").write_text(json.dumps(sample_diagnosis.traces() | changes))
+    assert main(["html", str(tmp_path / "d.json"), "-o", str(tmp_path / "page.html")]) == 2
+    assert said in capsys.readouterr().err
+
+
+def test_a_case_has_its_marks_and_its_row(read: Any, document: dict[str, Any]) -> None:
+    section = metrics.section(read(sample_diagnosis.result()).cases, False)
+    assert ("ink", "exposed: last transfer") in timeline.legend(section.timed)
+    table = exposure.table(section)
+    assert table and [row.name for row in table.rows] == [row.name for row in section.timed]
+    assert [cause.words for cause in table.causes] == ["last transfer"]
+    assert table.rows[0].buckets == [f"bucket 1: {table.rows[0].exposed}"]
+    assert exposure.table(metrics.section(read(document).cases, False)) is None
