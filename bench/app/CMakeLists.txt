@@ -8,6 +8,7 @@ mergewise_library(app
     compressor_option.cpp
     describe.cpp
     describe_command.cpp
+    diagnose_command.cpp
     import_command.cpp
     launches.cpp
     link_option.cpp
@@ -41,7 +42,7 @@ foreach(program mergewise mergewise_installed)
   target_link_libraries(${program} PRIVATE mergewise::app)
   # Of a template that several libraries use, the linker keeps the first copy: that must be an optimized one.
   foreach(library kernels strategies plan cost stats collective replay device control result workloads config simulation
-                  calibration traces net)
+                  calibration traces steps net)
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
   endforeach()
 

@@ -122,6 +122,7 @@ int run_program(int argc, const char* const* argv) {
   add_calibrate_command(app, action);
   add_run_command(app, action);
   add_recommend_command(app, action);
+  add_diagnose_command(app, action);
   add_reproduce_command(app, action);
   add_simulate_command(app, action);
   add_tracking_commands(app);

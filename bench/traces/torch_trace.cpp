@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
+#include "bench/traces/torch_trace_copies.hpp"
 #include "bench/traces/torch_trace_inputs.hpp"
 #include "bench/traces/torch_trace_names.hpp"
 #include "bench/traces/torch_trace_notes.hpp"
@@ -69,6 +70,7 @@ ImportedModel import_torch_trace(const std::filesystem::path& file,
   ImportedModel imported;
   TraceEvents events = detail::read_trace_events(file);
   detail::keep_one_process(events, where, imported.notes);
+  detail::take_sizes_from_copies(events);
   std::vector<TracePass> passes = detail::training_passes(events, where, imported.notes);
   detail::leave_out_inputs(events, passes, options.batch, imported.notes);
   detail::make_iterations(events, passes, where, imported.notes);

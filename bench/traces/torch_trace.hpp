@@ -17,7 +17,8 @@ struct TorchTraceOptions {
 };
 
 /// Reads a Chrome trace written by torch.profiler (Kineto; PyTorch 1.9 to 2.x), plain or gzip, with
-/// shapes. Needs memory for what is kept of it (about a tenth of the file), not for the file.
+/// shapes, or with DDP's copies on a GPU, whose sizes stand in for them. Needs memory for what is
+/// kept of it (about a tenth of the file), not for the file.
 ///
 /// An iteration is a forward pass with the last backward pass over it that completes gradients, of
 /// one process. The times are medians over the iterations, by tensor.

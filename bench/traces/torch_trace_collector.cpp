@@ -9,8 +9,6 @@
 namespace mergewise::detail {
 namespace {
 
-constexpr std::string_view kGradient = "torch::autograd::AccumulateGrad";
-constexpr std::string_view kEvaluate = "autograd::engine::evaluate_function";
 constexpr std::string_view kModule = "nn.Module: ";
 
 bool contains(std::string_view text, std::string_view part) {
@@ -28,36 +26,27 @@ bool is_collective(std::string_view name) {
 TraceCollector::TraceCollector() { static_cast<void>(index_of("")); }
 
 void TraceCollector::add(const TraceEvent& event) {
-  if (event.name.starts_with("NEGOTIATE_") || event.name == "ALLREDUCE") events_.horovod = true;
   if (event.category == "Operator") events_.operators = true;
-  if (event.name.starts_with("FullyShardedDataParallel") || event.name.starts_with("FSDP::")) {
-    events_.fsdp = true;
-  }
+  if (event.is_of_fsdp()) events_.fsdp = true;
   if (event.phase != "X") return;
   ++events_.complete_events;
-  const std::string& category = event.category;
   const bool collective = is_collective(event.name);
   events_.collectives = events_.collectives || collective;
-  if (category.empty() || category == "cpu_op" || category == "Operator" ||
-      category == "user_annotation") {
+  if (event.is_operation()) {
     add_operation(event);
-  } else if (category == "python_function") {
+  } else if (event.category == "python_function") {
     if (event.name.starts_with(kModule)) {
       events_.modules.push_back(op_of(event, std::string_view(event.name).substr(kModule.size())));
     }
-  } else if (category == "Runtime" || category.ends_with("_runtime") ||
-             category.ends_with("_driver")) {
+  } else if (event.is_call()) {
     events_.launches.push_back(
-        {event.correlation, nanoseconds(event.start_us), index_of(event.process)});
-  } else {
-    const bool kernel = category == "kernel" || category == "Kernel";
-    if (kernel || category == "gpu_memcpy" || category == "gpu_memset" || category == "Memcpy" ||
-        category == "Memset") {
-      const Nanoseconds start = nanoseconds(event.start_us);
-      events_.work.push_back({start, start + 1e3 * event.duration_us, event.correlation,
-                              event.device, event.stream, kernel, collective,
-                              index_of(event.process)});
-    }
+        {event.correlation, nanoseconds(event.start_us), index_of(event.process), event.thread});
+  } else if (event.is_kernel() || event.is_copy() || event.is_fill()) {
+    const Nanoseconds start = nanoseconds(event.start_us);
+    events_.work.push_back({start, start + 1e3 * event.duration_us, event.correlation, event.device,
+                            event.stream, event.is_kernel(), collective, index_of(event.process),
+                            event.is_copy() ? event.bytes : 0,
+                            event.collective == "allreduce" ? index_of(event.type) : 0});
   }
 }
 
@@ -81,8 +70,10 @@ void TraceCollector::add_operation(const TraceEvent& event) {
   }
   if (event.name == kGradient) {
     events_.gradients.push_back(op_of(event, event.name));
-  } else if (event.name.starts_with("ProfilerStep#")) {
+  } else if (event.name.starts_with(kStep)) {
     events_.steps.push_back(op_of(event, event.name));
+  } else if (event.name.ends_with(kUnpack)) {
+    events_.unpacks.push_back(op_of(event, event.name));
   } else if (event.name.starts_with("Optimizer.step#")) {
     events_.updates.push_back(op_of(event, event.name));
   } else if (event.name.starts_with("enumerate(Data") || event.name.starts_with("[pl][profile]")) {

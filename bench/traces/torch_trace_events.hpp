@@ -38,6 +38,7 @@ struct TraceLaunch {
   std::int64_t correlation = 0;
   Nanoseconds at = 0;
   std::uint32_t process = 0;
+  std::int64_t thread = 0;
 };
 
 /// A kernel, copy or fill on a device.
@@ -48,8 +49,10 @@ struct TraceWork {
   std::int64_t device = 0;
   std::int64_t stream = 0;
   bool kernel = false;
-  bool collective = false;    ///< NCCL's
-  std::uint32_t process = 0;  ///< stands for the device, not for who launched it
+  bool collective = false;         ///< NCCL's
+  std::uint32_t process = 0;       ///< stands for the device, not for who launched it
+  double bytes = 0;                ///< of a copy
+  std::uint32_t reduced_type = 0;  ///< of an all-reduce's elements, where the trace has it
 };
 
 struct TraceEvents {
@@ -64,19 +67,20 @@ struct TraceEvents {
   std::vector<TraceOp> additions;  ///< in place, as optimizers change a parameter
   std::vector<TraceOp> layers;     ///< layers and matrix products, with or without autograd
   std::vector<TraceOp> phases;     ///< a DataLoader's work, and the hooks that Lightning calls
+  std::vector<TraceOp> unpacks;    ///< DDP copies a gradient out of its bucket
   std::vector<TraceLaunch> launches;
   std::vector<TraceWork> work;
   std::vector<std::int64_t> shapes;   ///< of all operations: how many, then rank and sizes of each
   std::size_t complete_events = 0;    ///< all that have a duration
   bool collectives = false;           ///< ranks communicated meanwhile
   bool fsdp = false;                  ///< has the annotations of FSDP
-  bool horovod = false;               ///< has events of Horovod's timeline
   bool operators = false;             ///< has the category "Operator" of PyTorch 1.8 and 1.9
+  bool sizes_from_copies = false;     ///< it has no shapes, and the gradients' are made up flat
   std::size_t first_mended_line = 0;  ///< 0: the file is valid JSON
 
   [[nodiscard]] std::vector<std::vector<TraceOp>*> host_lists() {
-    return {&forward, &nodes, &gradients, &modules, &steps,
-            &updates, &seeds, &additions, &layers,  &phases};
+    return {&forward, &nodes,     &gradients, &modules, &steps,  &updates,
+            &seeds,   &additions, &layers,    &phases,  &unpacks};
   }
   [[nodiscard]] const std::string& name_of(const TraceOp& op) const { return names[op.name]; }
   [[nodiscard]] std::vector<std::vector<std::int64_t>> inputs_of(const TraceOp& op) const;

@@ -223,6 +223,12 @@ void leave_out_inputs(const TraceEvents& events, std::vector<TracePass>& passes,
 
 std::int64_t batch_of(const TraceEvents& events, const TracePass& pass, const std::string& where,
                       std::vector<std::string>& notes) {
+  if (events.sizes_from_copies) {
+    notes.emplace_back(
+        "without shapes the batch size is not known, and is written as 1: give it with --batch N "
+        "before you scale the times to another batch");
+    return 1;
+  }
   const std::int64_t usual = usual_first_size(events, pass);
   const auto [op, shape] = first_input(events, pass);
   if (shape.empty() || shape.front() != usual) {

@@ -58,6 +58,11 @@ std::vector<ParameterName> parameter_names(const TraceEvents& events, const Trac
                                    ? events.name_of(*origin->module)
                                    : operation + "_" + std::to_string(++counts[operation]);
   }
+  std::map<const TraceOp*, TraceShape> largest;  // by producer
+  for (std::size_t i = 0; events.sizes_from_copies && i < origins.size(); ++i) {
+    TraceShape& shape = largest[origins[i].producer];
+    shape = std::max(shape, events.inputs_of(*pass.gradients[i]).front());
+  }
   std::vector<ParameterName> names;
   std::map<std::string, int> copies;
   const TraceOp* before = nullptr;
@@ -66,7 +71,11 @@ std::vector<ParameterName> parameter_names(const TraceEvents& events, const Trac
     const std::string layer = producer != nullptr ? layers[producer] : "parameter";
     const std::string operation =
         producer != nullptr ? operation_of(events.name_of(*producer)) : "";
-    const std::size_t rank = events.inputs_of(*pass.gradients[i]).front().size();
+    const TraceShape shape = events.inputs_of(*pass.gradients[i]).front();
+    // Of flat shapes, a layer's largest is its weight.
+    const bool is_matrix =
+        events.sizes_from_copies && !operation.ends_with("norm") && shape == largest[producer];
+    const std::size_t rank = is_matrix ? 2 : shape.size();
     const std::string base = layer + "." + role_of(operation, rank, producer != before);
     const int copy = ++copies[base];
     names.push_back({copy == 1 ? base : base + "_" + std::to_string(copy), layer});

@@ -3,6 +3,7 @@
 
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
+#include "bench/traces/busy_time.hpp"
 #include "bench/traces/torch_trace_origins.hpp"
 
 #include <fmt/format.h>
@@ -98,8 +99,17 @@ void note_long_event(const TraceEvents& events, const PassSeries& series,
 
 void note_idle_device(const PassSeries& series, std::vector<std::string>& notes) {
   std::vector<double> idle;
+  std::vector<double> missing;
   for (std::size_t i = 0; i < series.times.size(); ++i) {
     idle.push_back(series.times[i] > 0 ? 1 - series.loads[i].busy / series.times[i] : 0);
+    missing.push_back(series.times[i] > 0 ? series.loads[i].missing / series.times[i] : 0);
+  }
+  if (median(missing) >= kMuchMissing) {
+    notes.push_back(fmt::format(
+        "kernels are missing, as happens with CUDA graphs: for {:.0f} % of the {} pass work is "
+        "launched and the trace shows nothing running; that time is counted as compute",
+        100 * median(missing), series.name));
+    return;
   }
   if (median(idle) <= kMostOfAPass) return;
   notes.push_back(
@@ -122,6 +132,11 @@ DType grad_dtype_of(const TraceEvents& events, const TracePass& pass) {
 void note_recording(const TraceEvents& events, const TracePass& pass,
                     std::vector<std::string>& notes) {
   note_wrappers(events, pass, notes);
+  if (events.sizes_from_copies) {
+    notes.emplace_back(
+        "it has no shapes, so the tensors are flat, with the sizes of DDP's copies out of its "
+        "buckets, taken as fp32: record it with record_shapes=True for their shapes");
+  }
   if (events.first_mended_line > 0) {
     notes.push_back(fmt::format(
         "quotes, bytes or values that PyTorch wrote wrongly were passed over, first in line {}",

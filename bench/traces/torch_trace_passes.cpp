@@ -2,6 +2,7 @@
 #include "bench/traces/torch_trace_passes.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/traces/busy_time.hpp"
 
 #include <fmt/format.h>
 
@@ -168,6 +169,17 @@ void add_work(const TraceEvents& events, DeviceTimeline& timeline) {
   timeline.lost_share = lost > 0 ? lost / (kept + lost) : 0;
 }
 
+void find_missing_kernels(const TraceEvents& events, DeviceTimeline& timeline) {
+  std::vector<Stretch> all;
+  for (const TraceWork& work : events.work) all.emplace_back(work.start, work.end);
+  const BusyTime device(std::move(all));
+  for (std::size_t i = 1; i < timeline.work.size(); ++i) {
+    DeviceTimeline::Work& work = timeline.work[i];
+    work.missing_before =
+        missing_between(device, timeline.work[i - 1].end, work.launched, work.start);
+  }
+}
+
 }  // namespace
 
 std::optional<DeviceTimeline> device_timeline(const TraceEvents& events, const std::string& where) {
@@ -199,6 +211,7 @@ std::optional<DeviceTimeline> device_timeline(const TraceEvents& events, const s
   }
   std::stable_sort(timeline.work.begin(), timeline.work.end(),
                    [](const auto& a, const auto& b) { return a.launched < b.launched; });
+  find_missing_kernels(events, timeline);
   return timeline;
 }
 
@@ -235,6 +248,7 @@ std::optional<PassTimes> device_times(const TracePass& pass, const DeviceTimelin
   for (auto work = first; work != timeline.work.end() && work->launched <= forward_end; ++work) {
     times.forward = std::max(times.forward, work->end - first->start);
     times.forward_load.add(work->end - work->start);
+    if (work != first) times.forward_load.missing += work->missing_before;
   }
   auto work = first_backward;
   Nanoseconds ready = 0;
@@ -242,6 +256,7 @@ std::optional<PassTimes> device_times(const TracePass& pass, const DeviceTimelin
     for (; work != timeline.work.end() && work->launched <= gradient->end; ++work) {
       ready = std::max(ready, work->end - first_backward->start);
       times.backward_load.add(work->end - work->start);
+      if (work != first_backward) times.backward_load.missing += work->missing_before;
     }
     times.ready.push_back(ready);
   }

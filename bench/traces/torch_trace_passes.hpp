@@ -41,7 +41,8 @@ struct TracePass {
 
 /// The events of a forward or a backward pass.
 struct PassLoad {
-  Nanoseconds busy = 0;  ///< their sum, which says something only of a device's stream
+  Nanoseconds busy = 0;     ///< their sum, which says something only of a device's stream
+  Nanoseconds missing = 0;  ///< between them: see missing_between()
   Nanoseconds longest = 0;
   const TraceOp* longest_op = nullptr;  ///< null on a device
 
@@ -69,6 +70,7 @@ struct DeviceTimeline {
     Nanoseconds launched = 0;
     Nanoseconds start = 0;
     Nanoseconds end = 0;
+    Nanoseconds missing_before = 0;  ///< see missing_between()
   };
   std::int64_t device = 0;
   std::int64_t stream = 0;

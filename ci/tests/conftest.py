@@ -84,7 +84,7 @@ def repository(tmp_path):
     for name, text in FILES.items():
         small.write(name, text)
     # The last three import the packages of reports/, which this repository lacks.
-    left_out = shutil.ignore_patterns("tests", "__pycache__", "figures", "beside_ddp.py", "compression_*.py")
+    left_out = shutil.ignore_patterns("tests", "__pycache__", "figures", "*_ddp.py", "compression_*.py")
     shutil.copytree(SOURCE / "ci", root / "ci", ignore=left_out)
     shutil.copytree(SOURCE / ".ci", root / ".ci")
     for name in (".clang-format", ".clang-tidy", "CMakePresets.json", "ruff.toml", "mypy.ini"):

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// The steps of one rank in a PyTorch profiler trace: its buckets, its other collectives, and what
+// they cost. docs/diagnose.md defines the terms. Times are on the rank's own clock.
+#pragma once
+
+#include "bench/core/units.hpp"
+#include "bench/stats/intervals.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+struct TracedCollective {
+  std::string name;   ///< in small letters without underscores: "allreduce"
+  std::string group;  ///< its ranks as the trace lists them; "" where it does not
+  Bytes bytes = 0;    ///< 0: not recorded
+  Nanoseconds ready = 0;
+  Nanoseconds start = 0;
+  Nanoseconds end = 0;
+  Nanoseconds exposed = 0;  ///< of its duration: no compute runs meanwhile
+};
+
+struct TracedTensor {
+  Bytes bytes = 0;
+  Nanoseconds ready = 0;
+};
+
+struct TracedStep {
+  std::int64_t number = 0;  ///< the profiler's; counted from 0 in a trace without marks
+  Nanoseconds start = 0;
+  Nanoseconds end = 0;
+  Nanoseconds backward_start = 0;         ///< of the pass that fills the buckets
+  std::vector<TracedCollective> buckets;  ///< by launch
+  std::vector<TracedCollective> others;   ///< by launch
+  std::vector<TracedTensor> tensors;      ///< in ready order; empty unless they fill the buckets
+  /// After how many tensors each bucket ends.
+  std::vector<std::size_t> bucket_ends;
+  bool several_passes = false;   ///< more than one backward pass sent buckets
+  std::vector<Stretch> compute;  ///< for drawing: gaps below 1/2000 of the step are closed
+  Nanoseconds busy = 0;          ///< a bucket's collective runs
+  Nanoseconds exposed = 0;       ///< and no compute does
+  Nanoseconds other_busy = 0;
+  Nanoseconds other_exposed = 0;
+  Nanoseconds idle = 0;     ///< nothing runs on the device; 0 without a device
+  Nanoseconds missing = 0;  ///< of `idle`: work is launched, so the trace lacks kernels
+  Nanoseconds cost = 0;     ///< how much sooner the step would end without waiting for buckets
+
+  [[nodiscard]] Nanoseconds duration() const { return end - start; }
+};
+
+/// The figures that other tools report, over the whole file and all collectives.
+struct WholeTrace {
+  Nanoseconds start = 0;  ///< of the first work
+  Nanoseconds span = 0;
+  Nanoseconds compute = 0;
+  Nanoseconds busy = 0;
+  Nanoseconds exposed = 0;
+  Nanoseconds exposed_beside_fills = 0;  ///< where memsets count as compute, as in TraceLens
+  /// The hidden share of the busy time as Holistic Trace Analysis counts it: in whole microseconds
+  /// rounded inwards, of the work that was launched within the steps.
+  std::optional<double> overlap_by_hta_rules;
+};
+
+enum class Parallelism {
+  kDdp,       ///< all-reduces are launched where gradients are accumulated
+  kSharded,   ///< FSDP
+  kPipeline,  ///< every step sends or receives
+  kOther,
+};
+
+struct RankTrace {
+  std::filesystem::path file;
+  std::optional<std::int64_t> rank;
+  std::optional<std::int64_t> world_size;
+  std::string host;        ///< "" where the trace does not name it
+  Nanoseconds origin = 0;  ///< its time 0, from 1970 on where the trace allows
+  bool on_device = false;  ///< it has kernels
+  bool gloo = false;       ///< its collectives run on the host
+  bool has_collectives = false;
+  bool lacks_collective_kernels = false;  ///< NCCL was called, and none of its kernels is there
+  bool has_gradients = false;
+  bool several_processes = false;  ///< which no `rank` of their events tells apart
+  bool compiled = false;           ///< torch.compile made part of the backward pass
+  bool finds_unused = false;       ///< DDP's find_unused_parameters is on
+  Parallelism parallelism = Parallelism::kOther;
+  Bytes element_bytes = 0;      ///< of the buckets; 0: unknown, or not the same in all
+  std::int64_t group_size = 0;  ///< of the buckets' all-reduces; 0: not recorded
+  /// By number. With DDP all have equally many buckets, and otherwise none has any.
+  std::vector<TracedStep> steps;
+  std::size_t steps_without_buckets = 0;  ///< left out, though gradients were accumulated in them
+  /// How much longer a step's kernels take because collectives overlap them. It is rough, and
+  /// needs 10 steps and kernels that also run alone.
+  std::optional<Nanoseconds> slowdown;
+  WholeTrace whole;
+};
+
+/// Streams a Chrome trace of torch.profiler, plain or gzip, in O(n log n) time. A merged file,
+/// whose events have the argument `rank`, gives one RankTrace for each rank. JSON that is no trace
+/// gives none if `may_be_other_json`. Throws InputError: unreadable, damaged, cut off, not a trace.
+[[nodiscard]] std::vector<RankTrace> read_rank_traces(const std::filesystem::path& file,
+                                                      bool may_be_other_json = false);
+
+}  // namespace mergewise

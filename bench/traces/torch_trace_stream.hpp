@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// The one reader of trace files, which hands their events to a sink one by one.
+#pragma once
+
+#include "bench/core/units.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace mergewise::detail {
+
+/// The parts of an event that are kept, as the file has them.
+struct TraceEvent {
+  std::string phase;
+  std::string category;
+  std::string name;
+  std::string type;  // of the first input, or of a collective's elements
+  std::string process;
+  std::string collective;  // which one a kernel runs
+  std::string group;       // the ranks of that collective
+  std::int64_t thread = 0;
+  double start_us = 0;
+  double duration_us = 0;
+  std::int64_t sequence = -1;
+  std::int64_t forward_thread = 0;
+  std::int64_t correlation = -1;
+  std::int64_t stream = 0;
+  std::int64_t device = 0;
+  std::vector<std::int64_t> shapes;  // rank and sizes of each
+  std::int64_t shape_count = 0;
+  std::int64_t rank = -1;  // only merged files have it
+  std::int64_t group_size = 0;
+  double bytes = 0;        // of a copy
+  double elements = 0;     // of a kernel's collective, or of a list of one flat tensor
+  std::uint64_t grid = 0;  // a hash of a kernel's
+
+  void clear() {
+    for (std::string* text : {&phase, &category, &name, &type, &process, &collective, &group}) {
+      text->clear();
+    }
+    shapes.clear();
+    thread = forward_thread = stream = device = shape_count = group_size = 0;
+    start_us = duration_us = bytes = elements = 0;
+    sequence = correlation = rank = -1;
+    grid = 0;
+  }
+
+  /// An operation or an annotation on the host.
+  [[nodiscard]] bool is_operation() const {
+    return category.empty() || category == "cpu_op" || category == "Operator" ||
+           category == "user_annotation";
+  }
+  /// A call of the device's run-time library.
+  [[nodiscard]] bool is_call() const {
+    return category == "Runtime" || category.ends_with("_runtime") || category.ends_with("_driver");
+  }
+  [[nodiscard]] bool is_kernel() const { return category == "kernel" || category == "Kernel"; }
+  [[nodiscard]] bool is_copy() const { return category == "gpu_memcpy" || category == "Memcpy"; }
+  [[nodiscard]] bool is_fill() const { return category == "gpu_memset" || category == "Memset"; }
+  [[nodiscard]] bool is_of_fsdp() const {
+    return name.starts_with("FullyShardedDataParallel") || name.starts_with("FSDP::");
+  }
+};
+
+inline constexpr std::string_view kGradient = "torch::autograd::AccumulateGrad";
+inline constexpr std::string_view kEvaluate = "autograd::engine::evaluate_function";
+inline constexpr std::string_view kStep = "ProfilerStep#";
+inline constexpr std::string_view kUnpack = "copy_bucket_to_grad";  ///< the end of its name
+
+struct ElementType {
+  Bytes bytes = 0;  ///< 0: unknown
+  bool integer = false;
+};
+
+/// Takes a type as operations name it ("c10::Half") or as collectives do ("Half").
+[[nodiscard]] ElementType element_type(std::string_view name);
+
+/// What a file contains beside its events.
+struct TraceHeader {
+  std::optional<std::int64_t> rank;
+  std::optional<std::int64_t> world_size;
+  std::string host;
+  Nanoseconds base_time = 0;          ///< from 1970 to the time 0 of the events
+  std::size_t first_mended_line = 0;  ///< 0: the file is valid JSON
+};
+
+class TraceSink {
+ public:
+  virtual ~TraceSink() = default;
+  virtual void add(const TraceEvent& event) = 0;
+  /// Forgets all events, because the file is read again from its start.
+  virtual void restart() = 0;
+};
+
+/// Nothing for JSON that has no list of events. Throws InputError: unreadable, damaged, cut off,
+/// not JSON, or Horovod's timeline.
+[[nodiscard]] std::optional<TraceHeader> stream_trace(const std::filesystem::path& path,
+                                                      TraceSink& sink);
+
+/// Throws the InputError for a file of which stream_trace() gave nothing.
+[[noreturn]] void refuse_as_no_trace(const std::filesystem::path& path);
+
+}  // namespace mergewise::detail

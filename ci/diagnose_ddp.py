@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One host of ci/diagnose_ddp.sh: records real DDP, or runs the buckets that `mergewise diagnose` proposed for it.
+
+Usage: diagnose_ddp.py record|measure TRACE DIRECTORY, under a launcher. TRACE is that of ci/beside_ddp.py.
+`record` writes DIRECTORY/CASE/rankN.json.gz. `measure` reads DIRECTORY/CASE.json and writes DIRECTORY/table.md.
+It exits with 1 if a check fails.
+"""
+
+import argparse
+import json
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from beside_ddp import TimedNetwork, step, timed_step
+from mergewise_torch.buckets.gain import gain_of
+from torch.nn.parallel import DistributedDataParallel
+from torch.profiler import ProfilerActivity, profile, schedule
+
+DELAY_SECONDS = 0.05
+WAIT, WARMUP, ACTIVE = 2, 1, 5
+PAIRS = 10
+
+
+def record(layers: dict[str, Any], slowdown: float, delayed: int | None, directory: Path) -> None:
+    ddp = DistributedDataParallel(TimedNetwork(layers, slowdown))
+    directory.mkdir(exist_ok=True)
+    with profile(activities=[ProfilerActivity.CPU], record_shapes=True,
+                 schedule=schedule(wait=WAIT, warmup=WARMUP, active=ACTIVE, repeat=1)) as profiler:
+        for _ in range(WAIT + WARMUP + ACTIVE):
+            if dist.get_rank() == delayed:
+                time.sleep(DELAY_SECONDS)
+            ddp.zero_grad(set_to_none=True)
+            step(ddp)
+            profiler.step()
+    profiler.export_chrome_trace(str(directory / f"rank{dist.get_rank()}.json.gz"))
+
+
+def measured_row(layers: dict[str, Any], slowdown: int, diagnosis: dict[str, Any]) -> tuple[list[str], bool]:
+    """Where nothing is proposed, both sides run DDP's default."""
+    caps = diagnosis["bucket_cap_mb_list"]
+    ddps = [DistributedDataParallel(TimedNetwork(layers, slowdown), bucket_cap_mb_list=side) for side in (None, caps)]
+    for ddp in 3 * ddps:
+        timed_step(ddp)
+    real: list[list[float]] = [[], []]
+    for pair in range(PAIRS):
+        for side in (pair % 2, 1 - pair % 2):
+            real[side].append(timed_step(ddps[side]))
+    gain = gain_of(real[0], real[1])
+    predicted = diagnosis["predicted_step_ns"] or diagnosis["step_ns"]
+    promised = 1 - predicted / diagnosis["step_ns"]
+    error = predicted / gain.after - 1
+    holds = (1 - gain.part <= 0.85 and abs(error) <= 0.05) if slowdown == 3 else promised <= gain.part + 0.02
+    cells = [str(len(caps)) if caps else "none", f"{1 - promised:.3f}",
+             f"{1 - gain.part:.3f} ({1 - gain.high:.3f} to {1 - gain.low:.3f})",
+             f"{predicted / 1e6:.0f}, {gain.after / 1e6:.0f} ({100 * error:+.1f} %)"]
+    return cells, holds
+
+
+def measure(layers: dict[str, Any], cases: dict[str, tuple[int, int | None]], directory: Path) -> bool:
+    lines = ["| compute | delayed rank | named rank | traced step, ms | proposed buckets | predicted / default | "
+             "measured / default | predicted and measured step, ms | check |", "| --- " * 9 + "|"]
+    all_hold = True
+    for name, (slowdown, delayed) in cases.items():
+        diagnosis = json.loads((directory / f"{name}.json").read_text())
+        cells, holds = measured_row(layers, slowdown, diagnosis) if delayed is None else (4 * [""], True)
+        holds = holds and diagnosis["late_rank"] == delayed
+        all_hold = all_hold and holds
+        ranks = ["none" if rank is None else str(rank) for rank in (delayed, diagnosis["late_rank"])]
+        row = [f"x {slowdown}", *ranks, f"{diagnosis['step_ns'] / 1e6:.0f}", *cells, "passed" if holds else "FAILED"]
+        lines.append(f"| {' | '.join(row)} |")
+    if dist.get_rank() == 0:
+        (directory / "table.md").write_text("\n".join(lines) + "\n")
+    return all_hold
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("phase", choices=["record", "measure"])
+    parser.add_argument("trace", type=Path)
+    parser.add_argument("directory", type=Path)
+    options = parser.parse_args()
+    torch.set_num_threads(1)
+    dist.init_process_group("gloo")
+    layers = json.loads(options.trace.read_text())
+    cases: dict[str, tuple[int, int | None]] = {"x3": (3, None), "x1": (1, None)}
+    cases.update({f"delayed{rank}": (1, rank) for rank in range(dist.get_world_size())})
+    holds = True
+    if options.phase == "record":
+        for name, (slowdown, delayed) in cases.items():
+            record(layers, slowdown, delayed, options.directory / name)
+    else:
+        holds = measure(layers, cases, options.directory)
+    dist.barrier()
+    dist.destroy_process_group()
+    return 0 if holds else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

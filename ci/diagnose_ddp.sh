@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Checks `mergewise diagnose` where the right answer is known. It records real DDP on four emulated hosts with links of
+# 1 Gbit/s, diagnoses the traces, and runs the proposed buckets. It also delays each rank in turn. Prints the table of
+# docs/diagnose.md, and exits with 1 if a check fails. Needs root, ci/setup.sh --tests and ci/build.sh; about 3 minutes.
+#
+# Usage: ci/diagnose_ddp.sh [TRACE]
+#
+# TRACE has a model's layer times, as for ci/beside_ddp.sh. The traces and diagnoses stay in OUT (out/diagnose_ddp), in a
+# directory of this run.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/.." && pwd)
+
+die() { echo "diagnose_ddp: $*" >&2; exit 2; }
+
+trace=${1:-${MERGEWISE_REFERENCE:-$root/../shared/reference}/traces/googlenet_k80.json}
+python=${MERGEWISE_NEW_TORCH_PYTHON:-$root/.venv-torch/bin/python}
+program=${MERGEWISE_PROGRAM:-$root/build/release/bin/mergewise}
+[ -f "$trace" ] || die "there is no trace $trace: name one, or the published measurements in MERGEWISE_REFERENCE"
+[ -x "$python" ] || die "there is no $python with PyTorch 2.11 or later: run ci/setup.sh --tests"
+[ -x "$program" ] || die "there is no $program: run ci/build.sh"
+mkdir -p "${OUT:=$root/out/diagnose_ddp}"
+run=$(mktemp -d "$OUT/$(date -u +%Y%m%dT%H%M%SZ).XXX")
+
+on_cluster() {
+  GLOO_SOCKET_IFNAME=eth0 OMP_NUM_THREADS=1 PYTHONPATH=$root/reports \
+    "$root/ci/cluster.sh" 4 1gbit -- "$python" "$root/ci/diagnose_ddp.py" "$1" "$trace" "$run" >>"$run/log" 2>&1
+}
+
+failed() {
+  tail -n 20 "$run/log" >&2
+  echo "diagnose_ddp: the run failed; its whole output is in $run/log" >&2
+  exit 3
+}
+
+on_cluster record || failed
+for case in "$run"/*/; do
+  "$program" diagnose "$case" --format json --out "$case/out" --no-report >"${case%/}.json"
+done
+status=0
+on_cluster measure || status=1
+[ -f "$run/table.md" ] || failed
+cat "$run/table.md"
+exit "$status"
