@@ -53,7 +53,7 @@ BucketEnds fewest_buckets(const TimeModel& model, const BucketEnds& best, Nanose
 }  // namespace
 
 Nanoseconds PresentStep::gain(Nanoseconds other_modelled_ns) const {
-  return std::min(modelled_ns - other_modelled_ns, cost_ns);
+  return std::min(scale * (modelled_ns - other_modelled_ns), cost_ns);
 }
 
 bool PresentStep::worth(Nanoseconds gain_ns) const {
@@ -65,8 +65,9 @@ std::optional<BetterBuckets> better_buckets(const TimeModel& model, const Bucket
   const Nanoseconds best_ns = predict_iteration(model, best);
   const Nanoseconds most = present.gain(best_ns);
   if (!present.worth(most)) return std::nullopt;
-  const Nanoseconds deadline = std::min(best_ns + kNearBest * (present.step_ns - most),
-                                        present.modelled_ns - kLeastGain * present.step_ns);
+  const Nanoseconds deadline =
+      std::min(best_ns + kNearBest * (present.step_ns - most),
+               present.modelled_ns - kLeastGain * present.step_ns / present.scale);
   BucketEnds ends = fewest_buckets(model, best, deadline);
   const Nanoseconds gain = present.gain(predict_iteration(model, ends));
   return BetterBuckets{std::move(ends), gain};

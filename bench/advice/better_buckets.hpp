@@ -25,6 +25,7 @@ struct PresentStep {
   Nanoseconds modelled_ns = 0;  ///< what the model predicts for the buckets that it had
   /// What communication costs it: no gain is larger.
   Nanoseconds cost_ns = std::numeric_limits<double>::infinity();
+  double scale = 1;  ///< of gains, above 0: less than 1 where the model is known to be too slow
 
   /// A gain compares the model with itself, never with a measurement. Negative for a loss.
   [[nodiscard]] Nanoseconds gain(Nanoseconds other_modelled_ns) const;

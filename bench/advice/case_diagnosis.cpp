@@ -24,6 +24,9 @@ struct CasesOfProfile {
 std::optional<std::vector<std::size_t>> best_buckets(CasesOfProfile& set) {
   for (const CaseRecord* record : set.cases) {
     if (!record->optimal_ends.empty()) return record->optimal_ends;
+    if (record->strategy == "optimal" && !record->options.is_word("unit", "layer")) {
+      return record->plan.ends();
+    }
   }
   // A search that has reached its limit once would only reach it again.
   const auto found = [](const CaseRecord* record) { return record->optimal_ns.has_value(); };

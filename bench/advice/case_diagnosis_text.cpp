@@ -28,21 +28,23 @@ struct NamedCase {
   [[nodiscard]] const nlohmann::json& at(const char* key) const {
     return record->diagnosis.at(key);
   }
-  [[nodiscard]] std::string line(bool in_full) const {
-    std::string text = fmt::format("{}: {} {}", label, at("text").get<std::string>(),
-                                   at("remedy").at("text").get<std::string>());
+  [[nodiscard]] std::string line() const {
+    return wrapped_line(fmt::format("{}: {} {}", label, at("text").get<std::string>(),
+                                    at("remedy").at("text").get<std::string>()));
+  }
+  /// The proposed buckets, why they are compressed, and the alternative, as indented lines.
+  [[nodiscard]] std::string details() const {
     const nlohmann::json& groups = at("remedy").at("groups");
-    if (in_full && !groups.is_null() && groups.size() <= kMostListedBuckets) {
-      text += fmt::format(" The plan is `groups: [{}]`.",
-                          fmt::join(groups.get<std::vector<std::size_t>>(), ", "));
+    std::vector<std::string> sentences;
+    if (!groups.is_null() && groups.size() <= kMostListedBuckets) {
+      sentences.push_back(fmt::format("The plan is `groups: [{}]`.",
+                                      fmt::join(groups.get<std::vector<std::size_t>>(), ", ")));
     }
-    if (in_full && !at("remedy").at("reason").is_null()) {
-      text += " " + at("remedy").at("reason").get<std::string>();
-    }
-    if (in_full && !at("alternative").is_null()) {
-      text += " " + at("alternative").at("text").get<std::string>();
-    }
-    return wrapped_line(text);
+    if (!at("remedy").at("reason").is_null()) sentences.push_back(at("remedy").at("reason"));
+    if (!at("alternative").is_null()) sentences.push_back(at("alternative").at("text"));
+    const std::string text = join(sentences, " ");
+    // Wrapping drops leading spaces, so a stand-in keeps their room.
+    return text.empty() ? "" : "    " + wrapped_line("___ " + text).substr(4);
   }
 };
 
@@ -122,7 +124,7 @@ std::string diagnosis_lines(std::span<const CaseRecord> cases) {
   for (const auto& set : sets) {
     if (!one_table) text += (all ? "\n" : "") + setting_line(*set.front().record);
     for (const NamedCase& one : set) {
-      if (all || &one == &case_to_show(set)) text += one.line(false);
+      if (all || &one == &case_to_show(set)) text += one.line();
     }
   }
   return text + "\n";
@@ -154,7 +156,7 @@ std::string diagnosis_tables(std::span<const CaseRecord> cases) {
                         setting_line(*set.front().record),
                         measured ? "One measured step of rank 0" : "One simulated step",
                         causes_table(set), kDiagnosisHeading);
-    for (const NamedCase& one : set) text += one.line(true);
+    for (const NamedCase& one : set) text += one.line() + one.details();
     text += "\n";
   }
   return text;

@@ -27,8 +27,17 @@ PresentStep present_step(const CaseRecord& record, const CaseExposure& exposed,
                       stored ? *record.predicted_ns : predict_iteration(model, record.plan)};
   if (exposed.measured) {
     present.cost_ns = exposed.exposure.exposed_ns - exposed.exposure.of(Cause::kLateRank);
+    // A model that overestimates this plan would promise a step that no plan reaches.
+    if (present.modelled_ns > present.step_ns && present.step_ns > 0) {
+      present.scale = present.step_ns / present.modelled_ns;
+    }
   }
   return present;
+}
+
+// The tables above these texts count in ms, and seconds would lose digits.
+std::string case_time(Nanoseconds time) {
+  return time < 1e9 ? human_time(time) : fixed(time / 1e6, 1) + " ms";
 }
 
 std::string buckets_text(std::size_t count) {
@@ -99,7 +108,10 @@ std::optional<Remedy> bf16_remedy(const CaseRecord& record, const PresentStep& p
     return other.model.wire().compressor() == "bf16" || other.model.wire().compressor() == "fp16";
   };
   if (std::any_of(choices.others.begin(), choices.others.end(), halves)) return std::nullopt;
-  const auto bound = bf16_bound(choices.profile, record.plan, present);
+  if (is_before_forward(record.plan.groups.back())) return std::nullopt;
+  // Faster transfers would also bring Horovod's cycles forward, so a bound must leave them out.
+  const auto bound =
+      bf16_bound(choices.profile, plan_from_ends(record.strategy, record.plan.ends()), present);
   if (!bound) return std::nullopt;
   return Remedy{"bf16_bound",
                 fmt::format("Sending the same buckets as bf16 gains at most {}.",
@@ -141,7 +153,7 @@ std::string why_no_buckets_help(const CaseRecord& record, const CaseExposure& ex
   const Nanoseconds backward = model.ready(model.tensor_count() - 1);
   if (sending <= backward) return "No other buckets gain 2 %.";
   return fmt::format("Sending takes {}, and the backward pass can hide only {}.",
-                     human_time(sending), human_time(backward));
+                     case_time(sending), case_time(backward));
 }
 
 void mark_doubt(Remedy& remedy, const CaseRecord& record) {
@@ -158,7 +170,7 @@ Remedies nothing_because(std::string reason) { return {{"none", std::move(reason
 
 std::string time_and_share(Nanoseconds time, Nanoseconds step) {
   const double percent = step > 0 ? time / step * 100 : 0;
-  return fmt::format("{} ({} %)", human_time(time), fixed(percent, percent < 9.95 ? 1 : 0));
+  return fmt::format("{} ({} %)", case_time(time), fixed(percent, percent < 9.95 ? 1 : 0));
 }
 
 Remedies remedies_for(const CaseRecord& record, const CaseExposure& exposed,

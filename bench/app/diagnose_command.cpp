@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise diagnose`: what communication costs a run, why, and what would help.
+#include "bench/advice/stored_result.hpp"
 #include "bench/advice/trace_diagnosis.hpp"
 #include "bench/app/commands.hpp"
 #include "bench/app/report_option.hpp"
@@ -28,7 +29,8 @@ constexpr const char* kDiagnoseFooter =
     "Then run: mergewise diagnose traces\n"
     "It names the largest cause first: a late rank, an idle device, other collectives, or the "
     "buckets.\n"
-    "It proposes other buckets only if they are predicted to gain 2 % or more.";
+    "It proposes other buckets only if they are predicted to gain 2 % or more.\n"
+    "Given the result.json of `run` or `simulate`, it explains the exposed time of every case.";
 
 struct DiagnoseArguments {
   std::vector<std::string> files;
@@ -53,6 +55,13 @@ void write_traced_profile(const TraceDiagnosis& diagnosis, const std::string& fi
        "`simulate` takes it from a cluster, and `plan` needs the key all_reduce"});
 }
 
+void renew_page(const std::filesystem::path& file, const DiagnoseArguments& arguments) {
+  // A page of an earlier diagnosis must not pass for this one's.
+  std::error_code failed;
+  std::filesystem::remove(report_file(file), failed);
+  if (arguments.report) leave_report(file, arguments.format);
+}
+
 ExitCode diagnose_trace_files(const DiagnoseArguments& arguments) {
   const std::vector<std::filesystem::path> paths(arguments.files.begin(), arguments.files.end());
   // The outputs are checked before a minute of reading, and again for the files of directories.
@@ -67,24 +76,45 @@ ExitCode diagnose_trace_files(const DiagnoseArguments& arguments) {
   write_file(file, document);
   print_notes(diagnosis.run.notes);
   fmt::print("{}", arguments.format == "json" ? document : trace_diagnosis_text(diagnosis));
-  // A page of an earlier diagnosis must not pass for this one's.
-  std::error_code failed;
-  std::filesystem::remove(report_file(file), failed);
-  if (arguments.report) leave_report(file, arguments.format);
+  renew_page(file, arguments);
   return ExitCode::kOk;
+}
+
+ExitCode diagnose_result_file(const std::filesystem::path& result,
+                              const DiagnoseArguments& arguments) {
+  if (arguments.files.size() > 1 || !arguments.profile_out.empty()) {
+    throw InputError(
+        fmt::format("{} is a result and not a trace: give it alone, and without --profile-out",
+                    result.string()));
+  }
+  const std::filesystem::path copy = std::filesystem::path(arguments.out) / "diagnosed.json";
+  check_not_input(copy, "--out:", {result});
+  const DiagnosedResult found = diagnose_result(result);
+  prepare_output_folder(arguments.out);
+  write_file(copy, found.result.dump() + "\n");
+  fmt::print("{}", arguments.format == "json" ? found.diagnosis.dump() + "\n" : found.text);
+  renew_page(copy, arguments);
+  return ExitCode::kOk;
+}
+
+ExitCode diagnose_files(const DiagnoseArguments& arguments) {
+  for (const std::string& file : arguments.files) {
+    if (const auto result = as_result_file(file)) return diagnose_result_file(*result, arguments);
+  }
+  return diagnose_trace_files(arguments);
 }
 
 }  // namespace
 
 void add_diagnose_command(CLI::App& app, Action& action) {
-  auto* command = app.add_subcommand(
-      "diagnose",
-      "Find out from PyTorch profiler traces what communication costs, why, and what would help");
+  auto* command = app.add_subcommand("diagnose",
+                                     "Find out from profiler traces or a result what communication "
+                                     "costs, why, and what would help");
   const auto arguments = std::make_shared<DiagnoseArguments>();
   command
       ->add_option("FILE", arguments->files,
                    "Traces of the ranks of one run: .json or .json.gz files, a directory of them, "
-                   "or a merged file")
+                   "or a merged file; or one result.json")
       ->required();
   command
       ->add_option("-o,--out,--output", arguments->out, "Directory for diagnosis.json and its page")
@@ -95,7 +125,7 @@ void add_diagnose_command(CLI::App& app, Action& action) {
   add_format_option(*command, arguments->format);
   command->footer(kDiagnoseFooter);
   command->callback(
-      [&action, arguments] { action = [arguments] { return diagnose_trace_files(*arguments); }; });
+      [&action, arguments] { action = [arguments] { return diagnose_files(*arguments); }; });
 }
 
 }  // namespace mergewise

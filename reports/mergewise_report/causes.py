@@ -21,12 +21,13 @@ _CAUSES = {
         "line busy", "s7", "The last bucket waits for earlier buckets, other collectives or its launch."
     ),
     "other_collectives": Cause("other collectives", "s8", "A collective that is not a gradient bucket is running."),
-    "last_transfer": Cause("last transfer", "ink", "The last bucket is being sent, and no compute is left to hide it."),
+    "last_transfer": Cause("last transfer", "ink", "The last bucket is being sent, so the backward pass is over."),
     "compression": Cause("compression", "s4", "Gradients are compressed or decompressed."),
     "packing": Cause("packing", "s5", "Gradients are copied into or out of their buckets."),
     "next_forward": Cause("next forward pass", "s6", "The next forward pass waits for a bucket."),
     "not_started": Cause("nothing running", "s9", "Nothing is computed or sent, for example until a cycle begins."),
     "idle_device": Cause("idle device", "s9", "The device waits for its host."),
+    "collectives": Cause("exposed collectives", "s8", "Collectives run, and nothing is computed."),
     "buckets": Cause("buckets", "transfer", "The step waits for the all-reduces of its gradients."),
 }
 

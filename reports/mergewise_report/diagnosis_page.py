@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The page of `mergewise diagnose`: the answer first, then one step of all ranks, then the tables."""
 
+import re
+
 from mergewise_report import causes, units
 from mergewise_report.diagnosis import RankStep, TraceDiagnosis
 from mergewise_report.figures import canvas, rank_steps
@@ -15,11 +17,14 @@ def build(found: TraceDiagnosis) -> str:
     """The whole page as text."""
     whole = _whole_step(found)
     tail = _tail(whole) if whole else None
-    filters = {"duration": units.duration, "size": units.size, "plural": units.plural}
+    filters = {"duration": units.duration, "size": units.size, "plural": units.plural, "unbroken": _unbroken}
+    lead, period, rest = (found.findings[0].text if found.findings else found.summary).partition(". ")
     page: str = render(
         "diagnosis.html.j2",
         filters,
         found=found,
+        lead=lead + period.strip(),
+        rest=rest,
         tiles=_tiles(found),
         caps=", ".join(map(repr, found.caps)),
         whole=whole and canvas.Drawing(rank_steps, whole, "step", canvas.WIDE),
@@ -29,6 +34,11 @@ def build(found: TraceDiagnosis) -> str:
         DASH=units.DASH,
     )
     return page
+
+
+def _unbroken(text: str) -> str:
+    """Keeps each number on one line with its unit."""
+    return re.sub(r"(?<=\d) (?=%|ms\b)", units.NBSP, text)
 
 
 def _tiles(found: TraceDiagnosis) -> list[tuple[str, str, str]]:
@@ -47,7 +57,8 @@ def _tiles(found: TraceDiagnosis) -> list[tuple[str, str, str]]:
         change = units.percent(units.longer_by(found.predicted_step_ns, found.step_ns), signed=True)
         tiles.append((units.duration(found.predicted_step_ns), "with the proposed buckets", f"{change}, predicted"))
     elif found.cost_ns is not None and not (largest and largest.cause == "buckets"):
-        tiles.append((units.duration(found.cost_ns), "waiting for buckets", share(found.cost_ns)))
+        remark = share(found.cost_ns) + (", unsure" if found.unsure else "")
+        tiles.append((units.duration(found.cost_ns), "waiting for buckets", remark))
     return tiles
 
 
