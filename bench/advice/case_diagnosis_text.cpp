@@ -21,6 +21,11 @@ constexpr const char* kDiagnosisHeading =
     "Exposed time (share of the step), its buckets and its largest cause, and what would help";
 constexpr const char* kDiagnoseHint = "`mergewise diagnose RESULT` explains every case";
 
+// Wrapping drops leading spaces, so a stand-in keeps their room.
+std::string indented_line(const std::string& text) {
+  return "    " + wrapped_line("___ " + text).substr(4);
+}
+
 struct NamedCase {
   std::string label;
   const CaseRecord* record;
@@ -29,8 +34,10 @@ struct NamedCase {
     return record->diagnosis.at(key);
   }
   [[nodiscard]] std::string line() const {
-    return wrapped_line(fmt::format("{}: {} {}", label, at("text").get<std::string>(),
-                                    at("remedy").at("text").get<std::string>()));
+    const std::string found = label + ": " + at("text").get<std::string>();
+    const std::string remedy = at("remedy").at("text");
+    if (found.size() + remedy.size() < kTerminalColumns) return found + " " + remedy + "\n";
+    return wrapped_line(found) + indented_line(remedy);
   }
   /// The proposed buckets, why they are compressed, and the alternative, as indented lines.
   [[nodiscard]] std::string details() const {
@@ -42,9 +49,7 @@ struct NamedCase {
     }
     if (!at("remedy").at("reason").is_null()) sentences.push_back(at("remedy").at("reason"));
     if (!at("alternative").is_null()) sentences.push_back(at("alternative").at("text"));
-    const std::string text = join(sentences, " ");
-    // Wrapping drops leading spaces, so a stand-in keeps their room.
-    return text.empty() ? "" : "    " + wrapped_line("___ " + text).substr(4);
+    return sentences.empty() ? "" : indented_line(join(sentences, " "));
   }
 };
 

@@ -247,7 +247,7 @@ def test_the_causes_add_up_in_every_measured_case(program: Any, make_config: Any
     }
     for case in cases:
         assert_adds_up(case, case["spans"])
-        assert f"\n{case['strategy']}: {case['diagnosis']['text']} " in done.stdout
+        assert f"\n{case['strategy']}: {case['diagnosis']['text']}" in done.stdout
     assert_diagnosed_again(program, tmp_path / "out")
 
 
