@@ -58,6 +58,11 @@ struct Accumulated {
   MERGEWISE_HD float operator()(std::uint64_t i) const {
     return memory == nullptr ? gradient[i] : gradient[i] + memory[i];
   }
+  /// The same for the host's vectors, which load(address) gives.
+  template <typename Load>
+  [[nodiscard]] auto of(std::uint64_t i, Load load) const {
+    return memory == nullptr ? load(gradient + i) : load(gradient + i) + load(memory + i);
+  }
 };
 
 /// Momentum after this gradient.
@@ -67,6 +72,10 @@ struct Decayed {
   float momentum;
   MERGEWISE_HD float operator()(std::uint64_t i) const {
     return momentum * memory[i] + (1 - momentum) * gradient[i];
+  }
+  template <typename Load>
+  [[nodiscard]] auto of(std::uint64_t i, Load load) const {
+    return momentum * load(memory + i) + (1 - momentum) * load(gradient + i);
   }
 };
 

@@ -278,6 +278,7 @@ struct DeepCompression {
       if (j >= *count) return;
       const std::int64_t index = chosen.index(j);
       entries_at(a.message + before, n, *count).set(j, index, chosen.value(j));
+      foresee_store(a.memory + 2 * index);
       a.memory[2 * index] = 0;
       a.memory[2 * index + 1] = 0;
     });

@@ -33,7 +33,10 @@ struct TopK {
     on.for_each(n, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i) { a.memory[i] += a.gradient[i]; });
     on.top_k(a.memory, n, k, sent, a.facts, nullptr);
     on.for_each(k, [=] MERGEWISE_HD_LAMBDA(std::uint64_t j) {
-      if (sent.index(j) != kNoIndex) a.memory[sent.index(j)] = 0;
+      const std::int64_t index = sent.index(j);
+      if (index == kNoIndex) return;
+      foresee_store(a.memory + index);
+      a.memory[index] = 0;
     });
     on.for_each_if(a.facts, n, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i) {
       a.memory[i] = finite_or_zero(a.memory[i]);

@@ -17,6 +17,14 @@
 
 namespace mergewise {
 
+/// Before a store to a scattered place. A CPU fetches the lines of its stores one after the other,
+/// but those that it is asked for side by side.
+MERGEWISE_HD inline void foresee_store([[maybe_unused]] const void* place) {
+#ifndef __CUDACC__
+  __builtin_prefetch(place, 1);
+#endif
+}
+
 /// std::min and std::max, which device code lacks. The second one where either is no number.
 MERGEWISE_HD constexpr float smaller(float a, float b) { return a < b ? a : b; }
 MERGEWISE_HD constexpr float larger(float a, float b) { return a > b ? a : b; }

@@ -43,7 +43,7 @@ std::uint64_t set_scale_of(const GroupView& group, std::uint32_t tensor, std::ui
 template <typename Code, typename Source>
 class ChunkCoder {
  public:
-  explicit ChunkCoder(const Source& source) : source_(source) {}
+  ChunkCoder(const Source& source, const DrawKey& key) : generator_(key), source_(source) {}
 
   [[nodiscard]] Totals<Code> totals_of(const Chunk& chunk, Specials& specials) {
     using Sum = typename Totals<Code>::Sum;
@@ -51,7 +51,8 @@ class ChunkCoder {
     LaneSums<Sum> sums;
     for_each_tile<kSize>(chunk.begin, chunk.begin + chunk.count,
                          [&](std::uint64_t begin, std::uint32_t size) {
-                           load(begin, size, specials);
+                           chunk.count > kSize ? load<true>(begin, size, specials)
+                                               : load<false>(begin, size, specials);
                            sums.add(tile_.value, size, typename Code::Sum{});
                            if (tile_.most > totals.largest) totals.largest = tile_.most;
                          });
@@ -59,28 +60,32 @@ class ChunkCoder {
     return totals;
   }
 
-  /// `key`: of the chunk's tensor. The memory, unless null, gets what the codes keep.
-  void encode(const Chunk& chunk, const DrawKey& key, const std::byte* scales, float* memory,
+  /// `tensor_id`: that of the chunk's key. The memory, unless null, gets what the codes keep.
+  void encode(const Chunk& chunk, std::uint32_t tensor_id, const std::byte* scales, float* memory,
               CodeWriter<Code::kBits>& writer, Specials& specials) {
+    generator_.set_tensor(tensor_id);
     const auto scale = Code::scale(scales, chunk.tensor);
-    for_each_tile<kSize>(
-        chunk.begin, chunk.begin + chunk.count, [&](std::uint64_t begin, std::uint32_t size) {
-          load(begin, size, specials);
-          coder_.encode(tile_, size, scale, key, chunk.offset + (begin - chunk.begin),
-                        memory != nullptr ? memory + begin : nullptr);
-          writer.write(coder_.codes(), begin, size);
-        });
+    for_each_tile<kSize>(chunk.begin, chunk.begin + chunk.count,
+                         [&](std::uint64_t begin, std::uint32_t size) {
+                           load<Code::kDraws != Draws::kAll>(begin, size, specials);
+                           coder_.encode(tile_, size, scale, generator_,
+                                         chunk.offset + (begin - chunk.begin), source_, begin);
+                           if (memory != nullptr) coder_.keep(tile_, size, scale, memory + begin);
+                           writer.write(coder_.codes(), begin, size);
+                         });
   }
 
  private:
   static constexpr std::uint32_t kSize = TileCoder<Code>::kSize;
 
   // A tensor of one tile, such as a bucket of QSGD, is still there from its sums.
+  template <bool kForesees>
   void load(std::uint64_t begin, std::uint32_t size, Specials& specials) {
-    if (begin != loaded_) tile_.load<kSize>(source_, begin, size, specials);
+    if (begin != loaded_) tile_.load<kForesees>(source_, begin, size, specials);
     loaded_ = begin;
   }
 
+  Generator generator_;
   const Source source_;
   std::uint64_t loaded_ = ~std::uint64_t{0};
   Tile tile_;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "kernels/primitives/bytes.hpp"
+#include "kernels/primitives/host/draws.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
 #include "kernels/primitives/host/vectors.hpp"
 #include "kernels/primitives/philox.hpp"
@@ -15,9 +16,9 @@ namespace mergewise::MERGEWISE_ISA {
 template <std::uint32_t kCount>
 class Coins {
  public:
-  Coins(const DrawKey& key, std::uint64_t first, std::uint32_t count)
+  Coins(const Generator& generator, std::uint64_t first, std::uint32_t count)
       : skipped_(static_cast<std::uint32_t>(first % kCoinsPerBlock)) {
-    draw_blocks(key, first / kCoinsPerBlock, (skipped_ + count - 1) / kCoinsPerBlock + 1, words_);
+    generator.draw(first / kCoinsPerBlock, (skipped_ + count - 1) / kCoinsPerBlock + 1, words_);
   }
 
   /// Those of 64 elements, the first lowest: from element j of them on, a multiple of 8.
@@ -27,7 +28,8 @@ class Coins {
 
  private:
   std::uint32_t skipped_;
-  alignas(kOverrun) std::uint16_t words_[(kCount / 8 + 2 * kOverrun + kVectorBytes) / 2];
+  alignas(kOverrun) std::uint16_t
+      words_[(kCount / kCoinsPerBlock + 1 + Generator::kSpareBlocks) * kDrawsPerBlock];
 };
 
 }  // namespace mergewise::MERGEWISE_ISA

@@ -65,8 +65,7 @@ class Decoder {
     // The reciprocal of a power of two gives the bits of the division.
     const bool exact = (messages_.ranks & (messages_.ranks - 1)) == 0;
     for (std::uint32_t i = 0; i < kVectors; ++i) {
-      const Decoded some = exact ? sums[i] * reciprocal_ : sums[i] / ranks_;
-      std::memcpy(means + i * kDecoded, &some, sizeof some);
+      store_decoded(means + i * kDecoded, exact ? sums[i] * reciprocal_ : sums[i] / ranks_);
     }
   }
 
@@ -74,7 +73,7 @@ class Decoder {
   [[gnu::always_inline]] static void add(const Scale scale, const std::byte* codes,
                                          std::uint32_t skipped_bits, Decoded* sums) {
     if constexpr (Code::kBits == 8) {
-      // A level says its multiple of level 1: kernels/compress/coded.hpp.
+      // A code of 8 bits is a signed multiple of what code 1 says.
       const float unit = Code::decoded(scale, 1);
       for (std::uint32_t i = 0; i < kVectors; ++i)
         sums[i] += unit * levels_at(codes + i * kDecoded);

@@ -318,7 +318,7 @@ class HostPrimitives {
     constexpr std::uint64_t kDoubles = sizeof(Totals<Code>) / sizeof(double);
     double* const partial = partial_sums(*tools_.scratch, kDoubles * group.chunk_count);
     for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
-      ChunkCoder<Code, Source> coder(source);
+      ChunkCoder<Code, Source> coder(source, {});
       Specials ignored;
       for (std::uint64_t c = part.begin; c < part.end; ++c) {
         const Totals<Code> totals = coder.totals_of(chunk_of(view, c), ignored);
@@ -344,14 +344,15 @@ class HostPrimitives {
     PartSpecials specials;
     PartBorders borders;
     for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
-      ChunkCoder<Code, Source> coder(source);
+      ChunkCoder<Code, Source> coder(source, key);
       CodeWriter<Code::kBits> writer(bytes, borders.of[part.index],
                                      chunk_of(view, part.begin).begin);
       Specials found;
       for (std::uint64_t c = part.begin; c < part.end; ++c) {
         const Chunk chunk = chunk_of(view, c);
         before(coder, chunk, c, found);
-        coder.encode(chunk, draw_key_of(view, key, chunk.tensor), scales, memory, writer, found);
+        coder.encode(chunk, draw_key_of(view, key, chunk.tensor).tensor, scales, memory, writer,
+                     found);
       }
       specials.of[part.index] = found;
     });

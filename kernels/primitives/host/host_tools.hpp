@@ -17,6 +17,9 @@ struct HostScratch;
 /// The most members of a team that share a loop; the others have nothing to do then.
 inline constexpr int kMostParts = 64;
 
+/// A mean of fewer elements is left in the caches for its next reader (streaming.hpp).
+inline constexpr std::uint64_t kStreamedElements = std::uint64_t{1} << 22;
+
 /// Not owned.
 struct HostTools {
   Team* team;  ///< null: on the caller's thread alone

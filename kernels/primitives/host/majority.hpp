@@ -49,7 +49,7 @@ class Majority {
   template <std::uint32_t kLast>
   void decode(const Chunk& chunk, const DrawKey& key, const MeanWriter& mean) const {
     const bool even = ranks_ % 2 == 0;
-    const Coins<kChunk> coins(key, chunk.offset, even ? chunk.count : 1);
+    const Coins<kChunk> coins(Generator(key), chunk.offset, even ? chunk.count : 1);
     const Meanings<1> meanings({-1, 1});
     for (std::uint32_t j = 0; j < chunk.count; j += kStep) {
       const std::uint32_t left = chunk.count - j;
@@ -57,8 +57,8 @@ class Majority {
       const std::uint64_t ups = vote<kLast>(begin, left, even ? coins.from(j) : 0);
       float said[kStep];
       for (std::uint32_t i = 0; i < kStep; i += kDecoded) {
-        const Decoded some = meanings.of(static_cast<std::uint32_t>(ups >> (i / 32 * 32)), i % 32);
-        std::memcpy(said + i, &some, sizeof some);
+        store_decoded(said + i,
+                      meanings.of(static_cast<std::uint32_t>(ups >> (i / 32 * 32)), i % 32));
       }
       mean.write(said, left < kStep ? left : kStep, begin);
     }

@@ -134,6 +134,9 @@ class CodeWriter {
   }
 
   void write(TileCodes<kBits>& codes, std::uint64_t begin, std::uint32_t count) {
+    for (std::uint32_t i = 0; i < count / kOfByte; i += 64) {
+      __builtin_prefetch(bytes_ + begin / kOfByte + 2048 + i, 1);
+    }
     if constexpr (kBits == 8) return copy(codes.code, count, bytes_ + begin);
     std::uint8_t packed[kDrawnTile / kOfByte + kOverrun];
     const auto skipped = static_cast<std::uint32_t>(begin % kOfByte);

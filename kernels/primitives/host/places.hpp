@@ -3,8 +3,8 @@
 // so all their results are drawn once and then looked up.
 #pragma once
 
+#include "kernels/primitives/host/draws.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
-#include "kernels/primitives/host/vectors.hpp"
 #include "kernels/primitives/permutation.hpp"
 
 #include <cstdint>
@@ -31,21 +31,31 @@ class Places {
 
  private:
   static constexpr unsigned kMostBits = 14;
-  static constexpr std::uint32_t kBatch = 256;
+  // So many look-ups repay the loading of a round's table into the first cache.
+  static constexpr std::uint32_t kBatch = 2048;
+  static constexpr std::uint32_t kRun = 8;
 
-  // Entry j has come as far as `at`.
-  struct Walker {
-    std::uint32_t j;
-    std::uint32_t at;
+  // Entries that have not yet come to a place below n, with the halves of where they are.
+  struct Walking {
+    std::uint32_t count = 0;
+    std::uint32_t j[kBatch];
+    std::uint16_t halves[2][kBatch] = {};
+  };
+
+  struct Arrived {
+    std::uint32_t count = 0;
+    std::uint32_t j[kBatch];
+    std::uint32_t place[kBatch];
   };
 
   void draw_table(std::uint64_t round) {
     constexpr std::uint32_t kAtOnce = 64;
     const std::uint32_t size = 1U << half_bits_;
+    const Generator generator(key_);
     std::uint16_t draws[kAtOnce * kDrawsPerBlock];
     for (std::uint32_t first = 0; first < size; first += kAtOnce) {
       const std::uint32_t count = size - first < kAtOnce ? size - first : kAtOnce;
-      draw_blocks(key_, round << 32 | first, count, draws);
+      generator.draw(round << 32 | first, count, draws);
       for (std::uint32_t i = 0; i < count; ++i) {
         tables_[round * size + first + i] =
             static_cast<std::uint16_t>(draws[i * kDrawsPerBlock] & (size - 1));
@@ -53,35 +63,63 @@ class Places {
     }
   }
 
-  [[nodiscard]] std::uint32_t through_network(std::uint32_t at) const {
-    std::uint32_t left = at >> half_bits_;
-    std::uint32_t right = at & ((1U << half_bits_) - 1);
-    for (std::uint64_t round = 0; round < kRounds; round += 2) {
-      left ^= (tables_ + (round << half_bits_))[right];
-      right ^= (tables_ + ((round + 1) << half_bits_))[left];
+  // One step for all, round by round. On the way it asks for the places of those that arrived.
+  void step(Walking& walking, const Arrived& arrived, const float* target) const {
+    const std::uint32_t* asked = arrived.place;
+    const std::uint32_t* const last = asked + arrived.count;
+    for (std::uint64_t round = 0; round < kRounds; ++round) {
+      const std::uint16_t* const table = tables_ + (round << half_bits_);
+      std::uint16_t* changed = walking.halves[round % 2];
+      const std::uint16_t* other = walking.halves[1 - round % 2];
+      for (std::uint32_t i = 0; i < walking.count; i += kRun, changed += kRun, other += kRun) {
+        if (asked < last) __builtin_prefetch(target + *asked++);
+        std::uint16_t drawn[kRun];
+        for (std::uint32_t r = 0; r < kRun; ++r) drawn[r] = table[other[r]];
+        for (std::uint32_t r = 0; r < kRun; ++r) changed[r] ^= drawn[r];
+      }
     }
-    return left << half_bits_ | right;
   }
 
-  // A batch takes one step at a time, so that no branch depends on who has arrived.
+  // No branch depends on who has arrived.
+  void separate(Walking& walking, Arrived& arrived) const {
+    const std::uint32_t count = walking.count;
+    const std::uint64_t n = n_;
+    const unsigned half_bits = half_bits_;
+    std::uint32_t done = 0;
+    for (std::uint32_t i = 0; i < count; ++i) {
+      const std::uint32_t j = walking.j[i];
+      const std::uint16_t left = walking.halves[0][i];
+      const std::uint16_t right = walking.halves[1][i];
+      const std::uint32_t place = std::uint32_t{left} << half_bits | right;
+      walking.j[i - done] = arrived.j[done] = j;
+      walking.halves[0][i - done] = left;
+      walking.halves[1][i - done] = right;
+      arrived.place[done] = place;
+      done += place < n ? 1 : 0;
+    }
+    walking.count -= done;
+    arrived.count = done;
+  }
+
   template <typename F>
   void walk(std::uint64_t begin, std::uint64_t end, const float* target, const F& f) const {
-    Walker walking[kBatch];
-    Walker arrived[kBatch];
-    std::uint32_t count = 0;
-    for (auto next = static_cast<std::uint32_t>(begin); next < end || count > 0;) {
-      for (; next < end && count < kBatch; ++next) walking[count++] = {next, next};
-      for (std::uint32_t i = 0; i < count; ++i) walking[i].at = through_network(walking[i].at);
-      std::uint32_t done = 0;
-      for (std::uint32_t i = 0; i < count; ++i) {
-        const Walker walker = walking[i];
-        walking[i - done] = walker;
-        arrived[done] = walker;
-        done += walker.at < n_ ? 1 : 0;
+    Walking walking;
+    Arrived arrived;
+    const unsigned half_bits = half_bits_;
+    for (std::uint64_t next = begin; next < end || walking.count > 0 || arrived.count > 0;) {
+      const std::uint64_t room = kBatch - walking.count;
+      const std::uint64_t added = end - next < room ? end - next : room;
+      for (std::uint64_t i = 0, at = walking.count; i < added; ++i, ++at) {
+        const auto j = static_cast<std::uint32_t>(next + i);
+        walking.j[at] = j;
+        walking.halves[0][at] = static_cast<std::uint16_t>(j >> half_bits);
+        walking.halves[1][at] = static_cast<std::uint16_t>(j & ((1U << half_bits) - 1));
       }
-      count -= done;
-      for (std::uint32_t i = 0; i < done; ++i) __builtin_prefetch(target + arrived[i].at);
-      for (std::uint32_t i = 0; i < done; ++i) f(arrived[i].j, arrived[i].at);
+      next += added;
+      walking.count += static_cast<std::uint32_t>(added);
+      step(walking, arrived, target);
+      for (std::uint32_t i = 0; i < arrived.count; ++i) f(arrived.j[i], arrived.place[i]);
+      separate(walking, arrived);
     }
   }
 

@@ -23,9 +23,14 @@ template <typename F>
 void gather_sample(const Sample sample, std::uint64_t begin, const F magnitude, float* gathered) {
   const std::uint64_t step = sample.n / sample.count;
   const std::uint64_t rest = sample.n % sample.count;
+  [[maybe_unused]] const std::uint64_t ahead = 16 * sample.n / sample.count;
   std::uint64_t place = sample.start;
   std::uint64_t behind = 0;  // in parts of sample.count
   for (std::uint64_t j = 0; j < sample.count; ++j) {
+    if constexpr (requires { magnitude.gradient, magnitude.memory; }) {
+      __builtin_prefetch(magnitude.gradient + begin + place + ahead);
+      __builtin_prefetch(magnitude.memory + 2 * (begin + place + ahead));
+    }
     gathered[j] = magnitude(begin + place);
     behind += rest;
     const std::uint64_t carried = behind >= sample.count ? 1 : 0;
@@ -34,6 +39,15 @@ void gather_sample(const Sample sample, std::uint64_t begin, const F magnitude, 
     if (place >= sample.n) place -= sample.n;
   }
 }
+
+/// A source whose tiles ask for the coming pairs too.
+struct PairedGradient {
+  const float* gradient;
+  const float* pairs;
+
+  float operator()(std::uint64_t i) const { return gradient[i]; }
+  [[nodiscard]] Decoded of(std::uint64_t i, VectorLoad load) const { return load(gradient + i); }
+};
 
 /// Steps a tile's pairs. The second number of each replaces the tile's value.
 template <typename Step>
@@ -53,7 +67,7 @@ void step_pairs(const Step step, std::uint64_t count, float* __restrict values,
 template <typename Step, typename Least>
 Specials collect_hits(const GroupView& group, const Part& part, const float* gradient, float* pairs,
                       const Step step, const Least least, const ChunkHits hits) {
-  const auto source = [gradient](std::uint64_t i) { return gradient[i]; };
+  const PairedGradient source{gradient, pairs};
   Specials specials;
   Tile tile;
   TileHits found;
@@ -65,8 +79,6 @@ Specials collect_hits(const GroupView& group, const Part& part, const float* gra
     const std::uint64_t first = next;
     for_each_tile<TileHits::kSize>(
         chunk.begin, chunk.begin + chunk.count, [&](std::uint64_t begin, std::uint32_t size) {
-          foresee_floats<TileHits::kSize>(gradient + begin);
-          foresee_floats<2 * TileHits::kSize>(pairs + 2 * begin);
           tile.load(source, begin, size, specials);
           step_pairs(step, size, tile.value, pairs + 2 * begin);
           const std::uint32_t count = found.find(tile.value, size, bits > 0 ? bits : 1);

@@ -4,19 +4,17 @@
 #pragma once
 
 #include "kernels/primitives/bytes.hpp"
+#include "kernels/primitives/host/host_tools.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
 
 #include <cstdint>
 #include <cstring>
 
 #if defined(__SSE2__)
-#include <emmintrin.h>
+#include <immintrin.h>
 #endif
 
 namespace mergewise::MERGEWISE_ISA {
-
-/// A mean of fewer elements is left in the caches for its next reader.
-inline constexpr std::uint64_t kStreamedElements = std::uint64_t{1} << 22;
 
 /// One thread's writer. Other threads see what it wrote once it is destroyed.
 class MeanWriter {
@@ -40,8 +38,8 @@ class MeanWriter {
 #if defined(__SSE2__)
     if (streams_) {
       if (count < kCount || !aligned(to)) return stream(values, count, to);
-      for (std::uint32_t i = 0; i < kCount; i += 4) _mm_stream_ps(to + i, _mm_loadu_ps(values + i));
-      return;
+      return reinterpret_cast<std::uintptr_t>(to) % 32 == 0 ? stream_from<0>(values, to)
+                                                            : stream_from<4>(values, to);
     }
 #endif
     // The pieces are too short for processors to foresee the next ones.
@@ -57,13 +55,36 @@ class MeanWriter {
 #if defined(__SSE2__)
   static bool aligned(const float* to) { return reinterpret_cast<std::uintptr_t>(to) % 16 == 0; }
 
+  // Compilers would reorder the stores, but a line that is left half written goes out by itself.
+  [[gnu::always_inline]] static void stream_four(const float* from, float* to) {
+    _mm_stream_ps(to, _mm_loadu_ps(from));
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+  }
+
+  // to + kFirst is aligned to 32 bytes.
+  template <std::uint32_t kFirst, std::uint32_t kCount>
+  [[gnu::always_inline]] static void stream_from(const float (&from)[kCount], float* to) {
+    std::uint32_t i = 0;
+#if defined(__AVX2__)
+    for (; i < kFirst; i += 4) stream_four(from + i, to + i);
+#pragma GCC unroll 8
+    for (; i < kCount - 7; i += 8) {
+      // A load across two recent stores would wait until both are done.
+      _mm256_stream_ps(to + i, kFirst == 0 ? _mm256_loadu_ps(from + i)
+                                           : _mm256_loadu2_m128(from + i + 4, from + i));
+      __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    }
+#endif
+    for (; i < kCount; i += 4) stream_four(from + i, to + i);
+  }
+
   static void stream(const float* from, std::uint32_t count, float* to) {
     const auto one = [&](std::uint32_t i) {
       _mm_stream_si32(reinterpret_cast<int*>(to + i), static_cast<int>(bits_of(from[i])));
     };
     std::uint32_t i = 0;
     for (; i < count && !aligned(to + i); ++i) one(i);
-    for (; i + 4 <= count; i += 4) _mm_stream_ps(to + i, _mm_loadu_ps(from + i));
+    for (; i + 4 <= count; i += 4) stream_four(from + i, to + i);
     for (; i < count; ++i) one(i);
   }
 #endif

@@ -4,80 +4,77 @@
 
 #include "kernels/primitives/codes.hpp"
 #include "kernels/primitives/host/coins.hpp"
+#include "kernels/primitives/host/draws.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
 #include "kernels/primitives/host/tiles.hpp"
 #include "kernels/primitives/philox.hpp"
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 
 namespace mergewise::MERGEWISE_ISA {
-
-/// The draws or coins of a tile's elements, of which the first is number `first`, a multiple of 8.
-template <Draws kDraws>
-struct TileDraws {
-  alignas(kOverrun) std::uint16_t draw[kDrawnTile + kOverrun];
-
-  void make(const DrawKey& key, std::uint64_t first, std::uint32_t count) {
-    if constexpr (kDraws == Draws::kAll) {
-      draw_blocks(key, first / kDrawsPerBlock,
-                  static_cast<std::uint32_t>((count + kDrawsPerBlock - 1) / kDrawsPerBlock), draw);
-    } else {
-      const Coins<kDrawnTile> coins(key, first, count);
-      for (std::uint32_t j = 0; j < count; j += 64) {
-        const std::uint64_t some = coins.from(j);
-        for (std::uint32_t i = 0; i < 64; ++i) draw[j + i] = some >> i & 1U;
-      }
-    }
-  }
-};
 
 template <typename Code>
 class TileCoder {
  public:
   static constexpr std::uint32_t kSize = Code::kDraws == Draws::kAll ? kDrawnTile : kTile;
+  /// Elements that are drawn for and coded in one go.
+  static constexpr std::uint32_t kStep = 256;
 
-  /// Codes of the tile's first `count` values; `kept`, unless null, gets what they keep. `drawn`:
-  /// the number of the first one's draw.
-  template <typename Scale>
-  void encode(const Tile& tile, std::uint32_t count, const Scale& scale, const DrawKey& key,
-              std::uint64_t drawn, float* kept) {
-    const bool zeros = Code::kDraws == Draws::kCoinsOfZeros && tile.has_zero();
-    if (Code::kDraws == Draws::kAll || zeros) {
-      draws_.make(key, drawn, count);
-      encode_values(tile.value, draws_.draw, count, scale, codes_.code);
-    } else {
-      encode_values(tile.value, nullptr, count, scale, codes_.code);
+  /// Codes the tile's first `count` values. `drawn`: the number of the first one's draw, a multiple
+  /// of 8. The tile came from element `begin` of the source, whose next tiles are asked for on the
+  /// way.
+  template <typename Scale, typename Source>
+  void encode(const Tile& tile, std::uint32_t count, const Scale scale, const Generator& generator,
+              std::uint64_t drawn, const Source& source, std::uint64_t begin) {
+    for (std::uint32_t j = 0; j < count; j += kStep) {
+      const std::uint32_t size = count - j < kStep ? count - j : kStep;
+      alignas(kOverrun) std::uint16_t draws[kStep];
+      const auto of_draws = [&draws](std::size_t i) { return draws[i]; };
+      if constexpr (Code::kDraws == Draws::kAll) {
+        foresee<kStep / 2>(source, begin + j);
+        generator.draw((drawn + j) / kDrawsPerBlock, (size + 7) / 8, draws);
+        foresee<kStep / 2>(source, begin + j + kStep / 2);
+        code(tile.value + j, size, scale, of_draws, codes_.code + j);
+      } else if (Code::kDraws == Draws::kCoinsOfZeros && tile.has_zero()) {
+        const Coins<kStep> coins(generator, drawn + j, size);
+        for (std::uint32_t i = 0; i < kStep; ++i) draws[i] = coins.from(i / 64 * 64) >> i % 64 & 1U;
+        code(tile.value + j, size, scale, of_draws, codes_.code + j);
+      } else {
+        code(
+            tile.value + j, size, scale, [](std::size_t) { return 0U; }, codes_.code + j);
+      }
     }
-    if (kept != nullptr) keep(tile.value, codes_.code, count, scale, kept);
+  }
+
+  /// What the memory keeps of the values that were coded last.
+  template <typename Scale>
+  void keep(const Tile& tile, std::uint32_t count, const Scale scale,
+            float* __restrict kept) const {
+    const std::uint8_t* __restrict const codes = codes_.code;
+    for (std::uint32_t j = 0; j < count; ++j) {
+      kept[j] = Code::kept(tile.value[j], Code::decoded(scale, codes[j]));
+    }
   }
 
   [[nodiscard]] TileCodes<Code::kBits>& codes() { return codes_; }
 
  private:
-  template <typename Scale>
-  static void encode_values(const float* __restrict x, const std::uint16_t* __restrict draws,
-                            std::uint32_t count, const Scale scale, std::uint8_t* __restrict code) {
-    if (draws == nullptr) {
-      for (std::uint32_t j = 0; j < count; ++j) {
-        code[j] = static_cast<std::uint8_t>(Code::code(scale, x[j], 0));
-      }
+  // Compilers narrow words to bytes with many instructions, so that is done apart.
+  template <typename Scale, typename Draw>
+  static void code(const float* x, std::uint32_t count, const Scale scale, const Draw& draw,
+                   std::uint8_t* codes) {
+    alignas(kOverrun) std::uint32_t words[kStep];
+    if (count == kStep) {
+      for (std::size_t j = 0; j < kStep; ++j) words[j] = Code::code(scale, x[j], draw(j));
     } else {
-      for (std::uint32_t j = 0; j < count; ++j) {
-        code[j] = static_cast<std::uint8_t>(Code::code(scale, x[j], draws[j]));
-      }
+      std::memset(words, 0, sizeof words);
+      for (std::size_t j = 0; j < count; ++j) words[j] = Code::code(scale, x[j], draw(j));
     }
+    to_bytes(words, codes);
   }
 
-  template <typename Scale>
-  static void keep(const float* __restrict x, const std::uint8_t* __restrict code,
-                   std::uint32_t count, const Scale scale, float* __restrict memory) {
-    for (std::uint32_t j = 0; j < count; ++j) {
-      memory[j] = Code::kept(x[j], Code::decoded(scale, code[j]));
-    }
-  }
-
-  TileDraws<Code::kDraws> draws_;
   TileCodes<Code::kBits> codes_;
 };
 

@@ -29,10 +29,25 @@ struct Specials {
 /// Asks for a tile a few tiles ahead: what is made of one takes so long that processors do not
 /// foresee the others. Nothing for a source that computes places.
 template <std::uint32_t kSize, typename Source>
-inline void foresee(const Source& source, std::uint64_t begin) {
+[[gnu::always_inline]] inline void foresee(const Source& source, std::uint64_t begin) {
   if constexpr (requires { source.gradient + begin, source.memory + begin; }) {
     foresee_floats<kSize>(source.gradient + begin);
     if (source.memory != nullptr) foresee_floats<kSize>(source.memory + begin);
+  } else if constexpr (requires { source.pairs + begin; }) {
+    foresee_floats<kSize>(source.gradient + begin);
+    foresee_floats<2 * kSize>(source.pairs + 2 * begin);
+  }
+}
+
+/// source(i) of kDecoded elements. A source that has of(i, load) computes them as one vector.
+template <typename Source>
+[[gnu::always_inline]] inline Decoded vector_of(const Source& source, std::uint64_t i) {
+  if constexpr (requires { source.of(i, VectorLoad{}); }) {
+    return source.of(i, VectorLoad{});
+  } else {
+    Decoded values;
+    for (std::uint32_t l = 0; l < kDecoded; ++l) values[l] = source(i + l);
+    return values;
   }
 }
 
@@ -44,19 +59,19 @@ struct Tile {
 
   [[nodiscard]] bool has_zero() const { return least == 0; }
 
-  /// The elements from `begin` on as they are; what is special among them is counted.
-  template <std::uint32_t kSize = kTile, typename Source>
-  void load_raw(const Source& source, std::uint64_t begin, std::uint32_t count,
-                Specials& specials) {
-    foresee<kSize>(source, begin);
+  /// The elements from `begin` on as they are; what is special among them is counted. With
+  /// kForesees it asks for those of later tiles on the way.
+  template <bool kForesees = true, typename Source>
+  void load_raw(const Source source, std::uint64_t begin, std::uint32_t count, Specials& specials) {
     std::int32_t low = 0x7FFFFFFF;
     std::int32_t high = 0;
-    for (std::uint32_t j = 0; j < count; ++j) {
-      const float x = source(begin + j);
-      const auto magnitude = static_cast<std::int32_t>(bits_of(x) & 0x7FFFFFFFU);
+    const std::uint32_t rows = count / kRow * kRow;
+    load_rows<kForesees>(source, begin, rows, low, high);
+    for (std::uint32_t j = rows; j < count; ++j) {
+      value[j] = source(begin + j);
+      const auto magnitude = static_cast<std::int32_t>(bits_of(value[j]) & 0x7FFFFFFFU);
       low = magnitude < low ? magnitude : low;
       high = magnitude > high ? magnitude : high;
-      value[j] = x;
     }
     least = static_cast<std::uint32_t>(low);
     most = static_cast<std::uint32_t>(high);
@@ -68,9 +83,9 @@ struct Tile {
   }
 
   /// The same, but what is special counts as 0.
-  template <std::uint32_t kSize = kTile, typename Source>
+  template <bool kForesees = true, typename Source>
   void load(const Source& source, std::uint64_t begin, std::uint32_t count, Specials& specials) {
-    load_raw<kSize>(source, begin, count, specials);
+    load_raw<kForesees>(source, begin, count, specials);
     if (most < kInfinity) return;
     least = 0;
     most = 0;
@@ -83,6 +98,30 @@ struct Tile {
 
  private:
   static constexpr std::uint32_t kInfinity = 0x7F800000;
+  static constexpr std::uint32_t kRow = 64;
+
+  // Requests for a whole tile at once would wait for each other, so each row makes a few.
+  template <bool kForesees, typename Source>
+  void load_rows(const Source source, std::uint64_t begin, std::uint32_t count, std::int32_t& low,
+                 std::int32_t& high) {
+    Ints lows = Ints{} + low;
+    Ints highs = {};
+    for (std::uint64_t row = 0; row < count; row += kRow) {
+      if constexpr (kForesees) foresee<kRow>(source, begin + row);
+      for (std::uint64_t v = 0; v < kRow / kDecoded; ++v) {
+        const std::uint64_t i = row + v * kDecoded;
+        const Decoded values = vector_of(source, begin + i);
+        store_decoded(value + i, values);
+        const Ints magnitudes = reinterpret_cast<Ints>(values) & 0x7FFFFFFF;
+        lows = magnitudes < lows ? magnitudes : lows;
+        highs = magnitudes > highs ? magnitudes : highs;
+      }
+    }
+    for (std::uint32_t i = 0; i < kDecoded; ++i) {
+      low = lows[i] < low ? lows[i] : low;
+      high = highs[i] > high ? highs[i] : high;
+    }
+  }
 };
 
 /// Lanes of the sums of a chunk: element j's is lane j % kLanes.
@@ -95,21 +134,18 @@ struct LaneSums {
   /// Of a tile of values.
   template <typename F>
   void add(const float* __restrict values, std::uint32_t count, const F& f) {
-    typename Sum::Number sums[Sum::kCount][kLanes];
-    std::memcpy(sums, lane, sizeof sums);
     const float* const end = values + count;
     const float* row = values;
     for (; end - row >= kLanes; row += kLanes) {
       for (std::uint32_t l = 0; l < kLanes; ++l) {
         const Sum added = f(row[l]);
-        for (std::size_t s = 0; s < Sum::kCount; ++s) sums[s][l] += added.value[s];
+        for (std::size_t s = 0; s < Sum::kCount; ++s) lane[s][l] += added.value[s];
       }
     }
     for (std::uint32_t l = 0; row + l < end; ++l) {
       const Sum added = f(row[l]);
-      for (std::size_t s = 0; s < Sum::kCount; ++s) sums[s][l] += added.value[s];
+      for (std::size_t s = 0; s < Sum::kCount; ++s) lane[s][l] += added.value[s];
     }
-    std::memcpy(lane, sums, sizeof sums);
   }
 
   /// Lanes are added to those half their distance off.

@@ -7,7 +7,6 @@
 #include "kernels/primitives/codes.hpp"
 #include "kernels/primitives/half.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
-#include "kernels/primitives/philox.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -24,12 +23,15 @@ namespace mergewise::MERGEWISE_ISA {
 inline constexpr std::uint32_t kOverrun = 64;
 
 /// Asks for memory that a loop comes to soon. Messages are read too slowly, and too many at once,
-/// for processors to foresee.
-inline void foresee_read(const std::byte* codes) { __builtin_prefetch(codes + 512); }
+/// for processors to foresee. GCC drops the call of a function that only prefetches, so all such
+/// functions are always inlined.
+[[gnu::always_inline]] inline void foresee_read(const std::byte* codes) {
+  __builtin_prefetch(codes + 512);
+}
 
-/// The same for a loop that reads kCount floats at a time, and works on them for a while.
+/// The same for a loop that reads kCount floats at a time.
 template <std::uint32_t kCount>
-inline void foresee_floats(const float* values) {
+[[gnu::always_inline]] inline void foresee_floats(const float* values) {
   constexpr std::uint32_t kLine = 64 / sizeof(float);
   constexpr std::uint32_t kAhead = 1536;
   for (std::uint32_t i = 0; i < kCount; i += kLine) __builtin_prefetch(values + kAhead + i);
@@ -43,6 +45,35 @@ inline constexpr std::size_t kVectorBytes = 32;
 inline constexpr std::size_t kVectorBytes = 16;
 #endif
 
+#if defined(__AVX2__)
+/// GCC splits a memcpy() of this size in two, and a whole vector then waits long for its halves.
+inline __m256i load_vector(const void* from) {
+  return _mm256_loadu_si256(static_cast<const __m256i_u*>(from));
+}
+inline void store_vector(void* to, __m256i vector) {
+  _mm256_storeu_si256(static_cast<__m256i_u*>(to), vector);
+}
+#endif
+
+/// Words below 256 as bytes.
+template <std::size_t kCount>
+inline void to_bytes(const std::uint32_t (&words)[kCount], std::uint8_t* bytes) {
+#if defined(__AVX2__)
+  static_assert(kCount % 32 == 0);
+  for (std::size_t i = 0; i < kCount; i += 32) {
+    __m256i some[4];
+    for (std::size_t v = 0; v < 4; ++v) some[v] = load_vector(words + i + 8 * v);
+    const __m256i packed =
+        _mm256_permutevar8x32_epi32(_mm256_packus_epi16(_mm256_packus_epi32(some[0], some[1]),
+                                                        _mm256_packus_epi32(some[2], some[3])),
+                                    _mm256_setr_epi32(0, 4, 1, 5, 2, 6, 3, 7));
+    store_vector(bytes + i, packed);
+  }
+#else
+  for (std::size_t i = 0; i < kCount; ++i) bytes[i] = static_cast<std::uint8_t>(words[i]);
+#endif
+}
+
 /// One bit of each byte of `codes` (0 or 1), in order.
 inline void pack_bits(const std::uint8_t* codes, std::uint32_t count, std::uint8_t* bits) {
 #if defined(__AVX512BW__)
@@ -53,9 +84,7 @@ inline void pack_bits(const std::uint8_t* codes, std::uint32_t count, std::uint8
   }
 #elif defined(__AVX2__)
   for (std::uint32_t i = 0; i < count; i += 32) {
-    __m256i bytes;
-    std::memcpy(&bytes, codes + i, sizeof bytes);
-    const int packed = _mm256_movemask_epi8(_mm256_slli_epi16(bytes, 7));
+    const int packed = _mm256_movemask_epi8(_mm256_slli_epi16(load_vector(codes + i), 7));
     std::memcpy(bits + i / 8, &packed, sizeof packed);
   }
 #else
@@ -69,7 +98,19 @@ inline void pack_bits(const std::uint8_t* codes, std::uint32_t count, std::uint8
 
 /// Two bits of each byte of `codes` (0 to 3), in order.
 inline void pack_pairs(const std::uint8_t* codes, std::uint32_t count, std::uint8_t* pairs) {
-  for (std::size_t i = 0; i < (count + 3) / 4; ++i) {
+  std::size_t i = 0;
+#if defined(__AVX2__)
+  for (; i + 32 <= count / 4; i += 32) {
+    std::uint32_t words[32];
+    for (std::size_t w = 0; w < 32; w += 8) {
+      const __m256i twos =
+          _mm256_maddubs_epi16(load_vector(codes + 4 * (i + w)), _mm256_set1_epi16(0x0401));
+      store_vector(words + w, _mm256_madd_epi16(twos, _mm256_set1_epi32(0x00100001)));
+    }
+    to_bytes(words, pairs + i);
+  }
+#endif
+  for (; i < (count + 3) / 4; ++i) {
     std::uint32_t four;
     std::memcpy(&four, codes + 4 * i, sizeof four);
     pairs[i] = static_cast<std::uint8_t>(four | four >> 6 | four >> 12 | four >> 18);
@@ -82,6 +123,28 @@ inline constexpr std::uint32_t kFloats = kVectorBytes / sizeof(float);
 /// Decoding is bound by memory, so AVX-512 uses the vectors of AVX2 for it.
 inline constexpr std::uint32_t kDecoded = kFloats < 8 ? kFloats : 8;
 using Decoded [[gnu::vector_size(kDecoded * sizeof(float))]] = float;
+
+using Ints [[gnu::vector_size(sizeof(Decoded))]] = std::int32_t;
+
+struct VectorLoad {
+  Decoded operator()(const float* from) const {
+#if defined(__AVX2__)
+    return _mm256_loadu_ps(from);
+#else
+    Decoded values;
+    std::memcpy(&values, from, sizeof values);
+    return values;
+#endif
+  }
+};
+
+inline void store_decoded(float* to, Decoded values) {
+#if defined(__AVX2__)
+  _mm256_storeu_ps(to, values);
+#else
+  std::memcpy(to, &values, sizeof values);
+#endif
+}
 
 /// What codes of kBits (1 or 2) stand for, to be picked by kDecoded of them at once.
 template <unsigned kBits>
@@ -153,81 +216,6 @@ inline std::uint64_t bits_at(const std::byte* bytes, std::uint64_t bit, std::uin
     bits |= 8 * i >= skipped ? byte << (8 * i - skipped) : byte >> skipped;
   }
   return bits;
-}
-
-/// A block of draws in each of these.
-using Wide [[gnu::vector_size(kVectorBytes)]] = std::uint64_t;
-inline constexpr std::uint32_t kWide = kVectorBytes / sizeof(std::uint64_t);
-
-/// The products of the lower halves of all elements and a factor below 2^32.
-inline Wide times(Wide a, std::uint64_t factor) {
-#if defined(__AVX512BW__)
-  const auto product = _mm512_mul_epu32(reinterpret_cast<__m512i>(a),
-                                        _mm512_set1_epi64(static_cast<long long>(factor)));
-  return reinterpret_cast<Wide>(product);
-#elif defined(__AVX2__)
-  const auto product = _mm256_mul_epu32(reinterpret_cast<__m256i>(a),
-                                        _mm256_set1_epi64x(static_cast<long long>(factor)));
-  return reinterpret_cast<Wide>(product);
-#else
-  return (a & 0xFFFFFFFFU) * factor;
-#endif
-}
-
-/// From each pair of lanes the first ones of both, and then all the second ones.
-struct Interleaved {
-  Wide first;
-  Wide second;
-};
-inline Interleaved interleaved(Wide a, Wide b) {
-#if defined(__AVX512BW__)
-  const auto one = reinterpret_cast<__m512i>(a);
-  const auto other = reinterpret_cast<__m512i>(b);
-  return {reinterpret_cast<Wide>(_mm512_unpacklo_epi64(one, other)),
-          reinterpret_cast<Wide>(_mm512_unpackhi_epi64(one, other))};
-#elif defined(__AVX2__)
-  const auto one = reinterpret_cast<__m256i>(a);
-  const auto other = reinterpret_cast<__m256i>(b);
-  return {reinterpret_cast<Wide>(_mm256_unpacklo_epi64(one, other)),
-          reinterpret_cast<Wide>(_mm256_unpackhi_epi64(one, other))};
-#else
-  return {Wide{a[0], b[0]}, Wide{a[1], b[1]}};
-#endif
-}
-
-/// draw_block() of `blocks` blocks from `first` on, and up to kWide - 1 more: 8 draws of each.
-inline void draw_blocks(const DrawKey& key, std::uint64_t first, std::uint32_t blocks,
-                        std::uint16_t* draws) {
-  // Words stand in the lower halves; the upper ones are never looked at. Lane 2 i makes block i and
-  // lane 2 i + 1 block kWide / 2 + i: then what is interleaved below is in order.
-  Wide order;
-  for (std::uint32_t i = 0; i < kWide / 2; ++i) {
-    order[2 * i] = i;
-    order[2 * i + 1] = kWide / 2 + i;
-  }
-  for (std::uint32_t begin = 0; begin < blocks; begin += kWide) {
-    const Wide block = order + (first + begin);
-    Wide word0 = block;
-    Wide word1 = (block >> 32 & 0xFFFFU) | static_cast<std::uint64_t>(key.stream) << 16;
-    Wide word2 = Wide{} + key.tensor;
-    Wide word3 = Wide{} + key.iteration;
-    std::uint64_t key0 = key.seed & 0xFFFFFFFFU;
-    std::uint64_t key1 = key.seed >> 32;
-    for (int round = 0; round < 10; ++round) {
-      const Wide product0 = times(word0, 0xD2511F53);
-      const Wide product1 = times(word2, 0xCD9E8D57);
-      word0 = product1 >> 32 ^ word1 ^ key0;
-      word1 = product1;
-      word2 = product0 >> 32 ^ word3 ^ key1;
-      word3 = product0;
-      key0 += 0x9E3779B9;
-      key1 += 0xBB67AE85;
-    }
-    const Wide lower = (word0 & 0xFFFFFFFFU) | word1 << 32;
-    const Wide upper = (word2 & 0xFFFFFFFFU) | word3 << 32;
-    const Interleaved inorder = interleaved(lower, upper);
-    std::memcpy(draws + begin * kDrawsPerBlock, &inorder, sizeof inorder);
-  }
 }
 
 /// Format::from_bits() of share(value) of each; share() takes single floats and vectors of them.

@@ -5,6 +5,7 @@
 
 #include "kernels/compress/algorithm_compressor.hpp"
 #include "kernels/primitives/half.hpp"
+#include "kernels/primitives/host/host_tools.hpp"
 #include "tests/contract/compressors/cases.hpp"
 #include "tests/unit/device/allocation_counter.hpp"
 #include "tests/unit/kernels/scalar_primitives.hpp"
@@ -14,6 +15,7 @@
 
 #include <array>
 #include <cstdint>
+#include <cstring>
 #include <limits>
 #include <memory>
 #include <vector>
@@ -178,6 +180,44 @@ TEST_P(HostCompressors, AllocateNothingOnceTheyAreWarm) {
 }
 
 INSTANTIATE_TEST_SUITE_P(All, HostCompressors, testing::ValuesIn(cases()), name_of_case);
+
+class LargeMeans : public testing::TestWithParam<const char*> {};
+
+// So large a mean is written past the caches. Its tensors begin at every alignment, and so do the
+// threads' parts. Nothing beside it may be touched.
+TEST_P(LargeMeans, HaveTheSameBits) {
+  const std::vector<std::size_t> sizes{4, 70001, 9001, 8193, 13, kStreamedElements - 80000, 70};
+  const GroupLayout group(0, sizes, {true, false, false, false, true, false, false});
+  Given given;
+  if (is_sparse(GetParam())) given["density"] = 0.01;
+  const CompressorSpec spec = compressor_spec(GetParam(), Options(given), 11);
+  const auto sender = make_host_compressor(spec);
+  const Floats gradient = gradient_of(sizes, 1);
+  Floats memory = no_memory(*sender, group);
+  std::vector<Message> messages;
+  std::vector<std::uint64_t> bytes;
+  for (std::uint16_t rank = 0; rank < 3; ++rank) {
+    messages.push_back(message_of(*sender, group, {0, rank, 3}, gradient, memory));
+    if (sender->varies()) bytes.push_back(messages.back().size());
+  }
+  const Message received = received_from(*sender, group, messages);
+  const auto mean_by = [&](const Compressor& compressor) {
+    Floats mean(group.elements() + 8, -77.0F);
+    compressor.decompress(group, {0, 0, 3}, received, bytes,
+                          std::span(mean).subspan(4, group.elements()));
+    return mean;
+  };
+  const Floats expected = mean_by(*make_compressor(spec, ScalarBackend{}));
+  Team team(3);
+  for (const Isa isa : available_isas()) {
+    const Floats mean = mean_by(*make_host_compressor(spec, {isa, &team}));
+    EXPECT_EQ(std::memcmp(mean.data(), expected.data(), sizeof(float) * mean.size()), 0)
+        << isa_name(isa);
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(All, LargeMeans,
+                         testing::Values("bf16", "dgc", "randk", "signsgd", "terngrad"));
 
 // Numbers around every border of half precision, and some of all exponents.
 Floats floats_of_all_exponents() {
