@@ -16,9 +16,13 @@
 //   kDraws                         what its codes depend on besides numbers
 //   Source                         what is coded: Accumulated or Decayed
 //   kScales                        floats of a tensor that follow the codes
-//   kSums                          doubles of a tensor that set_scales() uses
-//   Scale, scale(scales, tensor)   what code() and decoded() know of a tensor
-//   set_scales(on, arguments, source, sums, scales)
+//   kSums                          doubles of scratch memory for a tensor; 0 without scales
+//   Sum                            what an element adds to its tensor's sums
+//   kNeedsLargest                  whether scale_from() uses the tensor's largest magnitude
+//   Scale                          what code() and decoded() know of a tensor
+//   scale_from(sums, largest, count)     of a tensor of `count` elements
+//   store_scale(scale, scales, tensor)   writes it into a message
+//   scale(scales, tensor)                reads it from there
 //   code(scale, x, drawn)          of a finite number
 //   decoded(scale, code)           what it says
 //   kept(x, said)                  what the memory keeps of x where its code says that
@@ -50,12 +54,19 @@ struct Coded {
     const CompressArguments& a = arguments;
     const auto source = source_of(a, static_cast<typename Code::Source*>(nullptr));
     std::byte* const scales = scales_of(a.group, a.message);
-    MessageFacts* facts = a.facts;  // of the first pass that sees all elements
-    if constexpr (Code::kSums > 0) {
-      Code::set_scales(on, a, source, reinterpret_cast<double*>(a.scratch), scales);
-      facts = nullptr;
+    auto* const sums = reinterpret_cast<double*>(a.scratch);
+    if constexpr (Code::kScales == 0) {
+      on.template encode<Code>(a.group, a.draws, source, scales, a.message, a.memory, a.facts);
+    } else if constexpr (requires {
+                           on.template scale_and_encode<Code>(a.group, a.draws, source, sums,
+                                                              scales, a.message, a.memory, a.facts);
+                         }) {
+      on.template scale_and_encode<Code>(a.group, a.draws, source, sums, scales, a.message,
+                                         a.memory, a.facts);
+    } else {
+      set_scales(on, a, source, sums, scales);
+      on.template encode<Code>(a.group, a.draws, source, scales, a.message, a.memory, nullptr);
     }
-    on.template encode<Code>(a.group, a.draws, source, scales, a.message, a.memory, facts);
   }
 
   template <typename On>
@@ -64,6 +75,28 @@ struct Coded {
     on.template mean_of_codes<Code>(a.group, a.messages, a.stride,
                                     code_bytes<Code::kBits>(a.group.elements), a.settings.ranks,
                                     a.mean);
+  }
+
+  /// The first half of scale_and_encode(), for primitives that lack it.
+  template <typename On>
+  static void set_scales(const On& on, const CompressArguments& arguments,
+                         const typename Code::Source& source, double* sums, std::byte* scales) {
+    constexpr std::size_t kCount = decltype(typename Code::Sum{}(0.0F))::kCount;
+    const GroupView group = arguments.group;
+    auto* const largest = reinterpret_cast<float*>(sums + kCount * group.tensors);
+    on.sums_by_tensor(group, source, typename Code::Sum{}, sums, arguments.facts);
+    if (Code::kNeedsLargest) {
+      float* const limits = largest + group.tensors;
+      on.for_each(group.tensors,
+                  [=] MERGEWISE_HD_LAMBDA(std::uint64_t t) { limits[t] = float_of(0x7F800000); });
+      on.largest_by_tensor(group, source, limits, largest);
+    }
+    on.for_each(group.tensors, [=] MERGEWISE_HD_LAMBDA(std::uint64_t t) {
+      const auto tensor = static_cast<std::uint32_t>(t);
+      const float most = Code::kNeedsLargest ? largest[t] : 0;
+      Code::store_scale(Code::scale_from(sums + kCount * t, most, count_of(group, tensor)), scales,
+                        tensor);
+    });
   }
 
  private:

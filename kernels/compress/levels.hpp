@@ -16,20 +16,19 @@ struct QuantisedLevels : WithResidual {
   static constexpr Draws kDraws = Draws::kAll;
   static constexpr std::size_t kScales = 1;
   static constexpr std::size_t kSums = 1;
+  static constexpr bool kNeedsLargest = false;
   static constexpr float kLevels = 127;
+  using Sum = SumOfSquares;
   struct Scale {
     float norm;
   };
 
-  template <typename On>
-  static void set_scales(const On& on, const CompressArguments& arguments, const Source& source,
-                         double* sums, std::byte* scales) {
-    on.sums_by_tensor(arguments.group, source, SumOfSquares{}, sums, arguments.facts);
-    on.for_each(arguments.group.tensors, [=] MERGEWISE_HD_LAMBDA(std::uint64_t t) {
-      store(scales, t, finite_scale(std::sqrt(sums[t])));
-    });
+  MERGEWISE_HD static Scale scale_from(const double* sums, float, std::uint64_t) {
+    return {finite_scale(std::sqrt(sums[0]))};
   }
-
+  MERGEWISE_HD static void store_scale(Scale scale, std::byte* scales, std::uint32_t tensor) {
+    store(scales, tensor, scale.norm);
+  }
   MERGEWISE_HD static Scale scale(const std::byte* scales, std::uint32_t tensor) {
     return {load<float>(scales, tensor)};
   }
@@ -56,6 +55,7 @@ struct TernaryLevels : WithResidual {
   static constexpr Draws kDraws = Draws::kAll;
   static constexpr std::size_t kScales = 1;
   static constexpr std::size_t kSums = 2;  // the second one: room for a limit and a maximum
+  static constexpr bool kNeedsLargest = true;
   static constexpr float kClip = 2.5F;
   struct Scale {
     float largest;
@@ -64,23 +64,15 @@ struct TernaryLevels : WithResidual {
     MERGEWISE_HD Sums<float, 1> operator()(float x) const { return {{x * x}}; }
   };
 
-  template <typename On>
-  static void set_scales(const On& on, const CompressArguments& arguments, const Source& source,
-                         double* sums, std::byte* scales) {
-    const GroupView group = arguments.group;
-    auto* const limits = reinterpret_cast<float*>(sums + group.tensors);
-    float* const largest = limits + group.tensors;
-    on.sums_by_tensor(group, source, Sum{}, sums, arguments.facts);
-    on.for_each(group.tensors, [=] MERGEWISE_HD_LAMBDA(std::uint64_t t) {
-      const auto count = static_cast<double>(count_of(group, static_cast<std::uint32_t>(t)));
-      // Squares of tiny numbers are 0: nothing is clipped then.
-      limits[t] = sums[t] > 0 ? finite_scale(kClip * std::sqrt(sums[t] / count)) : kLargestFloat;
-    });
-    on.largest_by_tensor(group, source, limits, largest);
-    on.for_each(group.tensors,
-                [=] MERGEWISE_HD_LAMBDA(std::uint64_t t) { store(scales, t, largest[t]); });
+  MERGEWISE_HD static Scale scale_from(const double* sums, float largest, std::uint64_t count) {
+    const double mean_square = sums[0] / static_cast<double>(count);
+    // Squares of tiny numbers are 0: nothing is clipped then.
+    const float limit = sums[0] > 0 ? finite_scale(kClip * std::sqrt(mean_square)) : kLargestFloat;
+    return {smaller(largest, limit)};
   }
-
+  MERGEWISE_HD static void store_scale(Scale scale, std::byte* scales, std::uint32_t tensor) {
+    store(scales, tensor, scale.largest);
+  }
   MERGEWISE_HD static Scale scale(const std::byte* scales, std::uint32_t tensor) {
     return {load<float>(scales, tensor)};
   }

@@ -44,6 +44,7 @@ struct Vote : Coded<Signs> {
 struct SignsOfSource : WithResidual {
   static constexpr unsigned kBits = 1;
   static constexpr Draws kDraws = Draws::kNone;
+  static constexpr bool kNeedsLargest = false;
 
   template <typename Scale>
   MERGEWISE_HD static unsigned code(const Scale&, float x, std::uint32_t) {
@@ -62,17 +63,12 @@ struct ScaledSigns : SignsOfSource {
     MERGEWISE_HD Sums<float, 1> operator()(float x) const { return {{absolute(x)}}; }
   };
 
-  template <typename On>
-  static void set_scales(const On& on, const CompressArguments& arguments, const Source& source,
-                         double* sums, std::byte* scales) {
-    const GroupView group = arguments.group;
-    on.sums_by_tensor(group, source, Sum{}, sums, arguments.facts);
-    on.for_each(group.tensors, [=] MERGEWISE_HD_LAMBDA(std::uint64_t t) {
-      const auto tensor = static_cast<std::uint32_t>(t);
-      store(scales, t, finite_scale(sums[t] / static_cast<double>(count_of(group, tensor))));
-    });
+  MERGEWISE_HD static Scale scale_from(const double* sums, float, std::uint64_t count) {
+    return {finite_scale(sums[0] / static_cast<double>(count))};
   }
-
+  MERGEWISE_HD static void store_scale(Scale scale, std::byte* scales, std::uint32_t tensor) {
+    store(scales, tensor, scale.magnitude);
+  }
   MERGEWISE_HD static Scale scale(const std::byte* scales, std::uint32_t tensor) {
     return {load<float>(scales, tensor)};
   }
@@ -97,20 +93,16 @@ struct OneBit : SignsOfSource {
     }
   };
 
-  template <typename On>
-  static void set_scales(const On& on, const CompressArguments& arguments, const Source& source,
-                         double* sums, std::byte* scales) {
-    const GroupView group = arguments.group;
-    on.sums_by_tensor(group, source, Sum{}, sums, arguments.facts);
-    on.for_each(group.tensors, [=] MERGEWISE_HD_LAMBDA(std::uint64_t t) {
-      const double negatives = sums[3 * t + 2];
-      const auto tensor = static_cast<std::uint32_t>(t);
-      const double rest = static_cast<double>(count_of(group, tensor)) - negatives;
-      store(scales, 2 * t, finite_scale(negatives > 0 ? sums[3 * t] / negatives : 0));
-      store(scales, 2 * t + 1, finite_scale(rest > 0 ? sums[3 * t + 1] / rest : 0));
-    });
+  MERGEWISE_HD static Scale scale_from(const double* sums, float, std::uint64_t count) {
+    const double negatives = sums[2];
+    const double rest = static_cast<double>(count) - negatives;
+    return {finite_scale(negatives > 0 ? sums[0] / negatives : 0),
+            finite_scale(rest > 0 ? sums[1] / rest : 0)};
   }
-
+  MERGEWISE_HD static void store_scale(Scale scale, std::byte* scales, std::uint32_t tensor) {
+    store(scales, 2 * std::uint64_t{tensor}, scale.below);
+    store(scales, 2 * std::uint64_t{tensor} + 1, scale.others);
+  }
   MERGEWISE_HD static Scale scale(const std::byte* scales, std::uint32_t tensor) {
     return {load<float>(scales, 2 * std::uint64_t{tensor}),
             load<float>(scales, 2 * std::uint64_t{tensor} + 1)};
