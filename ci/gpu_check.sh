@@ -161,19 +161,27 @@ check_torch() {
   fi
 }
 
-# The ceilings and shares in micro_gpu's JSON. Of each benchmark the last size counts, which is the largest.
+# The ceilings and shares in micro_gpu's JSON. Of a ceiling the last size counts, which is the largest. Of a compressor
+# the lowest share from 2^26 elements on counts. It is rounded down, so that no missed goal reads as 80 %.
 show_rates() {
-  awk -F '"' '
-    $2 == "name" {name = $4; sub(/\/.*/, "", name); if (!seen[name]++) names[++count] = name}
-    {value[name, $2] = substr($3, 2) + 0}
+  awk -F '"' -v goal=80 '
+    function share(name, direction) {return int(100 * value[name, direction " of copy"] + 1e-9)}
+    $2 == "name" {split($4, parts, "/"); name = parts[1]; size = parts[2] + 0; if (!seen[name]++) names[++count] = name}
+    {number = substr($3, 2) + 0}
+    $2 !~ / of copy$/ || (size >= 2 ^ 26 && (!((name, $2) in value) || number < value[name, $2])) {value[name, $2] = number}
     END {
       for (i = 1; i <= count; i++) {
         name = names[i]
         if ((name, "flop/s") in value) printf "%-12s %8.1f Tflop/s\n", name, value[name, "flop/s"] / 1e12
         if ((name, "bytes/s") in value) printf "%-12s %8.0f GB/s, read and written\n", name, value[name, "bytes/s"] / 1e9
         if (!((name, "compress of copy") in value)) continue
-        if (!headed++) printf "\n%-12s %8s %11s   (share of the copy bandwidth)\n", "", "compress", "decompress"
-        printf "%-12s %6.0f %% %9.0f %%\n", name, 100 * value[name, "compress of copy"], 100 * value[name, "decompress of copy"]
+        if (!headed++) {
+          printf "\nshare of the copy bandwidth from 64 M elements on; the goal is %d %%\n", goal
+          printf "%-12s %8s %11s\n", "", "compress", "decompress"
+        }
+        met = share(name, "compress") >= goal && share(name, "decompress") >= goal
+        printf "%-12s %6d %% %9d %%   %s\n", name, share(name, "compress"), share(name, "decompress"),
+               (name == "randk" ? "no goal" : met ? "goal met" : "below the goal")
       }
     }' "$scratch/rates.json"
 }

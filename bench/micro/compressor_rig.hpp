@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A compressor on the first GPU, with a single rank's random gradient of one tensor.
+// A compressor on the first GPU, with a single rank's random gradient in tensors of equal size.
 #pragma once
 
 #include "bench/device/cuda/cuda_device.hpp"
@@ -20,9 +20,10 @@ class CompressorRig {
   CompressorRig(const std::string& id, std::size_t elements)
       : CompressorRig(compressor_spec(id, {}, 1), elements, 1) {}
   /// As one of `ranks` ranks that all have the same gradient; see decompress_gathered().
-  CompressorRig(const CompressorSpec& spec, std::size_t elements, std::uint32_t ranks)
+  CompressorRig(const CompressorSpec& spec, std::size_t elements, std::uint32_t ranks,
+                std::size_t tensors = 1)
       : coder_(make_cuda_compressor(spec, as_cuda(*stream_))),
-        group_(0, {elements}),
+        group_(0, sizes_of(elements, tensors)),
         step_{.ranks = ranks},
         gradient_(allocate<float>(elements)),
         mean_(allocate<float>(elements)),
@@ -87,6 +88,12 @@ class CompressorRig {
   [[nodiscard]] Stream& stream() { return *stream_; }
 
  private:
+  static std::vector<std::size_t> sizes_of(std::size_t elements, std::size_t tensors) {
+    std::vector<std::size_t> sizes(tensors, elements / tensors);
+    sizes.back() += elements % tensors;
+    return sizes;
+  }
+
   template <typename T>
   std::span<T> allocate(std::size_t count) {
     buffers_.push_back(device_->allocate(static_cast<Bytes>(count * sizeof(T))));

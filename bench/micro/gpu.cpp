@@ -73,13 +73,15 @@ int run(int argc, char** argv) {
     return 2;
   }
   constexpr std::int64_t kSmall = 1000;
+  constexpr std::int64_t kGoalFrom =
+      1 << 26;  // ci/gpu_check.sh holds compressors to a goal from here
   constexpr std::int64_t kLarge = 100'000'000;  // about BERT-base's
   for (const auto precision : {GemmPrecision::kFp32, GemmPrecision::kTf32, GemmPrecision::kBf16}) {
     add(std::string("gemm_") + to_string(precision), {16, 8192}, gemm, precision);
   }
   add("copy", {kSmall, kLarge}, copy);
   for (const std::string& id : compressor_ids()) {
-    if (id != "none") add(id, {kSmall, kLarge}, compressor, id);
+    if (id != "none") add(id, {kSmall, kGoalFrom, kLarge}, compressor, id);
   }
   benchmark::Initialize(&argc, argv);
   if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 2;

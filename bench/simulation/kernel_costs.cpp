@@ -35,15 +35,15 @@ const Kernels& kernels_of(const std::string& id) {
   static const std::map<std::string, Kernels> kCounted{
       {"fp16", {{2, 6}, {0, 8}, {1, 6}, {}}},
       {"bf16", {{2, 6}, {0, 8}, {1, 6}, {}}},
-      {"topk", {{11, 17, 24}, {3, 16, 4}, {1, 4}, {1, 0, 16}}},
-      {"dgc", {{17, 49, 60}, {}, {1, 21}, {1, 0, 24}}},
+      {"topk", {{8, 5, 46}, {0, 8, 4}, {1, 4}, {0, 0.033, 8.3}}},
+      {"dgc", {{11, 22.2, 88}, {}, {1, 4}, {0, 0.06, 8.3}}},
       {"randk", {{2, 0, 8}, {1, 12, 4}, {1, 4}, {1, 0, 8}}},
-      {"qsgd", {{4, 9.5}, {0, 12}, {1, 4}, {0, 1.5}}},
-      {"signsgd", {{2, 6.625}, {}, {1, 6}, {0, 0.125}}},
-      {"ef_signsgd", {{5, 22.75}, {}, {1, 6}, {0, 0.625}}},
-      {"onebit", {{5, 23.25}, {}, {1, 6}, {0, 1.125}}},
-      {"signum", {{2, 14.625}, {}, {1, 6}, {0, 0.125}}},
-      {"terngrad", {{7, 16.5}, {0, 16}, {1, 6}, {0, 0.75}}}};
+      {"qsgd", {{2, 5}, {0, 8}, {1, 4}, {0, 1.25}}},
+      {"signsgd", {{2, 4.25}, {}, {1, 4}, {0, 0.25}}},
+      {"ef_signsgd", {{4, 20.375}, {}, {1, 4}, {0, 0.375}}},
+      {"onebit", {{4, 20.5}, {}, {1, 4}, {0, 0.5}}},
+      {"signum", {{2, 12.25}, {}, {1, 4}, {0, 0.25}}},
+      {"terngrad", {{4, 8.625}, {0, 12}, {1, 4}, {0, 0.375}}}};
   const auto found = kCounted.find(id);
   MERGEWISE_CHECK(found != kCounted.end(), "the kernels of each compressor were counted");
   return found->second;
@@ -59,16 +59,34 @@ Kernels with_compact_entries(Kernels plain) {
   return {plain.compress, plain.residual, kCompactEntries.decompress, kCompactEntries.each_message};
 }
 
-constexpr Work kClipping{2, 12};
+constexpr Work kClipping{2, 4.5};
 constexpr Work kSentIndex{0, 0, 4};
-// With one scale for the whole bucket, no element has to look its tensor up.
-constexpr Work kTensorLookup{0, 2};
-// A vote among an even number of ranks can tie, and the coin for that looks the tensor up again.
-constexpr Work kTieBreak{0, 1.5};
-// QSGD's buckets above this many elements are summed in two steps.
+// A vote among an even number of ranks can tie, and the coin for that needs the tensor's id.
+constexpr Work kTieBreak{0, 0.125};
+// QSGD's buckets above this many elements are summed in a pass of their own,
+constexpr std::int64_t kInOnePass = 1024;
+// and those above this many in two steps.
 constexpr std::int64_t kSummedAtOnce = 4096;
+// A single block selects from up to this many elements, in one launch.
+constexpr Bytes kSelectedByOneBlock = 32768;
 // 16-bit gradients are widened to fp32 before compression, and the mean is narrowed again.
 constexpr Work kConversion{1, 6};
+
+Work summing_apart(const CompressorSpec& qsgd) {
+  const auto exceeds = [&](std::int64_t limit) { return qsgd.bucket == 0 || qsgd.bucket > limit; };
+  if (!exceeds(kInOnePass)) return {};
+  return {exceeds(kSummedAtOnce) ? 2.0 : 1.0, qsgd.memory == "residual" ? 8.125 : 4.125};
+}
+
+// The cost of a compressor whose small buckets need `saved` launches less.
+MeasuredCost with_small_buckets(const LinearCost& large, double saved, Bytes element) {
+  const LinearCost small{large.a_ns - saved * kLaunchNs, large.b_ns_per_byte};
+  const Bytes last = kSelectedByOneBlock * element;
+  return {{{element, small.at(element)},
+           {last, small.at(last)},
+           {last + element, large.at(last + element)},
+           {1024 * last, large.at(1024 * last)}}};
+}
 
 }  // namespace
 
@@ -84,7 +102,7 @@ CompressorCost modelled_cost(const CompressorSpec& compressor, DType grad_dtype,
   decompress.add(kernels.each_message, messages);
   if (compressor.memory == "residual") compress.add(kernels.residual);
   if (compressor.clip > 0) compress.add(kClipping);
-  if (compressor.bucket == 0 || compressor.bucket > kSummedAtOnce) ++compress.launches;
+  if (compressor.id == "qsgd") compress.add(summing_apart(compressor));
   const bool votes = compressor.id == "signsgd" || compressor.id == "signum";
   if (votes && ranks % 2 == 0) decompress.add(kTieBreak);
   if (compressor.sends_indices) {
@@ -92,7 +110,6 @@ CompressorCost modelled_cost(const CompressorSpec& compressor, DType grad_dtype,
     decompress.add(kSentIndex, 2 * messages);  // The mean is then added to, so it is read too.
   }
   for (Work* work : {&compress, &decompress}) {
-    if (compressor.group_scale) work->add(kTensorLookup, -1);
     if (grad_dtype != DType::kFloat32) work->add(kConversion);
   }
   const auto line = [&](const Work& work) {
@@ -100,7 +117,9 @@ CompressorCost modelled_cost(const CompressorSpec& compressor, DType grad_dtype,
     return LinearCost{work.launches * kLaunchNs,
                       moved / static_cast<double>(element) * 1e9 / device.bytes_per_s};
   };
-  return {line(compress), line(decompress)};
+  const double saved = compressor.id == "topk" ? 6 : compressor.id == "dgc" ? 5 : 0;
+  if (saved == 0) return {line(compress), line(decompress)};
+  return {with_small_buckets(line(compress), saved, element), line(decompress)};
 }
 
 }  // namespace mergewise

@@ -21,7 +21,8 @@ struct KernelDevice {
 inline constexpr Nanoseconds kLaunchNs = 3000;
 
 /// Of a bucket's bytes before compression. Decompression reads the messages of all `ranks` where
-/// they are gathered. The compressor is not "none".
+/// they are gathered. The compressor is not "none". Costs are lines, but the compression of topk
+/// and dgc is a table, because small buckets take fewer launches.
 [[nodiscard]] CompressorCost modelled_cost(const CompressorSpec& compressor, DType grad_dtype,
                                            int ranks, const KernelDevice& device);
 

@@ -23,7 +23,10 @@ fi
 PASSES = '#!/usr/bin/env bash\necho "[  PASSED  ] 3 tests."\n'
 BENCHMARKS = [{"name": "gemm_tf32/8192/iterations:1", "flop/s": 3.5e14},
               {"name": "copy/1000/iterations:1", "bytes/s": 1e9}, {"name": "copy/100000/iterations:1", "bytes/s": 3e12},
-              {"name": "topk/100000/iterations:1", "compress of copy": 0.4, "decompress of copy": 8.5e-1}]
+              *({"name": f"{name}/iterations:1", "compress of copy": compress, "decompress of copy": decompress}
+                for name, compress, decompress in [
+                    ("topk/1000", 0.01, 0.01), ("topk/67108864", 0.4, 0.9), ("topk/100000000", 0.5, 8.5e-1),
+                    ("fp16/67108864", 0.8, 0.9), ("qsgd/67108864", 0.9, 0.799), ("randk/67108864", 9, 0.5)])]
 RATES = f"""#!/usr/bin/env bash
 echo '{json.dumps({"benchmarks": BENCHMARKS}, indent=2)}' >"${{1#--benchmark_out=}}"
 """
@@ -51,6 +54,13 @@ def write(bundle, name, text):
 def check(bundle, *arguments):
     return subprocess.run([bundle / "gpu_check.sh", *arguments], cwd=bundle, capture_output=True, text=True,
                           env={**os.environ, "PATH": f"{bundle}/path:{os.environ['PATH']}"})
+
+
+def test_the_lowest_share_of_large_buckets_is_held_against_the_goal(bundle):
+    screen = " ".join(check(bundle).stdout.split())
+    for line in ("from 64 M elements on; the goal is 80 %", "topk 40 % 85 % below the goal", "fp16 80 % 90 % goal met",
+                 "qsgd 90 % 79 % below the goal", "randk 900 % 50 % no goal"):
+        assert line in screen
 
 
 def test_every_step_is_in_the_table_and_in_the_json(bundle):

@@ -9,6 +9,11 @@
 
 namespace mergewise {
 
+/// Turns every finite number into 0 where the scale is 0, without a branch for each element.
+MERGEWISE_HD inline float divisor_of(float scale) {
+  return scale > 0 ? scale : float_of(0x7F800000);
+}
+
 /// QSGD's (Alistarh et al., section 3.1, with the 2-norm): a signed byte for each element, and the
 /// norm of each bucket. Buckets are the group's "tensors" here.
 struct QuantisedLevels : WithResidual {
@@ -34,7 +39,7 @@ struct QuantisedLevels : WithResidual {
   }
   /// 0 where the norm is; the draw decides between the levels beside 127 |x| / norm.
   MERGEWISE_HD static unsigned code(Scale scale, float x, std::uint32_t draw) {
-    const float part = scale.norm > 0 ? absolute(x) / scale.norm : 0;
+    const float part = absolute(x) / divisor_of(scale.norm);
     const float exact = smaller(kLevels * part, kLevels);
     const auto below = static_cast<std::int32_t>(exact);
     const std::int32_t up = unit_of(draw) < exact - static_cast<float>(below) ? 1 : 0;
@@ -78,7 +83,7 @@ struct TernaryLevels : WithResidual {
   }
   /// What was clipped counts as the largest: no other magnitude is above it.
   MERGEWISE_HD static unsigned code(Scale scale, float x, std::uint32_t draw) {
-    const float part = scale.largest > 0 ? smaller(absolute(x) / scale.largest, 1) : 0;
+    const float part = smaller(absolute(x) / divisor_of(scale.largest), 1);
     const bool sent = unit_of(draw) < part;
     return !sent ? 0 : x > 0 ? 1 : 2;
   }

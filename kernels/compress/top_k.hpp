@@ -30,6 +30,21 @@ struct TopK {
       on.top_k(a.gradient, n, k, sent, a.facts, nullptr);
       return;
     }
+    if constexpr (requires { on.top_k_with_residual(a.gradient, a.memory, n, k, sent, a.facts); }) {
+      on.top_k_with_residual(a.gradient, a.memory, n, k, sent, a.facts);
+    } else {
+      select_in_passes(on, a, sent);
+    }
+  }
+
+  /// The same as top_k_with_residual(), for primitives that lack it.
+  template <typename On>
+  static void select_in_passes(const On& on, const CompressArguments& arguments,
+                               const SparseEntries& entries) {
+    const CompressArguments a = arguments;
+    const SparseEntries sent = entries;
+    const std::uint64_t n = a.group.elements;
+    const std::uint64_t k = a.settings.selected;
     on.for_each(n, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i) { a.memory[i] += a.gradient[i]; });
     on.top_k(a.memory, n, k, sent, a.facts, nullptr);
     on.for_each(k, [=] MERGEWISE_HD_LAMBDA(std::uint64_t j) {

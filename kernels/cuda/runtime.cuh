@@ -14,18 +14,28 @@
 #include <cstdint>
 #include <cstring>
 
-/// Before a loop whose turns may be in flight together; unrolled by 8, or entirely if it is
-/// shorter.
+/// MERGEWISE_UNROLL: before a loop whose turns may be in flight together; unrolled by 8, or
+/// entirely if it is shorter. MERGEWISE_UNROLL_ALL: before a loop over an array that must stay in
+/// registers; it needs an index, as nvcc may ignore it before a range. MERGEWISE_MOST_THREADS:
+/// before the name of a kernel that may get kMostThreads in a block, which cannot be launched
+/// unless the compiler limits its registers.
 #if defined(__CUDACC__)
 #define MERGEWISE_UNROLL _Pragma("unroll 8")
+#define MERGEWISE_UNROLL_ALL _Pragma("unroll")
+#define MERGEWISE_NO_UNROLL _Pragma("unroll 1")
+#define MERGEWISE_MOST_THREADS __launch_bounds__(kMostThreads)
 #else
 #define MERGEWISE_UNROLL
+#define MERGEWISE_UNROLL_ALL
+#define MERGEWISE_NO_UNROLL
+#define MERGEWISE_MOST_THREADS
 #endif
 
 namespace mergewise {
 
 constexpr unsigned kWarp = 32;  // lanes of one
 constexpr unsigned kFullWarp = 0xFFFFFFFFU;
+constexpr unsigned kMostThreads = 1024;  // of a block
 
 /// The block's dynamic shared memory (LaunchShape::shared_bytes), aligned to at least 16 bytes.
 template <typename T>
@@ -67,6 +77,17 @@ __device__ __forceinline__ void aligned_store(void* to, const T& value) {
 #endif
 }
 
+/// Four floats to global memory that is aligned to 16 bytes. nvcc would merge a plain store with
+/// the scalar ones of another branch.
+__device__ __forceinline__ void store_four(float* to, float a, float b, float c, float d) {
+#if defined(__CUDACC__)
+  __stwb(reinterpret_cast<float4*>(to), make_float4(a, b, c, d));
+#else
+  const float four[] = {a, b, c, d};
+  std::memcpy(__builtin_assume_aligned(to, sizeof four), four, sizeof four);
+#endif
+}
+
 /// atomicAdd(), which CUDA has for unsigned long long only; returns what was there.
 __device__ __forceinline__ std::uint64_t add_atomically(std::uint64_t* target,
                                                         std::uint64_t value) {
@@ -74,15 +95,6 @@ __device__ __forceinline__ std::uint64_t add_atomically(std::uint64_t* target,
   return atomicAdd(reinterpret_cast<unsigned long long*>(target), value);
 #else
   return simt::atomic_update(target, [value](std::uint64_t old) { return old + value; });
-#endif
-}
-
-/// The larger of both, neither below +0 nor NaN, stays there: as integers, floats have their order.
-__device__ __forceinline__ void raise_atomically(float* target, float value) {
-#if defined(__CUDACC__)
-  atomicMax(reinterpret_cast<int*>(target), __float_as_int(value));
-#else
-  simt::atomic_update(target, [value](float old) { return old < value ? value : old; });
 #endif
 }
 

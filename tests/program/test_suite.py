@@ -103,13 +103,16 @@ def test_modelled_costs_follow_the_accelerator_the_ranks_and_the_gradients_type(
                 result["profiles"][case["profile"]]["compressors"]["topk"] for case in result["cases"]}
 
     full, half = costs("fp32"), costs("bf16")
-    # 14 launches of 3 us, and 33 bytes for each element of 4 at 70 % of 3350 GB/s.
-    assert full["h100", 2]["compress"]["a_ns"] == 42000
-    assert full["h100", 2]["compress"]["b_ns_per_byte"] == pytest.approx(33 / 4 / 2345, rel=0.01)
-    assert full["v100", 2]["compress"]["b_ns_per_byte"] > 3 * full["h100", 2]["compress"]["b_ns_per_byte"]
-    assert [full["h100", ranks]["decompress"]["a_ns"] for ranks in (2, 4)] == [9000, 15000]
-    assert half["h100", 2]["compress"]["a_ns"] == 45000
-    assert half["h100", 2]["compress"]["b_ns_per_byte"] == pytest.approx(39 / 2 / 2345, rel=0.01)
+    (_, least), (small, before), (large, after), (most, longest) = full["h100", 2]["compress"]["points"]
+    # 8 launches of 3 us, or 2 up to 32768 elements, and 13 bytes for each element of 4 at 70 % of 3350 GB/s.
+    assert (small, large) == (4 * 32768, 4 * 32769)
+    assert (least, after - before) == pytest.approx((6000, 18000), abs=0.1)
+    assert (longest - 24000) / most == pytest.approx(13 / 4 / 2345, rel=0.01)
+    assert full["v100", 2]["compress"]["points"][-1][1] > 3 * longest
+    two, four = (full["h100", ranks]["decompress"] for ranks in (2, 4))
+    assert two["a_ns"] == four["a_ns"] == 3000 and two["b_ns_per_byte"] < four["b_ns_per_byte"]
+    most, longest = half["h100", 2]["compress"]["points"][-1]
+    assert (longest - 27000) / most == pytest.approx(19 / 2 / 2345, rel=0.01)
 
 
 def test_every_compressor_has_modelled_costs(program, make_config):

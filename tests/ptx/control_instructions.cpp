@@ -68,6 +68,9 @@ void nap(Warp& warp, const Instruction& instruction) {
   std::this_thread::sleep_for(std::chrono::nanoseconds(from_register<std::uint32_t>(time)));
 }
 
+// Blocks run one after the other, and every access takes effect at once.
+void fence(Warp& /*warp*/, const Instruction& /*instruction*/) {}
+
 void trap(Warp& /*warp*/, const Instruction& /*instruction*/) { throw Fault("trap"); }
 
 }  // namespace
@@ -79,6 +82,7 @@ void add_control_instructions(InstructionSet& set) {
       {"ret", {nullptr, 0, Flow::kExit}},
       {"exit", {nullptr, 0, Flow::kExit}},
       {"trap", {trap, 0}},
+      {"membar.gl", {fence, 0}},
       {"bar.sync", {nullptr, 1, Flow::kBarrier}},
       {"bar.warp.sync", {warp_barrier, 1, Flow::kMeeting}},
       {"shfl.sync.up.b32", {shuffle, 5, Flow::kMeeting, kUp}},

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// What each compressor's kernels do with a gradient of one tensor, as lines of JSON for count.py.
-// Usage: ptx_count ELEMENTS [COMPRESSOR[,OPTION=VALUE...][,ranks=N]...]
+// What each compressor's kernels do with a gradient, as lines of JSON for count.py.
+// Usage: ptx_count ELEMENTS [COMPRESSOR[,OPTION=VALUE...][,ranks=N][,tensors=N]...]
 #include "bench/micro/compressor_rig.hpp"
 #include "tests/ptx/runtime.hpp"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <exception>
 #include <sstream>
 #include <string>
@@ -29,15 +30,18 @@ void count(const std::string& id, std::size_t elements) {
   std::getline(words, name, ',');
   Options options;
   std::uint32_t ranks = 1;
+  std::size_t tensors = 1;
   for (std::string word; std::getline(words, word, ',');) {
     const auto [option, value] = parse_assignment(word);
     if (option == "ranks") {
       ranks = static_cast<std::uint32_t>(std::stoul(word.substr(word.find('=') + 1)));
+    } else if (option == "tensors") {
+      tensors = std::max<std::size_t>(std::stoul(word.substr(word.find('=') + 1)), 1);
     } else {
       options.set(option, value);
     }
   }
-  CompressorRig rig(compressor_spec(name, options, 1), elements, ranks);
+  CompressorRig rig(compressor_spec(name, options, 1), elements, ranks, tensors);
   rig.compress();  // Later iterations find something in the compressor's memory.
   (void)ptx::take_counts();
   rig.compress();

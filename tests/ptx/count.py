@@ -23,8 +23,9 @@ def table(lines: list[str], elements: int) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("elements", nargs="?", type=int, default=1 << 20, help="of the one tensor (default: 2^20)")
-    parser.add_argument("compressors", nargs="*", help="their ids, or such as topk,memory=none,ranks=8 (default: all)")
+    parser.add_argument("elements", nargs="?", type=int, default=1 << 20, help="of the bucket (default: 2^20)")
+    parser.add_argument("compressors", nargs="*",
+                        help="their ids, or such as topk,memory=none,ranks=8,tensors=5 (default: all)")
     options = parser.parse_args()
     if options.elements < 1:
         parser.error("a tensor has at least one element")

@@ -2,6 +2,7 @@
 // Arithmetic of floats, rounded to nearest, and their conversions.
 #include "tests/ptx/instruction_set.hpp"
 
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <limits>
@@ -91,11 +92,34 @@ struct Float {
   }
 };
 
+// These two use float arithmetic, so that they are independent of the product's conversions.
+float from_half(std::uint16_t half) {
+  const int exponent = half >> 10 & 0x1F;
+  const int fraction = half & 0x3FF;
+  if (exponent == 0x1F && fraction != 0) return from_register<float>(0x7FFFFFFF);
+  const float magnitude = exponent == 0x1F
+                              ? std::numeric_limits<float>::infinity()
+                              : std::ldexp(static_cast<float>(fraction + (exponent > 0 ? 1024 : 0)),
+                                           std::max(exponent, 1) - 25);
+  return (half & 0x8000) != 0 ? -magnitude : magnitude;
+}
+std::uint32_t to_half(float value) {
+  if (std::isnan(value)) return 0x7FFF;
+  const float magnitude = std::min(std::fabs(value), 65536.0F);
+  const int exponent = magnitude < 0x1p-14F ? -14 : std::ilogb(magnitude);
+  const auto steps = static_cast<int>(std::nearbyint(std::ldexp(magnitude, 10 - exponent)));
+  return (std::signbit(value) ? 0x8000U : 0U) |
+         static_cast<unsigned>((exponent + 14) * 1024 + steps);
+}
+std::uint32_t to_halves(float high, float low) { return to_half(high) << 16 | to_half(low); }
+
 }  // namespace
 
 void add_float_instructions(InstructionSet& set) {
   Float<float>::add_to(set);
   Float<double>::add_to(set);
+  define(set, "cvt", ".f32.f16", kLanewise<from_half>);
+  define(set, "cvt.rn", ".f16x2.f32", kLanewise<to_halves>);
   define(set, "cvt", ".f64.f32", kLanewise<Float<double>::from<float>>);
   define(set, "cvt.rn", ".f32.f64", kLanewise<Float<float>::from<double>>);
 }

@@ -138,6 +138,12 @@ T __shfl_xor_sync(unsigned mask, T value, int lane_mask, int width = 32, MERGEWI
 
 inline void __nanosleep(unsigned ns) { std::this_thread::sleep_for(std::chrono::nanoseconds(ns)); }
 
+inline void __threadfence() {}  // Blocks run one after the other.
+
+inline unsigned __umulhi(unsigned a, unsigned b) {
+  return static_cast<unsigned>(std::uint64_t{a} * b >> 32);
+}
+
 inline int __popc(unsigned bits) { return std::popcount(bits); }
 
 // For the types that CUDA has them for: int, unsigned, unsigned long long; atomicAdd also for

@@ -36,7 +36,7 @@ class CudaProcessor final : public Processor {
     // QSGD's buckets of just over one chunk have the most chunks: two each.
     const std::uint64_t sums = 12 * (2 * (n / kChunk + 1) + group.tensors());
     if (id != "topk" && id != "dgc") return sums;
-    return std::max(sums, CudaPrimitives::top_k_scratch(n, index_bytes(n)));
+    return std::max(sums, CudaPrimitives::top_k_scratch(n));
   }
 
   void borrow(const Loan& loan) override {

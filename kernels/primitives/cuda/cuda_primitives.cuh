@@ -5,17 +5,21 @@
 
 #include "kernels/cuda/memory.cuh"
 #include "kernels/primitives/cuda/blocks.cuh"
-#include "kernels/primitives/cuda/codes.cuh"
+#include "kernels/primitives/cuda/decode.cuh"
 #include "kernels/primitives/cuda/elements.cuh"
+#include "kernels/primitives/cuda/encode.cuh"
+#include "kernels/primitives/cuda/entries.cuh"
+#include "kernels/primitives/cuda/halves.cuh"
 #include "kernels/primitives/cuda/sums.cuh"
 #include "kernels/primitives/cuda/thresholds.cuh"
 #include "kernels/primitives/cuda/top_k.cuh"
+#include "kernels/primitives/cuda/top_k_spans.cuh"
 #include "kernels/primitives/sums.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
-#include <type_traits>
 
 namespace mergewise {
 
@@ -24,15 +28,13 @@ namespace mergewise {
 /// nothing.
 class CudaPrimitives {
  public:
-  /// `scratch` is needed by sums_by_tensor() and top_k(), which grow it; not owned. Calls that
-  /// share it are on the same stream. For n elements top_k() needs 4 n bytes (8 n from 2^31
-  /// elements on), 20 for each 1024 of them and 72 KiB, the sums 12 (one double: 8) for each chunk.
+  /// `scratch` is needed by sums and selections, which grow it; not owned. Calls that share it are
+  /// on the same stream. Sums need at most 12 bytes for each chunk.
   CudaPrimitives(cudaStream_t stream, DeviceMemory* scratch) : stream_(stream), scratch_(scratch) {}
 
-  /// The scratch that top_k() needs for n elements.
-  static std::uint64_t top_k_scratch(std::uint64_t n, std::uint64_t index_size) {
-    return sizeof(cuda::TopKState) + index_size * n +
-           (sizeof(cuda::TileOffset) + sizeof(std::uint32_t)) * cuda::tiles_of(n);
+  /// The scratch that a selection from n elements needs: none for few, else about 4 n bytes.
+  static std::uint64_t top_k_scratch(std::uint64_t n) {
+    return n <= cuda::kHeldByBlock ? 0 : cuda::Spans::bytes(n);
   }
 
   template <typename F>
@@ -67,89 +69,113 @@ class CudaPrimitives {
 
   template <typename F>
   void for_each_element(const GroupView& group, const F& f) const {
+    for_each_element_of(group, cuda::EveryTensor{}, f);
+  }
+
+  template <typename Wanted, typename F>
+  void for_each_element_of(const GroupView& group, const Wanted& wanted, const F& f) const {
     if (group.elements == 0) return;
-    const std::uint64_t most = std::min<std::uint64_t>(group.elements, kChunk);
-    LaunchShape blocks = shape(most);
-    blocks.grid = dim3(static_cast<unsigned>(std::min(group.chunk_count, kMaxBlocks)));
-    launch(Kernel{"for_each_element", &cuda::for_each_element_kernel<F>}, blocks, stream_, group,
-           f);
+    // Few threads, because all of them look at each chunk that is not wanted.
+    const dim3 blocks(static_cast<unsigned>(std::min(group.chunk_count, kMaxBlocks)));
+    launch(Kernel{"for_each_element", &cuda::for_each_element_kernel<Wanted, F>},
+           {blocks, 2 * kWarp}, stream_, group, wanted, f);
   }
 
   template <typename Source, typename F>
   void sums_by_tensor(const GroupView& group, const Source& source, const F& f, double* totals,
                       MessageFacts* facts) const {
-    using Sum = std::invoke_result_t<F, float>;
-    using Number = typename Sum::Number;
-    if (group.elements == 0) return;
-    const bool at_once = group.chunk_count == group.tensors;
-    Number* const partials = at_once ? nullptr
-                                     : reinterpret_cast<Number*>(scratch_->at_least(
-                                           Sum::kCount * sizeof(Number) * group.chunk_count));
-    launch(Kernel{"chunk_sums", &cuda::chunk_sums_kernel<Sum, Source, F>},
-           shape_for_warps(group.chunk_count), stream_, group, source, f, partials, totals, facts);
-    if (at_once) return;
-    launch(Kernel{"tensor_sums", &cuda::tensor_sums_kernel<Sum::kCount, Number>},
-           shape_for_warps(Sum::kCount * std::uint64_t{group.tensors}), stream_, group, partials,
-           totals);
-  }
-
-  template <typename Source>
-  void largest_by_tensor(const GroupView& group, const Source& source, const float* limits,
-                         float* totals) const {
-    if (group.elements == 0) return;
-    clear(totals, sizeof(float) * group.tensors);
-    launch(Kernel{"largest", &cuda::largest_kernel<Source>}, shape_for_warps(group.chunk_count),
-           stream_, group, source, limits, totals);
+    sum_tensors<cuda::Partial<F, false>>(group, source, f, cuda::StoreSums{totals}, facts);
   }
 
   template <typename Code, typename Source>
   void encode(const GroupView& group, const DrawKey& key, const Source& source,
               const std::byte* scales, std::byte* codes, float* memory, MessageFacts* facts) const {
     if (group.elements == 0) return;
-    const std::uint64_t eights = (group.elements - 1) / cuda::kEight + 1;
-    launch(Kernel{"encode", &cuda::encode_kernel<Code, Source>}, shape_for(eights), stream_,
-           cuda::Encoder<Code, Source>{group, key, source, scales, codes, memory}, eights, facts);
+    launch(Kernel{"encode", &cuda::encode_kernel<Code, Source>},
+           shape_for_tiles(group.elements, cuda::kEncodedTile), stream_,
+           cuda::Encoder<Code, Source>{group, key, source, scales, codes, memory}, facts);
+  }
+
+  template <typename Code, typename Source>
+  void scale_and_encode(const GroupView& group, const DrawKey& key, const Source& source,
+                        double* /*sums*/, std::byte* scales, std::byte* codes, float* memory,
+                        MessageFacts* facts) const {
+    if (group.elements == 0) return;
+    if constexpr (Code::kBits == 8) {  // No other code has small pieces.
+      if (group.piece != 0 && group.piece <= cuda::kStagedPiece) {
+        const auto room = static_cast<std::uint32_t>(cuda::tiles_of(group.piece, 8) * 8);
+        LaunchShape warps = shape_for_tiles(group.tensors, 2);
+        warps.shared_bytes = sizeof(float) * room * (warps.block.x / kWarp);
+        launch(Kernel{"scale_and_encode", &cuda::scale_and_encode_kernel<Code, Source>}, warps,
+               stream_, cuda::Encoder<Code, Source>{group, key, source, scales, codes, memory},
+               room, scales, facts);
+        return;
+      }
+    }
+    using Sum = typename Code::Sum;
+    sum_tensors<cuda::Partial<Sum, Code::kNeedsLargest>>(group, source, Sum{},
+                                                         cuda::StoreScale<Code>{scales}, facts);
+    encode<Code>(group, key, source, scales, codes, memory, nullptr);
   }
 
   template <typename Code>
   void mean_of_codes(const GroupView& group, const std::byte* messages, std::uint64_t stride,
                      std::uint64_t scales_at, std::uint32_t ranks, float* mean) const {
-    if (group.elements == 0) return;
-    const std::uint64_t eights = (group.elements - 1) / cuda::kEight + 1;
-    launch(Kernel{"mean_of_codes", &cuda::mean_of_codes_kernel<Code>}, shape_for(eights), stream_,
-           cuda::MeanOfCodes<Code>{group, messages, stride, scales_at, ranks, mean}, eights);
+    decode("mean_of_codes",
+           cuda::MeanOfCodes<Code>{group, messages, stride, scales_at, ranks, mean});
   }
 
   void majority(const GroupView& group, const DrawKey& key, const std::byte* messages,
                 std::uint64_t stride, std::uint32_t ranks, float* mean) const {
-    if (group.elements == 0) return;
-    const std::uint64_t eights = (group.elements - 1) / cuda::kEight + 1;
-    launch(Kernel{"majority", &cuda::majority_kernel}, shape_for(eights), stream_,
-           cuda::Majority{group, key, messages, stride, ranks, mean}, eights);
+    decode("majority", cuda::Majority{group, key, messages, stride, ranks, mean});
   }
 
   template <typename Format, typename Source>
   void to_halves(std::uint64_t count, const Source& source, float ranks, std::byte* halves,
                  float* memory, MessageFacts* facts) const {
     if (count == 0) return;
-    launch(Kernel{"to_halves", &cuda::to_halves_kernel<Format, Source>}, shape(count), stream_,
-           count, source, ranks, reinterpret_cast<std::uint16_t*>(halves), memory, facts);
+    launch(Kernel{"to_halves", &cuda::to_halves_kernel<Format, Source>},
+           shape_for_tiles(count, cuda::kHalvesTile), stream_, count,
+           {source, ranks, reinterpret_cast<std::uint16_t*>(halves), memory}, facts);
   }
 
   template <typename Format>
   void from_halves(std::uint64_t count, const std::byte* halves, float* values) const {
     if (count == 0) return;
-    launch(Kernel{"from_halves", &cuda::from_halves_kernel<Format>}, shape(count), stream_, count,
+    launch(Kernel{"from_halves", &cuda::from_halves_kernel<Format>},
+           shape_for_tiles(count, cuda::kHalvesTile), stream_, count,
            reinterpret_cast<const std::uint16_t*>(halves), values);
   }
 
   void top_k(const float* values, std::uint64_t n, std::uint64_t k, const SparseEntries& entries,
              MessageFacts* facts, std::uint64_t* selected) const {
-    if (entries.index_size == sizeof(std::int32_t)) {
-      top_k_of<std::uint32_t>(values, n, k, entries, facts, selected);
-    } else {
-      top_k_of<std::uint64_t>(values, n, k, entries, facts, selected);
-    }
+    if (k == 0 && selected == nullptr) return;
+    select(cuda::PlainInput{values}, {k == 0 ? 0 : n, k, entries, facts, selected});
+  }
+
+  void top_k_with_residual(const float* gradient, float* memory, std::uint64_t n, std::uint64_t k,
+                           const SparseEntries& entries, MessageFacts* facts) const {
+    if (n == 0 && k == 0) return;
+    select(cuda::ResidualInput{gradient, memory}, {n, k, entries, facts, nullptr});
+  }
+
+  template <typename MakeStep, typename Least>
+  void top_k_of_hits(const GroupView& group, const float* gradient, float* pairs,
+                     const MakeStep& make_step, const Least& least, std::uint64_t k,
+                     const SparseEntries& entries, MessageFacts* facts, std::uint64_t* selected,
+                     float* /*candidates*/) const {
+    select(cuda::HitInput<MakeStep, Least>{group, gradient, pairs, make_step, least},
+           {group.elements, k, entries, facts, selected});
+  }
+
+  template <typename Entries>
+  void mean_of_ascending(std::uint64_t n, std::uint64_t count, std::uint32_t ranks,
+                         const Entries& entries, float factor, float* mean) const {
+    if (n == 0) return;
+    const dim3 blocks(static_cast<unsigned>(cuda::tiles_of(n, cuda::kRange)));
+    launch(Kernel{"mean_of_ascending", &cuda::mean_of_ascending_kernel<Entries>},
+           {blocks, cuda::kRangeThreads, sizeof(float) * cuda::kRange}, stream_, n, count, ranks,
+           entries, factor, mean);
   }
 
   template <typename F>
@@ -163,8 +189,9 @@ class CudaPrimitives {
     const unsigned threads = group.elements <= 65536 ? 2 * kWarp : 256;
     launch(Kernel{"gather_samples", &cuda::gather_samples_kernel<F>}, {grid, threads}, stream_,
            group, key, density, magnitude, scratch);
-    launch(Kernel{"select_samples", &cuda::select_samples_kernel}, {grid.x, threads}, stream_,
-           group, key, density, scratch, thresholds);
+    launch(Kernel{"select_samples", &cuda::select_samples_kernel},
+           {grid.x, searchers_for(group.elements / 4096)}, stream_, group, key, density, scratch,
+           thresholds);
   }
 
  private:
@@ -174,55 +201,65 @@ class CudaPrimitives {
   // A thread takes a few elements: launches of small groups are cheaper, large ones stride anyway.
   static LaunchShape shape(std::uint64_t count) { return shape_for((count - 1) / 4 + 1); }
 
-  void clear(void* bytes, std::size_t size) const {
-    check_cuda(cudaMemsetAsync(bytes, 0, size, stream_), "clearing device memory");
+  static LaunchShape shape_for_tiles(std::uint64_t count, std::uint32_t tile) {
+    return shape_for_warps(cuda::tiles_of(count, tile));
   }
 
-  template <typename Index>
-  cuda::TopKWork<Index> top_k_work(const float* values, std::uint64_t n, std::uint64_t k) const {
-    const std::uint64_t tiles = cuda::tiles_of(n);
-    std::byte* const bytes = scratch_->at_least(top_k_scratch(n, sizeof(Index)));
-    auto* const state = reinterpret_cast<cuda::TopKState*>(bytes);
-    auto* const offsets = reinterpret_cast<cuda::TileOffset*>(state + 1);
-    auto* const candidates = reinterpret_cast<Index*>(offsets + tiles);
-    return {values,  n,         k, state, reinterpret_cast<std::uint32_t*>(candidates + n),
-            offsets, candidates};
+  // The threads of a block that searches: a power of two, and enough to share its histograms.
+  static unsigned searchers_for(std::uint64_t wanted) {
+    return std::bit_ceil(std::max(cuda::at_most(kMostThreads, wanted), 4 * kWarp));
   }
 
-  template <typename Index>
-  void top_k_of(const float* values, std::uint64_t n, std::uint64_t k, const SparseEntries& entries,
-                MessageFacts* facts, std::uint64_t* selected) const {
-    if (k == 0) {
-      if (selected != nullptr) clear(selected, sizeof *selected);
+  template <typename Part, typename Source, typename F, typename Finish>
+  void sum_tensors(const GroupView& group, const Source& source, const F& f, const Finish& finish,
+                   MessageFacts* facts) const {
+    if (group.elements == 0) return;
+    const bool at_once = group.chunk_count == group.tensors;
+    Part* const partials =
+        at_once ? nullptr
+                : reinterpret_cast<Part*>(scratch_->at_least(sizeof(Part) * group.chunk_count));
+    launch(Kernel{"chunk_sums", &cuda::chunk_sums_kernel<Part, Source, F, Finish>},
+           shape_for_warps(group.chunk_count), stream_, group, source, f, partials, finish, facts);
+    if (at_once) return;
+    launch(Kernel{"tensor_sums", &cuda::tensor_sums_kernel<Part, Finish>},
+           shape_for_warps(group.tensors), stream_, group, partials, finish);
+  }
+
+  template <typename Decoder>
+  void decode(const char* name, const Decoder& decoder) const {
+    if (decoder.group.elements == 0) return;
+    launch(Kernel{name, &cuda::decode_kernel<Decoder>},
+           shape_for_tiles(decoder.group.elements, cuda::kDecodedTile), stream_, decoder);
+  }
+
+  template <typename Input>
+  void select(const Input& input, const cuda::Selection& selection) const {
+    const std::uint64_t n = selection.n;
+    if (n <= cuda::kHeldByBlock) {
+      launch(Kernel{"top_k_of_block", &cuda::top_k_of_block_kernel<Input>},
+             {1, searchers_for(cuda::tiles_of(n, cuda::kHeldByWarp) * kWarp)}, stream_, input,
+             selection);
       return;
     }
-    const auto work = top_k_work<Index>(values, n, k);
-    cuda::TopKState* const state = work.state;
-    clear(state, sizeof *state);
-    const auto find = [&](const std::uint64_t* histogram, std::uint32_t bins) {
-      const unsigned threads = bins == cuda::kFirstBins ? 256 : 2 * kWarp;
-      launch(Kernel{"find_digit", &cuda::find_digit_kernel}, {1, threads}, stream_, state,
-             histogram, bins, k);
-    };
-    const std::uint64_t tiles = cuda::tiles_of(n);
-    const LaunchShape warps = shape_for_warps(std::max<std::uint64_t>(tiles, 1));
-    LaunchShape histogram = shape_for((std::max<std::uint64_t>(n, 1) - 1) / 64 + 1);
-    histogram.shared_bytes = sizeof(unsigned) * cuda::kFirstBins;
-    launch(Kernel{"first_histogram", &cuda::first_histogram_kernel<Index>}, histogram, stream_,
-           work, facts);
-    find(state->first_bins, cuda::kFirstBins);
-    launch(Kernel{"split", &cuda::split_kernel<Index>}, warps, stream_, work);
-    histogram.shared_bytes = sizeof(unsigned) * cuda::kLaterBins;
-    for (unsigned later = 0; later < 2; ++later) {
-      launch(Kernel{"later_histogram", &cuda::later_histogram_kernel<Index>}, histogram, stream_,
-             work, later == 0 ? cuda::kSecondShift : 0, state->later_bins[later]);
-      find(state->later_bins[later], cuda::kLaterBins);
+    cuda::Spans spans(n);
+    spans.place_in(scratch_->at_least(top_k_scratch(n)));
+    if constexpr (Input::kSampled) {
+      const std::uint32_t samples = cuda::samples_of(n);
+      launch(Kernel{"sample_bound", &cuda::sample_bound_kernel<Input>},
+             {1, samples / cuda::kSamplesOfThread}, stream_, input, n,
+             cuda::rank_of_bound(n, selection.k, samples), spans.state);
     }
-    launch(Kernel{"count_candidates", &cuda::count_candidates_kernel<Index>}, histogram, stream_,
-           work);
-    launch(Kernel{"scan_tiles", &cuda::scan_tiles_kernel}, {1, tiles <= 512 ? kWarp : 256}, stream_,
-           work.counts, tiles, work.offsets);
-    launch(Kernel{"write", &cuda::write_kernel<Index>}, warps, stream_, work, entries, selected);
+    const LaunchShape warps{spans.blocks(), cuda::kSpanThreads};
+    launch(Kernel{"list_candidates", &cuda::list_candidates_kernel<Input>}, warps, stream_, input,
+           selection, spans);
+    for (unsigned digit = 0; digit < cuda::kDigits; ++digit) {
+      launch(Kernel{"search_digit", &cuda::search_digit_kernel<Input>}, warps, stream_, input,
+             selection, spans, digit);
+    }
+    launch(Kernel{"count_reaching", &cuda::count_reaching_kernel<Input>}, warps, stream_, input,
+           selection, spans);
+    launch(Kernel{"write_entries", &cuda::write_entries_kernel<Input>}, warps, stream_, input,
+           selection, spans);
   }
 
   cudaStream_t stream_;

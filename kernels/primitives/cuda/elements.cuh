@@ -12,11 +12,21 @@
 #include "kernels/primitives/group_layout.hpp"
 #include "kernels/primitives/message_facts.hpp"
 
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 
 namespace mergewise::cuda {
+
+/// One instruction for each value: a finite number times 0 is 0, and anything else gives a NaN.
+template <unsigned kCount>
+__device__ bool all_finite(const float (&values)[kCount]) {
+  float sum = 0;
+  MERGEWISE_UNROLL_ALL
+  for (unsigned j = 0; j < kCount; ++j) sum = fmaf(values[j], 0, sum);
+  return sum == 0;
+}
 
 /// Elements that a thread looked at and that are no finite numbers.
 struct Counts {
@@ -32,6 +42,20 @@ struct Counts {
     add(x);
     return finite_or_zero(x);
   }
+
+  /// The same of several elements, which are nearly always finite.
+  template <unsigned kCount>
+  __device__ void add(const float (&values)[kCount]) {
+    if (all_finite(values)) return;
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; ++j) add(values[j]);
+  }
+  template <unsigned kCount>
+  __device__ void clean(float (&values)[kCount]) {
+    if (all_finite(values)) return;
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; ++j) values[j] = clean(values[j]);
+  }
 };
 
 /// The sum over a warp, in lane 0. All its lanes call this.
@@ -43,52 +67,16 @@ __device__ T warp_sum(T value) {
   return value;
 }
 
-/// All lanes of the warp call this. `facts` may be null.
-__device__ inline void add_counts(const Counts& counts, MessageFacts* facts) {
-  const bool any = counts.nans > 0 || counts.infinities > 0;
-  if (facts == nullptr || __any_sync(kFullWarp, any ? 1 : 0) == 0) return;
+/// All lanes of the warp call this. `facts` may be null. Returns whether any lane counted
+/// something.
+__device__ inline bool add_counts(const Counts& counts, MessageFacts* facts) {
+  if (__any_sync(kFullWarp, counts.nans > 0 || counts.infinities > 0 ? 1 : 0) == 0) return false;
+  if (facts == nullptr) return true;
   const std::uint64_t nans = warp_sum(std::uint64_t{counts.nans});
   const std::uint64_t infinities = warp_sum(std::uint64_t{counts.infinities});
   if (lane_of_warp() == 0 && nans > 0) add_atomically(&facts->nans, nans);
   if (lane_of_warp() == 0 && infinities > 0) add_atomically(&facts->infinities, infinities);
-}
-
-constexpr unsigned kEight = 8;
-
-/// What one access of a thread moves at most.
-struct alignas(16) Sixteen {
-  float values[4];
-};
-
-__device__ inline bool in_sixteens(const float* values) {
-  return reinterpret_cast<std::uintptr_t>(values) % sizeof(Sixteen) == 0;
-}
-
-/// Eight floats by two accesses where they lie well, so that a warp's lie together.
-__device__ inline void read_eight(const float* from, float (&values)[kEight]) {
-  if (in_sixteens(from)) {
-    for (unsigned half = 0; half < 2; ++half) {
-      const Sixteen read = aligned_load<Sixteen>(from + 4 * half);
-      for (unsigned j = 0; j < 4; ++j) values[4 * half + j] = read.values[j];
-    }
-  } else {
-    for (unsigned j = 0; j < kEight; ++j) values[j] = from[j];
-  }
-}
-
-/// The first `count` of them.
-__device__ inline void write_eight(float* to, const float (&values)[kEight], unsigned count) {
-  if (count == kEight && in_sixteens(to)) {
-    for (unsigned half = 0; half < 2; ++half) {
-      Sixteen written;
-      for (unsigned j = 0; j < 4; ++j) written.values[j] = values[4 * half + j];
-      aligned_store(to + 4 * half, written);
-    }
-  } else {
-    for (unsigned j = 0; j < kEight; ++j) {
-      if (j < count) to[j] = values[j];
-    }
-  }
+  return true;
 }
 
 /// Every `step`-th number from `begin` on that is less than `end`.
@@ -103,16 +91,15 @@ __device__ inline Strided of_grid(std::uint64_t count) {
 
 /// Calls use(i, load(i)) for each, and loads some of them before the first is used: with a single
 /// load under way in each thread, memory would have little to do.
-template <typename Load, typename Use>
+template <unsigned kAhead = 4, typename Load, typename Use>
 __device__ void for_each_loaded(const Strided& places, const Load& load, const Use& use) {
-  constexpr unsigned kAhead = 4;
   for (std::uint64_t i = places.begin; i < places.end; i += kAhead * places.step) {
     float loaded[kAhead] = {};
-    MERGEWISE_UNROLL
+    MERGEWISE_UNROLL_ALL
     for (unsigned a = 0; a < kAhead; ++a) {
       if (i + a * places.step < places.end) loaded[a] = load(i + a * places.step);
     }
-    MERGEWISE_UNROLL
+    MERGEWISE_UNROLL_ALL
     for (unsigned a = 0; a < kAhead; ++a) {
       if (i + a * places.step < places.end) use(i + a * places.step, loaded[a]);
     }
@@ -141,37 +128,19 @@ __global__ void for_each_counted_kernel(std::uint64_t count, Source source, F f,
 }
 
 /// A block takes a chunk at a time, so that its threads know the tensor without looking for it.
-template <typename F>
-__global__ void for_each_element_kernel(GroupView group, F f) {
+template <typename Wanted, typename F>
+__global__ void for_each_element_kernel(GroupView group, Wanted wanted, F f) {
   for (std::uint64_t c = blockIdx.x; c < group.chunk_count; c += gridDim.x) {
     const Chunk chunk = chunk_of(group, c);
+    if (!wanted(chunk.tensor)) continue;
     for (std::uint32_t j = threadIdx.x; j < chunk.count; j += blockDim.x) {
       f(chunk.begin + j, chunk.tensor);
     }
   }
 }
 
-template <typename Format, typename Source>
-__global__ void to_halves_kernel(std::uint64_t count, Source source, float ranks,
-                                 std::uint16_t* halves, float* memory, MessageFacts* facts) {
-  Counts counts;
-  for_each_loaded(of_grid(count), source, [&](std::uint64_t i, float x) {
-    counts.add(x);
-    const std::uint16_t half = Format::from_bits(bits_of(x / ranks));
-    halves[i] = half;
-    if (memory != nullptr) {
-      memory[i] = finite_or_zero(x - ranks * float_of(Format::to_bits(half)));
-    }
-  });
-  add_counts(counts, facts);
-}
-
-template <typename Format>
-__global__ void from_halves_kernel(std::uint64_t count, const std::uint16_t* halves,
-                                   float* values) {
-  for_each_loaded(
-      of_grid(count), [&](std::uint64_t i) { return float_of(Format::to_bits(halves[i])); },
-      [&](std::uint64_t i, float x) { values[i] = x; });
-}
+struct EveryTensor {
+  __device__ bool operator()(std::uint32_t /*tensor*/) const { return true; }
+};
 
 }  // namespace mergewise::cuda

@@ -34,12 +34,10 @@ __device__ Scanned<T> block_scan(T value) {
   const T inclusive = warp_scan(value);
   if (lane_of_warp() == kWarp - 1) of_warps[warp] = inclusive;
   __syncthreads();
-  T before = inclusive - value;
-  T all = 0;
-  for (unsigned w = 0; w < warps; ++w) {
-    if (w < warp) before += of_warps[w];
-    all += of_warps[w];
-  }
+  if (warp == 0) of_warps[threadIdx.x] = warp_scan(threadIdx.x < warps ? of_warps[threadIdx.x] : 0);
+  __syncthreads();
+  const T before = inclusive - value + (warp > 0 ? of_warps[warp - 1] : 0);
+  const T all = of_warps[kWarp - 1];
   __syncthreads();  // before the next call writes them
   return {before, all};
 }

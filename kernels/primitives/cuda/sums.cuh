@@ -7,16 +7,18 @@
 #pragma once
 
 #include "kernels/primitives/cuda/elements.cuh"
+#include "kernels/primitives/cuda/tiles.cuh"
 #include "kernels/primitives/host_device.hpp"
 
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <type_traits>
 
 namespace mergewise::cuda {
 
-/// The first chunk of a tensor (or, where it is none, chunk_count), by bisection.
+/// The first chunk of a tensor, by bisection.
 __device__ inline std::uint64_t first_chunk_of(const GroupView& group, std::uint32_t tensor) {
-  if (tensor >= group.tensors) return group.chunk_count;
   if (group.piece != 0) return tensor * ((group.piece - 1) / kChunk + 1);
   std::uint64_t low = 0;
   std::uint64_t high = group.chunk_count;
@@ -31,83 +33,193 @@ __device__ inline std::uint64_t first_chunk_of(const GroupView& group, std::uint
   return low;
 }
 
-/// Sum::kCount numbers of each chunk; or, where each tensor is one chunk, `totals` at once
-/// (`partials` is null).
-template <typename Sum, typename Source, typename F>
-__global__ void chunk_sums_kernel(GroupView group, Source source, F f,
-                                  typename Sum::Number* partials, double* totals,
-                                  MessageFacts* facts) {
-  const unsigned lane = lane_of_warp();
-  Counts counts;
-  for (std::uint64_t c = grid_thread() / kWarp; c < group.chunk_count;
-       c += grid_threads() / kWarp) {
-    const Chunk chunk = chunk_of(group, c);
-    typename Sum::Number sums[Sum::kCount] = {};
-    const auto count = static_cast<int>(chunk.count);
-    MERGEWISE_UNROLL
-    for (auto j = static_cast<int>(lane); j < count; j += static_cast<int>(kWarp)) {
-      const Sum added = f(counts.clean(source(chunk.begin + j)));
-      for (std::size_t s = 0; s < Sum::kCount; ++s) sums[s] += added.value[s];
-    }
-    for (std::size_t s = 0; s < Sum::kCount; ++s) {
-      const typename Sum::Number sum = warp_sum(sums[s]);
-      if (lane != 0) continue;
-      if (partials != nullptr) {
-        partials[Sum::kCount * c + s] = sum;
-      } else {
-        totals[Sum::kCount * chunk.tensor + s] = 0.0 + static_cast<double>(sum);
-      }
+/// Combines the lanes' values in a tree whose distance halves. All lanes get the same bits, since
+/// `combine` is commutative.
+template <typename T, typename F>
+__device__ T over_lanes(T value, const F& combine) {
+  MERGEWISE_UNROLL_ALL
+  for (int half = kWarp / 2; half > 0; half /= 2) {
+    value = combine(value, __shfl_xor_sync(kFullWarp, value, half));
+  }
+  return value;
+}
+template <typename T>
+__device__ T sum_over_lanes(T value) {
+  return over_lanes(value, [](T a, T b) { return a + b; });
+}
+__device__ inline float largest_over_lanes(float value) {
+  return over_lanes(value, [](float a, float b) { return fmaxf(a, b); });
+}
+
+/// What is known of a whole tensor.
+template <std::size_t kCount>
+struct Totals {
+  double sums[kCount];
+  float largest;  ///< magnitude, or 0 if nobody asked for it
+};
+
+/// The sums of f(x) over some elements, and behind them the largest magnitude if it is wanted.
+template <typename F, bool kWithLargest>
+struct Partial {
+  using Sum = std::invoke_result_t<F, float>;
+  using Number = typename Sum::Number;
+  static constexpr std::size_t kCount = Sum::kCount;
+  static constexpr std::size_t kLast = kWithLargest ? kCount : kCount - 1;
+  Number value[kLast + 1];
+
+  __device__ float largest() const { return kWithLargest ? static_cast<float>(value[kLast]) : 0; }
+
+  __device__ void add(const F& f, float x) {
+    const Sum added = f(x);
+    for (std::size_t s = 0; s < kCount; ++s) value[s] += added.value[s];
+    if (kWithLargest) value[kLast] = fmaxf(largest(), fabsf(x));
+  }
+
+  /// Of a tensor that has no other elements.
+  __device__ Totals<kCount> totals() const {
+    Totals<kCount> all{{}, largest()};
+    for (std::size_t s = 0; s < kCount; ++s) all.sums[s] += static_cast<double>(value[s]);
+    return all;
+  }
+};
+
+/// Of at most a chunk, for all lanes. Each finite x is shown to seen(place in the chunk, x).
+template <typename Part, typename Source, typename F, typename Seen>
+__device__ Part sum_chunk(const Source& source, const Chunk& chunk, const F& f, Counts& counts,
+                          const Seen& seen) {
+  constexpr int kRows = 16;
+  constexpr int kLanes = kWarp;
+  const auto count = static_cast<int>(chunk.count);
+  const int whole = count - count % (kRows * kLanes);
+  Part part{};
+  auto j = static_cast<int>(lane_of_warp());
+  for (; j < whole; j += kRows * kLanes) {
+    float x[kRows];
+    read_source<1>(source, chunk.begin + j, x);
+    counts.clean(x);
+    MERGEWISE_UNROLL_ALL
+    for (int row = 0; row < kRows; ++row) {
+      part.add(f, x[row]);
+      seen(j + row * kLanes, x[row]);
     }
   }
+  MERGEWISE_UNROLL
+  for (; j < count; j += kLanes) {
+    const float x = counts.clean(source(chunk.begin + j));
+    part.add(f, x);
+    seen(j, x);
+  }
+  for (std::size_t s = 0; s < Part::kCount; ++s) part.value[s] = sum_over_lanes(part.value[s]);
+  if (Part::kLast == Part::kCount) part.value[Part::kLast] = largest_over_lanes(part.largest());
+  return part;
+}
+
+/// The Partial of each chunk. Where each tensor is one chunk, `partials` is null and
+/// finish(tensor, its elements, totals) is called at once.
+template <typename Part, typename Source, typename F, typename Finish>
+__global__ void chunk_sums_kernel(GroupView group, Source source, F f, Part* partials,
+                                  Finish finish, MessageFacts* facts) {
+  Counts counts;
+  for_each_tile<1>(group.chunk_count, [&](std::uint64_t c) {
+    const Chunk chunk = chunk_of(group, c);
+    const Part part = sum_chunk<Part>(source, chunk, f, counts, [](int, float) {});
+    if (lane_of_warp() != 0) return;
+    if (partials != nullptr) {
+      partials[c] = part;
+    } else {
+      finish(chunk.tensor, chunk.count, part.totals());
+    }
+  });
   add_counts(counts, facts);
 }
 
-/// Adds chunks up, one after the other, in double: a warp for each of kCount sums of each tensor.
-/// Lanes read 32 partial sums at a time, the next ones while these are added.
-template <std::size_t kCount, typename Number>
-__global__ void tensor_sums_kernel(GroupView group, const Number* partials, double* totals) {
-  const unsigned lane = lane_of_warp();
-  for (std::uint64_t t = grid_thread() / kWarp; t < kCount * std::uint64_t{group.tensors};
-       t += grid_threads() / kWarp) {
-    const auto tensor = static_cast<std::uint32_t>(t / kCount);
-    const std::uint64_t sum = t % kCount;
-    const std::uint64_t end = first_chunk_of(group, tensor + 1);
-    const auto partial = [&](std::uint64_t c) {
-      return c < end ? static_cast<double>(partials[kCount * c + sum]) : 0.0;
-    };
-    std::uint64_t first = first_chunk_of(group, tensor);
-    double total = 0;
-    double own = partial(first + lane);
-    while (first < end) {
-      const double next = partial(first + kWarp + lane);
-      const auto left = static_cast<int>(end - first < kWarp ? end - first : kWarp);
-      for (int j = 0; j < left; ++j) total += __shfl_sync(kFullWarp, own, j);
-      own = next;
-      first += kWarp;
-    }
-    if (lane == 0) totals[t] = total;
+/// Adds sum `s` of the chunks one after the other. Lanes read 32 of them at a time, the next ones
+/// while these are added.
+template <typename Part>
+__device__ double sum_in_order(const Part* partials, std::uint64_t count, std::size_t s) {
+  const auto partial = [&](std::uint64_t c) {
+    return c < count ? static_cast<double>(partials[c].value[s]) : 0.0;
+  };
+  double total = 0;
+  double own = partial(lane_of_warp());
+  for (std::uint64_t first = 0; first < count; first += kWarp) {
+    const double next = partial(first + kWarp + lane_of_warp());
+    const auto left = static_cast<int>(at_most(kWarp, count - first));
+    MERGEWISE_UNROLL
+    for (int j = 0; j < left; ++j) total += __shfl_sync(kFullWarp, own, j);
+    own = next;
   }
+  return total;
 }
 
-/// `totals` are zeros at first. The order does not matter to a maximum.
-template <typename Source>
-__global__ void largest_kernel(GroupView group, Source source, const float* limits, float* totals) {
-  for (std::uint64_t c = grid_thread() / kWarp; c < group.chunk_count;
-       c += grid_threads() / kWarp) {
-    const Chunk chunk = chunk_of(group, c);
-    const float limit = limits[chunk.tensor];
-    const auto count = static_cast<int>(chunk.count);
-    float most = 0;
-    MERGEWISE_UNROLL
-    for (auto j = static_cast<int>(lane_of_warp()); j < count; j += static_cast<int>(kWarp)) {
-      const float x = finite_or_zero(source(chunk.begin + j));
-      most = larger(most, smaller(float_of(bits_of(x) & 0x7FFFFFFFU), limit));
-    }
-    for (unsigned half = kWarp / 2; half > 0; half /= 2) {
-      most = larger(most, __shfl_down_sync(kFullWarp, most, half));
-    }
-    if (lane_of_warp() == 0) raise_atomically(&totals[chunk.tensor], most);
+/// Floats that are added in double precision, in any order. All are multiples of the last bit of
+/// the least one. So no addition rounds while the magnitudes add up to less than 2^29 times that
+/// float, and then every order gives the same bits.
+struct UnorderedSum {
+  double sum = 0;
+  double magnitudes = 0;
+  float least = float_of(0x7F800000);
+
+  __device__ void add(float x) {
+    sum += static_cast<double>(x);
+    magnitudes += static_cast<double>(fabsf(x));
+    if (x != 0) least = fminf(least, fabsf(x));
   }
+  /// All lanes call this.
+  __device__ bool is_exact_over_lanes() const {
+    return sum_over_lanes(magnitudes) < -0x1p28 * static_cast<double>(largest_over_lanes(-least));
+  }
+};
+
+/// A warp for each tensor adds its chunks up, and calls finish() as above.
+template <typename Part, typename Finish>
+__global__ void tensor_sums_kernel(GroupView group, const Part* partials, Finish finish) {
+  constexpr bool kOfFloats = std::is_same_v<typename Part::Number, float>;
+  for_each_tile<1>(group.tensors, [&](std::uint64_t t) {
+    const auto tensor = static_cast<std::uint32_t>(t);
+    const std::uint64_t count = count_of(group, tensor);
+    const Part* const own = partials + first_chunk_of(group, tensor);
+    const auto chunks = static_cast<std::int64_t>(tiles_of(count, kChunk));
+    UnorderedSum unordered[Part::kCount];
+    float largest = 0;
+    MERGEWISE_UNROLL
+    for (std::int64_t c = lane_of_warp(); c < chunks; c += kWarp) {
+      const Part part = own[c];
+      largest = fmaxf(largest, part.largest());
+      for (std::size_t s = 0; kOfFloats && s < Part::kCount; ++s) {
+        unordered[s].add(static_cast<float>(part.value[s]));
+      }
+    }
+    Totals<Part::kCount> totals{{}, largest_over_lanes(largest)};
+    MERGEWISE_UNROLL_ALL
+    for (std::size_t s = 0; s < Part::kCount; ++s) {
+      totals.sums[s] = kOfFloats && unordered[s].is_exact_over_lanes()
+                           ? sum_over_lanes(unordered[s].sum)
+                           : sum_in_order(own, static_cast<std::uint64_t>(chunks), s);
+    }
+    if (lane_of_warp() == 0) finish(tensor, count, totals);
+  });
 }
+
+/// Two ways to finish a tensor.
+struct StoreSums {
+  double* sums;
+
+  template <std::size_t kCount>
+  __device__ void operator()(std::uint32_t tensor, std::uint64_t /*count*/,
+                             const Totals<kCount>& totals) const {
+    for (std::size_t s = 0; s < kCount; ++s) sums[kCount * tensor + s] = totals.sums[s];
+  }
+};
+template <typename Code>
+struct StoreScale {
+  std::byte* scales;
+
+  template <std::size_t kCount>
+  __device__ void operator()(std::uint32_t tensor, std::uint64_t count,
+                             const Totals<kCount>& totals) const {
+    Code::store_scale(Code::scale_from(totals.sums, totals.largest, count), scales, tensor);
+  }
+};
 
 }  // namespace mergewise::cuda

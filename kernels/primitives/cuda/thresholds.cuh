@@ -4,7 +4,7 @@
 #pragma once
 
 #include "kernels/primitives/cuda/elements.cuh"
-#include "kernels/primitives/cuda/scan.cuh"
+#include "kernels/primitives/cuda/search.cuh"
 #include "kernels/primitives/group_layout.hpp"
 #include "kernels/primitives/sample.hpp"
 
@@ -33,41 +33,18 @@ __global__ void gather_samples_kernel(GroupView group, DrawKey key, double densi
   }
 }
 
-/// Four digits of 8 bits, of non-negative floats, whose bits are in their order. Blocks of at most
-/// 256 threads, a power of two.
-[[maybe_unused]] __global__ static void select_samples_kernel(GroupView group, DrawKey key,
-                                                              double density, const float* samples,
-                                                              float* thresholds) {
-  constexpr std::uint32_t kBins = 256;
-  __shared__ unsigned bins[kBins];
-  __shared__ std::uint32_t prefix;
-  __shared__ std::uint64_t wanted;
+/// Blocks of a power of two threads.
+[[maybe_unused]] __global__ static void MERGEWISE_MOST_THREADS select_samples_kernel(
+    GroupView group, DrawKey key, double density, const float* samples, float* thresholds) {
   for (std::uint32_t tensor = blockIdx.x; tensor < group.tensors; tensor += gridDim.x) {
     const Sample sample = sample_of_tensor(group, key, density, tensor);
     const float* const own = samples + begin_of(group, tensor);
-    if (threadIdx.x == 0) {
-      prefix = 0;
-      wanted = sample.selected;
-    }
-    for (unsigned digit = 4; digit-- > 0;) {
-      for (std::uint32_t b = threadIdx.x; b < kBins; b += blockDim.x) bins[b] = 0;
-      __syncthreads();
-      const auto count = [&](std::uint64_t /*place*/, float magnitude) {
-        const std::uint64_t bits = bits_of(magnitude);  // of 64, so that all can be shifted out
-        if (bits >> (8 * digit + 8) == prefix) {
-          atomicAdd(&bins[(bits >> (8 * digit)) % kBins], 1U);
-        }
-      };
-      for_each_loaded(
-          {threadIdx.x, blockDim.x, sample.count}, [&](std::uint64_t j) { return own[j]; }, count);
-      __syncthreads();
-      find_bin(bins, kBins, wanted, [&](const Found& found) {
-        prefix = prefix * kBins + found.bin;
-        wanted = found.wanted;
-      });
-      __syncthreads();
-    }
-    if (threadIdx.x == 0) thresholds[tensor] = float_of(prefix);
+    const Search search = search_in_block(sample.selected, [&](const DigitHistogram& histogram) {
+      for_each_loaded<8>(
+          {threadIdx.x, blockDim.x, sample.count}, [&](std::uint64_t j) { return own[j]; },
+          [&](std::uint64_t /*place*/, float magnitude) { histogram.count(magnitude); });
+    });
+    if (threadIdx.x == 0) thresholds[tensor] = search.threshold();
   }
 }
 

@@ -4,6 +4,7 @@
 #include "bench/device/cuda/handles.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
 #include "kernels/compress/host_compressor.hpp"
+#include "tests/contract/compressors/hard_selections.hpp"
 #include "tests/contract/compressors/outcomes.hpp"
 
 #include <gtest/gtest.h>
@@ -111,7 +112,8 @@ Group random_group(std::uint64_t seed) {
   return group;
 }
 
-class GpuCompressors : public CompressorContract {
+template <typename Base>
+class WithGpu : public Base {
  protected:
 #ifndef MERGEWISE_FAKED_GPU  // which is always there: where it is not, the tests fail
   void SetUp() override {
@@ -119,6 +121,10 @@ class GpuCompressors : public CompressorContract {
     if (list.gpus.empty()) GTEST_SKIP() << list.reason;
   }
 #endif
+};
+
+class GpuCompressors : public WithGpu<CompressorContract> {
+ protected:
   void expect_host_s_bits(const Group& group) const {
     const auto gpu = make();
     const auto host = make_host_compressor(gpu->spec());
@@ -155,6 +161,72 @@ TEST_P(GpuCompactEntries, GiveTheHostsBitsForAFullBlock) {
 
 INSTANTIATE_TEST_SUITE_P(All, GpuCompactEntries,
                          testing::Values(Case{"topk", {{"entries", "compact"}}}), name_of_case);
+
+/// Of one iteration from an empty memory, and of the mean of `ranks` copies of its message.
+void expect_host_s_step(Compressor& gpu, const GroupLayout& layout, const Floats& gradient,
+                        std::uint32_t ranks) {
+  const auto host = make_host_compressor(gpu.spec());
+  const CompressStep step{0, 0, ranks};
+  Floats expected_memory = no_memory(*host, layout);
+  Floats memory = expected_memory;
+  MessageFacts expected_facts;
+  MessageFacts facts;
+  const Message expected =
+      message_of(*host, layout, step, gradient, expected_memory, &expected_facts);
+  EXPECT_EQ(message_of(gpu, layout, step, gradient, memory, &facts), expected);
+  EXPECT_EQ(bits(memory), bits(expected_memory));
+  EXPECT_EQ(facts.nans, expected_facts.nans);
+  EXPECT_EQ(facts.infinities, expected_facts.infinities);
+  const std::vector<Message> messages(ranks, expected);
+  EXPECT_EQ(bits(mean_of(gpu, layout, step, messages)),
+            bits(mean_of(*host, layout, step, messages)));
+}
+
+using GpuKernels = WithGpu<testing::Test>;
+
+TEST_F(GpuKernels, SelectFromLargeGroupsWhateverTheirSampleSays) {
+  const std::vector<std::size_t> sizes{20001, 300, 14700};
+  const GroupLayout layout(0, sizes, {false, true, false});
+  for (const auto& [name, gradient] : hard_selections(gradient_of(sizes, 1))) {
+    SCOPED_TRACE(name);
+    expect_host_s_step(*make("topk", {{"density", 0.002}}), layout, gradient, 9);
+    expect_host_s_step(*make("topk", {{"density", 0.01}, {"memory", "none"}}), layout, gradient, 1);
+    expect_host_s_step(*make("dgc", {{"density", 0.01}}), layout, gradient, 3);
+  }
+}
+
+TEST_F(GpuKernels, SelectFromTheMostThatOneBlockHoldsAndFromOneMore) {
+  for (const std::size_t n : {std::size_t{32768}, std::size_t{32769}}) {
+    for (const char* id : {"topk", "dgc"}) {
+      for (const double density : {0.001, 1.0}) {
+        SCOPED_TRACE(testing::Message() << id << " " << density << " of " << n);
+        expect_host_s_step(*make(id, {{"density", density}}), GroupLayout(0, {n}),
+                           gradient_of({n}, 2), 1);
+      }
+    }
+  }
+}
+
+// A GPU has instructions of its own for fp16.
+TEST_F(GpuKernels, ConvertEveryHalfAndRoundBetweenThem) {
+  const auto gpu = make("fp16", {{"memory", "residual"}});
+  Floats gradient;
+  for (std::uint16_t half = 0; half < 0x7C00; ++half) {
+    const float low = float_of(bits_from_half(half));
+    const float high = half == 0x7BFF ? 65536 : float_of(bits_from_half(half + 1));
+    const std::uint32_t middle = bits_of((low + high) / 2);
+    gradient.insert(gradient.end(),
+                    {float_of(middle), -float_of(middle + 1), float_of(middle - 1)});
+  }
+  expect_host_s_step(*gpu, GroupLayout(0, {gradient.size()}), gradient, 1);
+
+  const GroupLayout all(0, {1 << 16});
+  Message halves(2 << 16);
+  for (std::uint32_t i = 0; i < 1 << 16; ++i)
+    store(halves.data(), i, static_cast<std::uint16_t>(i));
+  EXPECT_EQ(bits(mean_of(*gpu, all, {}, {halves})),
+            bits(mean_of(*make_host_compressor(gpu->spec()), all, {}, {halves})));
+}
 
 }  // namespace
 

@@ -71,9 +71,14 @@ const std::vector<std::string> kExamples{
     "nanosleep: mov.u32 d, 100; #.u32 d => b32 100",
     "selp: #.b32 d, 3, 4, 1 => b32 3 | #.f64 d, 3, 4, 0 => b64 4",
     "cvt: #.s64.s32 d, 0xFFFFFFFF => b64 -1 | #.u64.u32 d, -1 => b64 0xFFFFFFFF |"
-    "#.s16.s8 d, 0x180 => b16 -128 | #.f64.f32 d, 0f3F800000 => b64 0d3FF0000000000000",
+    "#.s16.s8 d, 0x180 => b16 -128 | #.f64.f32 d, 0f3F800000 => b64 0d3FF0000000000000 |"
+    "#.f32.f16 d, 0xC001 => b32 0fC0002000 | #.f32.f16 d, 1 => b32 0f33800000 |"
+    "#.f32.f16 d, 0xFC00 => b32 0fFF800000 | #.f32.f16 d, 0xFC01 => b32 0x7FFFFFFF",
     "cvt.rn: #.f32.s16 d, 65535 => b32 0fBF800000 | #.f32.u32 d, 16777219 => b32 0f4B800002 |"
-    "#.f32.f64 d, 0d3FD5555555555555 => b32 0f3EAAAAAB",
+    "#.f32.f64 d, 0d3FD5555555555555 => b32 0f3EAAAAAB |"
+    "#.f16x2.f32 d, 0f3F801000, 0fBF803000 => b32 0x3C00BC02 |"
+    "#.f16x2.f32 d, 0f477FF000, 0f477FEFFF => b32 0x7C007BFF |"
+    "#.f16x2.f32 d, 0fFFC00000, 0f33C00000 => b32 0x7FFF0002",
     "cvt.rzi: #.s32.f32 d, 0fBFE00000 => b32 -1 | #.s32.f32 d, 0f7F800000 => b32 0x7FFFFFFF |"
     "#.u32.f32 d, 0fBFE00000 => b32 0 | #.s32.f32 d, 0f7FC00000 => b32 0",
     "cvt.rni: #.s32.f32 d, 0f40200000 => b32 2 | #.f32.f32 d, 0f3FC00000 => b32 0f40000000",
@@ -101,6 +106,7 @@ const std::vector<std::string> kExamples{
     "trap: # => fault trap",
     "activemask: setp.gt.u32 p, t, 7; @p bra L; #.b32 d; L: => b32 255 |"
     "setp.gt.u32 p, t, 7; @p bra L; mov.u32 d, 0; L: #.b32 d => b32 -1",
+    "membar.gl: st.u32 [a], 7; #; ld.u32 d, [a] => b32 7",
     "bar.sync: st.shared.u32 [b], t; # 0; ld.shared.u32 d, [s+56] => b32 7",
     "bar.warp.sync: st.shared.u32 [b], t; # -1; ld.shared.u32 d, [s+56] => b32 7",
     "shfl.sync.up: #.b32 d, t, 2, 0, -1 => b32 3 | #.b32 d, t, 6, 0, -1 => b32 5 |"

@@ -140,11 +140,13 @@ INSTANTIATE_TEST_SUITE_P(Orders, CudaCodes, every_order(), order_name);
 // Calls expect(group, number of the layout) for groups of many sorts.
 template <typename Expect>
 void for_each_group(const Expect& expect) {
-  const std::vector<std::vector<std::size_t>> groups{kAwkward, {1}, {7, 1}, {8}, {9}, {16, 24, 8}};
+  const std::vector<std::vector<std::size_t>> groups{kAwkward, {1},         {7, 1},    {8},
+                                                     {9},      {16, 24, 8}, {3, 2100}, {1024}};
   for (std::size_t g = 0; g < groups.size(); ++g) {
     const GroupLayout layout(5, groups[g]);
     std::vector<GroupView> views = views_of(layout);
     views.push_back(layout.pieces(8));
+    views.push_back(layout.pieces(512));
     for (const GroupView& group : views) {
       SCOPED_TRACE(testing::Message() << "group " << g << " in pieces of " << group.piece);
       expect(group, g);
@@ -171,6 +173,14 @@ TEST_P(CudaCodes, OfWhichMostRanksSayOne) {
   for (const std::uint32_t ranks : {1U, 2U, 3U, 4U}) {
     for_each_group(
         [ranks](const GroupView& group, std::size_t g) { expect_majority(group, ranks, g % 4); });
+  }
+}
+
+// A tile counts votes in bytes, which hold those of 254 ranks and a coin.
+TEST(CudaVotes, OfManyRanksAreCounted) {
+  const GroupLayout layout(0, {1024});
+  for (const std::uint32_t ranks : {253U, 254U, 255U, 256U}) {
+    expect_majority(layout.view(), ranks, 0);
   }
 }
 

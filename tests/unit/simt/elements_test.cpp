@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The CUDA primitives that visit elements and add them up, against plain loops.
+#include "kernels/compress/arguments.hpp"
 #include "kernels/primitives/cuda/cuda_primitives.cuh"
 #include "tests/unit/simt/layouts.hpp"
 #include "tests/unit/simt/orders.hpp"
@@ -112,46 +113,50 @@ TEST_P(CudaElements, AreAddedUpInTheStatedOrder) {
   for (const GroupView& group : views_of(layout)) {
     std::vector<double> totals(std::size_t{3} * group.tensors, -1.0);
     MessageFacts facts;
-    on_.sums_by_tensor(
-        group, [=](std::uint64_t i) { return from[i]; }, ThreeSums{}, totals.data(), &facts);
+    on_.sums_by_tensor(group, Accumulated{from, nullptr}, ThreeSums{}, totals.data(), &facts);
     EXPECT_EQ(totals, sums_in_order(group, values)) << "pieces of " << group.piece;
     EXPECT_EQ(facts.nans, static_cast<std::uint64_t>(std::count_if(
                               values.begin(), values.end(), [](float x) { return x != x; })));
   }
 }
 
-TEST(CudaSums, OfManyChunksAreAddedInTurn) {
+// Chunks of similar sums may be added in any order. Those that lie 2^57 apart must not be.
+TEST(CudaSums, OfManyChunksHaveTheBitsOfAddingInTurn) {
   const GroupLayout layout(0, {std::size_t{kChunk} * 70 + 9});  // more than two warps read at once
-  std::vector<float> values = numbers(layout.elements());
-  for (std::size_t i = 0; i < values.size(); ++i)
-    values[i] *= std::ldexp(1.0F, static_cast<int>(i / kChunk) % 20);
-  const float* const from = values.data();
-  DeviceMemory scratch;
-  std::vector<double> totals(3, -1.0);
-  CudaPrimitives(nullptr, &scratch)
-      .sums_by_tensor(
-          layout.view(), [=](std::uint64_t i) { return from[i]; }, ThreeSums{}, totals.data(),
-          nullptr);
-  EXPECT_EQ(totals, sums_in_order(layout.view(), values));
+  for (const int step : {0, 1, 3}) {
+    std::vector<float> values = numbers(layout.elements());
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      values[i] *= std::ldexp(1.0F, static_cast<int>(i / kChunk) % 20 * step - 20);
+    }
+    DeviceMemory scratch;
+    std::vector<double> totals(3, -1.0);
+    CudaPrimitives(nullptr, &scratch)
+        .sums_by_tensor(layout.view(), Accumulated{values.data(), nullptr}, ThreeSums{},
+                        totals.data(), nullptr);
+    EXPECT_EQ(totals, sums_in_order(layout.view(), values)) << step;
+  }
 }
 
-TEST_P(CudaElements, LargestMagnitudesAreLimited) {
-  const GroupLayout layout(0, kAwkward);
-  const std::vector<float> values = numbers(layout.elements(), false);
-  const float* const from = values.data();
-  for (const GroupView& group : views_of(layout)) {
-    std::vector<float> limits(group.tensors);
-    for (std::size_t t = 0; t < limits.size(); ++t) limits[t] = t % 2 == 0 ? 1.25F : 9.0F;
-    std::vector<float> expected(group.tensors, 0.0F);
-    for (std::uint64_t i = 0; i < values.size(); ++i) {
-      float& most = expected[tensor_of(group, i)];
-      if (std::isfinite(values[i])) most = std::max(most, std::fabs(values[i]));
+__global__ void find_tensors_kernel(GroupView group, cuda::TensorPlace* places) {
+  const cuda::TensorPlace place = cuda::tensor_at(group, 7 * std::uint64_t{blockIdx.x});
+  if (threadIdx.x == blockIdx.x % kWarp) places[blockIdx.x] = place;
+}
+
+TEST(CudaTiles, FindTheirTensorAmongMany) {
+  for (const std::size_t tensors : {1, 2, 32, 33, 1100}) {
+    std::vector<std::size_t> sizes;
+    for (std::size_t t = 0; t < tensors; ++t) sizes.push_back(1 + t % 3);
+    const GroupLayout layout(0, sizes);
+    const GroupView group = layout.view();
+    std::vector<cuda::TensorPlace> places(cuda::tiles_of(group.elements, 7));
+    launch(Kernel{"find_tensors", &find_tensors_kernel},
+           {static_cast<unsigned>(places.size()), kWarp}, nullptr, group, places.data());
+    for (std::size_t j = 0; j < places.size(); ++j) {
+      const std::uint32_t tensor = tensor_of(group, 7 * j);
+      ASSERT_EQ(places[j].tensor, tensor) << j << " of " << tensors;
+      ASSERT_EQ(places[j].begin, group.begins[tensor]);
+      ASSERT_EQ(places[j].end, group.begins[tensor + 1]);
     }
-    for (std::size_t t = 0; t < limits.size(); ++t) expected[t] = std::min(expected[t], limits[t]);
-    std::vector<float> largest(group.tensors, -1.0F);
-    on_.largest_by_tensor(
-        group, [=](std::uint64_t i) { return from[i]; }, limits.data(), largest.data());
-    EXPECT_EQ(bits(largest), bits(expected)) << "pieces of " << group.piece;
   }
 }
 
@@ -159,10 +164,9 @@ TEST(CudaPrimitivesOnNothing, LaunchNothing) {
   const GroupLayout layout(0, {0, 0});
   DeviceMemory scratch;
   const CudaPrimitives on(nullptr, &scratch);
-  const auto source = [](std::uint64_t) { return 1.0F; };
+  const Accumulated source{nullptr, nullptr};
   on.for_each_element(layout.view(), [](std::uint64_t, std::uint32_t) {});
   on.sums_by_tensor(layout.view(), source, ThreeSums{}, nullptr, nullptr);
-  on.largest_by_tensor(layout.view(), source, nullptr, nullptr);
   EXPECT_EQ(scratch.size(), 0U);
 }
 

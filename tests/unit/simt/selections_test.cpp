@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Top-k, thresholds and the scans below them on CUDA, against plain loops.
 #include "kernels/primitives/cuda/cuda_primitives.cuh"
+#include "tests/contract/compressors/hard_selections.hpp"
 #include "tests/unit/simt/layouts.hpp"
 #include "tests/unit/simt/orders.hpp"
 
@@ -108,7 +109,7 @@ TEST_P(CudaTopK, TakesTiesFromTheFront) {
 
 // They differ in each digit that a histogram looks at.
 TEST_P(CudaTopK, TellsNeighboursApart) {
-  for (const unsigned step : {0U, 9U, 18U}) {
+  for (const unsigned step : {0U, 10U, 20U}) {
     std::vector<float> values;
     for (std::uint32_t i = 0; i < 1200; ++i) {
       values.push_back(float_of(0x3F800000 + ((i * 7919 % 500) << step)));
@@ -121,39 +122,47 @@ TEST_P(CudaTopK, OfNoNumbersIsNothing) {
   expect_top_k(std::vector<float>(1100, std::nanf("")), scratch_);
 }
 
-TEST(CudaTopKScratch, IsMadeOnceForTheLargest) {
+TEST_P(CudaTopK, OfLargeGroupsDoesNotDependOnItsSample) {
+  for (const auto& [name, values] : test::hard_selections(numbers(cuda::kHeldByBlock + 77))) {
+    EXPECT_EQ(cuda_top_k<std::int64_t>(values, 90, scratch_), plain_top_k(values, 90)) << name;
+  }
+}
+
+TEST(CudaTopKScratch, IsWhatIsAnnounced) {
   DeviceMemory scratch;
   (void)cuda_top_k<std::int32_t>(numbers(3000), 30, scratch);
-  const std::size_t size = scratch.size();
-  EXPECT_EQ(size, sizeof(cuda::TopKState) + 4 * 3000 + 3 * (4 + sizeof(cuda::TileOffset)));
-  (void)cuda_top_k<std::int32_t>(numbers(2000), 30, scratch);
-  EXPECT_EQ(scratch.size(), size);
+  EXPECT_EQ(scratch.size(), 0U);
+  (void)cuda_top_k<std::int32_t>(numbers(33000), 30, scratch);
+  EXPECT_EQ(scratch.size(), CudaPrimitives::top_k_scratch(33000));
 }
 
 // Beyond 2^31 elements, without their memory.
-TEST(CudaTopKOfHugeGroups, CountsItsTiles) {
-  EXPECT_EQ(cuda::tiles_of(0), 0U);
-  EXPECT_EQ(cuda::tiles_of((std::uint64_t{1} << 33) + 1), (std::uint64_t{1} << 23) + 1);
-  // A tile's counts fit their halves.
-  EXPECT_LT(cuda::kTile, cuda::kAboveOne);
-  EXPECT_LT(std::uint64_t{cuda::kTilesOfThread} * 256 * cuda::kTile, std::uint64_t{1} << 32);
+TEST(CudaTopKOfHugeGroups, HasSpansForAllElements) {
+  for (const std::uint64_t n : {(std::uint64_t{1} << 24) + 1, (std::uint64_t{1} << 33) + 1}) {
+    const cuda::Spans spans(n);
+    EXPECT_LE(spans.count, cuda::kMostSpans);
+    EXPECT_GE(std::uint64_t{spans.count} * spans.length, n);
+    EXPECT_LT(std::uint64_t{spans.count - 1} * spans.length, n);
+    EXPECT_LT(cuda::Spans::bytes(n), 4 * n + n / 10);
+    EXPECT_GE(cuda::Spans::bytes(n), cuda::Spans::bytes(n - 1));
+    EXPECT_LT(cuda::sampled_place(n, cuda::kMostSamples, cuda::kMostSamples - 1), n);
+  }
 }
 
-TEST_P(CudaTopK, ManyTilesAreScannedInRounds) {
-  constexpr std::uint64_t kTiles = 9001;  // more than two rounds of 256 threads, 16 tiles each
-  std::vector<std::uint32_t> counts(kTiles);
-  for (std::uint32_t t = 0; t < kTiles; ++t) counts[t] = t * 31 % 1025 << 16 | t * 17 % 1025;
-  std::vector<cuda::TileOffset> offsets(kTiles);
-  launch(Kernel{"scan_tiles", &cuda::scan_tiles_kernel}, {1, 256}, nullptr, counts.data(), kTiles,
-         offsets.data());
-  std::uint64_t above = 0;
-  std::uint64_t equal = 0;
-  for (std::uint64_t t = 0; t < kTiles; ++t) {
-    ASSERT_EQ(offsets[t].above, above) << t;
-    ASSERT_EQ(offsets[t].equal, equal) << t;
-    above += counts[t] >> 16;
-    equal += counts[t] & 0xFFFF;
-  }
+__global__ void before_block_kernel(cuda::Spans spans, std::uint64_t* before) {
+  const cuda::Reaching<std::uint64_t> sum = cuda::before_block(spans);
+  if (threadIdx.x == kWarp) before[blockIdx.x] = sum.above - sum.equal;
+}
+
+TEST_P(CudaTopK, BlocksAddUpTheCountsOfManyBeforeThem) {
+  constexpr unsigned kBlocks = 70;
+  std::vector<cuda::Reaching<std::uint64_t>> counts(kBlocks, {std::uint64_t{1} << 32, 1});
+  cuda::Spans spans(1);
+  spans.of_blocks = counts.data();
+  std::vector<std::uint64_t> before(kBlocks);
+  launch(Kernel{"before_block", &before_block_kernel}, {kBlocks, 2 * kWarp}, nullptr, spans,
+         before.data());
+  for (std::uint64_t b = 0; b < kBlocks; ++b) EXPECT_EQ(before[b], b * 0xFFFFFFFFU);
 }
 
 TEST_P(CudaTopK, ThresholdsAreThoseOfTheSample) {

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+// The mean of all ranks' packed codes. In a tile of one tensor the lanes take turns with four
+// elements, so that each store of the warp fills whole sectors.
+#pragma once
+
+#include "kernels/primitives/cuda/codes.cuh"
+
+#include <cstddef>
+#include <cstdint>
+
+namespace mergewise::cuda {
+
+constexpr unsigned kFours = 8;  // of a lane
+constexpr std::uint32_t kDecodedTile = 4 * kFours * kWarp;
+
+template <unsigned kBits>
+__device__ std::uint64_t read_codes(const std::byte* codes, const Eight& eight) {
+  const std::byte* const from = codes + eight.first / kEight * kBits;
+  if (kBits == 8 && eight.count == kEight) {
+    return load<std::uint32_t>(from, 0) | std::uint64_t{load<std::uint32_t>(from, 1)} << 32;
+  }
+  const auto bytes = static_cast<unsigned>(code_bytes<kBits>(eight.count));
+  std::uint64_t word = 0;
+  for (unsigned b = 0; b < kBits; ++b) {
+    if (b < bytes) word |= static_cast<std::uint64_t>(from[b]) << (8 * b);
+  }
+  return word;
+}
+
+/// The codes of a lane's runs of four elements, in the lowest bits of a word each.
+template <unsigned kBits>
+__device__ void read_fours(const std::byte* codes, std::uint64_t first,
+                           std::uint32_t (&words)[kFours]) {
+  constexpr unsigned kApart = 4 * kWarp * kBits / 8;
+  const std::byte* const from = codes + first * kBits / 8;
+  if (kBits < 8) {
+    const unsigned skipped = static_cast<unsigned>(first) * kBits % 8;
+    for (unsigned f = 0; f < kFours; ++f) {
+      words[f] = static_cast<std::uint32_t>(from[f * kApart]) >> skipped;
+    }
+  } else if (is_aligned_for<std::uint32_t>(from)) {
+    for (unsigned f = 0; f < kFours; ++f) words[f] = aligned_load<std::uint32_t>(from + f * kApart);
+  } else {
+    for (unsigned f = 0; f < kFours; ++f) {
+      words[f] = 0;
+      for (unsigned b = 0; b < 4; ++b) {
+        words[f] |= static_cast<std::uint32_t>(from[f * kApart + b]) << (8 * b);
+      }
+    }
+  }
+}
+
+template <typename Code, typename Word>
+__device__ unsigned code_of(Word word, unsigned j) {
+  return static_cast<unsigned>(word >> (Code::kBits * j)) & ((1U << Code::kBits) - 1);
+}
+
+/// Reads all ranks' codes once, writes the mean once.
+template <typename Code>
+struct MeanOfCodes {
+  GroupView group;
+  const std::byte* messages;
+  std::uint64_t stride;
+  std::uint64_t scales_at;
+  std::uint32_t ranks;
+  float* mean;
+
+  /// A tile of bytes may also be two of QSGD's usual buckets.
+  __device__ bool takes(std::uint64_t tile, const TensorPlace& place) const {
+    const std::uint64_t end = tile + kDecodedTile;
+    return end <= place.end || (is_halved(tile, place) && end <= group.elements);
+  }
+
+  __device__ void of_tile(std::uint64_t tile, const TensorPlace& place) const {
+    const std::uint64_t first = tile + 4 * lane_of_warp();
+    const std::uint32_t second = place.tensor + (is_halved(tile, place) ? 1 : 0);
+    float sums[4 * kFours] = {};
+    const auto add = [&](const std::byte* message) {
+      std::uint32_t words[kFours];
+      read_fours<Code::kBits>(message, first, words);
+      const auto low = Code::scale(message + scales_at, place.tensor);
+      const auto high = Code::kBits == 8 ? Code::scale(message + scales_at, second) : low;
+      MERGEWISE_UNROLL_ALL
+      for (unsigned j = 0; j < 4 * kFours; ++j) {
+        sums[j] += Code::decoded(j < 2 * kFours ? low : high, code_of<Code>(words[j / 4], j % 4));
+      }
+    };
+    add(messages);  // apart, so that the sums need not be cleared
+    MERGEWISE_NO_UNROLL
+    for (std::uint32_t rank = 1; rank < ranks; ++rank) add(messages + rank * stride);
+    divide(sums, static_cast<float>(ranks));
+    write_runs<4>(mean + first, sums);
+  }
+
+  __device__ void of_any(const Eight& eight) const {
+    float sums[kEight] = {};
+    for (std::uint32_t rank = 0; rank < ranks; ++rank) {
+      const std::byte* const message = messages + rank * stride;
+      const std::uint64_t word = read_codes<Code::kBits>(message, eight);
+      const auto scale = Code::scale(message + scales_at, eight.tensor);
+      for (unsigned j = 0; j < kEight; ++j) sums[j] += Code::decoded(scale, code_of<Code>(word, j));
+    }
+    divide(sums, static_cast<float>(ranks));
+    write_eight(mean + eight.first, sums, eight.own);
+    std::uint32_t tensor = eight.tensor;
+    for (unsigned j = eight.own; j < eight.count; ++j) {
+      const std::uint64_t i = eight.first + j;
+      tensor = tensor_from(group, tensor, i);
+      mean[i] = mean_of(i, tensor);
+    }
+  }
+
+ private:
+  __device__ bool is_halved(std::uint64_t tile, const TensorPlace& place) const {
+    return Code::kBits == 8 && group.piece != 0 && tile + kDecodedTile / 2 == place.end;
+  }
+
+  __device__ float mean_of(std::uint64_t i, std::uint32_t tensor) const {
+    float sum = 0;
+    for (std::uint32_t rank = 0; rank < ranks; ++rank) {
+      const std::byte* const message = messages + rank * stride;
+      sum +=
+          Code::decoded(Code::scale(message + scales_at, tensor), code_at<Code::kBits>(message, i));
+    }
+    return sum / static_cast<float>(ranks);
+  }
+};
+
+/// Reads all ranks' bits once, writes what most say once.
+struct Majority {
+  GroupView group;
+  DrawKey key;
+  const std::byte* messages;
+  std::uint64_t stride;
+  std::uint32_t ranks;
+  float* mean;
+
+  /// A tile counts four elements' votes in the bytes of a word.
+  __device__ bool takes(std::uint64_t tile, const TensorPlace& place) const {
+    return tile + kDecodedTile <= place.end && ranks < 255;
+  }
+
+  __device__ void of_tile(std::uint64_t tile, const TensorPlace& place) const {
+    const unsigned lane = lane_of_warp();
+    const std::uint64_t first = tile + 4 * lane;
+    std::uint32_t ups[kFours];
+    // A byte reaches 128 with more than half of the votes.
+    for (unsigned f = 0; f < kFours; ++f) ups[f] = (127 - ranks / 2) * kEachByte;
+    if (ranks % 2 == 0) {
+      const EightCoins coins(draw_key_of(group, key, place.tensor),
+                             draw_offset(group, place, tile + 32 * lane), 32);
+      MERGEWISE_UNROLL_ALL
+      for (unsigned f = 0; f < kFours; ++f) {
+        const std::uint32_t bits =
+            __shfl_sync(kFullWarp, coins.bits, static_cast<int>(4 * f + lane / 8));
+        ups[f] += in_bytes(bits >> (4 * (lane % 8)));
+      }
+    }
+    const std::byte* message = messages;
+    MERGEWISE_NO_UNROLL
+    for (std::uint32_t rank = 0; rank < ranks; ++rank, message += stride) {
+      std::uint32_t words[kFours];
+      read_fours<1>(message, first, words);
+      for (unsigned f = 0; f < kFours; ++f) ups[f] += in_bytes(words[f]);
+    }
+    float said[4 * kFours];
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < 4 * kFours; ++j) {
+      said[j] = (ups[j / 4] & 0x80U << (8 * (j % 4))) != 0 ? 1.0F : -1.0F;
+    }
+    write_runs<4>(mean + first, said);
+  }
+
+  __device__ void of_any(const Eight& eight) const {
+    const std::uint32_t coins = ranks % 2 == 0 ? coins_of(eight) : 0;
+    std::uint32_t ups[kEight];
+    for (unsigned j = 0; j < kEight; ++j) ups[j] = coins >> j & 1U;
+    for (std::uint32_t rank = 0; rank < ranks; ++rank) {
+      const std::uint64_t votes = read_codes<1>(messages + rank * stride, eight);
+      for (unsigned j = 0; j < kEight; ++j) {
+        ups[j] += static_cast<std::uint32_t>(votes >> j) & 1U;
+      }
+    }
+    float said[kEight];
+    for (unsigned j = 0; j < kEight; ++j) said[j] = ups[j] > ranks / 2 ? 1.0F : -1.0F;
+    write_eight(mean + eight.first, said, eight.count);
+  }
+
+ private:
+  static constexpr std::uint32_t kEachByte = 0x01010101;
+
+  // Each of the lowest four bits becomes a byte.
+  __device__ static std::uint32_t in_bytes(std::uint32_t bits) {
+    return (bits & 0xFU) * 0x00204081U & kEachByte;
+  }
+
+  __device__ std::uint32_t coins_of(const Eight& eight) const {
+    std::uint32_t tensor = eight.tensor;
+    const EightCoins own(draw_key_of(group, key, tensor), draw_offset(group, tensor, eight.first));
+    std::uint32_t coins = own.bits & ((1U << eight.own) - 1);
+    for (unsigned j = eight.own; j < eight.count; ++j) {
+      const std::uint64_t i = eight.first + j;
+      tensor = tensor_from(group, tensor, i);
+      coins |= coin(draw_key_of(group, key, tensor), draw_offset(group, tensor, i)) << j;
+    }
+    return coins;
+  }
+};
+
+template <typename Decoder>
+__global__ void decode_kernel(Decoder decoder) {
+  for_each_tile<kDecodedTile>(decoder.group.elements, [&](std::uint64_t tile) {
+    const TensorPlace place = tensor_at(decoder.group, tile);
+    if (decoder.takes(tile, place)) {
+      decoder.of_tile(tile, place);
+    } else {
+      for_each_eight<kDecodedTile>(decoder.group, tile,
+                                   [&](const Eight& eight) { decoder.of_any(eight); });
+    }
+  });
+}
+
+}  // namespace mergewise::cuda

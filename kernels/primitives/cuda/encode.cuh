@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+// The packed codes of all elements. The source is read once; codes and memory are written once.
+#pragma once
+
+#include "kernels/primitives/cuda/codes.cuh"
+#include "kernels/primitives/cuda/sums.cuh"
+
+#include <cstddef>
+#include <cstdint>
+#include <type_traits>
+
+namespace mergewise::cuda {
+
+constexpr unsigned kEightsOfLane = 4;
+constexpr std::uint32_t kEncodedTile = kEightsOfLane * kEight * kWarp;
+
+/// The codes of eight elements, kBits bytes of the message.
+template <unsigned kBits>
+struct PackedCodes {
+  std::uint32_t low = 0;
+  std::uint32_t high = 0;
+
+  __device__ void add(unsigned j, unsigned code) {
+    if (kBits * j < 32) {
+      low |= code << (kBits * j);
+    } else {
+      high |= code << (kBits * j % 32);
+    }
+  }
+
+  /// Clears the codes from `count` on, which is at least 1.
+  __device__ void keep(unsigned count) {
+    const std::uint64_t mask = ~std::uint64_t{0} >> (64 - kBits * count);
+    low &= static_cast<std::uint32_t>(mask);
+    high &= static_cast<std::uint32_t>(mask >> 32);
+  }
+
+  /// The first `count` of them. Messages are aligned to 4.
+  __device__ void write(std::byte* to, unsigned count) const {
+    if (kBits == 8 && count == kEight) {
+      aligned_store(to, low);
+      aligned_store(to + 4, high);
+    } else if (kBits == 2 && count == kEight) {
+      aligned_store(to, static_cast<std::uint16_t>(low));
+    } else {
+      const std::uint64_t word = low | std::uint64_t{high} << 32;
+      for (unsigned b = 0; b < kBits; ++b) {
+        if (8 * b < kBits * count) to[b] = static_cast<std::byte>(word >> (8 * b) & 0xFFU);
+      }
+    }
+  }
+};
+
+template <typename Code, typename Source>
+struct Encoder {
+  using Scale = typename Code::Scale;
+  using Packed = PackedCodes<Code::kBits>;
+
+  GroupView group;
+  DrawKey key;
+  Source source;
+  const std::byte* scales;
+  std::byte* codes;
+  float* memory;
+
+  /// All lanes call this.
+  __device__ void of_tile(std::uint64_t tile, Counts& counts) const {
+    const TensorPlace place = tensor_at(group, tile);
+    if (tile + kEncodedTile > place.end) {
+      for_each_eight<kEncodedTile>(group, tile, [&](const Eight& eight) { of_any(eight, counts); });
+      return;
+    }
+    const std::uint64_t first = tile + kEight * lane_of_warp();
+    float x[kEightsOfLane * kEight];
+    read_source<kEight>(source, first, x);
+    const Scale scale = Code::scale(scales, place.tensor);
+    const DrawKey own = draw_key_of(group, key, place.tensor);
+    const std::uint64_t offset = draw_offset(group, place, first);
+    std::byte* const to = bytes_of(first);
+    counts.clean(x);
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kEightsOfLane * kEight; j += kEight) {
+      const unsigned further = in_runs<kEight>(j);
+      of_own(x + j, first + further, kEight, scale, own, offset + further)
+          .write(to + further / kEight * Code::kBits, kEight);
+    }
+  }
+
+  __device__ std::byte* bytes_of(std::uint64_t first) const {
+    return codes + first / kEight * Code::kBits;
+  }
+
+  /// Codes eight finite numbers as those of one tensor, and writes the memory of the first `count`.
+  __device__ Packed of_own(const float* x, std::uint64_t first, unsigned count, const Scale& scale,
+                           const DrawKey& own, std::uint64_t offset) const {
+    using Drawn = std::conditional_t<Code::kDraws == Draws::kAll, EightDraws, EightCoins>;
+    bool any = false;
+    for (unsigned j = 0; j < kEight; ++j) any |= draws(x[j]);
+    unsigned code[kEight];
+    if (any) {
+      const Drawn drawn(own, offset);
+      MERGEWISE_UNROLL_ALL
+      for (unsigned j = 0; j < kEight; ++j) {
+        code[j] = Code::code(scale, x[j], draws(x[j]) ? drawn(j) : 0);
+      }
+    } else {
+      for (unsigned j = 0; j < kEight; ++j) code[j] = Code::code(scale, x[j], 0);
+    }
+    if (memory != nullptr) {
+      float kept[kEight];
+      for (unsigned j = 0; j < kEight; ++j) {
+        kept[j] = Code::kept(x[j], Code::decoded(scale, code[j]));
+      }
+      write_eight(memory + first, kept, count);
+    }
+    Packed packed;
+    for (unsigned j = 0; j < kEight; ++j) packed.add(j, code[j]);
+    return packed;
+  }
+
+ private:
+  __device__ static bool draws(float x) {
+    return Code::kDraws == Draws::kAll || (Code::kDraws == Draws::kCoinsOfZeros && x == 0);
+  }
+
+  __device__ void of_any(const Eight& eight, Counts& counts) const {
+    float x[kEight];
+    if (eight.own == kEight) {
+      read_source<kEight>(source, eight.first, x);
+    } else {
+      for (unsigned j = 0; j < kEight; ++j) x[j] = j < eight.own ? source(eight.first + j) : 0;
+    }
+    counts.clean(x);
+    std::uint32_t tensor = eight.tensor;
+    Packed packed =
+        of_own(x, eight.first, eight.own, Code::scale(scales, tensor),
+               draw_key_of(group, key, tensor), draw_offset(group, tensor, eight.first));
+    packed.keep(eight.own);
+    // The others belong to tensors that begin here: few eights have any.
+    for (unsigned j = eight.own; j < eight.count; ++j) {
+      const std::uint64_t i = eight.first + j;
+      tensor = tensor_from(group, tensor, i);
+      const float value = counts.clean(source(i));
+      const Scale scale = Code::scale(scales, tensor);
+      const std::uint32_t drawn = drawn_for<Code::kDraws>(value, draw_key_of(group, key, tensor),
+                                                          draw_offset(group, tensor, i));
+      const unsigned code = Code::code(scale, value, drawn);
+      packed.add(j, code);
+      if (memory != nullptr) memory[i] = Code::kept(value, Code::decoded(scale, code));
+    }
+    packed.write(bytes_of(eight.first), eight.count);
+  }
+};
+
+template <typename Code, typename Source>
+__global__ void encode_kernel(Encoder<Code, Source> encoder, MessageFacts* facts) {
+  Counts counts;
+  for_each_tile<kEncodedTile>(encoder.group.elements,
+                              [&](std::uint64_t tile) { encoder.of_tile(tile, counts); });
+  add_counts(counts, facts);
+}
+
+/// The largest piece that is scaled and encoded in one pass. A block's eight take 32 KiB.
+constexpr std::uint32_t kStagedPiece = 1024;
+
+/// Of a group in such pieces. Sums take the elements by rows and codes take them by eights, so a
+/// warp keeps its piece in `room` floats of dynamic shared memory, a multiple of 8.
+template <typename Code, typename Source>
+__global__ void scale_and_encode_kernel(Encoder<Code, Source> encoder, std::uint32_t room,
+                                        std::byte* scales, MessageFacts* facts) {
+  static_assert(Code::kBits == 8, "the codes beyond the last element are not cleared");
+  using Part = Partial<typename Code::Sum, Code::kNeedsLargest>;
+  const GroupView& group = encoder.group;
+  float* const staged = dynamic_shared<float>() + threadIdx.x / kWarp * room;
+  const DrawKey key = draw_key_of(group, encoder.key, 0);
+  Counts counts;
+  for_each_tile<1>(group.tensors, [&](std::uint64_t piece) {
+    const std::uint64_t begin = piece * group.piece;
+    const std::uint32_t count = at_most(room, group.elements - begin);
+    const auto totals =
+        sum_chunk<Part>(encoder.source, {begin, begin, count, 0}, typename Code::Sum{}, counts,
+                        [&](int j, float x) { staged[j] = x; })
+            .totals();
+    const auto scale = Code::scale_from(totals.sums, totals.largest, count);
+    if (lane_of_warp() == 0) Code::store_scale(scale, scales, static_cast<std::uint32_t>(piece));
+    if (lane_of_warp() < (0 - count) % kEight) staged[count + lane_of_warp()] = 0;
+    __syncwarp(kFullWarp);
+    MERGEWISE_NO_UNROLL
+    for (std::uint32_t j = kEight * lane_of_warp(); j < count; j += kEight * kWarp) {
+      const Sixteen fours[] = {aligned_load<Sixteen>(staged + j),
+                               aligned_load<Sixteen>(staged + j + 4)};
+      float x[kEight];
+      for (unsigned i = 0; i < kEight; ++i) x[i] = fours[i / 4].values[i % 4];
+      const std::uint64_t first = (begin + j) / kEight * kEight;  // as the compiler cannot know
+      const unsigned own = at_most(kEight, count - j);
+      encoder.of_own(x, first, own, scale, key, first).write(encoder.bytes_of(first), own);
+    }
+    __syncwarp(kFullWarp);  // before the next piece is written there
+  });
+  add_counts(counts, facts);
+}
+
+}  // namespace mergewise::cuda

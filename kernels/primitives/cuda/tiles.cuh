@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tiles: consecutive elements that a warp holds in its registers. All of a tile is loaded before
+// any of it is used, so that memory has enough to do, and its tensor is looked up once.
+#pragma once
+
+#include "kernels/cuda/runtime.cuh"
+#include "kernels/primitives/bytes.hpp"
+#include "kernels/primitives/group_layout.hpp"
+
+#include <cstdint>
+
+namespace mergewise::cuda {
+
+MERGEWISE_HD constexpr std::uint64_t tiles_of(std::uint64_t n, std::uint64_t tile) {
+  return n / tile + (n % tile != 0 ? 1 : 0);
+}
+
+/// The smaller of both.
+MERGEWISE_HD constexpr std::uint32_t at_most(std::uint32_t limit, std::uint64_t n) {
+  return n < limit ? static_cast<std::uint32_t>(n) : limit;
+}
+
+/// Calls f(first element) for this warp's tiles of n elements, in all of its lanes.
+template <std::uint32_t kTile, typename F>
+__device__ void for_each_tile(std::uint64_t n, const F& f) {
+  const std::uint64_t step = grid_threads() / kWarp * kTile;
+  for (std::uint64_t first = grid_thread() / kWarp * kTile; first < n; first += step) f(first);
+}
+
+/// What one access of a thread moves at most.
+struct alignas(16) Sixteen {
+  float values[4];
+};
+
+template <typename T>
+__device__ bool is_aligned_for(const void* address) {
+  return reinterpret_cast<std::uintptr_t>(address) % alignof(T) == 0;
+}
+
+/// The lanes take turns with runs of kRun elements. This is how far a lane's j-th element lies
+/// behind its first one.
+template <unsigned kRun>
+__device__ constexpr unsigned in_runs(unsigned j) {
+  return j / kRun * kRun * kWarp + j % kRun;
+}
+
+/// A lane's elements, of which `from` is the first. Runs move by 16 bytes where they lie well.
+template <unsigned kRun, unsigned kCount>
+__device__ void read_runs(const float* from, float (&values)[kCount]) {
+  if (kRun % 4 == 0 && is_aligned_for<Sixteen>(from)) {
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; j += 4) {
+      const auto read = aligned_load<Sixteen>(from + in_runs<kRun>(j));
+      for (unsigned i = 0; i < 4; ++i) values[j + i] = read.values[i];
+    }
+  } else {
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; ++j) values[j] = from[in_runs<kRun>(j)];
+  }
+}
+
+template <unsigned kRun, unsigned kCount>
+__device__ void write_runs(float* to, const float (&values)[kCount]) {
+  if (kRun % 4 == 0 && is_aligned_for<Sixteen>(to)) {
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; j += 4) {
+      store_four(to + in_runs<kRun>(j), values[j], values[j + 1], values[j + 2], values[j + 3]);
+    }
+  } else {
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; ++j) to[in_runs<kRun>(j)] = values[j];
+  }
+}
+
+/// The same of a source with two arrays: `gradient` and, unless it is null, `memory`.
+template <unsigned kRun, typename Source, unsigned kCount>
+__device__ void read_source(const Source& source, std::uint64_t first, float (&x)[kCount]) {
+  float gradient[kCount];
+  read_runs<kRun>(source.gradient + first, gradient);
+  Source here = source;
+  here.gradient = gradient;
+  // Apart, or the compiler would keep the arrays in memory to tell them from null.
+  if (source.memory != nullptr) {
+    float memory[kCount];
+    read_runs<kRun>(source.memory + first, memory);
+    here.memory = memory;
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; ++j) x[j] = here(j);
+  } else {
+    here.memory = nullptr;
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; ++j) x[j] = here(j);
+  }
+}
+
+/// A power of two has an exact reciprocal, which gives the same bits for a tenth of the work.
+template <unsigned kCount>
+__device__ void divide(float (&values)[kCount], float divisor) {
+  if ((bits_of(divisor) & 0x007FFFFFU) == 0) {
+    const float reciprocal = 1 / divisor;
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; ++j) values[j] *= reciprocal;
+  } else {
+    MERGEWISE_UNROLL_ALL
+    for (unsigned j = 0; j < kCount; ++j) values[j] /= divisor;
+  }
+}
+
+/// A tensor, and its elements' places in the group.
+struct TensorPlace {
+  std::uint32_t tensor;
+  std::uint64_t begin;
+  std::uint64_t end;
+};
+
+/// The tensor of an element. All lanes call this with the same element. Each of them probes one
+/// tensor, so that 1024 tensors take two loads in a row.
+__device__ inline TensorPlace tensor_at(const GroupView& group, std::uint64_t element) {
+  if (group.piece != 0) {
+    const auto tensor = static_cast<std::uint32_t>(element / group.piece);
+    const std::uint64_t begin = tensor * group.piece;
+    return {tensor, begin, begin + count_of(group, tensor)};
+  }
+  TensorPlace place{0, 0, group.elements};
+  for (std::uint32_t left = group.tensors; left > 1;) {
+    const std::uint32_t step = (left - 1) / kWarp + 1;
+    const std::uint32_t probed = lane_of_warp() * step;
+    const std::uint64_t begin = probed < left ? group.begins[place.tensor + probed] : place.end;
+    const int last = __popc(__ballot_sync(kFullWarp, begin <= element ? 1 : 0)) - 1;
+    const std::uint64_t next = __shfl_down_sync(kFullWarp, begin, 1);
+    place.begin = __shfl_sync(kFullWarp, begin, last);
+    place.end = __shfl_sync(kFullWarp, lane_of_warp() + 1 < kWarp ? next : place.end, last);
+    const std::uint32_t skipped = static_cast<std::uint32_t>(last) * step;
+    place.tensor += skipped;
+    left = at_most(step, left - skipped);
+  }
+  return place;
+}
+
+/// The tensor of an element that is in this one or behind it.
+__device__ inline std::uint32_t tensor_from(const GroupView& group, std::uint32_t tensor,
+                                            std::uint64_t element) {
+  while (element >= begin_of(group, tensor) + count_of(group, tensor)) ++tensor;
+  return tensor;
+}
+
+}  // namespace mergewise::cuda

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+// What top_k.cuh selects from. An input may update a compressor's memory while it is first read, so
+// that both take one pass. A NaN stands for an element that must not be selected.
+//
+// clang-format off
+//   take(tile, x, counts)   reads a tile once: lane l gets element 32 r + l in x[r]
+//   operator()(i)           an element again, after take()
+//   kSampled                whether few of its numbers are selected, so that a bound pays
+//   ahead(i)                if so, an element before take()
+//   sent(i)                 the element was selected
+//   tidy(i)                 is called last for the elements near one that take() counted
+// clang-format on
+#pragma once
+
+#include "kernels/primitives/cuda/elements.cuh"
+#include "kernels/primitives/cuda/tiles.cuh"
+
+#include <cmath>
+#include <cstdint>
+
+namespace mergewise::cuda {
+
+constexpr unsigned kRows = 16;
+constexpr std::uint32_t kRowTile = kRows * kWarp;
+
+__device__ inline float no_number() { return float_of(0x7FC00000); }
+
+/// Rows of 32 elements. They need no alignment, and a vote of the lanes keeps their order.
+struct RowTile {
+  std::uint64_t first;
+  std::uint32_t count;  ///< 1 to kRowTile
+
+  /// This lane's element in the first row.
+  __device__ std::uint64_t own() const { return first + lane_of_warp(); }
+  __device__ bool has(unsigned row) const { return row * kWarp + lane_of_warp() < count; }
+
+  /// Calls f(row) for the rows in which this lane has an element.
+  template <typename F>
+  __device__ void for_each_row(const F& f) const {
+    if (count == kRowTile) {
+      MERGEWISE_UNROLL_ALL
+      for (unsigned row = 0; row < kRows; ++row) f(row);
+    } else {
+      MERGEWISE_UNROLL_ALL
+      for (unsigned row = 0; row < kRows; ++row) {
+        if (has(row)) f(row);
+      }
+    }
+  }
+
+  /// Leaves x as it is beyond the last element.
+  __device__ void read(const float* values, float (&x)[kRows]) const {
+    const float* const from = values + own();
+    for_each_row([&](unsigned row) { x[row] = from[row * kWarp]; });
+  }
+};
+
+/// The input's tile, with NaN beyond the last element.
+template <typename Input>
+__device__ void take_tile(const Input& input, const RowTile& tile, float (&x)[kRows],
+                          Counts& counts) {
+  MERGEWISE_UNROLL_ALL
+  for (unsigned row = 0; row < kRows; ++row) x[row] = 0;
+  input.take(tile, x, counts);
+  if (tile.count == kRowTile) return;
+  MERGEWISE_UNROLL_ALL
+  for (unsigned row = 0; row < kRows; ++row) x[row] = tile.has(row) ? x[row] : no_number();
+}
+
+/// An array, which is left as it is.
+struct PlainInput {
+  static constexpr bool kSampled = true;
+  const float* values;
+
+  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts) const {
+    tile.read(values, x);
+    counts.add(x);
+  }
+  __device__ float operator()(std::uint64_t i) const { return values[i]; }
+  __device__ float ahead(std::uint64_t i) const { return values[i]; }
+  __device__ void sent(std::uint64_t /*i*/) const {}
+  __device__ void tidy(std::uint64_t /*i*/) const {}
+};
+
+/// A gradient with its residual, which keeps the finite sums that are not sent.
+struct ResidualInput {
+  static constexpr bool kSampled = true;
+  const float* gradient;
+  float* memory;
+
+  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts) const {
+    float added[kRows] = {};
+    tile.read(memory, x);
+    tile.read(gradient, added);
+    float* const to = memory + tile.own();
+    tile.for_each_row([&](unsigned row) { to[row * kWarp] = x[row] += added[row]; });
+    counts.add(x);
+  }
+  __device__ float operator()(std::uint64_t i) const { return memory[i]; }
+  __device__ float ahead(std::uint64_t i) const { return memory[i] + gradient[i]; }
+  __device__ void sent(std::uint64_t i) const { memory[i] = 0; }
+  __device__ void tidy(std::uint64_t i) const { memory[i] = finite_or_zero(memory[i]); }
+};
+
+/// The velocities that are hits, as top_k_of_hits() states them.
+template <typename MakeStep, typename Least>
+struct HitInput {
+  static constexpr bool kSampled = false;
+  GroupView group;
+  const float* gradient;
+  float* pairs;
+  MakeStep make_step;
+  Least least;
+
+  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts) const {
+    if (is_aligned_for<Pair<8>>(pairs)) {
+      update<Pair<8>>(tile, x, counts);
+    } else {
+      update<Pair<4>>(tile, x, counts);
+    }
+    const TensorPlace place = tensor_at(group, tile.first);
+    if (tile.first + tile.count <= place.end) {
+      const float threshold = least(place.tensor);
+      MERGEWISE_UNROLL_ALL
+      for (unsigned row = 0; row < kRows; ++row) x[row] = hit(x[row], threshold);
+      return;
+    }
+    std::uint32_t tensor = place.tensor;
+    MERGEWISE_UNROLL_ALL
+    for (unsigned row = 0; row < kRows; ++row) {
+      if (!tile.has(row)) continue;
+      tensor = tensor_from(group, tensor, tile.own() + row * kWarp);
+      x[row] = hit(x[row], least(tensor));
+    }
+  }
+  __device__ float operator()(std::uint64_t i) const {
+    return hit(pairs[2 * i + 1], least(tensor_of(group, i)));
+  }
+  __device__ void sent(std::uint64_t /*i*/) const {}
+  __device__ void tidy(std::uint64_t /*i*/) const {}
+
+ private:
+  template <unsigned kAlignment>
+  struct alignas(kAlignment) Pair {
+    float momentum;
+    float velocity;
+  };
+
+  __device__ static float hit(float velocity, float threshold) {
+    return fabsf(velocity) >= threshold && velocity != 0 ? velocity : no_number();
+  }
+
+  template <typename State>
+  __device__ void update(const RowTile& tile, float (&x)[kRows], Counts& counts) const {
+    float* const own = pairs + 2 * tile.own();
+    State states[kRows] = {};
+    tile.read(gradient, x);
+    tile.for_each_row(
+        [&](unsigned row) { states[row] = aligned_load<State>(own + 2 * row * kWarp); });
+    const auto step = make_step();
+    counts.clean(x);
+    tile.for_each_row([&](unsigned row) {
+      State state = states[row];
+      step(x[row], state.momentum, state.velocity);
+      aligned_store(own + 2 * row * kWarp, state);
+      x[row] = state.velocity;
+    });
+  }
+};
+
+}  // namespace mergewise::cuda

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// Gradients that take a GPU's top-k of large groups along each of its paths.
+#pragma once
+
+#include "kernels/primitives/cuda/bound.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace mergewise::test {
+
+/// Variants of more than 32 Ki `usual` numbers, whose magnitudes are below 10, by name.
+inline std::map<std::string, std::vector<float>> hard_selections(const std::vector<float>& usual) {
+  const std::size_t n = usual.size();
+  std::map<std::string, std::vector<float>> all;
+  const auto variant = [&](const char* name, const auto& value_at) {
+    std::vector<float>& values = all[name];
+    for (std::size_t i = 0; i < n; ++i) values.push_back(value_at(i));
+  };
+  constexpr float kNan = std::numeric_limits<float>::quiet_NaN();
+  constexpr float kInfinity = std::numeric_limits<float>::infinity();
+  variant("large ones together",
+          [&](std::size_t i) { return i / 3000 == 6 ? 100 + usual[i] : usual[i]; });
+  variant("ties", [&](std::size_t i) {
+    return i % 997 == 0 ? usual[i] : i % 2 == 0 ? 0.5F : -0.5F;
+  });
+  variant("mostly zeros", [&](std::size_t i) { return i % 1500 == 7 ? usual[i] : 0; });
+  variant("mostly no numbers", [&](std::size_t i) { return i % 1500 == 7 ? usual[i] : kNan; });
+  variant("some not finite", [&](std::size_t i) {
+    return i % 5000 == 1 ? kNan : i / 100 == 250 ? -kInfinity : usual[i];
+  });
+  // Only the sampled elements are large, so that too few reach the bound.
+  std::vector<float>& misleading = all["misleading sample"] = usual;
+  const std::uint32_t samples = cuda::samples_of(n);
+  for (std::uint32_t j = 0; j < samples; ++j) {
+    misleading[cuda::sampled_place(n, samples, j)] = static_cast<float>(100 + j);
+  }
+  return all;
+}
+
+}  // namespace mergewise::test
