@@ -2,13 +2,10 @@
 // Conversions to half precision and back. A lane moves four elements with each access.
 #pragma once
 
+#include "kernels/cuda/fp16.cuh"
 #include "kernels/primitives/cuda/elements.cuh"
 #include "kernels/primitives/cuda/tiles.cuh"
 #include "kernels/primitives/half.hpp"
-
-#if defined(__CUDACC__)
-#include <cuda_fp16.h>
-#endif
 
 #include <cstdint>
 #include <type_traits>
@@ -26,10 +23,7 @@ struct alignas(8) FourHalves {
 template <typename Format>
 __device__ std::uint32_t pair_of(float low, float high) {
 #if defined(__CUDA_ARCH__)
-  if constexpr (std::is_same_v<Format, Fp16>) {
-    const __half2_raw pair = __floats2half2_rn(low, high);
-    return pair.x | std::uint32_t{pair.y} << 16;
-  }
+  if constexpr (std::is_same_v<Format, Fp16>) return to_fp16_pair(low, high);
 #endif
   return Format::from_bits(bits_of(low)) | std::uint32_t{Format::from_bits(bits_of(high))} << 16;
 }
@@ -42,7 +36,7 @@ __device__ inline std::uint16_t half_at(const FourHalves* halves, unsigned j) {
 template <typename Format>
 __device__ float value_of(std::uint16_t half) {
 #if defined(__CUDA_ARCH__)
-  if constexpr (std::is_same_v<Format, Fp16>) return __half2float(__ushort_as_half(half));
+  if constexpr (std::is_same_v<Format, Fp16>) return from_fp16(half);
 #endif
   return float_of(Format::to_bits(half));
 }
