@@ -68,10 +68,11 @@ __device__ Search narrowed(const Search& search, unsigned digit, const Count* hi
   __shared__ Found shared;
   const std::uint64_t all = find_bin(histogram, bins_of(digit), search.wanted,
                                      [&](const Found& found) { shared = found; });
-  __syncthreads();
   const std::uint64_t selected = search.wanted < all ? search.wanted : all;
   // Where nothing is selected the threshold becomes a NaN, which nothing reaches.
-  const Found found = selected > 0 ? shared : Found{bins_of(digit) - 1, 0};
+  if (selected == 0 && threadIdx.x == 0) shared = {bins_of(digit) - 1, 0};
+  __syncthreads();
+  const Found found = shared;
   return {found.wanted, digit == 0 ? selected : search.selected,
           search.prefix << kDigitBits | found.bin};
 }
