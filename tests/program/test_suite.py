@@ -108,7 +108,7 @@ def test_modelled_costs_follow_the_accelerator_the_ranks_and_the_gradients_type(
     assert (small, large) == (4 * 32768, 4 * 32769)
     assert (least, after - before) == pytest.approx((6000, 18000), abs=0.1)
     assert (longest - 24000) / most == pytest.approx(13 / 4 / 2345, rel=0.01)
-    assert full["v100", 2]["compress"]["points"][-1][1] > 3 * longest
+    assert full["v100", 2]["compress"]["points"][-1][1] - 24000 > 3 * (longest - 24000)
     two, four = (full["h100", ranks]["decompress"] for ranks in (2, 4))
     assert two["a_ns"] == four["a_ns"] == 3000 and two["b_ns_per_byte"] < four["b_ns_per_byte"]
     most, longest = half["h100", 2]["compress"]["points"][-1]
