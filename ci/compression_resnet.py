@@ -18,10 +18,22 @@ from torch.nn.parallel import DistributedDataParallel
 FORWARD_SECONDS, BACKWARD_SECONDS = 0.030, 0.060
 DENSITY = 0.01
 TOPK = f"topk,density={DENSITY}"
+COMPACT = f"{TOPK},entries=compact"
 EACH_TENSOR = 1e-6  # This bucket size in MiB gives every tensor a bucket of its own.
-DDP, TUNED = "DDP", "`topk` with `tune`"
-POWER_SGD, TORCH_TOPK = f"PyTorch's PowerSGD hook, rank {variants.POWER_RANK}", "`torch.topk`, layer by layer"
-RIVALS = (DDP, POWER_SGD, TORCH_TOPK)
+ROWS = {
+    "ddp": "DDP",
+    "fp16": "PyTorch's fp16 hook",
+    "torch-topk": "`torch.topk`, layer by layer",
+    "powersgd": f"PyTorch's PowerSGD hook, rank {variants.POWER_RANK}",
+    "onebit": "`onebit`, DDP's buckets",
+    "layer-wise": "`topk`, layer by layer",
+    "topk": "`topk`, DDP's buckets",
+    "compact": "compact `topk`, DDP's buckets",
+    "tuned": "`topk` with `tune`",
+    "tuned-compact": "compact `topk` with `tune`",
+    "nothing": "nothing sent",
+}
+RIVALS = {"tuned": ("ddp", "powersgd", "torch-topk"), "compact": ("topk",), "tuned-compact": ("tuned",)}
 Hook = Callable[[Any, Any], Any]
 
 
@@ -118,32 +130,42 @@ def with_hook(model: TimedModel, cap: float | None, hook: tuple[Any, Hook] | Non
     return ddp
 
 
-def contenders(name: str, search_steps: int) -> tuple[dict[str, Any], str]:
-    """Returns the DDPs by name, and the paragraph of `tune`, whose search is over."""
-    layers = layers_of(name)
-    tuned = wrap(TimedModel(layers))
-    tuning = tune(tuned, search_steps, compress=TOPK)
+def with_tune(model: TimedModel, compress: str, search_steps: int) -> tuple[Any, str]:
+    """Returns a DDP whose search is over, and the paragraph of `tune`."""
+    ddp = wrap(model)
+    tuning = tune(ddp, search_steps, compress=compress)
     for _ in range(2 * search_steps + 10):
         if not tuning.done:
-            step(tuned)
+            step(ddp)
     if not tuning.done:
         raise RuntimeError(f"tune has not finished after twice its {search_steps} steps")
-    ddps = {DDP: wrap(TimedModel(layers))}
-    step(ddps[DDP])
+    return ddp, tuning.text
+
+
+def contenders(name: str, search_steps: int, chosen: list[str]) -> tuple[dict[str, Any], list[str]]:
+    """Returns the DDPs of the chosen keys of ROWS, and the paragraphs of `tune`."""
+    layers = layers_of(name)
+    searched = {key: with_tune(TimedModel(layers), compress, search_steps)
+                for key, compress in (("tuned", TOPK), ("tuned-compact", COMPACT)) if key in chosen}
+    ddps = {key: ddp for key, (ddp, _) in searched.items()}
+    if "ddp" in chosen:
+        ddps["ddp"] = wrap(TimedModel(layers))
+        step(ddps["ddp"])
     hooks: dict[str, tuple[float | None, Callable[[TimedModel], Any]]] = {
-        "PyTorch's fp16 hook": (None, lambda model: real.hook_of(variants.FP16, model)),
-        TORCH_TOPK: (EACH_TENSOR, lambda _: ({}, torch_topk)),
-        POWER_SGD: (real.ONE_BUCKET, power_sgd),
-        "`onebit`, DDP's buckets": (None, lambda model: compression(model, "onebit")),
-        "`topk`, layer by layer": (EACH_TENSOR, lambda model: compression(model, TOPK)),
-        "`topk`, DDP's buckets": (None, lambda model: compression(model, TOPK)),
+        "fp16": (None, lambda model: real.hook_of(variants.FP16, model)),
+        "torch-topk": (EACH_TENSOR, lambda _: ({}, torch_topk)),
+        "powersgd": (real.ONE_BUCKET, power_sgd),
+        "onebit": (None, lambda model: compression(model, "onebit")),
+        "layer-wise": (EACH_TENSOR, lambda model: compression(model, TOPK)),
+        "topk": (None, lambda model: compression(model, TOPK)),
+        "compact": (None, lambda model: compression(model, COMPACT)),
+        "nothing": (None, lambda _: (None, send_nothing)),
     }
-    for label, (cap, make) in hooks.items():
-        model = TimedModel(layers)
-        ddps[label] = with_hook(model, cap, make(model))
-    ddps[TUNED] = tuned
-    ddps["nothing sent"] = with_hook(TimedModel(layers), None, (None, send_nothing))
-    return ddps, tuning.text
+    for key, (cap, make) in hooks.items():
+        if key in chosen:
+            model = TimedModel(layers)
+            ddps[key] = with_hook(model, cap, make(model))
+    return {key: ddps[key] for key in ROWS if key in chosen}, [text for _, text in searched.values()]
 
 
 def power_sgd(model: TimedModel) -> Any:

@@ -73,18 +73,27 @@ def cells(times: list[float]) -> str:
     return f"{statistics.median(times):.0f} | {min(times):.0f} to {max(times):.0f}"
 
 
+def comparisons(median: dict[str, float]) -> list[str]:
+    rows, sentences = compression_resnet.ROWS, []
+    for key, rivals in compression_resnet.RIVALS.items():
+        if key in median and (shares := [f"{median[key] / median[rival]:.3f} of {rows[rival]}"
+                                         for rival in rivals if rival in median]):
+            sentences.append(f"A step of {rows[key]} takes {'; '.join(shares)}.")
+    return sentences
+
+
 def resnet(options: argparse.Namespace, link: str) -> str:
-    ddps, paragraph = compression_resnet.contenders(options.model, options.search_steps)
-    times = interleaved({name: partial(compression_resnet.step, ddp) for name, ddp in ddps.items()},
+    rows = compression_resnet.ROWS
+    ddps, paragraphs = compression_resnet.contenders(options.model, options.search_steps, options.variant or list(rows))
+    times = interleaved({key: partial(compression_resnet.step, ddp) for key, ddp in ddps.items()},
                         options.rounds, options.block_ms or 1500)
-    median = {name: statistics.median(values) for name, values in times.items()}
-    lines = [f"| {options.model} at {link} | step, ms | range of blocks | of DDP | buckets |",
+    median = {key: statistics.median(values) for key, values in times.items()}
+    first = next(iter(ddps))
+    lines = [f"| {options.model} at {link} | step, ms | range of blocks | of {rows[first]} | buckets |",
              "| --- | ---: | ---: | ---: | ---: |"]
-    lines += [f"| {name} | {cells(times[name])} | {median[name] / median[compression_resnet.DDP]:.3f} | "
-              f"{len(built_buckets(ddp))} |" for name, ddp in ddps.items()]
-    shares = ", ".join(f"{median[compression_resnet.TUNED] / median[name]:.3f} of {name}"
-                       for name in compression_resnet.RIVALS)
-    return "\n".join([*lines, "", f"The step with `tune` takes {shares}.", "", paragraph, ""])
+    lines += [f"| {rows[key]} | {cells(times[key])} | {median[key] / median[first]:.3f} | "
+              f"{len(built_buckets(ddp))} |" for key, ddp in ddps.items()]
+    return "\n\n".join(["\n".join(lines), *comparisons(median), *paragraphs]) + "\n"
 
 
 def training_step(task: tasks.Task, optimizer_name: str, variant: variants.Variant) -> Step:
@@ -134,6 +143,8 @@ def parse() -> argparse.Namespace:
     of_resnet, of_convergence = parts.add_parser("resnet"), parts.add_parser("convergence")
     of_resnet.add_argument("--model", default="resnet18", help="what `mergewise describe` takes (default: resnet18)")
     of_resnet.add_argument("--search-steps", type=positive, default=100, help="steps for tune() (default: 100)")
+    of_resnet.add_argument("--variant", choices=list(compression_resnet.ROWS), action="append",
+                           help="only this row; repeat it for several (default: all)")
     cli.add_selection(of_convergence)
     for part in (of_resnet, of_convergence):
         part.add_argument("--rounds", type=positive, default=5, help="blocks of each variant (default: 5)")

@@ -28,8 +28,16 @@ def measure(out, *arguments):
 @needs_namespaces
 def test_every_contender_gets_a_row(tmp_path):
     table = measure(tmp_path, "resnet")
-    assert len(re.findall(r"^\| .* \| \d+ \| \d+ to \d+ \| [\d.]+ \| \d+ \|$", table, re.MULTILINE)) == 9
+    assert len(re.findall(r"^\| .* \| \d+ \| \d+ to \d+ \| [\d.]+ \| \d+ \|$", table, re.MULTILINE)) == 11
     assert re.search(r"^\| `torch.topk`, layer by layer .* 62 \|$", table, re.MULTILINE)
+
+
+@pytest.mark.nightly
+@needs_namespaces
+def test_chosen_variants_are_compared_with_the_first(tmp_path):
+    table = measure(tmp_path, "resnet", "--variant", "compact", "--variant", "topk")
+    assert table.count("\n| ") == 3 and "| of `topk`, DDP's buckets |" in table
+    assert re.search(r"A step of compact `topk`, DDP's buckets takes [\d.]+ of `topk`, DDP's buckets", table)
 
 
 @pytest.mark.nightly
@@ -43,7 +51,7 @@ def test_the_experiment_reads_the_step_times(tmp_path):
                            "--step-times", tmp_path / "step-times-10gbit.json"], capture_output=True, text=True,
                           env={**os.environ, "PYTHONPATH": str(ROOT / "reports")}, timeout=900, check=False)
     assert done.returncode == 0, done.stderr
-    assert "At 10 Gbit/s, " in done.stdout and done.stdout.count(" ms) |") == 7
+    assert "At 10 Gbit/s, " in done.stdout and done.stdout.count(" ms) |") == 8
 
 
 def test_a_wrong_part_gets_the_usage():

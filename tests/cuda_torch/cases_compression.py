@@ -67,6 +67,7 @@ def gives_the_bits_of_the_cpu(rank):
     gloo = dist.new_group(backend="gloo")
     for spec, options in [(TOPK, {}), (TOPK, {"dtype": torch.float16}), ("onebit", {"scaled": True}),
                           ("dgc,density=0.05,warm_up=2,clip=3", {"scaled": True}), ("fp16", {}),
+                          (f"{TOPK},entries=compact", {"scaled": True}),
                           ("randk,density=0.1", {"gradient_as_bucket_view": True})]:
         gpu, cpu = _Training(rank, rank.gpu, spec, **options), _Training(rank, "cpu", spec, group=gloo, **options)
         for step in range(4):

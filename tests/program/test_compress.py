@@ -113,6 +113,21 @@ def test_options_make_cases_of_their_own(program, config, tmp_path):
             assert "sends dense gradients only" in case["reason"]
 
 
+def test_compact_entries_are_another_case_with_half_the_bytes(program, config, tmp_path):
+    compressors = [{"topk": {"density": 0.01, "entries": entries}} for entries in ("plain", "compact")]
+    done = program.run("run", config(strategies=["single"], compressors=compressors), "--out", tmp_path)
+    assert done.returncode == 0, done.stderr
+    plain, compact = result_of(tmp_path)["cases"]
+    assert (plain["compressor"], compact["compressor"]) == ("topk density=0.01", "topk density=0.01 entries=compact")
+    assert plain["compression"]["options"] == {"density": 0.01, "memory": "residual", "messages": 1}
+    assert compact["compression"]["options"] == {**plain["compression"]["options"], "entries": "compact"}
+    assert plain["plan"]["hash"] != compact["plan"]["hash"] and plain["profile"] != compact["profile"]
+    # The model has 102,133 elements, which are two blocks.
+    for case, size in ((plain, 8 * 1021), (compact, 4 * 1021 + 4 * 2)):
+        assert case["verified"] is True and case["compression"]["message_bytes"] == size
+        check_compression(case)
+
+
 def test_a_run_of_which_everything_is_skipped_has_failed(program, config, tmp_path):
     out = tmp_path / "out"
     done = program.run("run", config(strategies=["dear"], compressors=["topk"], ranks=[2]), "--out", out)
@@ -157,6 +172,8 @@ def test_one_rank_compresses_too(program, config, tmp_path):
     (["signsgd,memory=residual"], "option 'memory' is 'residual', expected none"),
     (["randk,messages=2"], "say indices: sent too"),
     (["topk", "topk,density=0.001"], "given twice"),
+    (["topk", "topk,entries=plain"], "given twice"),
+    (["topk,entries=compact,messages=2"], "expected 1 with entries: compact"),
 ])
 def test_a_compressor_that_cannot_be_is_refused_before_anything_starts(program, config, tmp_path, given, expected):
     options = [word for text in given for word in ("--compressor", text)]
@@ -256,4 +273,4 @@ def test_the_list_says_what_each_sends_and_may_be_told(program):
     memory = next(option for option in listed["topk"]["options"] if option["name"] == "memory")
     assert memory["default"] == "residual" and memory["choices"] == ["residual", "none"]
     text = program.run("list", "compressors").stdout
-    assert "memory=residual|none" in text
+    assert "memory=residual|none" in text and "entries=plain|compact" in text

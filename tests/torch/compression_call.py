@@ -25,6 +25,7 @@ def wrong_arguments_raise_at_the_call():
         ("topk", {"density": float("nan")}, ValueError, "density"),
         ("topk", {"density": "0.1,memory=none"}, ValueError, "density"),
         ("topk,density=0.1", {"density": 0.2}, ValueError, "given twice"),
+        ("topk", {"entries": True}, ValueError, "entries.*plain.*compact"),
         ("topk,0.1", {}, ValueError, "name=value"),
         (None, {}, TypeError, "expected text"),
         ("topk", {"start": -1}, ValueError, "start is -1"),
@@ -63,6 +64,7 @@ def the_hook_of_another_model_is_refused():
 def it_warns_from_the_ranks_on_where_fp16_is_no_larger():
     model = Dictated([(1000, 1000)])
     for spec, first in [("qsgd", 4), ("terngrad", 16), ("onebit", 32), ("topk,density=0.01", 50),
+                        ("topk,density=0.01,entries=compact", 100),
                         ("dgc,density=0.01,warm_up=9", 50), ("randk,density=0.5", 2), ("fp16", None)]:
         for ranks in (first - 1, first) if first else (64,):
             with mock.patch.object(dist, "get_world_size", return_value=ranks), \

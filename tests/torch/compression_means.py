@@ -7,6 +7,7 @@ from unittest import mock
 import torch
 import torch.distributed as dist
 from compression_models import (
+    SHAPES,
     SPECS,
     Dictated,
     Simulated,
@@ -24,6 +25,7 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 TOPK = "topk,density=0.05"
+COMPACT = f"{TOPK},entries=compact"
 
 
 def _of_all_ranks(model, step):
@@ -57,15 +59,16 @@ def every_compressor_equals_simulated_ranks():
 
 
 def tensors_apart_share_a_message():
-    for spec in [TOPK, "dgc,density=0.05,warm_up=2", "randk,density=0.1", "qsgd"]:
+    for spec in [TOPK, COMPACT, "dgc,density=0.05,warm_up=2", "randk,density=0.1", "qsgd"]:
         _follows_simulation(Dictated([(5, 7), (0,), (301,), (9, 40)]), spec, apart=True)
 
 
 def top_k_equals_plain_pytorch():
     """The residuals belong to parameters, so they survive the rebuild behind the first step."""
-    for apart in (False, True):
-        model = Dictated()
-        ddp, state = hooked(model, TOPK, apart=apart)
+    for apart, entries in [(False, "plain"), (True, "plain"), (False, "compact"), (True, "compact")]:
+        # The largest tensor has two blocks of compact positions.
+        model = Dictated([*SHAPES, (70, 1000)] if entries == "compact" else SHAPES)
+        ddp, state = hooked(model, TOPK, apart=apart, entries=entries)
         left = [{name: torch.zeros_like(p) for name, p in model.named_parameters()} for _ in range(state.ranks)]
         seen = []
         for step in range(3):
@@ -76,6 +79,7 @@ def top_k_equals_plain_pytorch():
                     flat = torch.cat([(own[name] + gradients[name]).flatten() for name in names])
                     chosen = flat.abs().topk(max(1, int(0.05 * flat.numel()))).indices
                     sent = torch.zeros_like(flat).index_copy_(0, chosen, flat[chosen])
+                    sent = sent.bfloat16().float() if entries == "compact" else sent
                     sizes = [own[name].numel() for name in names]
                     for name, said, rest in zip(names, sent.split(sizes), (flat - sent).split(sizes), strict=True):
                         expected[name] += said.view_as(own[name]) / state.ranks
@@ -105,7 +109,7 @@ def bucket_views_and_static_graphs():
 
 def buckets_of_16_bits():
     for dtype in [torch.float16, torch.bfloat16][:1 if torch.__version__ < "2" else 2]:
-        for spec in (TOPK, "qsgd"):
+        for spec in (TOPK, COMPACT, "qsgd"):
             state = _follows_simulation(Dictated().to(dtype), spec)
             assert all(tensor.dtype == torch.float32 for tensor in residuals(state).values())
 

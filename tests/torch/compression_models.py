@@ -13,6 +13,7 @@ from torch.nn.parallel import DistributedDataParallel
 
 # Every compressor, and every option that changes what is sent.
 SPECS = ["fp16", "bf16", "fp16,memory=residual", "topk,density=0.05", "topk,density=0.05,memory=none,messages=2",
+         "topk,density=0.05,entries=compact", "topk,density=0.05,entries=compact,memory=none",
          "dgc,density=0.05", "dgc,density=0.02,warm_up=2,clip=3,vectors=sparse", "randk,density=0.1",
          "randk,density=0.1,memory=residual", "randk,density=0.1,indices=sent,seed=7", "qsgd",
          "qsgd,bucket=0,memory=residual", "signsgd", "ef_signsgd", "onebit", "onebit,scale=group", "signum", "terngrad"]

@@ -153,7 +153,7 @@ def _resumes(kind, spec, ddp_options=None, stops=([1], [3], [2, 3, 4]), **option
 
 
 def a_resumed_training_has_the_same_bits():
-    for spec in [TOPK, "qsgd", "dgc,density=0.05,warm_up=3"]:
+    for spec in [TOPK, f"{TOPK},entries=compact", "qsgd", "dgc,density=0.05,warm_up=3"]:
         _resumes(Network, spec)
     _resumes(Network, TOPK, start=2)
     _resumes(Mixed, TOPK, stops=([1], [3]))
@@ -206,10 +206,12 @@ def loading_refuses_what_does_not_fit():
     means(ddp, drawn(model, 0))
     saved = state.state_dict()
     assert saved["format"] == "mergewise/compression/1"
+    assert saved["compressor"] == "topk,density=0.05,memory=residual,messages=1"
     assert {name: tensor.shape for name, tensor in saved["residuals"].items()} == {
         name: parameter.shape for name, parameter in model.named_parameters()}
     droppable = [({"compressor": "onebit"}, "with the compressor 'onebit'"), ({"ranks": 64}, "with 64 ranks"),
                  ({"compressor": "topk,density=0.5"}, "density=0.5"), ({"rank": 63}, "by rank 63"),
+                 ({"compressor": f"{TOPK},entries=compact"}, "entries=compact"),
                  ({"residuals": {"q": torch.ones(1)}}, "no such parameter"),
                  ({"residuals": {"p0": torch.ones(3)}}, r"has the shape \[3\], expected the shape \[33, 31\]")]
     for change, message in [*droppable, ({"format": "mergewise/compression/2"}, "has the format"),

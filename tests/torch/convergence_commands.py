@@ -53,6 +53,7 @@ def whole_runs(directory, base):
     runs[0].unlink()
     runs[1].write_text(runs[1].read_text()[:40])
     found["resumed"] = command(*base, "--out", directory / "cut")
+    found["chosen"] = command(*base, "--out", directory / "cut", "--variant", variants.COMPACT.name)
     return found
 
 
@@ -84,7 +85,7 @@ def bad_input(directory, images, times, base):
 
 def made_up(directory, task, times):
     """Runs the experiment on losses from a formula, in which each variant needs a known multiple of the steps."""
-    slower = dict(zip(variants.DEFAULT, [1, 1, 1.5, 3, 9, math.inf, 1], strict=True))
+    slower = dict(zip(variants.DEFAULT, [1, 1, 1.5, 3, 9, 3, math.inf, 1], strict=True))
 
     def formula(task, optimizer, variant, rate, seed, steps, points):
         if math.isinf(slower[variant]) or rate > 2**-7:
@@ -117,7 +118,7 @@ def main():
     images, text = write_data(directory / "data")
     tasks.Images.WIDTH = 12
     task = tasks.Images(images)
-    step_ms = zip(variants.DEFAULT, [500, 250, 20, 30, 30, 40, 300], strict=True)
+    step_ms = zip(variants.DEFAULT, [500, 250, 20, 30, 30, 35, 40, 300], strict=True)
     times = step_times.StepTimes("<100> Mbit/s", {("images", "adamw", variant.name): ms for variant, ms in step_ms})
     file = directory / "times.json"
     file.write_text(step_times.dumps(times, 4, [task]), "utf-8-sig")

@@ -47,7 +47,7 @@ def commands(tmp_path_factory):
     return {**json.loads((directory / "commands.json").read_text()), "page": directory / "whole/report.html"}
 
 
-@pytest.mark.parametrize(("task", "count"), [("images", 17), ("text", 7)])
+@pytest.mark.parametrize(("task", "count"), [("images", 18), ("text", 8)])
 def test_simulated_ranks_equal_real_ones(ranks, task, count):
     assert len(ranks[task]) == count
     for name, found in ranks[task].items():
@@ -94,11 +94,17 @@ def test_a_run_learns_or_ends_early(commands):
 def test_the_command_shows_progress_and_resumes(commands):
     whole, again, resumed = commands["whole"], commands["again"], commands["resumed"]
     assert whole["code"] == again["code"] == resumed["code"] == 0
-    assert whole["out"].count("\n| ") == 2 + 7 and whole["out"] == again["out"] == resumed["out"]
-    assert "[7/7, " in whole["errors"]
-    assert whole["errors"].count(" steps: ") >= 7 * 6
+    assert whole["out"].count("\n| ") == 2 + 8 and whole["out"] == again["out"] == resumed["out"]
+    assert "[8/8, " in whole["errors"]
+    assert whole["errors"].count(" steps: ") >= 8 * 6
     assert again["errors"].count(" steps: ") == 0
     assert resumed["errors"].count(" steps: ") == 2 and "is damaged" in resumed["errors"]
+
+
+def test_a_chosen_variant_has_the_row_that_it_has_among_all(commands):
+    whole, chosen = ([line for line in commands[name]["out"].splitlines() if line.startswith("| ")][2:]
+                     for name in ("whole", "chosen"))
+    assert chosen == [whole[0], whole[5]] and chosen[1].startswith("| topk 0.01 compact |")
 
 
 @pytest.mark.parametrize(("case", "cause"), [
@@ -126,7 +132,7 @@ def test_the_page_fits_and_draws_each_variant_over_steps_and_time(commands, widt
         browser.open(commands["page"], width)
         assert browser.evaluate("document.scrollingElement.scrollWidth") <= width
         lines = "[...document.querySelectorAll('.plot')].map(e => e.querySelectorAll('polyline').length)"
-        assert browser.evaluate(lines) == [7, 7]
+        assert browser.evaluate(lines) == [8, 8]
         assert browser.complaints() == []
 
 

@@ -10,7 +10,7 @@ from torch_ranks import run_ranks
 STEPS = 52
 TOPK = ["wins", "options", "fewest steps", "views", "unused", "static", "bf16", "copied", "omgs", "mergecomp",
         "omgs untimed", "wfbp", "own buckets"]
-OTHER_COMPRESSORS = ["fp16", "randk", "onebit", "qsgd"]
+OTHER_COMPRESSORS = ["fp16", "randk", "onebit", "qsgd", "topk,density=0.01,entries=compact"]
 NEVER_LOSSY = {"no promise": "No step is compressed: the measured costs predict", "none": "The search took",
                "no promise for wfbp": "has to gain 5 %. Training with the plan of wfbp, 4 buckets",
                "no scaler": "pass its GradScaler as scaler=", "has a hook": "has the communication hook allreduce_hook"}

@@ -231,7 +231,7 @@ SCENARIOS = {
     "start": partial(tuned, call={"start": 110}, steps=range(110 + STEPS)),
     "scaler": with_scaler,
     **{name: partial(tuned, call={"compress": name, "steps": 20}, steps=range(22))
-       for name in ("fp16", "randk", "onebit", "qsgd")},
+       for name in ("fp16", "randk", "onebit", "qsgd", f"{TOPK},entries=compact")},
     # It ends dense.
     "no promise": partial(tuned, False),
     "no promise for wfbp": partial(tuned, False, call={"strategy": "wfbp"}),

@@ -23,7 +23,10 @@ def add_selection(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--task", choices=TASKS, action="append", help="only this model (default: both)")
     parser.add_argument("--optimizer", choices=list(variants.OPTIMIZERS), action="append",
                         help="only this optimizer (default: both)")
-    parser.add_argument("--all", action="store_true", help="add every compressor and more densities")
+    compared = parser.add_mutually_exclusive_group()
+    compared.add_argument("--all", action="store_true", help="add every compressor and more densities")
+    compared.add_argument("--variant", choices=[variant.name for variant in variants.ALL], action="append",
+                          metavar="NAME", help="only dense and this row of the table, such as 'topk 0.01 compact'")
     parser.add_argument("--images", type=Path, metavar="DIR",
                         help="the directory of Fashion-MNIST's four files (default: Debian's dataset-fashion-mnist)")
     parser.add_argument("--text", type=Path, metavar="FILE", help="a UTF-8 text (default: Debian's bible-kjv)")
@@ -31,9 +34,11 @@ def add_selection(parser: argparse.ArgumentParser) -> None:
 
 def selection(arguments: argparse.Namespace) -> tuple[list[tasks.Task], list[str], list[variants.Variant]]:
     """Returns the tasks, the optimizers and the variants that the options select."""
+    compared = variants.ALL if arguments.all else variants.DEFAULT
+    if arguments.variant:
+        compared = [variant for variant in variants.ALL if variant.name in (variants.DENSE.name, *arguments.variant)]
     return ([tasks.load(name, arguments.images, arguments.text) for name in dict.fromkeys(arguments.task or TASKS)],
-            list(dict.fromkeys(arguments.optimizer or variants.OPTIMIZERS)),
-            variants.ALL if arguments.all else variants.DEFAULT)
+            list(dict.fromkeys(arguments.optimizer or variants.OPTIMIZERS)), compared)
 
 
 def _parser() -> argparse.ArgumentParser:

@@ -43,8 +43,9 @@ FP16 = Variant("PyTorch fp16")
 POWER_SGD = Variant(f"PyTorch PowerSGD rank {POWER_RANK}")
 MERGED = Variant("topk 0.01 merged", "topk,density=0.01")
 LAYER_WISE = Variant("topk 0.01 layer by layer", "topk,density=0.01", apart=True)
+COMPACT = Variant("topk 0.01 compact", "topk,density=0.01,entries=compact")
 
-DEFAULT = [DENSE, FP16, POWER_SGD, MERGED, LAYER_WISE, Variant("onebit", "onebit"), Variant("qsgd", "qsgd")]
+DEFAULT = [DENSE, FP16, POWER_SGD, MERGED, LAYER_WISE, COMPACT, Variant("onebit", "onebit"), Variant("qsgd", "qsgd")]
 ALL = [
     *DEFAULT,
     *(Variant(f"topk {density} merged", f"topk,density={density}") for density in (0.1, 0.001)),
