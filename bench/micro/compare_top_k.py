@@ -17,13 +17,15 @@ import sys
 import time
 from pathlib import Path
 
+NAME = Path(sys.argv[0]).name  # compare_compressors.py uses this file too.
+
 for variable in ("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "MKL_NUM_THREADS"):
     os.environ[variable] = "1"
 
 try:
     import torch  # noqa: E402
 except ImportError as error:
-    sys.exit(f"compare_top_k.py: {error}; run it by a Python that has torch")
+    sys.exit(f"{NAME}: {error}; run it by a Python that has torch")
 
 ROOT = Path(__file__).resolve().parents[2]
 ELEMENTS = 25_000_000
@@ -35,9 +37,9 @@ def output_of(program: Path, *arguments: str) -> str:
     try:
         done = subprocess.run(command, capture_output=True, text=True, check=False)
     except OSError as error:
-        sys.exit(f"compare_top_k.py: {program} cannot be run ({error.strerror}): build it, or name it with --program")
+        sys.exit(f"{NAME}: {program} cannot be run ({error.strerror}): build it, or name it with --program")
     if done.returncode != 0 or not done.stdout.strip():
-        sys.exit(f"compare_top_k.py: `{' '.join(command)}` failed: {done.stderr.strip()}")
+        sys.exit(f"{NAME}: `{' '.join(command)}` failed: {done.stderr.strip()}")
     return done.stdout
 
 

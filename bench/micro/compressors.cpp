@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <numeric>
 #include <random>
@@ -85,7 +86,7 @@ void triad(benchmark::State& state) {
 
 // Bytes per second, now: the median of five.
 double triad_rate() {
-  Triad triad;
+  static Triad triad;
   triad.run();
   std::array<double, 5> seconds{};
   for (double& took : seconds) {
@@ -176,7 +177,8 @@ struct Subject {
   const char* id;
   const char* memory;
   double compress;
-  double decompress;  // kRanks messages, or their sum
+  double decompress;   // kRanks messages, or their sum
+  double density = 0;  // 0: the default, if it has one
 };
 
 constexpr double kBit = 1.0 / 8;
@@ -196,15 +198,23 @@ constexpr std::array kSubjects{
     Subject{"topk", "residual", 8 + 4, 4},
     Subject{"dgc", "velocity", 4 + 8 + 8, 4},
     Subject{"randk", "residual", 8 + 4, 4},
+    Subject{"topk", "none", 4, 4, 0.01},
+    Subject{"topk", "residual", 8 + 4, 4, 0.01},
+    Subject{"dgc", "velocity", 4 + 8 + 8, 4, 0.01},
+    Subject{"randk", "residual", 8 + 4, 4, 0.01},
 };
+
+CompressorSpec spec_of(const Subject& subject) {
+  std::map<std::string, OptionValue> given{{"memory", std::string(subject.memory)}};
+  if (subject.density > 0) given["density"] = subject.density;
+  return compressor_spec(subject.id, Options(given), 1);
+}
 
 // All that a compressor works on.
 struct Work {
   Work(const Subject& subject, const std::vector<std::size_t>& sizes, HostRun run)
       : group(0, sizes),
-        compressor(make_host_compressor(
-            compressor_spec(subject.id, Options({{"memory", std::string(subject.memory)}}), 1),
-            run)),
+        compressor(make_host_compressor(spec_of(subject), run)),
         memory(compressor->memory_floats() * group.elements()),
         message(compressor->message_bytes(group)),
         messages(message.size() * (compressor->summed_as() ? 1 : kRanks)),
@@ -272,12 +282,14 @@ void measure(benchmark::State& state, const Subject& subject, bool compresses,
 
 void register_compressors(const std::string& layout, const std::vector<std::size_t>& sizes) {
   for (const Subject& subject : kSubjects) {
+    const std::string density =
+        subject.density > 0 ? "/density:" + to_string(OptionValue(subject.density)) : "";
     for (const bool compresses : {true, false}) {
       for (const Isa isa : available_isas()) {
         for (const int threads : {1, 2}) {
           const std::string name = std::string(subject.id) + "_" + subject.memory + "/" +
                                    (compresses ? "compress/" : "decompress/") + layout + "/" +
-                                   isa_name(isa) + "/threads:" + std::to_string(threads);
+                                   isa_name(isa) + density + "/threads:" + std::to_string(threads);
           benchmark::RegisterBenchmark(name.c_str(),
                                        [=, &subject](benchmark::State& state) {
                                          Team team(threads);
@@ -289,6 +301,13 @@ void register_compressors(const std::string& layout, const std::vector<std::size
       }
     }
   }
+}
+
+// compare_compressors.py gives PyTorch the same bucket.
+void add_sizes_to_context(const std::string& layout, const std::vector<std::size_t>& sizes) {
+  std::string text;
+  for (const std::size_t size : sizes) text += (text.empty() ? "" : " ") + std::to_string(size);
+  benchmark::AddCustomContext(layout + "_tensors", text);
 }
 
 BENCHMARK(copy)->Unit(benchmark::kMillisecond)->UseRealTime();
@@ -305,6 +324,7 @@ int main(int argc, char** argv) {
   mergewise::register_top_k("top_k_zeros", mergewise::zeros, mergewise::kSelected);
   mergewise::register_compressors("resnet50", mergewise::resnet_50_sizes());
   mergewise::register_compressors("one", {mergewise::gradient().size()});
+  mergewise::add_sizes_to_context("resnet50", mergewise::resnet_50_sizes());
   benchmark::Initialize(&argc, argv);
   if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 2;
   benchmark::RunSpecifiedBenchmarks();
