@@ -32,7 +32,7 @@ def write(out: Path, root: Path) -> None:
                                 f"{_machine(machine)}. The quickstart run started at {result['started']}."),
             "measured": _measured(result),
             "simulated": _simulated(quickstart["simulated"]),
-            "compressors": _compressors(compressors["benchmarks"], machine),
+            "compressors": _compressors(compressors["compressors"]),
             "top-k": _top_k(compressors["top_k"]),
         }),
     }
@@ -136,18 +136,21 @@ def _simulated(simulated: Json) -> str:
     return _table(["model", "ranks", "`optimal`", *(f"`{strategy}`" for strategy in SIMULATED)], rows)
 
 
-def _compressors(benchmarks: list[Json], machine: Json) -> str:
-    (triad,) = [row for row in benchmarks if row["name"].startswith("triad/")]
-    shares: dict[str, dict[str, str]] = {}
-    for row in benchmarks:
-        if row is not triad:
-            subject, direction = row["name"].split("/")[:2]
-            shares.setdefault(subject, {})[direction] = f"{row['of_triad']:.2f}"
-    rows = [[*(f"`{word}`" for word in subject.rsplit("_", 1)), share["compress"], share["decompress"]]
-            for subject, share in shares.items()]
-    return (f"Each figure is from a single run with {ISA_NAMES[machine['isa']]}, so it is approximate. "
-            f"The triad alone reached {triad['bytes_per_second'] / 1e9:.1f} GB/s.\n\n"
-            + _table(["compressor", "state", "compress", "decompress"], rows))
+def _compressor(row: Json) -> list[str]:
+    one, theirs = row["one_thread"], row["torch_ms"]
+    return [f"`{row['compressor']}`", f"`{row['memory']}`", str(row["density"] or ""), f"{one['real_time']:.1f} ms",
+            f"{one['of_triad']:.2f}", f"{row['two_threads']['of_triad']:.2f}", f"{theirs:.0f} ms"]
+
+
+def _compressors(measured: Json) -> str:
+    rows = measured["rows"]
+    triad = median(row["one_thread"]["bytes_per_second"] / row["one_thread"]["of_triad"] for row in rows)
+    tables = [_table([direction, "state", "density", "time", "of the triad", "with two threads", "plain PyTorch"],
+                     (_compressor(row) for row in rows if row["direction"] == direction))
+              for direction in ("compress", "decompress")]
+    return "\n\n".join([_wrapped(f"Each figure is from a single run with {ISA_NAMES[measured['isa']]} and PyTorch "
+                                 f"{measured['torch']}, so it is approximate. The triad's median was "
+                                 f"{triad / 1e9:.1f} GB/s."), *tables])
 
 
 def _top_k_figures(top_k: Json, method: str) -> tuple[str, str]:

@@ -132,9 +132,8 @@ def tutorial(out: Path) -> None:
 
 def compressors(out: Path) -> None:
     with _recording(out, "compressors") as record:
-        pattern = f"^triad/|/resnet50/{record['machine']['isa']}/threads:1/"
-        record["benchmarks"] = json.loads(output_of(MICRO, f"--benchmark_filter={pattern}", "--benchmark_min_time=0.25",
-                                                    "--benchmark_format=json"))["benchmarks"]
-        check_had_a_core(record["benchmarks"])
+        record["compressors"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_compressors.py", "--program",
+                                                     MICRO, "--format", "json"))
+        check_had_a_core([row["one_thread"] for row in record["compressors"]["rows"]])
         record["top_k"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_top_k.py", "--program", MICRO,
                                                "--format", "json"))

@@ -40,10 +40,8 @@ void gather_sample(const Sample sample, std::uint64_t begin, const F magnitude, 
   }
 }
 
-/// A source whose tiles ask for the coming pairs too.
-struct PairedGradient {
+struct BareGradient {
   const float* gradient;
-  const float* pairs;
 
   float operator()(std::uint64_t i) const { return gradient[i]; }
   [[nodiscard]] Decoded of(std::uint64_t i, VectorLoad load) const { return load(gradient + i); }
@@ -67,7 +65,8 @@ void step_pairs(const Step step, std::uint64_t count, float* __restrict values,
 template <typename Step, typename Least>
 Specials collect_hits(const GroupView& group, const Part& part, const float* gradient, float* pairs,
                       const Step step, const Least least, const ChunkHits hits) {
-  const PairedGradient source{gradient, pairs};
+  constexpr std::uint32_t kRow = 64;
+  const BareGradient source{gradient};
   Specials specials;
   Tile tile;
   TileHits found;
@@ -79,8 +78,13 @@ Specials collect_hits(const GroupView& group, const Part& part, const float* gra
     const std::uint64_t first = next;
     for_each_tile<TileHits::kSize>(
         chunk.begin, chunk.begin + chunk.count, [&](std::uint64_t begin, std::uint32_t size) {
-          tile.load(source, begin, size, specials);
-          step_pairs(step, size, tile.value, pairs + 2 * begin);
+          tile.load<false>(source, begin, size, specials);
+          // The steps take most of the time, so the coming tiles are asked for between them.
+          for_each_tile<kRow>(begin, begin + size, [&](std::uint64_t row, std::uint32_t length) {
+            foresee_floats<kRow>(gradient + row);
+            foresee_floats<2 * kRow>(pairs + 2 * row);
+            step_pairs(step, length, tile.value + (row - begin), pairs + 2 * row);
+          });
           const std::uint32_t count = found.find(tile.value, size, bits > 0 ? bits : 1);
           for (std::uint32_t hit = 0; hit < count; ++hit, ++next) {
             hits.values[next] = tile.value[found[hit]];

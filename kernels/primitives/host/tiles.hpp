@@ -33,9 +33,6 @@ template <std::uint32_t kSize, typename Source>
   if constexpr (requires { source.gradient + begin, source.memory + begin; }) {
     foresee_floats<kSize>(source.gradient + begin);
     if (source.memory != nullptr) foresee_floats<kSize>(source.memory + begin);
-  } else if constexpr (requires { source.pairs + begin; }) {
-    foresee_floats<kSize>(source.gradient + begin);
-    foresee_floats<2 * kSize>(source.pairs + 2 * begin);
   }
 }
 
