@@ -39,15 +39,20 @@ Nanoseconds median_of_pairs(const std::vector<SameCollective>& pairs, Value valu
   return median(values);
 }
 
-/// An all-reduce cannot end on one rank before another has started it. The slack is for clocks that
-/// drift.
-bool mostly_overlap(const std::vector<SameCollective>& pairs, Nanoseconds offset,
-                    Nanoseconds slack) {
-  const auto apart = std::count_if(pairs.begin(), pairs.end(), [&](const SameCollective& pair) {
-    return std::max(pair.first->start, pair.second->start - offset) >
-           std::min(pair.first->end, pair.second->end - offset) + slack;
+/// Whether any offset lets most of the pairs overlap, since an all-reduce cannot end on one rank
+/// before another has started it. The slack is for clocks that drift.
+bool mostly_overlap(const std::vector<SameCollective>& pairs, Nanoseconds slack) {
+  std::vector<std::pair<Nanoseconds, int>> edges;
+  for (const auto& [ours, theirs] : pairs) {
+    edges.emplace_back(theirs->start - ours->end - slack, 1);
+    edges.emplace_back(theirs->end - ours->start + slack, -1);
+  }
+  std::sort(edges.begin(), edges.end());
+  std::ptrdiff_t overlapping = 0;
+  return std::any_of(edges.begin(), edges.end(), [&](const auto& edge) {
+    overlapping += edge.second;
+    return 4 * overlapping >= 3 * std::ssize(pairs);
   });
-  return 4 * apart <= std::ssize(pairs);
 }
 
 bool end_together(const std::vector<SameCollective>& pairs, Nanoseconds offset) {
@@ -80,7 +85,7 @@ void align_clocks(TracedRun& run) {
     const Nanoseconds offset =
         median_of_pairs(pairs, [](auto& ours, auto& theirs) { return theirs.end - ours.end; });
     run.offsets.push_back(offset);
-    if (run.is_ddp() && !mostly_overlap(pairs, offset, 1e5 + first.whole.span / 200)) {
+    if (run.is_ddp() && !mostly_overlap(pairs, 1e5 + first.whole.span / 200)) {
       refuse_different_runs(first, other, "their all-reduces do not run at the same times");
     }
     const Nanoseconds lead = std::abs(run.clock_lead(run.offsets.size() - 1));

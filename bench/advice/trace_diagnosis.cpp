@@ -137,7 +137,7 @@ void TraceFindings::add_buckets() {
   diagnosis_.causes.push_back(
       {"buckets", cost_,
        fmt::format("Waiting for the buckets costs {}{}. After the last gradient, the link is busy "
-                   "with earlier collectives for {}, and the last transfer takes {}.",
+                   "with earlier collectives for {} on average, and the last transfer takes {}.",
                    run_.has_all_ranks() ? "" : "at most ", amount(cost_),
                    milliseconds_text(figures_.tail_line_busy),
                    milliseconds_text(figures_.tail_last_transfer))});
@@ -201,6 +201,12 @@ std::string TraceFindings::bucket_advice() const {
   }
   if (!prediction_.gain)
     return "No other buckets are proposed, because their gain cannot be predicted.";
+  if (matters(*prediction_.gain)) {
+    return fmt::format(
+        "Buckets will hardly help: the best ones are predicted to gain {}, which is not certain, "
+        "because the transfers differ from the model by {} %.",
+        amount(*prediction_.gain), fixed(100 * prediction_.fit->scatter, 1));
+  }
   if (prediction_.fit->with_most_latency) {
     return "No other buckets are proposed, because none gain 2 % at every possible latency.";
   }
@@ -216,13 +222,19 @@ void TraceFindings::advise() {
                                  amount(*prediction_.bf16_bound)));
   }
   if (diagnosis_.late_rank) {
-    const char* where = "its data loading, its share of the work, and other jobs on its host";
-    if (often_idle()) where = "its host, which does not keep the device busy";
-    advice.push_back(fmt::format("Look at rank {}: check {}.", *diagnosis_.late_rank, where));
+    const char* hint =
+        often_idle() ? "its host does not keep the device busy"
+                     : "check its data loading, its share of the work, and other jobs on its host";
+    advice.push_back(fmt::format("Look at rank {}: {}.", *diagnosis_.late_rank, hint));
   } else if (often_idle()) {
     advice.emplace_back(
         "Compare the step with one that is not profiled. If that is as slow, look at data loading, "
         "synchronizations and kernel launches on the host.");
+  }
+  // What concerns the largest cause comes first.
+  if ((diagnosis_.late_rank || often_idle()) && prediction_.caps.empty() &&
+      diagnosis_.causes.front().id != "buckets") {
+    std::rotate(advice.begin(), advice.end() - 1, advice.end());
   }
   if (rank_.slowdown && matters(*rank_.slowdown)) {
     advice.push_back(fmt::format(

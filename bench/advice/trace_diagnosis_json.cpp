@@ -165,6 +165,7 @@ void add_traced_prediction(const TracePrediction& prediction, Nanoseconds step, 
   if (const auto& fit = prediction.fit) {
     document["fit"] = {{"a_ns", fit->line.a_ns},
                        {"b_ns_per_byte", fit->line.b_ns_per_byte},
+                       {"scatter", fit->scatter},
                        {"latency_measured", !fit->with_most_latency}};
   }
 }

@@ -67,6 +67,21 @@ struct TransferSums {
   }
 };
 
+double scatter_around(const LinearCost& line, const RunFigures& figures) {
+  std::vector<double> shares;
+  for (const MatchedStep& step : figures.steps) {
+    Nanoseconds off = 0;
+    Nanoseconds all = 0;
+    for (const BusyPeriod& period : step.periods) {
+      const auto more = static_cast<double>(period.count - 1);
+      off += std::abs(line.at(period.bytes) + more * line.a_ns - period.duration);
+      all += period.duration;
+    }
+    shares.push_back(all > 0 ? off / all : 0);
+  }
+  return median(shares);
+}
+
 std::optional<TransferFit> fit_transfers(const RunFigures& figures, bool all_ranks) {
   std::set<long> sizes;  // in steps of a tenth
   for (const BucketFigures& bucket : figures.of_reference().buckets) {
@@ -89,8 +104,12 @@ std::optional<TransferFit> fit_transfers(const RunFigures& figures, bool all_ran
   if (largest > 1.5 * smallest && sums.best().b_ns_per_byte * most.bytes < most.duration / 2) {
     return std::nullopt;
   }
-  if (sizes.size() >= 3 && largest >= 4 * smallest) return TransferFit{sums.best(), std::nullopt};
-  return TransferFit{sums.with_latency(0), sums.with_latency(shortest)};
+  TransferFit fit{sums.best(), std::nullopt};
+  if (sizes.size() < 3 || largest < 4 * smallest) {
+    fit = {sums.with_latency(0), sums.with_latency(shortest)};
+  }
+  fit.scatter = scatter_around(fit.line, figures);
+  return fit;
 }
 
 /// `list` is the tensors or the buckets, of which all steps have equally many.
@@ -104,7 +123,7 @@ Profile profile_of_steps(const std::vector<const TracedStep*>& steps,
   };
   Profile profile;
   profile.name = "trace";
-  profile.forward_ns = typical([](auto& step) { return step.backward_start - step.start; });
+  profile.forward_ns = typical([](auto& step) { return step.forward; });
   if (rank.element_bytes == 2) profile.grad_dtype = DType::kBfloat16;
   Nanoseconds before = 0;
   for (const Ready& ready : steps.back()->*list) {
@@ -147,7 +166,8 @@ struct ModelledTrace {
         present{figures.of_reference().step, predict_iteration(model, ends), figures.cost} {}
 };
 
-/// Where the latency is not known, a plan counts with the lesser of its gains at both ends.
+/// Where the latency is not known, a plan counts with the lesser of its gains at both ends. On a
+/// link that is busy all the time, a small error of the line outweighs a small gain.
 void propose_buckets(const std::vector<std::size_t>& traced_ends, const RunFigures& figures,
                      TracePrediction& prediction) {
   const Profile& profile = *prediction.profile;
@@ -155,6 +175,10 @@ void propose_buckets(const std::vector<std::size_t>& traced_ends, const RunFigur
   if (const auto& line = prediction.fit->with_most_latency) {
     models.emplace_back(with_line(profile, *line), traced_ends, figures);
   }
+  const auto [a, b] = prediction.fit->line;
+  const double slower = 1 + prediction.fit->scatter;
+  const TimeModel unlucky(with_line(profile, {slower * a, slower * b}));
+  const PresentStep& present = models.front().present;
   prediction.gain = 0;
   for (const ModelledTrace& planned : models) {
     const std::vector<std::size_t> best = optimal_ends(planned.model).value();
@@ -166,7 +190,8 @@ void propose_buckets(const std::vector<std::size_t>& traced_ends, const RunFigur
     }
     if (gain <= *prediction.gain) continue;
     prediction.gain = gain;
-    if (!planned.present.worth(gain)) continue;
+    prediction.caps.clear();
+    if (!present.worth(std::min(gain, present.gain(predict_iteration(unlucky, ends))))) continue;
     prediction.caps = caps_for_ddp(plan_from_ends("optimal", ends), profile);
     prediction.bucket_count = ends.size();
   }

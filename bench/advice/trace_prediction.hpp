@@ -15,6 +15,8 @@ struct TransferFit {
   /// Where the sizes are too alike to show the latency, `line` has none, and this one has the most
   /// that is possible: the shortest transfer.
   std::optional<LinearCost> with_most_latency;
+  /// By what share a step's transfers typically differ from `line`.
+  double scatter = 0;
 };
 
 struct TracePrediction {
@@ -23,7 +25,8 @@ struct TracePrediction {
   /// The reference rank's tensors, with the fitted line if there is one. Nothing unless they add up
   /// to the buckets.
   std::optional<Profile> profile;
-  /// The caps of better buckets in bytes, as DDP takes them; empty where none gain kLeastGain.
+  /// The caps of better buckets in bytes, as DDP takes them; empty unless they gain kLeastGain,
+  /// even if their transfers are slower than the line by its scatter.
   std::vector<Bytes> caps;
   std::size_t bucket_count = 0;  ///< that the caps give
   /// Of the caps, or else of the best buckets. Nothing where other buckets cannot be judged.

@@ -158,6 +158,20 @@ void keep_common_steps(TracedRun& run) {
                         "the ranks have no ProfilerStep in common");
 }
 
+/// Where the work varies so much that some rank has few kernels in every step, all steps are kept.
+void keep_whole_steps(TracedRun& run) {
+  std::set<std::int64_t> partial;
+  for (const RankTrace& rank : run.ranks) {
+    for (const TracedStep& step : rank.steps) {
+      if (step.few_kernels) partial.insert(step.number);
+    }
+  }
+  if (partial.size() == run.step_count()) return;
+  for (RankTrace& rank : run.ranks) {
+    std::erase_if(rank.steps, [&](const auto& step) { return partial.contains(step.number); });
+  }
+}
+
 void require_same_buckets(const RankTrace& first, const RankTrace& other) {
   for (std::size_t step = 0; step < first.steps.size(); ++step) {
     const auto& ours = first.steps[step].buckets;
@@ -214,6 +228,7 @@ TracedRun read_traced_run(const std::vector<std::filesystem::path>& paths) {
   for (const RankTrace& rank : run.ranks) require_same_setup(run.ranks.front(), rank);
   if (run.is_ddp()) keep_one_group(run);
   keep_common_steps(run);
+  keep_whole_steps(run);
   for (const RankTrace& rank : run.ranks) require_same_buckets(run.ranks.front(), rank);
   find_world_size(run);
   align_clocks(run);

@@ -100,17 +100,19 @@ bool is_from_gradient(const RankActivity& activity, const RankCollective& collec
 }
 
 Parallelism parallelism_of(const RankActivity& activity) {
-  std::size_t messages = 0;
+  const auto is_message = [](const auto& one) { return one.name == "send" || one.name == "recv"; };
+  // A batch of messages is one kernel, which may have another name.
+  const auto messages = std::max(std::ranges::count_if(activity.collectives, is_message),
+                                 std::ranges::count_if(activity.c10d_calls, is_message));
   bool sharded = activity.fsdp;
   bool reduces = false;
   for (const RankCollective& one : activity.collectives) {
-    if (one.name == "send" || one.name == "recv") ++messages;
     if (!is_from_gradient(activity, one)) continue;
     sharded = sharded || one.name.starts_with("reducescatter");
     reduces = reduces || one.name == "allreduce";
   }
   if (sharded) return Parallelism::kSharded;
-  if (messages > 0 && 2 * messages >= activity.steps.size()) return Parallelism::kPipeline;
+  if (messages > 0 && 2 * messages >= std::ssize(activity.steps)) return Parallelism::kPipeline;
   return reduces ? Parallelism::kDdp : Parallelism::kOther;
 }
 

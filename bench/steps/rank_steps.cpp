@@ -165,6 +165,10 @@ void StepCutter::add_tensors(CutStep& cut) const {
   const Nanoseconds begin = forwards.empty() ? cut.begin : forwards.back();
   const auto functions = between(activity_.functions, begin, kNever, std::identity());
   step.backward_start = timeline_.ready(functions.empty() ? begin : functions.front());
+  step.forward = step.backward_start - step.start;
+  // Lightning steps the profiler between the forward and the backward pass.
+  const auto later = between(activity_.forwards, launches.back(), cut.next, std::identity());
+  if (forwards.empty() && !later.empty()) step.forward += step.end - timeline_.ready(later.front());
   step.several_passes =
       !between(activity_.forwards, launches.front(), launches.back(), std::identity()).empty();
   std::vector<TracedTensor> tensors = gradients_from(begin, cut);
@@ -231,8 +235,7 @@ void keep_usual(std::vector<CutStep>& cuts) {
   std::vector<double> work;
   for (const CutStep& cut : cuts) work.push_back(static_cast<double>(cut.work.size()));
   const double least = 0.97 * median(work);
-  std::erase_if(cuts,
-                [&](const CutStep& cut) { return static_cast<double>(cut.work.size()) < least; });
+  for (CutStep& cut : cuts) cut.step.few_kernels = static_cast<double>(cut.work.size()) < least;
 }
 
 }  // namespace

@@ -6,8 +6,8 @@
 
 namespace mergewise::detail {
 
-/// Sets the rank's `steps` and `steps_without_buckets`. Steps that are unlike most, by the number
-/// of their buckets or kernels, are left out.
+/// Sets the rank's `steps` and `steps_without_buckets`. Steps with another number of buckets than
+/// most have are left out.
 void find_steps(const RankActivity& activity, const RankTimeline& timeline, RankTrace& rank);
 
 }  // namespace mergewise::detail

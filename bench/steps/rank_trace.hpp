@@ -35,12 +35,14 @@ struct TracedStep {
   Nanoseconds start = 0;
   Nanoseconds end = 0;
   Nanoseconds backward_start = 0;         ///< of the pass that fills the buckets
+  Nanoseconds forward = 0;                ///< all that comes before that pass
   std::vector<TracedCollective> buckets;  ///< by launch
   std::vector<TracedCollective> others;   ///< by launch
   std::vector<TracedTensor> tensors;      ///< in ready order; empty unless they fill the buckets
   /// After how many tensors each bucket ends.
   std::vector<std::size_t> bucket_ends;
   bool several_passes = false;   ///< more than one backward pass sent buckets
+  bool few_kernels = false;      ///< fewer than most steps, as at the ends of a recording
   std::vector<Stretch> compute;  ///< for drawing: gaps below 1/2000 of the step are closed
   Nanoseconds busy = 0;          ///< a bucket's collective runs
   Nanoseconds exposed = 0;       ///< and no compute does

@@ -146,6 +146,18 @@ def test_missing_ranks_are_asked_for_and_nobody_is_named(diagnose: Diagnose) -> 
     assert "costs at most" in alone["causes"][0]["text"]
 
 
+def test_a_gain_within_the_scatter_of_the_transfers_is_not_proposed(diagnose: Diagnose) -> None:
+    run = Run(per_mib=10_000)
+    traces = run.traces()
+    assert diagnose(traces)["predicted_step_ns"] == pytest.approx(0.965 * run.step_ns(), rel=0.01)
+    for trace in traces:
+        for index, kernel in enumerate(events([trace], "ncclDevKernel")):
+            kernel["dur"] *= 0.94 if index // 3 % 2 else 1
+    found = diagnose(traces)
+    assert (found["bucket_cap_mb_list"], found["fit"]["scatter"]) == (None, pytest.approx(0.03, abs=0.002))
+    assert "not certain" in found["advice"][0]
+
+
 def test_equal_buckets_do_not_show_the_latency(diagnose: Diagnose) -> None:
     found = diagnose(Run(caps=[20]).traces())
     assert (doubts(found), found["bucket_cap_mb_list"]) == (["latency_unknown"], None)
@@ -190,6 +202,30 @@ def test_few_steps_and_steps_without_marks(diagnose: Diagnose) -> None:
     assert doubts(diagnose(replace(run, steps=2).traces())) == ["few_steps"]
     found = diagnose(without(run.traces(), lambda event: event["name"].startswith("ProfilerStep")))
     assert (found["steps"], found["step_ns"]) == (3, pytest.approx(run.step_ns(), rel=1e-3))
+
+
+def test_steps_that_lack_kernels_are_left_out_unless_all_do(diagnose: Diagnose) -> None:
+    traces = Run().traces()
+    for rank, steps in enumerate([3, 2, 1, 4]):
+        for kernel in events([traces[rank]], "gemm")[81 * rank + 5 : 81 * rank + 15]:
+            kernel["cat"] = "lost"
+        assert diagnose(traces)["steps"] == steps
+
+
+def test_a_step_mark_after_the_forward_pass_keeps_it_in_the_profile(diagnose: Diagnose, tmp_path: Path) -> None:
+    run = Run(gloo=True)
+    traces = run.traces()
+    for mark in events(traces, "ProfilerStep"):
+        mark["ts"] += run.forward - 10
+    diagnose(traces, "--profile-out", tmp_path / "profile.json")
+    assert json.loads((tmp_path / "profile.json").read_text())["forward_ns"] == pytest.approx(10e6, rel=0.01)
+
+
+def test_large_all_reduces_that_end_unevenly_are_still_one_run(diagnose: Diagnose) -> None:
+    traces = Run(gloo=True).traces()
+    for index, work in enumerate(events(traces[1:2], "gloo:")):
+        work["dur"] -= 5000 * (index % 3 > 0)
+    assert diagnose(traces)["steps"] == 4
 
 
 def test_missing_kernels_are_no_idle_host(diagnose: Diagnose) -> None:
