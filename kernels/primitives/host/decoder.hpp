@@ -64,7 +64,7 @@ class Decoder {
     }
     // The reciprocal of a power of two gives the bits of the division.
     const bool exact = (messages_.ranks & (messages_.ranks - 1)) == 0;
-    for (std::uint32_t i = 0; i < kVectors; ++i) {
+    for (std::size_t i = 0; i < kVectors; ++i) {
       store_decoded(means + i * kDecoded, exact ? sums[i] * reciprocal_ : sums[i] / ranks_);
     }
   }
@@ -75,8 +75,7 @@ class Decoder {
     if constexpr (Code::kBits == 8) {
       // A code of 8 bits is a signed multiple of what code 1 says.
       const float unit = Code::decoded(scale, 1);
-      for (std::uint32_t i = 0; i < kVectors; ++i)
-        sums[i] += unit * levels_at(codes + i * kDecoded);
+      for (std::size_t i = 0; i < kVectors; ++i) sums[i] += unit * levels_at(codes + i * kDecoded);
     } else {
       float said[1 << Code::kBits];
       for (unsigned code = 0; code < 1U << Code::kBits; ++code) {
