@@ -35,7 +35,7 @@ const Kernels& kernels_of(const std::string& id) {
   static const std::map<std::string, Kernels> kCounted{
       {"fp16", {{2, 6}, {0, 8}, {1, 6}, {}}},
       {"bf16", {{2, 6}, {0, 8}, {1, 6}, {}}},
-      {"topk", {{8, 5, 49}, {0, 8, 4}, {1, 4}, {0, 0.033, 8.3}}},
+      {"topk", {{8, 5, 52}, {0, 8, 4}, {1, 4}, {0, 0.033, 8.3}}},
       {"dgc", {{11, 22.2, 88}, {}, {1, 4}, {0, 0.06, 8.3}}},
       {"randk", {{2, 0, 8}, {1, 12, 4}, {1, 4}, {1, 0, 8}}},
       {"qsgd", {{2, 5}, {0, 8}, {1, 4}, {0, 1.25}}},
@@ -51,7 +51,7 @@ const Kernels& kernels_of(const std::string& id) {
 
 // Compact entries are packed behind plain top-k. One launch decompresses the messages of all ranks,
 // and each of its threads reads two counts of a message.
-constexpr Kernels kCompactEntries{{1, 0, 16}, {0, 0, 4}, {1, 4}, {0, 0.03125, 12}};
+constexpr Kernels kCompactEntries{{1, 0, 12}, {0, 0, 4}, {1, 4}, {0, 0.03125, 12}};
 
 Kernels with_compact_entries(Kernels plain) {
   plain.compress.add(kCompactEntries.compress);
