@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <type_traits>
 
+// Offsets within a tile are small, and a GPU multiplies 32 bits faster than 64.
+// NOLINTBEGIN(bugprone-implicit-widening-of-multiplication-result)
 namespace mergewise::cuda {
 
 constexpr unsigned kEightsOfLane = 4;
@@ -201,3 +203,4 @@ __global__ void scale_and_encode_kernel(Encoder<Code, Source> encoder, std::uint
 }
 
 }  // namespace mergewise::cuda
+// NOLINTEND(bugprone-implicit-widening-of-multiplication-result)

@@ -10,6 +10,8 @@
 #include <cstdint>
 #include <type_traits>
 
+// Offsets within a tile are small, and a GPU multiplies 32 bits faster than 64.
+// NOLINTBEGIN(bugprone-implicit-widening-of-multiplication-result)
 namespace mergewise::cuda {
 
 constexpr unsigned kHalvesOfLane = 32;
@@ -128,3 +130,4 @@ __global__ void from_halves_kernel(std::uint64_t count, const std::uint16_t* hal
 }
 
 }  // namespace mergewise::cuda
+// NOLINTEND(bugprone-implicit-widening-of-multiplication-result)

@@ -18,6 +18,8 @@
 #include <cmath>
 #include <cstdint>
 
+// Offsets within a tile are small, and a GPU multiplies 32 bits faster than 64.
+// NOLINTBEGIN(bugprone-implicit-widening-of-multiplication-result)
 namespace mergewise::cuda {
 
 constexpr unsigned kRows = 16;
@@ -169,3 +171,4 @@ struct HitInput {
 };
 
 }  // namespace mergewise::cuda
+// NOLINTEND(bugprone-implicit-widening-of-multiplication-result)

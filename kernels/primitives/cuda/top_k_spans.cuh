@@ -15,6 +15,8 @@
 #include <cstddef>
 #include <cstdint>
 
+// Offsets within a tile are small, and a GPU multiplies 32 bits faster than 64.
+// NOLINTBEGIN(bugprone-implicit-widening-of-multiplication-result)
 namespace mergewise::cuda {
 
 constexpr unsigned kSpansOfBlock = 8;
@@ -287,3 +289,4 @@ __global__ void write_entries_kernel(Input input, Selection selection, Spans spa
 }
 
 }  // namespace mergewise::cuda
+// NOLINTEND(bugprone-implicit-widening-of-multiplication-result)
