@@ -39,12 +39,10 @@ struct QuantisedLevels : WithResidual {
   }
   /// 0 where the norm is; the draw decides between the levels beside 127 |x| / norm.
   MERGEWISE_HD static unsigned code(Scale scale, float x, std::uint32_t draw) {
-    const float part = absolute(x) / divisor_of(scale.norm);
-    const float exact = smaller(kLevels * part, kLevels);
-    const auto below = static_cast<std::int32_t>(exact);
-    const std::int32_t up = unit_of(draw) < exact - static_cast<float>(below) ? 1 : 0;
-    const std::int32_t level = below + up;
-    return static_cast<unsigned>(x < 0 ? -level : level) & 0xFFU;
+    // No magnitude exceeds the norm. The difference is exact wherever it is positive.
+    const float exact = kLevels * (absolute(x) / divisor_of(scale.norm));
+    const float level = ceilf(exact - unit_of(draw));
+    return static_cast<unsigned>(static_cast<std::int32_t>(copysignf(level, x))) & 0xFFU;
   }
   MERGEWISE_HD static float decoded(Scale scale, unsigned code) {
     return scale.norm / kLevels * static_cast<float>(static_cast<std::int8_t>(code));
@@ -83,9 +81,8 @@ struct TernaryLevels : WithResidual {
   }
   /// What was clipped counts as the largest: no other magnitude is above it.
   MERGEWISE_HD static unsigned code(Scale scale, float x, std::uint32_t draw) {
-    const float part = smaller(absolute(x) / divisor_of(scale.largest), 1);
-    const bool sent = unit_of(draw) < part;
-    return !sent ? 0 : x > 0 ? 1 : 2;
+    const bool sent = unit_of(draw) < absolute(x) / divisor_of(scale.largest);
+    return sent ? 1 + (bits_of(x) >> 31) : 0;
   }
   MERGEWISE_HD static float decoded(Scale scale, unsigned code) {
     return code == 0 ? 0 : code == 1 ? scale.largest : -scale.largest;

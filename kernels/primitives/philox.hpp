@@ -3,6 +3,7 @@
 // Shaw: Parallel Random Numbers: As Easy as 1, 2, 3, SC 2011).
 #pragma once
 
+#include "kernels/primitives/bytes.hpp"
 #include "kernels/primitives/host_device.hpp"
 
 #include <cstddef>
@@ -75,8 +76,9 @@ MERGEWISE_HD constexpr std::uint32_t coin(const DrawKey& key, std::uint64_t elem
 }
 
 /// A draw as a number in (0, 1): the middle of its 65536th.
-MERGEWISE_HD constexpr float unit_of(std::uint32_t draw) {
-  return (static_cast<float>(draw) + 0.5F) * (1.0F / 65536.0F);
+MERGEWISE_HD inline float unit_of(std::uint32_t draw) {
+  // These are the bits of 128 + draw / 65536. The difference is exact.
+  return float_of(0x43000000 | draw) - (128.0F - 0x1p-17F);
 }
 
 }  // namespace mergewise
