@@ -8,7 +8,7 @@ from mergewise_report.results import Case, Result
 # By flag: the title and the text of a banner.
 _REASONS = {
     "pretended": (
-        "Emulated GPUs.",
+        "Pretended GPUs.",
         "The GPUs were emulated by a PTX interpreter on a CPU. That shows whether the sums are right, and nothing "
         "about speed, so no time is shown.",
     ),
