@@ -129,32 +129,6 @@ class HostPrimitives {
     }
   }
 
-  template <typename Source>
-  void largest_by_tensor(const GroupView& group, const Source& source, const float* limits,
-                         float* totals) const {
-    double* const partial = partial_sums(*tools_.scratch, group.chunk_count);
-    for_each_chunk(tools_, group, [&](const Part& part, const GroupView& view) {
-      const Source from = source;
-      Specials ignored;
-      Tile tile;
-      for (std::uint64_t c = part.begin; c < part.end; ++c) {
-        const Chunk chunk = chunk_of(view, c);
-        std::uint32_t most = 0;  // magnitudes are in the order of their bits
-        for_each_tile(chunk.begin, chunk.begin + chunk.count,
-                      [&](std::uint64_t begin, std::uint32_t size) {
-                        tile.load(from, begin, size, ignored);
-                        most = tile.most > most ? tile.most : most;
-                      });
-        partial[c] = static_cast<double>(smaller(float_of(most), limits[chunk.tensor]));
-      }
-    });
-    for (std::uint32_t t = 0; t < group.tensors; ++t) totals[t] = 0;
-    for (std::uint64_t c = 0; c < group.chunk_count; ++c) {
-      float& total = totals[chunk_of(group, c).tensor];
-      total = larger(total, static_cast<float>(partial[c]));
-    }
-  }
-
   template <typename Code, typename Source>
   void encode(const GroupView& group, const DrawKey& key, const Source& source,
               const std::byte* scales, std::byte* codes, float* memory, MessageFacts* facts) const {
