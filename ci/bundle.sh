@@ -28,20 +28,31 @@ done
 ci/copy_libraries.sh "$bundle" "$(sed -n 's/^BLAS_openblas_LIBRARY:FILEPATH=//p' build/release/CMakeCache.txt)"
 
 # Only gpu_check.sh runs these programs, and it unpacks them. That leaves room for the rest.
-if [ -d "$bundle/libexec" ]; then tar -C "$bundle" --remove-files -czf "$bundle/libexec.tar.gz" libexec; fi
+# Unlike gzip, xz finds the kernels that they have in common.
+if [ -d "$bundle/libexec" ]; then
+  tar -C "$bundle" --remove-files -c libexec | xz --x86 --lzma2=preset=6,dict=32MiB >"$bundle/libexec.tar.xz"
+fi
 
 # From a copy: setuptools leaves its build folder beside the sources.
 cp -r reports "$scratch"
 .venv/bin/python -m pip --quiet wheel --no-deps --wheel-dir "$bundle" "$scratch/reports"
 
+# Kernels for every GPU generation take several MiB more than those for one target.
+too_large() {
+  if [ "${MERGEWISE_ONE_GPU_TARGET:-OFF}" = ON ] || ! [ -e "$bundle/lib/mergewise_gpu.so" ]; then die "$@"; fi
+  echo "bundle: it is too large with all GPU targets, so it is made again with one (docs/bundle.md)" >&2
+  rm -rf "$scratch"
+  MERGEWISE_ONE_GPU_TARGET=ON exec ci/bundle.sh "$target"
+}
+
 size=$(du --summarize --apparent-size --block-size=1M "$bundle" | cut -f 1)
-[ "$size" -le "$most_mib" ] || die "it has $size MiB, at most $most_mib are allowed: see which file of $(
+[ "$size" -le "$most_mib" ] || too_large "it has $size MiB, at most $most_mib are allowed: see which file of $(
   find "$bundle" -type f -printf '%s %P\n' | sort -rn | head -n 3 | tr '\n' ' ') grew"
 if [ -e .git ] && git rev-parse --quiet --verify HEAD >/dev/null; then
   tree=$(git ls-tree -r --long HEAD | awk '{bytes += $4} END {print bytes}')
   together=$((tree + $(du --summarize --bytes "$bundle" | cut -f 1)))
   [ "$together" -lt $((most_with_tree_mib << 20)) ] ||
-    die "with the source tree it has $((together >> 20)) MiB, expected less than $most_with_tree_mib: see what grew"
+    too_large "with the source tree it has $((together >> 20)) MiB, expected less than $most_with_tree_mib: see what grew"
 fi
 mkdir -p "$(dirname "$target")"
 if [[ "$target" == *.tar.gz ]]; then tar -C "$scratch" -czf "$target" mergewise; else mv "$bundle" "$target"; fi

@@ -43,8 +43,8 @@ def run_alone(bundle, *arguments, **environment):
 
 
 def programs_of(bundle):
-    if (bundle / "libexec.tar.gz").exists():
-        subprocess.run(["tar", "-C", bundle, "-xzf", bundle / "libexec.tar.gz"], check=True)
+    if (bundle / "libexec.tar.xz").exists():
+        subprocess.run(["tar", "-C", bundle, "-xJf", bundle / "libexec.tar.xz"], check=True)
     return [path for folder in ("bin", "lib", "libexec") for path in (bundle / folder).glob("*") if path.is_file()]
 
 
