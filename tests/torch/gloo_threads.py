@@ -19,7 +19,8 @@ def one_gloo_thread() -> Iterator[None]:
     gloo: Any = dist.ProcessGroupGloo
     initialize = gloo.__init__
 
-    def with_one_thread(group: Any, store: Any, rank: int, size: int, timeout: timedelta) -> None:
+    # PyTorch 2.16 also passes `enable_reconfigure`, which these groups leave at its default.
+    def with_one_thread(group: Any, store: Any, rank: int, size: int, timeout: timedelta, **_: object) -> None:
         options = gloo._Options()
         options._devices, options._threads, options._timeout = [gloo.create_device(hostname="127.0.0.1")], 1, timeout
         initialize(group, store, rank, size, options)
