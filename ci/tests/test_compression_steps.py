@@ -28,8 +28,9 @@ def measure(out, *arguments):
 @needs_namespaces
 def test_every_contender_gets_a_row(tmp_path):
     table = measure(tmp_path, "resnet")
-    assert len(re.findall(r"^\| .* \| \d+ \| \d+ to \d+ \| [\d.]+ \| \d+ \|$", table, re.MULTILINE)) == 11
-    assert re.search(r"^\| `torch.topk`, layer by layer .* 62 \|$", table, re.MULTILINE)
+    row = r"^\| .* \| \d+ \| \d+ to \d+ \| [\d.]+ \| \d+ \| [\d.]+ \|$"
+    assert len(re.findall(row, table, re.MULTILINE)) == 16
+    assert re.search(r"^\| `torch.topk`, layer by layer .* 62 \| [\d.]+ \|$", table, re.MULTILINE)
 
 
 @pytest.mark.nightly
@@ -51,7 +52,7 @@ def test_the_experiment_reads_the_step_times(tmp_path):
                            "--step-times", tmp_path / "step-times-10gbit.json"], capture_output=True, text=True,
                           env={**os.environ, "PYTHONPATH": str(ROOT / "reports")}, timeout=900, check=False)
     assert done.returncode == 0, done.stderr
-    assert "At 10 Gbit/s, " in done.stdout and done.stdout.count(" ms) |") == 8
+    assert "At 10 Gbit/s, " in done.stdout and done.stdout.count(" ms) |") == 10
 
 
 def test_a_wrong_part_gets_the_usage():
