@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the cases of int8 and int4 share: the reference, pretended hosts, and signals between ranks."""
+"""What the cases of int8 and int4 share: the reference, emulated hosts, and signals between ranks."""
 
 from unittest import mock
 
