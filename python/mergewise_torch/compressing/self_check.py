@@ -11,10 +11,9 @@ from collections.abc import Iterable, Iterator, Sequence
 import torch
 
 from mergewise_torch import quantized
-from mergewise_torch.compressing import library
+from mergewise_torch.compressing import library, same_bits
 from mergewise_torch.compressing.codec import Codec, carry_over
 from mergewise_torch.compressing.settings import Settings
-from mergewise_torch.errors import CompressionError
 
 # Small and large buckets have kernels of their own. The odd sizes leave the last tile of each tensor partly filled.
 BUCKETS = ([(61, 67), (67,)], [(2039, 2053), (2053,), (13, 7)])
@@ -40,18 +39,13 @@ class SelfCheck:
 def _failure_on(device: torch.device, settings: Settings) -> str:
     if settings.bits:
         return quantized.self_check(settings.bits, device)
-    try:
+
+    def results_on(its: torch.device) -> Iterator[tuple[str, torch.Tensor]]:
         library.check_device(device)
         for shapes in BUCKETS:
-            on_cpu, on_gpu = (_results(settings, shapes, its) for its in (torch.device("cpu"), device))
-            for (what, expected), (_, found) in zip(on_cpu, on_gpu, strict=True):
-                if differing := int((expected.view(torch.int32) != found.cpu().view(torch.int32)).sum()):
-                    return (f"the self-check of '{settings.text}' on {device} found that {differing} of "
-                            f"{expected.numel()} values of the {what} differ from the CPU's: train without the hook, "
-                            "and report this with the output of gpu_check.sh")
-    except CompressionError as error:
-        return f"the self-check of '{settings.text}' on {device} could not run: {error}"
-    return ""
+            yield from _results(settings, shapes, its)
+
+    return same_bits.difference(settings.text, device, results_on)
 
 
 def _results(settings: Settings, shapes: Sequence[Sequence[int]],

@@ -7,7 +7,7 @@ from typing import Any
 
 import torch
 
-from mergewise_torch.compressing import library
+from mergewise_torch.compressing import library, same_bits
 from mergewise_torch.errors import CompressionError
 from mergewise_torch.quantized.kernels import Kernels
 from mergewise_torch.quantized.layout import Layout
@@ -49,16 +49,7 @@ def self_check(bits: int, device: torch.device) -> str:
     if not has_kernels(device) or device.type == "cpu":
         return ""
     layout = Layout(bits, CHECKED_SIZES, CHECKED_RANKS)
-    try:
-        for (what, expected), (_, found) in zip(_results(NativeKernels(layout)),
-                                                _results(NativeKernels(layout, device)), strict=True):
-            if differing := int((expected.view(torch.int32) != found.cpu().view(torch.int32)).sum()):
-                return (f"the self-check of 'int{bits}' on {device} found that {differing} of "
-                        f"{expected.view(torch.int32).numel()} words of the {what} differ from the CPU's: train "
-                        "without the hook, and report this with the output of gpu_check.sh")
-    except CompressionError as error:
-        return f"the self-check of 'int{bits}' on {device} could not run: {error}"
-    return ""
+    return same_bits.difference(f"int{bits}", device, lambda its: _results(NativeKernels(layout, its)))
 
 
 def _results(kernels: Kernels) -> Iterator[tuple[str, torch.Tensor]]:

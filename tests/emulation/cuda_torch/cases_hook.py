@@ -200,8 +200,8 @@ def a_failed_self_check_raises_on_all_ranks(rank):
             raise CompressionError("no kernel image is available")
         compress(codec, gradient, *more, **arguments)
 
-    for name, fault, text in [("decompress", one_bit_of_a_large_mean, r"found that 1 of \d+ values of the mean differ"),
-                              ("compress", forgets_the_residual, "values of the state differ"),
+    for name, fault, text in [("decompress", one_bit_of_a_large_mean, r"found that 1 of \d+ words of the mean differ"),
+                              ("compress", forgets_the_residual, "words of the state differ"),
                               ("compress", has_no_kernel_image, "could not run: no kernel image")]:
         with mock.patch.object(Codec, name, fault) if rank.index == 1 else contextlib.nullcontext():
             training = _Training(rank, rank.gpu, TOPK)
