@@ -24,7 +24,7 @@ def paragraph(found: Sequence[Scenario]) -> str:
     if not advised and not any(map(_is_bound_by_communication, found)):
         return ""
     return (f"To compress, try int8 first, which keeps the loss: {_SWITCH_ON}. "
-            f"`--compressor none --compressor int8` shows what it saves. {_STRONGER}")
+            f"To see what it saves, add int8 to the compressors. {_STRONGER}")
 
 
 def _faster(one: Scenario) -> str:

@@ -139,7 +139,10 @@ def _action(one: Scenario) -> tuple[str, Candidate | None]:
         return _without_default([one]), None
     said, plan, fastest = [], one.best_for_ddp, one.best_plain
     if compressed := one.best_compressed:
-        said.append(f"Try {compressed.compressor} with {_buckets_for(one, compressed)}. {_CONVERGES}")
+        choice = f"{compressed.compressor} with {_buckets_for(one, compressed)}"
+        # Without int8 in the result, the paragraph on compressors advises to try that one first.
+        tried = any(other.compressor_id == gains.INT8 for other in one.candidates)
+        said += [f"Try {choice}." if tried else f"Compress the gradients. Here {choice} is the fastest.", _CONVERGES]
     elif one.compressed and fastest:
         names = join_words(dict.fromkeys(other.compressor for other in one.compressed))
         said.append(f"Compression ({names}) is {'not' if one.simulated else 'not measurably'} faster.")

@@ -73,9 +73,10 @@ def plain(text):
     ([case("ddp", 100), case("dear", 80), case("tuned", 90)],
      "Other buckets save 10 % over DDP's default: use the plan of tuned.", "dear would save 20 %"),
     ([case("ddp", 100), case("dear", 98), case("ddp", 13, compressor="topk")],
-     "topk saves 87 % over DDP's default; other bucketing alone saves 2.0 %.", "Try topk with DDP's default buckets"),
+     "topk saves 87 % over DDP's default; other bucketing alone saves 2.0 %.", "Here topk with DDP's default buckets"),
     ([case("ddp", 100), case("ddp", 60, compressor="fp16"), case("ddp", 50, compressor="topk"),
-      case("omgs", 40, compressor="topk")], "topk saves 60 % over DDP's default.", "Try topk with the buckets of omgs"),
+      case("omgs", 40, compressor="topk")],
+     "topk saves 60 % over DDP's default.", "Here topk with the buckets of omgs"),
     ([case("ddp", 100), case("tuned", 80), case("ddp", 90, compressor="topk")],
      "Other buckets save 20 % over DDP's default: use the plan of tuned.", "Compression (topk) is not faster."),
     ([case("ddp", 100, compressor="topk"), case("omgs", 100, compressor="topk")],
@@ -113,7 +114,8 @@ def test_the_headline_covers_all_compressors_and_says_what_to_do(answer_of, case
 ])
 def test_int8_is_advised_first_wherever_it_helps(answer_of, times, advised, said):
     made = answer_of(case("ddp", 100), *(case("ddp", ms, compressor=name) for name, ms in times.items()))
-    assert advised is None or (made.action.startswith(f"Try {advised} ") and made.headline.startswith(advised))
+    opening = f"Try {advised} " if "int8" in times else f"Compress the gradients. Here {advised} "
+    assert advised is None or (made.action.startswith(opening) and made.headline.startswith(advised))
     text = plain(made.compressors)
     parts = (said, '`mergewise.compress_gradients(model, "int8")`', "up to about 2 % higher", "very slow links")
     assert all(part in text for part in parts) if said else not text
