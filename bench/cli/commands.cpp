@@ -36,8 +36,13 @@ std::string without_escapes(std::string_view message) {
   return shown;
 }
 
+void print_message(std::string_view message) {
+  std::fputs(fit_to_standard_error("mergewise: " + without_escapes(message) + "\n").c_str(),
+             stderr);
+}
+
 ExitCode report_error(const char* message, ExitCode code) {
-  std::fprintf(stderr, "mergewise: %s\n", without_escapes(message).c_str());
+  print_message(message);
   return code;
 }
 
@@ -157,9 +162,7 @@ void check_outputs_are_not_inputs(const std::filesystem::path& directory,
 }
 
 void print_notes(const std::vector<std::string>& notes) {
-  for (const std::string& note : notes) {
-    std::fprintf(stderr, "mergewise: note: %s\n", without_escapes(note).c_str());
-  }
+  for (const std::string& note : notes) print_message("note: " + note);
 }
 
 int run_program(int argc, const char* const* argv) {

@@ -18,7 +18,7 @@ void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype) {
   const auto set = [&dtype](const std::string& name) { dtype = grad_dtypes().at(name); };
   command
       .add_option_function<std::string>("--grad-dtype", set,
-                                        "Gradient dtype; overrides the config or model file")
+                                        "Gradient dtype, instead of the model's own")
       ->check(CLI::IsMember(grad_dtypes()));
 }
 

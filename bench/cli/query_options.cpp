@@ -32,10 +32,10 @@ void add_query_options(CLI::App& command, SimulationQuery& query, const std::str
 void check_file_or_query(const std::string& name, const std::string& file,
                          const SimulationQuery& query) {
   if (file.empty() != query.empty()) return;
-  throw InputError(file.empty()
-                       ? name + " is required, or else --model, --cluster and --ranks"
-                       : "expected either " + name +
-                             " or flags such as --model, --cluster and --ranks: leave one out");
+  throw InputError(file.empty() ? name + " is required, or else --model, --cluster and --ranks"
+                                : "expected either " + name +
+                                      " or the flags --model, --cluster, --ranks, --batch, "
+                                      "--accelerator and --grad-dtype: leave one out");
 }
 
 }  // namespace mergewise

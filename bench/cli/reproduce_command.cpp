@@ -96,6 +96,7 @@ ExitCode reproduce_papers(const ReproduceArguments& arguments) {
     for (std::size_t i = 0; i < papers.size(); ++i) {
       fmt::print("{}{}", i == 0 ? "" : "\n\n", text_of(papers[i]));
     }
+    if (papers.size() > 1) fmt::print("\n{}", claims_table(papers));
   }
   // /dev/stdout is a link, which leads to a file when the output is redirected.
   if (arguments.report && is_regular_file(std::filesystem::symlink_status(file)))

@@ -40,6 +40,13 @@ struct SimulateArguments {
 SimulateConfig chosen_config(const SimulateArguments& arguments) {
   check_file_or_query("CONFIG", arguments.config, arguments.query);
   if (arguments.config.empty()) return config_of(arguments.query);
+  if (std::ranges::count(vocabulary().models, arguments.config) > 0 &&
+      !std::filesystem::exists(arguments.config) &&
+      !std::filesystem::exists(arguments.config + ".yaml")) {
+    throw InputError(fmt::format(
+        "'{0}' is a model, expected a config: write --model {0} with --cluster and --ranks",
+        arguments.config));
+  }
   const FoundConfig found = find_config(arguments.config);
   print_notes(found.notes);
   SimulateConfig config = load_simulate_config(found.file, simulation_vocabulary());
@@ -48,6 +55,11 @@ SimulateConfig chosen_config(const SimulateArguments& arguments) {
 }
 
 std::string simulation_text(const std::vector<CaseRecord>& cases) {
+  // If one reason skips all cases, the error says everything.
+  const auto skipped_alike = [&](const CaseRecord& record) {
+    return !record.predicted_ns && record.reason == cases.front().reason;
+  };
+  if (std::ranges::all_of(cases, skipped_alike)) return "";
   const bool few = cases.size() <= kMaxListedCases;
   return fit_to_terminal(few ? simulated_ranking(cases) + diagnosis_lines(cases)
                              : simulated_summary(cases) + diagnosis_tally(cases)) +

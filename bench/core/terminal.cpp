@@ -122,6 +122,12 @@ std::string fit_to_terminal(std::string_view text) {
   return terminal_columns() ? wrap_lines(text, output_columns()) : std::string(text);
 }
 
+std::string fit_to_standard_error(std::string_view text) {
+  winsize size{};
+  if (::ioctl(STDERR_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return std::string(text);
+  return wrap_lines(text, std::max<std::size_t>(size.ws_col, kNarrowestTerminal));
+}
+
 std::string extract_footnotes(std::vector<std::string>& texts) {
   std::map<std::string, std::size_t> counts;
   for (const std::string& text : texts) ++counts[text];

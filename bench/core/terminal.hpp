@@ -37,6 +37,9 @@ void set_terminal_columns(std::optional<std::size_t> columns);
 /// Wraps the lines that are wider than the terminal. In a pipe they stay whole, for grep.
 [[nodiscard]] std::string fit_to_terminal(std::string_view text);
 
+/// Wraps a message to the terminal on standard error. In a log it stays whole, whatever COLUMNS is.
+[[nodiscard]] std::string fit_to_standard_error(std::string_view text);
+
 /// Replaces each text that occurs three times or more with a mark such as "[1]". Returns the
 /// footnotes that explain the marks, as wrapped lines.
 [[nodiscard]] std::string extract_footnotes(std::vector<std::string>& texts);

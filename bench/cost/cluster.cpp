@@ -162,9 +162,8 @@ CollectiveCosts by_formulas(const Cluster& cluster, int ranks) {
   if (ranks <= gpus) return costs_of_links(*cluster.node, std::nullopt, ranks);
   if (ranks % gpus != 0) {
     throw InputError(
-        fmt::format("cluster '{}' has {} GPUs per node, {} would fill the last node in part: "
-                    "expected at most {} "
-                    "or a multiple of it",
+        fmt::format("cluster '{}' has {} GPUs per node, so {} ranks would leave a node partly "
+                    "empty: expected at most {} or a multiple of it",
                     cluster.name, gpus, ranks, gpus));
   }
   return hierarchical(cluster, ranks);

@@ -54,7 +54,7 @@ FoundConfig find_config(const std::string& name) {
   if (shipped) return {configs_directory() / (id + ".yaml"), {}};
   if (std::filesystem::exists(name, ignored))
     return {name, {}};  // Its reader says that it is a directory.
-  throw InputError(fmt::format("{}: cannot open the file, there is none here; {}", name,
+  throw InputError(fmt::format("{}: cannot open the file, which does not exist; {}", name,
                                unknown_name("built-in config", id, ids)));
 }
 

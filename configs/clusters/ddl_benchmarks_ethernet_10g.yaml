@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 schema: mergewise/cluster/1
 name: ddl_benchmarks_ethernet_10g
-description: "10 Gbit/s Ethernet, 4 GPUs per node: the all-reduces that MG-WFBP plans with in ddl-benchmarks"
+description: "10 Gbit/s Ethernet, 4 GPUs per node: the all-reduce costs that MG-WFBP's planner assumes in ddl-benchmarks"
 source: "constants in github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247), mgwfbp/hv_distributed_optimizer.py; as published, not checked: to 16 ranks those of MG-WFBP, beyond they are set by hand"
 
 all_reduce:

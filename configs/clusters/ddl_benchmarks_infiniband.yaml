@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 schema: mergewise/cluster/1
 name: ddl_benchmarks_infiniband
-description: "InfiniBand, 4 GPUs per node: the all-reduces that MG-WFBP plans with in ddl-benchmarks"
+description: "InfiniBand, 4 GPUs per node: the all-reduce costs that MG-WFBP's planner assumes in ddl-benchmarks"
 source: "constants in github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247), mgwfbp/hv_distributed_optimizer.py; as published, not checked: called those of 56 Gbit/s, and used for 100 Gbit/s too; to 8 ranks those of MG-WFBP, beyond they are set by hand"
 
 all_reduce:

@@ -2,7 +2,7 @@
 schema: mergewise/cluster/1
 name: ethernet_1g
 description: "1 Gbit/s Ethernet, TCP, one GPU per node"
-source: "latency and rate measured on 1 Gbit/s Ethernet by the authors of gTop-k SGD (arXiv 1901.04359): 0.436 ms, 9 ns a byte"
+source: "latency and rate measured on 1 Gbit/s Ethernet by the authors of gTop-k SGD (arXiv 1901.04359): 0.436 ms, 9 ns per byte"
 
 network:
   alpha_us: 436                  # per message, as published

@@ -2,7 +2,7 @@
 schema: mergewise/cluster/1
 name: infiniband_56g
 description: "56 Gbit/s InfiniBand (FDR), one GPU per node"
-source: "rate by the InfiniBand Trade Association; latency from the start-up of 236 us that was published for 16 nodes with github.com/HKBU-HPML/MG-WFBP"
+source: "rate by the InfiniBand Trade Association; latency from the all-reduce latency of 236 us that was published for 16 nodes with github.com/HKBU-HPML/MG-WFBP"
 
 network:
   alpha_us: 7.86                 # 236 us / 30 messages of a ring of 16

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 schema: mergewise/cluster/1
 name: mg_wfbp_infiniband_56g
-description: "56 Gbit/s InfiniBand, 4 GPUs per node: the all-reduces that MG-WFBP's authors planned with"
+description: "56 Gbit/s InfiniBand, 4 GPUs per node: the all-reduce costs that MG-WFBP's authors assumed"
 source: "fitted lines in the code of MG-WFBP (arXiv 1912.09268): github.com/HKBU-HPML/MG-WFBP, distributed_optimizer.py; as published, not checked: 2 and 4 ranks share a node, and some slopes are faster than the wire"
 
 all_reduce:

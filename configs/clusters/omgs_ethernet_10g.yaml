@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 schema: mergewise/cluster/1
 name: omgs_ethernet_10g
-description: "10 Gbit/s Ethernet: the all-gathers of sparse gradients that OMGS-SGD's authors planned with"
+description: "10 Gbit/s Ethernet: the sparse all-gather costs that OMGS-SGD's authors assumed"
 source: "constants beside the planner that MG-WFBP and ddl-benchmarks share: github.com/HKBU-HPML/ddl-benchmarks, mgwfbp/utils.py; two messages (values, indices) of a + b x for the x bytes received in all: of the m bytes that one rank contributes to both, 2 a + b P m; as published, not checked: the slopes are faster than the wire"
 
 all_gather:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 schema: mergewise/cluster/1
 name: omgs_ethernet_1g
-description: "1 Gbit/s Ethernet: the all-gathers of sparse gradients that OMGS-SGD's authors planned with"
+description: "1 Gbit/s Ethernet: the sparse all-gather costs that OMGS-SGD's authors assumed"
 source: "constants in the code of OMGS-SGD (INFOCOM 2020): github.com/HKBU-HPML/OMGS-SGD, utils.py, which charges two messages (values, indices) of a + b x for the x bytes received in all: of the m bytes that one rank contributes to both, 2 a + b P m"
 
 all_gather:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 schema: mergewise/cluster/1
 name: omgs_ethernet_1g_imagenet
-description: "1 Gbit/s Ethernet: the all-gathers of sparse gradients that OMGS-SGD's authors plan with for ImageNet"
+description: "1 Gbit/s Ethernet: the sparse all-gather costs that OMGS-SGD's authors assumed for ImageNet"
 source: "constants marked as those for ImageNet, beside the planner that MG-WFBP and ddl-benchmarks share: github.com/HKBU-HPML/ddl-benchmarks, mgwfbp/utils.py, messages below 1 MiB; of the m bytes that one rank contributes to two messages, 2 a + b P m"
 
 all_gather:

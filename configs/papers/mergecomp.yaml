@@ -7,7 +7,7 @@ assumptions:
   - "A compressor costs 7.5 us for each kernel and the time of its memory traffic at 720 GB/s (a V100's 900 GB/s, of which 0.8 are reached). Kernels and traffic are counted in the published PyTorch code, residuals included."
   - "Top-k selection takes s n log2 n, with the s that ddl-benchmarks publishes for the V100."
   - "Each of P gathered messages is decompressed and added up by itself, one after the other, as the published code does."
-  - "Messages are ours (docs/compressors.md): rand-k sends no indices, sign-SGD and Signum no scale."
+  - "Messages have Mergewise's sizes (docs/compressors.md). Rand-k sends no indices, and sign-SGD and Signum send no scale."
   - "Batches of 64; ResNet-50 on CIFAR-10 is taken as ResNet-50 on images of 128 pixels, which has the same arithmetic as the published variant for 32 pixels."
   - "Density 0.01 for top-k, rand-k and DGC; one node with 8 V100 GPUs."
 

@@ -7,7 +7,7 @@ assumptions:
   - "The latency alpha is the authors' published all-reduce latency for 16 nodes, divided by a ring's 30 messages. beta is the link's nominal rate, and additions are free. The authors' fitted costs are not used, because some are faster than the link."
   - "Layer times are modeled for a V100. The only trace that we have from the authors is GoogLeNet on a K80."
   - "Each node has one GPU. A collective costs the same whether or not it overlaps with compute."
-  - "GoogLeNet on K80: shares of the backward pass from the authors' trace, scaled to the published rate of one node, the forward pass half as long as the backward pass, as their simulator has it."
+  - "For GoogLeNet on a K80, the authors' trace gives each layer's share of the backward pass. The times are scaled to the published throughput of one node. The forward pass takes half as long as the backward pass, as in their simulator."
 
 accelerator: v100
 networks:

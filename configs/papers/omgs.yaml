@@ -4,10 +4,10 @@ name: omgs
 title: "OMGS-SGD: merged gradient sparsification (2020)"
 source: "Shi et al., Communication-Efficient Distributed Deep Learning with Merged Gradient Sparsification on GPUs, INFOCOM 2020; github.com/HKBU-HPML/OMGS-SGD"
 assumptions:
-  - "16 GPUs, 1 Gbit/s Ethernet, top-k of density 0.001: 8 k bytes a message; all-gathers cost what the authors' planner charges, in two sets of constants: those of OMGS-SGD, and those that the same authors mark as the ones for ImageNet."
-  - "Selecting takes s n log2 n, with the authors' s of each device; adding the selected gradients up costs nothing, as in their model."
+  - "There are 16 GPUs on 1 Gbit/s Ethernet. Top-k has a density of 0.001, and sends 8 bytes for each selected value. All-gathers cost what the authors' planner assumes. It has two sets of constants, one of which is marked for ImageNet."
+  - "Selecting from n values takes s n log2 n, with the authors' s for each GPU. Adding up the selected gradients is free, as in their model."
   - "The P102-100's layer times are the modeled V100 times, scaled by the data sheets' peak rates (15.7 against 10.1 TFLOP/s)."
-  - "Batch sizes are ours."
+  - "We chose the batch sizes."
 
 density: 0.001
 ranks: 16

@@ -11,7 +11,7 @@ import traceback
 from pathlib import Path
 
 from mergewise_export import __version__, training
-from mergewise_export.command_line import Parser
+from mergewise_export.command_line import Parser, fit_to_standard_error
 from mergewise_export.errors import ExportError, UsageError, describe, some, told_as
 from mergewise_export.grad_dtype import TORCH_NAMES, grad_dtype_of
 from mergewise_export.output import InputWatch, output_path
@@ -36,7 +36,7 @@ def main(arguments=None):
     except ExportError as error:
         if options.debug:
             traceback.print_exc()
-        print(f"mergewise-export: {error}", file=sys.stderr)
+        print(fit_to_standard_error(f"mergewise-export: {error}"), file=sys.stderr)
         return error.code
     except KeyboardInterrupt:
         return 130
@@ -49,9 +49,9 @@ def _parser():
         "The file lists the gradient tensors in the order in which they become ready, with their times. "
         "`mergewise export` and `mergewise-export` are the same.",
         examples=[
-            ("Write resnet18.yaml", "mergewise-export --model torchvision.models:resnet18 --batch 32"),
+            ("Write resnet18.yaml", "mergewise export --model torchvision.models:resnet18 --batch 32"),
             ("Time the model that build() of my.py returns, on inputs from batch()",
-             "mergewise-export --model my:build --inputs my:batch --batch 8 -o my.yaml"),
+             "mergewise export --model my:build --inputs my:batch --batch 8 -o my.yaml"),
         ],
         epilog="Exit codes: 0 success, 2 bad usage, 3 a training pass failed.",
     )

@@ -46,6 +46,16 @@ def wrap(text: str, width: int, first: str = "", indent: str = "") -> list[str]:
     return lines or [first.rstrip()]
 
 
+def fit_to_standard_error(line: str) -> str:
+    """Wraps a message to the terminal on standard error. In a log it stays whole, whatever COLUMNS is."""
+    try:
+        columns = os.get_terminal_size(sys.stderr.fileno()).columns
+    except (OSError, ValueError):
+        return line
+    width, indent = max(columns, _NARROWEST), line[:len(line) - len(line.lstrip(" "))]
+    return "\n".join(wrap(line, width, indent, indent + "    ")) if columns and len(line) > width else line
+
+
 def _section(heading: str, entries: list[tuple[str, str]], width: int) -> list[str]:
     column = min(max((len(term) for term, _ in entries), default=0), _WIDEST_TERM) + 4
     lines = [heading] * bool(entries)
@@ -84,6 +94,10 @@ class Parser(argparse.ArgumentParser):
     def _subcommands(self) -> argparse._SubParsersAction[Parser] | None:
         return next((action for action in self._actions if isinstance(action, argparse._SubParsersAction)), None)
 
+    def _command_names(self) -> list[str]:
+        below = self._subcommands()
+        return [one.dest for one in below._choices_actions] if below else []
+
     def _shown(self, options: bool) -> list[argparse.Action]:
         return [action for action in self._actions if action.help != argparse.SUPPRESS
                 and action is not self._subcommands() and bool(action.option_strings) == options]
@@ -110,11 +124,18 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         command = self._chosen
-        if found := re.search(r"invalid choice: '(.*?)' \(choose from (.*)\)", message):
+        names = command._command_names()
+        if names and message.endswith("required: COMMAND"):
+            message = f"expected a command: {', '.join(names)}"
+        elif found := re.search(r"COMMAND: invalid choice: '(.*?)' \(choose", message):
+            message = f"unknown command '{found[1]}'{_hint(found[1], names) or '.'} Valid: {', '.join(names)}"
+        elif found := re.search(r"invalid choice: '(.*?)' \(choose from (.*)\)", message):
             message += _hint(found[1], re.findall(r"[\w-]+", found[2]))
         elif found := re.search(r"unrecognized arguments:.*? (--[\w-]+)", message):
-            message += _hint(found[1], [name for one in command._shown(options=True) for name in one.option_strings])
-        self.exit(2, f"{self.prog.split()[0]}: {message}\nusage: {command._synopsis()} (see --help)\n")
+            flags = [name for one in command._shown(options=True) for name in one.option_strings]
+            message += f": put it after `{command.prog}`" if found[1] in flags else _hint(found[1], flags)
+        said = fit_to_standard_error(f"{self.prog.split()[0]}: {message}")
+        self.exit(2, f"{said}\nusage: {command._synopsis()} (see --help)\n")
 
     def parse(self, words: Sequence[str]) -> argparse.Namespace:
         """Parses a command line, or answers a completion script and exits."""
@@ -139,8 +160,8 @@ class Parser(argparse.ArgumentParser):
                                                                     or not word.startswith("-"))
         if not takes_value and word.startswith("-"):
             return [name for name in flags if name.startswith(word)]
-        if not takes_value and (below := command._subcommands()):
-            return [one.dest for one in below._choices_actions if one.dest.startswith(word)]
+        if not takes_value and (names := command._command_names()):
+            return [name for name in names if name.startswith(word)]
         action = option if takes_value else next(iter(command._shown(options=False)), None)
         if action is None or action.metavar in _NOT_FILES:
             return []

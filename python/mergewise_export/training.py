@@ -34,7 +34,7 @@ def _import_torch():
         if error.name != "torch":
             raise UsageError(f"torch cannot be imported: {describe(error)}") from error
         raise UsageError(
-            f"torch is not installed for {sys.executable}; run this with the Python that you train with"
+            f"torch is not installed for {sys.executable}; install Mergewise where you train, and run it there"
         ) from error
     except Exception as error:
         raise UsageError(f"torch cannot be imported: {describe(error)}") from error

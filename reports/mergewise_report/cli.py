@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from mergewise_export import __version__
-from mergewise_export.command_line import Parser
+from mergewise_export.command_line import Parser, fit_to_standard_error
 
 from mergewise_report import installation, tracking_commands
 from mergewise_report.document import Node, ResultError, read
@@ -16,12 +16,12 @@ from mergewise_report.results import load, result_from
 _FORMS = {"csv": "write cases.csv and samples.csv", "svg": "write SVG figures", "pdf": "write PDF figures"}
 _EXIT_CODES = "Exit codes: 0 success, 2 bad input or usage, or no place to write."
 _HTML_EXAMPLES = [
-    ("Write the page of a result", "mergewise-report html out/demo/result.json -o report.html"),
-    ("Show two results on one page", "mergewise-report html old.json new.json -o both.html"),
+    ("Write the page of a result", "mergewise report html out/demo/result.json -o report.html"),
+    ("Show two results on one page", "mergewise report html old.json new.json -o both.html"),
 ]
 _EXPORT_EXAMPLES = [
-    ("Write its tables and figures into out/demo/export", "mergewise-report export out/demo/result.json"),
-    ("Write only the tables", "mergewise-report export out/demo/result.json --csv -o tables"),
+    ("Write its tables and figures into out/demo/export", "mergewise report export out/demo/result.json"),
+    ("Write only the tables", "mergewise report export out/demo/result.json --csv -o tables"),
 ]
 
 
@@ -63,7 +63,7 @@ def main(arguments=None):
     try:
         return _export(options) if options.command == "export" else _html(options)
     except ResultError as error:
-        print(f"mergewise-report: {error}", file=sys.stderr)
+        print(fit_to_standard_error(f"mergewise-report: {error}"), file=sys.stderr)
         return 2
     except KeyboardInterrupt:
         return 130

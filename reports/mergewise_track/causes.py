@@ -63,7 +63,7 @@ def _plans_text(plans: Counter[str]) -> str:
 
 
 def plan_change(old: Sequence[Details], new: Sequence[Details]) -> str:
-    """Describes the change if no run of the new side has a plan of the old side. Returns "" otherwise."""
+    """Describes the change if no run of the new side has a plan of the base side. Returns "" otherwise."""
     before, after = _plans(old), _plans(new)
     if not before or not after or before.keys() & after.keys():
         return ""

@@ -9,7 +9,7 @@ import io
 import sys
 import traceback
 
-from mergewise_export.command_line import Parser
+from mergewise_export.command_line import Parser, fit_to_standard_error
 from mergewise_report.document import ResultError
 from mergewise_report.tracking_commands import COMMANDS
 
@@ -22,7 +22,7 @@ _EXIT_CODES = ("Exit codes: 0 success; 1 a case is slower, differs or is missing
 
 
 def _end(message: object, code: int) -> int:
-    print(f"mergewise: {escape_ci_commands(printable(str(message)))}", file=sys.stderr)
+    print(fit_to_standard_error(f"mergewise: {escape_ci_commands(printable(str(message)))}"), file=sys.stderr)
     return code
 
 

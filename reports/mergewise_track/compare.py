@@ -127,7 +127,7 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
     if _is_zero(old) and row.unit == "ns" and (row.new or 0) >= _FAR_FROM_ZERO_NS:
         return replace(row, verdict="slower", fails=True, base=0, advice=FROM_ZERO_ADVICE)
     if not row.base or not row.new:
-        why = f"on the old side, {printable(pooled_measurement(old).problem)}" if old else _ONLY_NEW
+        why = f"on the base side, {printable(pooled_measurement(old).problem)}" if old else _ONLY_NEW
         return replace(row, verdict="missing", advice=why, due=any(one.failed for one in old),
                        low_power=_is_zero(old))
     row.changed = _software_changes(old, new) or []

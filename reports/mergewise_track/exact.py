@@ -56,7 +56,7 @@ def _differences(old: DeterministicFields, new: DeterministicFields) -> Iterator
 
 def _row(name: str, old: DeterministicFields, new: DeterministicFields) -> Row:
     if old.problem or new.problem:
-        why = f"on the new side, {new.problem}" if new.problem else f"on the old side, {old.problem}"
+        why = f"on the new side, {new.problem}" if new.problem else f"on the base side, {old.problem}"
         return Row(name, "missing", printable(why), fails=not old.problem, due=not old.problem)
     if old.unpinned or new.unpinned or old.costs != new.costs:
         return Row(name, "not comparable", old.unpinned or new.unpinned or "the costs differ: give both one profile")

@@ -119,7 +119,7 @@ def _show(options: argparse.Namespace) -> int:
         for at, own in flags.items():
             remarks[at] = printable(f"distrusted ({', '.join(own)}); {remarks[at]}".removesuffix("; "))
         entries = sorted([*values, *line.problems])
-        tables.append(f"Case: {line.name}\n" + terminal.table(
+        tables.append(terminal.fit(f"Case: {line.name}\n") + terminal.table(
             [[value_text(values.get(at), line.series.unit), labels[at], line.problems.get(at, remarks[at])]
              for at in entries]))
         cases.append({"name": line.series.name, "unit": line.series.unit, "machine": dict(line.series.machine),
@@ -142,7 +142,7 @@ def _baseline(options: argparse.Namespace) -> int:
         baselines.move(history, label, names)
     whose = printable(f" of {listed(names, 3)}") * bool(names)
     lines = [f"The baseline{whose} is now {label}; before, " + (f"it was {before}." if before else "there was none.")]
-    lines += _accepted(accepted) or ["This accepts no regression."]
+    lines += _accepted(accepted) or ["No regression was found, so none was accepted."]
     if len(accepted) > 1 and not names:
         lines.append("To accept only some, move the baseline back and use `baseline --case` or `rename`.")
     if history.case_anchors and not names:

@@ -8,6 +8,8 @@ import sys
 from functools import partial
 from pathlib import Path
 
+from mergewise_export.command_line import fit_to_standard_error
+
 from mergewise_track import measured_cluster, output
 from mergewise_track.cases import ExcludedRun, Run, escape_ci_commands, printable
 from mergewise_track.errors import BadInput, NotMeasured
@@ -171,6 +173,7 @@ def run(options: argparse.Namespace) -> int:
     output.check_output(options.out, inputs)
     output.write(options.out, _file(cluster, options))
     notes = [*(f"left out {one}" for one in left_out), *cluster.notes]
-    for line in _summary(cluster) + [f"note: {note}" for note in notes]:
-        print(escape_ci_commands(printable(line)), file=sys.stderr)
+    written = [] if options.out == "-" else [f"Cluster: {options.out}"]
+    for line in _summary(cluster) + [f"note: {note}" for note in notes] + written:
+        print(fit_to_standard_error(escape_ci_commands(printable(line))), file=sys.stderr)
     return 0

@@ -40,7 +40,7 @@ def _split(rule: str, base: list[Fields], new: list[Fields]) -> tuple[str, str, 
         if any(_has(fields, key, old) for fields in base) and any(_has(fields, key, now) for fields in new):
             return key, old, now
     olds, news = (", ".join(sorted({_value(fields, key) for fields in side})[:12]) for side in (base, new))
-    raise BadInput(f"--match {rule} pairs nothing: the old side has {olds}; the new one has {news}")
+    raise BadInput(f"--match {rule} pairs nothing: the base side has {olds}; the new one has {news}")
 
 
 def _rename(side: list[tuple[Fields, Fields]], key: str, own: str, other: str, both: str) -> None:

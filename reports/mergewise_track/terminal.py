@@ -47,7 +47,7 @@ def unwrapped_table(rows: list[list[str]]) -> str:
 
 
 def table(rows: list[list[str]]) -> str:
-    """Aligns the columns. Only the last one is ever wrapped, so that names can be copied."""
+    """Aligns the columns, and wraps the last one. A name stays whole, for copying, if a line can hold it."""
     whole, width = unwrapped_table(rows), terminal_columns()
     if not width or all(len(line) <= width for line in whole.splitlines()):
         return whole
@@ -55,7 +55,7 @@ def table(rows: list[list[str]]) -> str:
     if max(map(len, starts)) > width:
         # Each row continues on a second line after its widest column.
         split = 1 + max(range(len(rows[0]) - 1), key=lambda column: max(len(row[column]) for row in rows))
-        heads = [head.rstrip() for head in _aligned([row[:split] for row in rows], width)]
+        heads = [fit(head.rstrip()) for head in _aligned([row[:split] for row in rows], width)]
         starts = [_INDENT + start for start in _aligned([row[split:-1] for row in rows], width)]
     parts = ([head, *_with_text(start, row[-1], width)] for head, start, row in zip(heads, starts, rows, strict=True))
     return "\n".join(line for part in parts for line in part if line)

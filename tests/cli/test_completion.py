@@ -14,7 +14,8 @@ from terminals import in_terminal
 # What is typed before the Tab, and the last word after it.
 TABS = {"simu": "simulate", "run quicks": "quickstart", "run my_c": "my_config.yaml", "run --dry": "--dry-run",
         "plan --model llama_3_8": "llama_3_8b", "plan --strategy=mg_w": "--strategy=mg_wfbp",
-        "plan --profile my_c": "my_config.yaml", "history check --thr": "--threshold"}
+        "plan --profile my_c": "my_config.yaml", "plan --profile=my_c": "--profile=my_config.yaml",
+        "history check --thr": "--threshold"}
 
 
 @pytest.fixture(autouse=True)
@@ -33,7 +34,8 @@ def shell_environment(program, tmp_path, monkeypatch):
     ("run --json --ran", "--ranks --rank"), ("run --ranks ", ""), ("run --compressor topk", "topk"),
     ("simulate --cluster aws_p4d,aws_p5", "aws_p4d,aws_p5"), ("describe ./", ":files"), ("plan -o ", ":files"),
     ("history --db a.db ba", "baseline"), ("report html --m", "--measured"), ("export --grad-dtype b", "bf16"),
-    ("import nccl-tests ", ":files")])
+    ("import nccl-tests ", ":files"), ("help history ad", "add"), ("run --nvtx l", "layers"),
+    ("calibrate --variants i", "isolated")])
 def test_the_program_offers(program, typed, offered):
     done = program.run("__complete", *typed.split(" "))
     assert (done.returncode, done.stdout.split()) == (0, offered.split()), done.stderr

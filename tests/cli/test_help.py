@@ -120,7 +120,7 @@ def write_inputs(program, command):
 
 def try_example(program, line):
     words = shlex.split(re.sub(r"^srun .*?(?=mergewise)|^source <\(|\)$| \| source$", "", line))
-    words = words[0].split("-")[1:] + words[1:]
+    words = words[1:]
     if words[0] == "ab":  # It needs minutes.
         ab_command.declare(parser := Parser("mergewise ab"))
         assert (options := parser.parse(words[1:])).resume or options.base and options.new
@@ -154,6 +154,8 @@ def test_help_is_a_command_and_no_command_prints_it_but_fails(program):
     assert bare.stdout == asked.stdout == program.run("--help").stdout
     assert program.run("help", "import", "timings").stdout == program.run("import", "timings", "-h").stdout
     assert program.run("help", "simulate", "simulate", "--out").stdout == program.run("simulate", "-h").stdout
+    for before, after in (("-h history add", "history add -h"), ("import --help nccl-tests", "import nccl-tests -h")):
+        assert program.run(*before.split()).stdout == program.run(*after.split()).stdout != ""
     typo = program.run("help", "simulat")
     assert typo.returncode == 2 and "did you mean 'simulate'?" in typo.stderr
     assert program.run("-V").stdout == program.run("--version").stdout != ""
@@ -180,9 +182,20 @@ def test_json_is_short_for_format_json(program, words):
 
 @pytest.mark.parametrize(("words", "hint"), [
     ("list strategy", "strategies"), ("list --jsn", "--json"), ("run demo --budgt=5s", "--budget"),
-    ("history checq", "check"), ("history list --jsn", "--json")])
+    ("history list --jsn", "--json")])
 def test_a_typo_gets_a_hint_and_the_usage(program, words, hint):
     code, said = call(program, words.split())
     message, usage = said.splitlines()
     assert code == 2 and message.startswith("mergewise: ") and message.endswith(f", did you mean '{hint}'?")
     assert usage.startswith(f"usage: mergewise {words.split()[0]} ")
+
+
+@pytest.mark.parametrize(("words", "message"), [
+    ("history checq", "unknown command 'checq', did you mean 'check'? Valid: add, list, show, baseline, remove, "),
+    ("import timing", "unknown command 'timing', did you mean 'timings'? Valid: "),
+    ("history", "expected a command: add, list, "), ("import", "expected a command: torch-trace, "),
+    ("history --json list", "--json: put it after `mergewise history list`"),
+    ("simulate suite --grad-dtype bf16", "--grad-dtype"), ("simulate llama_3_8b", "write --model llama_3_8b")])
+def test_wrong_usage_says_what_to_do(program, words, message):
+    code, said = call(program, words.split())
+    assert code == 2 and message in said.splitlines()[0]

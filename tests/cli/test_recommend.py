@@ -84,7 +84,7 @@ def test_what_is_not_measured_is_skipped_with_its_prediction(slow_link):
     assert len(skipped) >= len(REPLAYABLE) - 5
     for case in skipped:
         assert "predicted" in case["reason"]
-        assert "the same plan as" in case["reason"] or "not among the best 3 in the model" in case["reason"]
+        assert "the same plan as" in case["reason"] or "not among the 3 with the best predictions" in case["reason"]
         assert case["predicted_ns"] > 0
         assert case["samples_ns"] == []
     measured = [case["plan"] for case in result["cases"] if case["status"] == "ok"]
@@ -132,7 +132,7 @@ def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     assert done.returncode == 0, done.stderr
     cases = result_of(tmp_path)["cases"]
     assert {case["workload"]["times"] for case in cases} == {"measured"}
-    for words in ("Predictions: ", "off by at most", "Not to be trusted for a cluster", "(one_host)", "Next:",
+    for words in ("Predictions: ", "off by at most", "may not hold on your cluster", "(one_host)", "Next:",
                   str(tmp_path / "plan.json"), str(tmp_path / "result.json"), "iteration [95 %]"):
         assert words in done.stdout
     verdicts = ["merge as ", "do not merge: ", "it makes no difference: "]

@@ -112,6 +112,7 @@ def test_where_nothing_can_be_simulated_it_fails_with_the_reason(program, make_s
     done = program.run("simulate", make_simulation(clusters=["v100_nvlink"], ranks=[12]), "--out", tmp_path / "out")
     assert done.returncode == 2
     assert "no case could be simulated: cluster 'v100_nvlink' has 8 GPUs per node" in done.stderr
+    assert "Simulated: " not in done.stdout
 
 
 @pytest.mark.parametrize(("changes", "message"), [

@@ -91,7 +91,7 @@ def test_modelled_costs_are_marked_and_given_ones_go_first(program, make_config)
     assert [(case.get("compression_modelled_on"), "compression_modelled" in case["flags"])
             for case in result["cases"]] == [(None, False), ("a100", True), (None, False)]
     assert result["profiles"][result["cases"][2]["profile"]]["compressors"]["qsgd"]["compress"] == LINE
-    assert program.run("simulate", config).stdout.count("are modelled, not measured") == 1
+    assert program.run("simulate", config).stdout.count("are modeled, not measured") == 1
 
 
 def test_modelled_costs_follow_the_accelerator_the_ranks_and_the_gradients_type(program, make_config):
@@ -132,7 +132,7 @@ def test_the_suite_is_simulated_and_can_be_run(program, ids, tmp_path):
         "hierarchical"}
     assert {case["status"] for case in cases if case["compressor"] == "none"} == {"ok"}
     assert all("uncompressed gradients only" in case["reason"] for case in cases if case["status"] != "ok")
-    assert "are modelled, not measured" in done.stdout
+    assert "are modeled, not measured" in done.stdout
     assert max(map(len, done.stdout.splitlines())) <= 140
     assert ALL_CHECKS_PASSED in program.run("run", "suite", *ONLY_CHECK).stderr
 

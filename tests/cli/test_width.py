@@ -41,6 +41,7 @@ def test_output_fits_and_keeps_every_id_and_number(program, words):
         narrow = program.run(*words.split(), COLUMNS=str(columns)).stdout
         assert too_wide(narrow, columns) == []
         assert ids_and_numbers(wide.stdout) <= ids_and_numbers(narrow)
+    assert wide.stdout.rpartition("\n\n")[2].startswith("All claims and ") == (words == "reproduce all")
 
 
 def test_the_width_is_the_terminals_unless_columns_is_set(program):
@@ -64,6 +65,24 @@ def test_advice_is_printed_once_and_the_conclusion_last(program):
     conclusion, paths = text.rpartition("\n\n")[2].split("Result: ")
     assert conclusion.startswith("Prediction: deepspeed is the fastest that does not exceed the GPU's memory")
     assert paths.count("\n") == 1
+
+
+@pytest.mark.parametrize("words", ["describe resnet5", "history checq", f"compare {'no_such_directory ' * 2}"])
+def test_an_error_is_wrapped_on_a_terminal_and_whole_in_a_log(program, words):
+    packages = {"PYTHONPATH": str(ROOT / "reports")}
+    logged = program.run(*words.split(), COLUMNS="80", **packages).stderr
+    shown = in_terminal(["sh", "-c", f'exec "$0" {words} 2>&1', str(program.path)], 80, **packages)
+    assert too_wide(logged, 80) != [] == too_wide(shown, 80) and shown.split() == logged.split()
+
+
+def test_diagnose_ends_with_its_conclusion(program):
+    program.run("simulate", *LLAMA.split(), "--strategy", "ddp,single", "-o", "result")
+    assert program.run("diagnose", "result").stdout.splitlines()[-1].startswith("Other buckets would gain 2 % or more")
+
+
+def test_a_note_on_several_tables_is_printed_once(program):
+    text = program.run("simulate", "--model", "vgg11", "--cluster", "aws_p4d", "--ranks", "8,64").stdout
+    assert text.count("Simulated: ") == 2 and text.count("the costs are scaled") == 1
 
 
 def test_a_run_fits_a_terminal_and_ends_with_its_conclusion(program, make_config):

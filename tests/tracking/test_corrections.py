@@ -32,7 +32,7 @@ def stepped(mergewise, add):
     """At n9 ddp steps by 30 %. At n11 wfbp gets the name dear."""
     for night in range(12):
         add(f"n{night}", ddp=1.3 if night >= 9 else 1, single=1, **{"dear" if night == 11 else "wfbp": 1})
-    assert "accepts no regression" in mergewise("history baseline n0").out
+    assert "none was accepted" in mergewise("history baseline n0").out
 
 
 def labels():

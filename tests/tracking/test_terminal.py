@@ -30,3 +30,14 @@ def test_in_a_pipe_a_row_is_one_line_and_shared_advice_is_a_footnote(mergewise):
     assert len(rows) == 4 and all(" 2.000 " in row and row.endswith(" [1]") for row in rows)
     assert [line for line in lines if "accept it" in line] == ["[1] find the cause, or accept it as the new base"]
     assert lines[-1] == "Regression: 4 slower."
+
+
+def test_a_name_that_is_longer_than_a_line_is_wrapped_between_its_words(mergewise, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    strategy = "a_strategy_with_a_very_long_name_" * 2
+    for label, factor in (("first", 1), ("second", 2)):
+        results(label, {strategy: factor})
+        mergewise(f"history add {label} --label {label}")
+    for words in ("compare first second", "history check", "history show net"):
+        text = mergewise(words).out
+        assert max(map(len, text.splitlines())) <= 80 and name(strategy) in " ".join(text.split())

@@ -22,7 +22,8 @@ void diagnose_cases(std::span<CaseRecord> cases, const std::map<std::string, Pro
 [[nodiscard]] std::string diagnosis_lines(std::span<const CaseRecord> cases);
 /// Returns one sentence that counts the remedies of all cases, or "" if no case has a diagnosis.
 [[nodiscard]] std::string diagnosis_tally(std::span<const CaseRecord> cases);
-/// Returns the text that `diagnose` prints for a result: tables of the causes, and every remedy.
+/// Returns the text that `diagnose` prints for a result: tables of the causes, every remedy, and
+/// their count.
 [[nodiscard]] std::string diagnosis_tables(std::span<const CaseRecord> cases);
 
 }  // namespace mergewise

@@ -141,6 +141,24 @@ std::string compressor_advice(std::span<const CaseRecord> cases) {
   return "";
 }
 
+// Counts the remedies in a sentence without its full stop. Returns "" if no case has a diagnosis.
+std::string remedy_counts(std::span<const CaseRecord> cases) {
+  std::int64_t all = 0;
+  std::int64_t by_buckets = 0;
+  std::int64_t by_compressor = 0;
+  for (const CaseRecord& record : cases) {
+    if (record.diagnosis.is_null()) continue;
+    const nlohmann::json& remedy = record.diagnosis.at("remedy");
+    ++all;
+    if (remedy.at("kind") == "none") continue;
+    ++(remedy.at("compressor") == record.compressor ? by_buckets : by_compressor);
+  }
+  if (all == 0) return "";
+  return fmt::format(
+      "Other buckets would gain 2 % or more in {} of {}{}", by_buckets, counted(all, "case"),
+      by_compressor > 0 ? fmt::format(", another compressor in {}", by_compressor) : "");
+}
+
 }  // namespace
 
 std::string diagnosis_lines(std::span<const CaseRecord> cases) {
@@ -169,23 +187,9 @@ std::string diagnosis_lines(std::span<const CaseRecord> cases) {
 }
 
 std::string diagnosis_tally(std::span<const CaseRecord> cases) {
-  std::int64_t all = 0;
-  std::int64_t by_buckets = 0;
-  std::int64_t by_compressor = 0;
-  for (const CaseRecord& record : cases) {
-    if (record.diagnosis.is_null()) continue;
-    const nlohmann::json& remedy = record.diagnosis.at("remedy");
-    ++all;
-    if (remedy.at("kind") == "none") continue;
-    ++(remedy.at("compressor") == record.compressor ? by_buckets : by_compressor);
-  }
-  if (all == 0) return "";
-  return wrapped_line(fmt::format(
-             "Other buckets would gain 2 % or more in {} of {}{}; {}.", by_buckets,
-             counted(all, "case"),
-             by_compressor > 0 ? fmt::format(", another compressor in {}", by_compressor) : "",
-             kDiagnoseHint)) +
-         compressor_advice(cases);
+  const std::string counts = remedy_counts(cases);
+  if (counts.empty()) return "";
+  return wrapped_line(fmt::format("{}; {}.", counts, kDiagnoseHint)) + compressor_advice(cases);
 }
 
 std::string diagnosis_tables(std::span<const CaseRecord> cases) {
@@ -203,7 +207,8 @@ std::string diagnosis_tables(std::span<const CaseRecord> cases) {
     for (std::size_t i = 0; i < set.size(); ++i) text += set[i].line(advice[i]) + set[i].details();
     text += footnotes + "\n";
   }
-  return text + compressor_advice(cases);
+  if (text.empty()) return "";
+  return text + compressor_advice(cases) + wrapped_line(remedy_counts(cases) + ".");
 }
 
 }  // namespace mergewise

@@ -58,7 +58,8 @@ std::pair<const char*, std::string> change_of(const MergePlan& plan,
     return std::holds_alternative<WhenReady>(g.release);
   };
   if (!std::all_of(plan.groups.begin(), plan.groups.end(), when_ready)) {
-    return {"reschedule", fmt::format("Reduce {} as soon as ready", buckets_text(ends.size()))};
+    return {"reschedule",
+            fmt::format("All-reduce {} as they become ready", buckets_text(ends.size()))};
   }
   const std::vector<std::size_t> before = plan.ends();
   if (ends.size() < before.size()) return {"merge", "Merge into " + buckets_text(ends.size())};
@@ -155,7 +156,8 @@ std::string why_no_buckets_help(const CaseRecord& record, const CaseExposure& ex
   const bool on_the_network = largest == Cause::kEarlierBuckets || largest == Cause::kLastTransfer;
   if (largest == Cause::kLateRank) return "Buckets will not help while rank 0 waits for another.";
   if (!choices.own.best) return "The best buckets are not known for this profile.";
-  if (is_before_forward(record.plan.groups.back())) return "No plain bucketing gains 2 %.";
+  if (is_before_forward(record.plan.groups.back()))
+    return "No plan that only all-reduces buckets gains 2 %.";
   if (!on_the_network) return "No other buckets gain 2 %.";
   if (const auto reason = last_tensor_reason(exposed, choices)) return *reason;
   const TimeModel& model = choices.own.model;
@@ -170,7 +172,7 @@ void mark_if_unsure(Remedy& remedy, const CaseRecord& record) {
   if (remedy.kind == "none" || !record.summary || !(record.summary->median > 0)) return;
   const double error = std::abs(*record.predicted_ns / record.summary->median - 1);
   if (error > kMaxTrustedError) {
-    remedy.text += fmt::format(" Unsure: the prediction is {:.0f} % off.", error * 100);
+    remedy.text += fmt::format(" Unsure: this case's own prediction is {:.0f} % off.", error * 100);
   }
 }
 
@@ -186,7 +188,8 @@ std::string time_and_share(Nanoseconds time, Nanoseconds step) {
 Remedies remedies_for(const CaseRecord& record, const CaseExposure& exposed,
                       const CompressorChoices& choices) {
   const TimeModel& model = choices.own.model;
-  if (record.plan.sharded) return nothing_because("Sharded parameters get no advice.");
+  if (record.plan.sharded)
+    return nothing_because("Other buckets are not predicted for sharded parameters.");
   if (!record.predicted_ns || !model.has_transfer_cost()) {
     return nothing_because("There is no cost model to predict a gain with.");
   }

@@ -90,7 +90,7 @@ void add_borrowed_rates(const std::vector<PublishedRates>& cases,
     if (published.one_gpu_from.empty()) continue;
     std::string sentence = fmt::format(
         "One GPU does not communicate: for {} of batch {}{}{}, which has no row of one GPU of a "
-        "modelled method, that of {} is taken.",
+        "modeled method, that of {} is taken.",
         published.model, published.batch, published.network.empty() ? "" : " on ",
         published.network, published.one_gpu_from);
     if (std::find(sentences.begin(), sentences.end(), sentence) == sentences.end()) {
@@ -163,7 +163,7 @@ std::optional<PublishedTable> find_published_rates(const PaperInputs& inputs,
   PublishedTable table = load_published_rates(*path);
   if (table.cases.empty()) {
     paper.not_run.push_back(
-        fmt::format("{}: {} has no row of several GPUs of a method that is modelled (single, wfbp, "
+        fmt::format("{}: {} has no row of several GPUs of a method that is modeled (single, wfbp, "
                     "mg_wfbp)",
                     part, path->string()));
     return std::nullopt;
@@ -202,7 +202,7 @@ std::vector<FigureTable> tables_of(const std::vector<RatePrediction>& prediction
       if (p.authors_plan) apart = std::max(apart, std::abs(*p.authors_plan / *p.fitted_plan - 1));
     }
     rates.notes.push_back(
-        fmt::format("The two plans' predictions differ by {:.1f} % at the most.", 100 * apart));
+        fmt::format("The two plans' predictions differ by at most {:.1f} %.", 100 * apart));
   }
   rates.notes.push_back(
       fmt::format("Fitted plan: {}.", text_of(errors_of(predictions, WhichPlan::kFitted))));

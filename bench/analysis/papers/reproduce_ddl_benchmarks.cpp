@@ -86,7 +86,7 @@ Reproduction reproduce_ddl_benchmarks(const PaperInputs& inputs) {
   paper.tables = tables_of(predictions, "V100, 4 per node");
   auto& notes = paper.tables.back().notes;
   if (!table->other_methods.empty()) {
-    notes.push_back(fmt::format("Not modelled here: {}.", join(table->other_methods)));
+    notes.push_back(fmt::format("Not modeled here: {}.", join(table->other_methods)));
   }
   if (!without_costs.empty()) {
     notes.push_back(fmt::format("The authors' code has no costs for {}.", join(without_costs)));

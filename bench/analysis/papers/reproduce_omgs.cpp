@@ -104,7 +104,7 @@ class GainsOverSingle {
 };
 
 std::string against_claim(double gain, double percent) {
-  return fmt::format("{:+.0f} points at the most", 100 * gain - percent);
+  return fmt::format("{:+.0f} percentage points for our largest gain", 100 * gain - percent);
 }
 
 }  // namespace

@@ -72,12 +72,18 @@ std::string text_of(const Cell& cell, const Column& column) {
 
 // Programs find the columns by name, so JSON keeps the names and only the text has these headings.
 std::string heading_of(const Column& column) {
-  static const std::map<std::string, std::string> kHeadings{{"network", "model"},
-                                                            {"box", "node"},
-                                                            {"groups", "buckets"},
-                                                            {"authors' groups", "authors' buckets"},
-                                                            {"fitted groups", "fitted buckets"},
-                                                            {"one group", "one bucket"}};
+  static const std::map<std::string, std::string> kHeadings{
+      {"network", "model"},
+      {"box", "node"},
+      {"groups", "buckets"},
+      {"authors' groups", "authors' buckets"},
+      {"fitted groups", "fitted buckets"},
+      {"one group", "one bucket"},
+      {"over WFBP", "speedup over WFBP"},
+      {"over SyncEASGD", "speedup over SyncEASGD"},
+      {"over the better", "speedup over both"},
+      {"less than layer-wise", "saved against layer-wise"},
+      {"less than at once", "saved against all at once"}};
   const auto found = kHeadings.find(column.name);
   const std::string& name = found == kHeadings.end() ? column.name : found->second;
   return column.unit.empty() ? name : fmt::format("{} [{}]", name, column.unit);
@@ -127,6 +133,16 @@ std::string text_of(const Reproduction& paper) {
     if (!claim.cause.empty()) text += fmt::format("    cause       {}\n", claim.cause);
   }
   return wrap_lines(text, output_columns());
+}
+
+std::string claims_table(const std::vector<Reproduction>& papers) {
+  std::vector<std::vector<std::string>> rows;
+  for (const Reproduction& paper : papers) {
+    for (const Claim& claim : paper.claims)
+      rows.push_back({paper.id, claim.what, claim.claimed, claim.ours});
+  }
+  return "All claims and our results; the causes of the differences are above:\n" +
+         format_table({"paper", "subject", "claimed", "ours"}, rows, 4);
 }
 
 }  // namespace mergewise

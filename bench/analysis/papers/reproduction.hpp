@@ -51,5 +51,7 @@ inline constexpr const char* kReproductionSchema = "mergewise/reproduction/1";
 [[nodiscard]] nlohmann::json to_json(const std::vector<Reproduction>& papers);
 /// Formats the claims, the short tables, the assumptions and the parts that were not run.
 [[nodiscard]] std::string text_of(const Reproduction& paper);
+/// Formats one table of the claims of all papers, each next to our result.
+[[nodiscard]] std::string claims_table(const std::vector<Reproduction>& papers);
 
 }  // namespace mergewise

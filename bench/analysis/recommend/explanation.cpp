@@ -92,7 +92,7 @@ std::string boundaries_text(const std::vector<std::vector<std::string>>& rows) {
     const std::vector<std::string>& cells = rows[i];
     text += wrapped_line(fmt::format("{}. {}: {}", cells[0], cells[2], cells[1]));
     const std::string comparison =
-        cells[3].empty() ? "" : fmt::format("{} {} {} ", cells[3], cells[4], cells[5]);
+        cells[3].empty() ? "" : fmt::format("{} {} {}: ", cells[3], cells[4], cells[5]);
     text += fit_to_terminal("    " + comparison + reasons[i] + "\n");
   }
   return text + footnotes;
@@ -135,8 +135,8 @@ std::string explanation_text(const PlannedCase& planned, const Decisions& decisi
   std::string text =
       "Why: each boundary between two tensors in ready order, with the comparison that decided "
       "it.\n"
-      "Rules merge where the left side is smaller; other strategies show "
-      "what the boundary gains or costs.\n";
+      "A greedy rule merges if the left side of its comparison is smaller.\n"
+      "For other strategies, the comparison shows what the boundary gains or costs.\n";
   if (decisions.empty()) {
     text += profile.tensors.size() == 1
                 ? "There is one tensor, so there is no boundary.\n"

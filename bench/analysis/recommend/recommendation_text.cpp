@@ -123,7 +123,8 @@ std::string runner_up_text(const Recommendation& found) {
   return fmt::format("Runner-up: {} ({}), {} slower {}: {}.\n", found.measured[1].strategy,
                      bucket_count_text(found.measured[1]), percent(slower.part),
                      interval_text(slower),
-                     slower.matters() ? "it can be told apart" : "the two cannot be told apart");
+                     slower.matters() ? "the difference is significant"
+                                      : "the difference is below 1 % or within the noise");
 }
 
 std::optional<double> prediction_error(const CaseRecord& record) {
@@ -165,7 +166,8 @@ std::string meaning_of(const std::string& flag) {
 
 std::string caveats_text(const Recommendation& found) {
   if (found.flags.empty()) return "";
-  std::string text = "\nNot to be trusted for a cluster; start it there, one process per rank:\n";
+  std::string text =
+      "\nThis advice may not hold on your cluster. Run it there, with one process per rank:\n";
   for (const std::string& flag : found.flags) {
     text += fmt::format("- {} ({})\n", meaning_of(flag), flag);
   }
@@ -231,7 +233,7 @@ std::string next_text(const Recommendation& found, const RecommendationFiles& fi
         found.compressor == "none" ? "what you have, if that is DDP with its defaults"
                                    : "DDP's default buckets");
   } else if (found.advised->strategy == kPerTensorBaseline) {
-    text += "- switch merging off, or make the buckets small\n";
+    text += "- turn bucketing off, or make the buckets small\n";
   }
   return text + use_text(found, files);
 }

@@ -4,6 +4,7 @@
 #include "bench/analysis/simulation/memory_fit.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
+#include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/result/case_labels.hpp"
@@ -53,7 +54,7 @@ bool has_scaled_costs(const CaseRecord& record) {
 std::string remark_of(const CaseRecord& record) {
   std::vector<std::string> remarks;
   if (record.memory) remarks.emplace_back("exceeds memory");
-  if (has_scaled_costs(record)) remarks.emplace_back("scaled");
+  if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
   if (is_wasteful(record)) remarks.emplace_back("sends more than none");
   return join(remarks);
 }
@@ -216,8 +217,8 @@ std::string strategies_table(const std::vector<Cases>& scenarios) {
                    });
   std::vector<std::vector<std::string>> rows;
   for (const StrategyStats& stats : all_stats) rows.push_back(stats.row());
-  return format_table({"strategy", "fastest in", "over fastest, median", "worst",
-                       "slower than wfbp in", "slower than single in"},
+  return format_table({"strategy", "fastest or equal in", "median over fastest",
+                       "worst over fastest", "slower than wfbp in", "slower than single in"},
                       rows);
 }
 
@@ -244,7 +245,8 @@ std::vector<std::string> workload_row(std::span<const Cases> scenarios) {
           gains.empty() ? "-" : factor(*std::max_element(gains.begin(), gains.end()))};
 }
 
-std::string workloads_table(const std::vector<Cases>& scenarios) {
+// Returns "" if each workload has one scenario, and the table of gains has a row for each.
+std::string workloads_table(const std::vector<Cases>& scenarios, bool gains_are_listed) {
   std::vector<std::vector<std::string>> rows;
   for (std::size_t begin = 0; begin < scenarios.size();) {
     std::size_t end = begin + 1;
@@ -254,9 +256,14 @@ std::string workloads_table(const std::vector<Cases>& scenarios) {
     rows.push_back(workload_row(std::span(scenarios).subspan(begin, end - begin)));
     begin = end;
   }
-  return format_table({"workload", "compressor", "not merging is best in", "one bucket is best in",
-                       "best over wfbp, median", "max"},
-                      rows, 2);
+  if (gains_are_listed && rows.size() == scenarios.size()) return "";
+  return wrapped_line(
+             "What bucketing gains over one all-reduce per tensor (wfbp), on all clusters and "
+             "ranks:") +
+         format_table({"workload", "compressor", "wfbp is fastest in", "single is fastest in",
+                       "median speedup", "largest speedup"},
+                      rows, 2) +
+         "\n";
 }
 
 // Returns the case of DDP with its default options, or null if it has no time.
@@ -284,7 +291,8 @@ std::string gains_table(const std::vector<Cases>& scenarios) {
                     milliseconds(least), percent(times_as_long(time_of(*ddp), least) - 1)});
   }
   if (rows.empty()) return "";
-  return format_table({"workload", "compressor", "cluster", "ranks", "ddp, ms", "fastest, ms",
+  return wrapped_line("DDP's default against the fastest strategy:") +
+         format_table({"workload", "compressor", "cluster", "ranks", "ddp, ms", "fastest, ms",
                        "ddp over fastest"},
                       rows, 3) +
          "\n";
@@ -300,11 +308,12 @@ std::string modelled_text(Cases cases) {
   }
   if (compressors.empty()) return "";
   return wrapped_line(fmt::format(
-      "The costs of {} are modelled, not measured: our kernels' launches and bytes on {}.",
+      "The costs of {} are modeled, not measured: our kernels' launches and bytes on {}.",
       fmt::join(compressors, ", "), fmt::join(accelerators, ", ")));
 }
 
-std::string remarks_text(const std::vector<CaseRecord>& cases) {
+// A reason ends in its advice, after a colon. Reasons with the same advice share one footnote.
+std::string skipped_text(Cases cases) {
   std::map<std::string, std::size_t> reasons;
   for (const CaseRecord& record : cases) {
     if (record.predicted_ns) continue;
@@ -313,15 +322,29 @@ std::string remarks_text(const std::vector<CaseRecord>& cases) {
     ++reasons[record.reason.starts_with(own) ? "the workload" + record.reason.substr(own.size())
                                              : record.reason];
   }
+  std::vector<std::string> causes;
+  std::vector<std::string> advice;
+  for (const auto& [reason, count] : reasons) {
+    const std::size_t colon = reason.rfind(": ");
+    const std::size_t begin = colon == std::string::npos ? reason.size() : colon + 2;
+    causes.push_back(
+        fmt::format("Skipped {}: {}", counted(count, "case"), reason.substr(0, begin)));
+    advice.push_back(reason.substr(begin));
+  }
+  const std::string footnotes = extract_footnotes(advice);
+  std::string text;
+  for (std::size_t i = 0; i < causes.size(); ++i) text += wrapped_line(causes[i] + advice[i]);
+  return text + footnotes;
+}
+
+std::string remarks_text(Cases cases) {
   std::string text = modelled_text(cases) + topology_text(cases) + scaled_text(cases);
   if (const auto count = std::count_if(cases.begin(), cases.end(), is_wasteful); count > 0) {
-    text += fmt::format("in {} the compressor sends more than none\n", counted(count, "case"));
-  }
-  for (const auto& [reason, count] : reasons) {
     text +=
-        wrapped_line(fmt::format("skipped {} case{}: {}", count, count == 1 ? "" : "s", reason));
+        wrapped_line(fmt::format("In {}, the compressor sends more bytes than no compression does.",
+                                 counted(count, "case")));
   }
-  return text;
+  return text + skipped_text(cases);
 }
 
 // Returns the fastest case that is not known to exceed the GPU's memory, or null.
@@ -421,7 +444,7 @@ std::string simulated_assumptions(const CaseRecord& record) {
 }
 
 std::string simulated_ranking(const std::vector<CaseRecord>& cases) {
-  std::string text;
+  std::vector<std::string> tables;
   for (const Cases set : split_into_scenarios(cases)) {
     const Nanoseconds least = fastest(set);
     const std::vector<std::string> labels = labels_of(set);
@@ -432,28 +455,27 @@ std::string simulated_ranking(const std::vector<CaseRecord>& cases) {
     });
     std::vector<std::vector<std::string>> rows;
     for (const std::size_t i : order) rows.push_back(row_of(set[i], labels[i], least));
-    text += fmt::format("{}{}{}{}\n", memory_warning(set), title_of(set.front()),
-                        format_table({"strategy", "buckets", "iteration", "cost of comm.", "hidden",
-                                      "over fastest", "over optimum", "remarks"},
-                                     rows),
-                        modelled_text(set) + topology_text(set) + scaled_text(set));
+    tables.push_back(memory_warning(set) + title_of(set.front()) +
+                     format_table({"strategy", "buckets", "iteration", "cost of comm.", "hidden",
+                                   "over fastest", "over optimum", "remarks"},
+                                  rows) +
+                     topology_text(set));
   }
-  return text;
+  const std::string notes = modelled_text(cases) + scaled_text(cases);
+  return join(tables, "\n") + (tables.size() > 1 && !notes.empty() ? "\n" : "") + notes + "\n";
 }
 
 std::string simulated_summary(const std::vector<CaseRecord>& cases) {
   const std::vector<Cases> scenarios = split_into_scenarios(cases);
+  const std::string gains = gains_table(scenarios);
   return memory_warning(cases) +
          fmt::format(
-             "Simulated, nothing was run: {} cases, {} strategies on {} "
-             "combinations of "
-             "workload, "
-             "cluster, ranks and compressor.\nTimes that differ by less than {:.0f} % count as "
-             "equal.\n\n{}\n{}"
-             "\n{}{}",
-             cases.size(), scenarios.front().size(), scenarios.size(), kSame * 100,
-             strategies_table(scenarios), workloads_table(scenarios), gains_table(scenarios),
-             remarks_text(cases));
+             "Simulated, nothing was run: {} cases, {} strategies on {} combinations of workload, "
+             "cluster, ranks and compressor.\n"
+             "Times that differ by less than {:.0f} % count as equal.\n\n",
+             cases.size(), scenarios.front().size(), scenarios.size(), kSame * 100) +
+         strategies_table(scenarios) + "\n" + workloads_table(scenarios, !gains.empty()) + gains +
+         remarks_text(cases);
 }
 
 }  // namespace mergewise

@@ -6,6 +6,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/vocabulary.hpp"
+#include "bench/measure/calibration/calibrate.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <CLI/CLI.hpp>
@@ -64,7 +65,10 @@ constexpr std::string_view kFishScript = R"script(function __mergewise_complete
     set -e words[1]
     for candidate in ($program __complete $words "$current" 2>/dev/null)
         if test "$candidate" = :files
-            __fish_complete_path "$current"
+            set -l flag (string match -r -- '^--[^=]*=' "$current")
+            for path in (__fish_complete_path (string replace -r -- '^--[^=]*=' '' "$current"))
+                printf '%s%s\n' "$flag" $path
+            end
         else if test -n "$candidate"
             printf '%s\n' $candidate
         end
@@ -89,6 +93,8 @@ std::vector<std::string> known_values(const CLI::App& command, const CLI::Option
   if (name == "ACCELERATOR") return vocabulary().accelerators;
   if (name == "CONFIG") return config_ids(command.get_name());
   if (name == "COMMAND") return subcommand_names(*command.get_parent());
+  if (option.get_name() == "--variants") return cost_variant_names();
+  if (option.get_name() == "--nvtx") return {"off", "groups", "layers"};
   std::vector<std::string> values = choices_in(option.get_type_name());
   if (name == "PAPER") (values = paper_ids()).emplace_back("all");
   if (name == "COMPRESSOR") {

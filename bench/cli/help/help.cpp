@@ -19,9 +19,6 @@ namespace {
 
 constexpr std::size_t kWidestHelp = 100;
 constexpr std::size_t kWidestTerm = 22;  // A longer one gets a line of its own.
-constexpr const char* kExitCodes =
-    "Exit codes: 0 success, 1 regression found, 2 bad input or usage, 3 run or verification "
-    "failed.";
 
 struct HelpEntry {
   std::string heading;
@@ -159,14 +156,17 @@ std::string nearest_spelling(const CLI::App& command, const std::string& message
 }  // namespace
 
 std::string help_text(const CLI::App& command) {
+  // Only the Python commands find regressions, and they print their own help.
+  const std::string exit_codes = paragraphs(
+      fmt::format("Exit codes: 0 success, {}2 bad input or usage, 3 run or verification failed.",
+                  command.get_parent() == nullptr ? "1 regression found, " : ""));
   std::string text = paragraphs(command.get_description() + ".") + "\nUsage: " + synopsis(command) +
                      "\n" + sections(command_entries(command)) + option_sections(command);
   if (!command.get_footer().empty()) text += "\n" + paragraphs(command.get_footer());
   if (command.get_parent() != nullptr) {
-    return text + examples_section(command) + "\n" + paragraphs(kExitCodes);
+    return text + examples_section(command) + "\n" + exit_codes;
   }
-  return text + "\n" + paragraphs(kExitCodes) + manual_line() +
-         "Start with: mergewise run quickstart\n";
+  return text + "\n" + exit_codes + manual_line() + "Start with: mergewise run quickstart\n";
 }
 
 const CLI::App& chosen_command(const CLI::App& app) {

@@ -36,10 +36,20 @@ void add_help_commands(CLI::App& app, Action& action) {
 
 std::vector<std::string> with_help_flag(std::vector<std::string> words) {
   const auto is_flag = [](const std::string& word) { return word.starts_with('-'); };
-  if (words.size() < 2 || words[0] != "help" || is_flag(words[1])) return words;
+  if (words.size() > 3 && words[0] == kCompleteCommand && words[1] == "help") {
+    words.erase(words.begin() + 1);
+  }
+  auto asked = std::find_if(words.begin(), words.end(), is_flag);
+  if (!words.empty() && words[0] == kCompleteCommand) return words;
+  if (!words.empty() && words[0] == "help") {
+    asked = words.begin();
+  } else if (asked == words.end() || (*asked != "-h" && *asked != "--help")) {
+    return words;
+  }
+  if (asked + 1 == words.end() || is_flag(asked[1])) return words;
+  words.erase(asked);
   // Other flags are dropped, since one of them could take --help for its value.
   words.erase(std::find_if(words.begin(), words.end(), is_flag), words.end());
-  words.erase(words.begin());
   words.emplace_back("--help");
   return words;
 }

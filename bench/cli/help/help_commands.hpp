@@ -14,8 +14,9 @@ namespace mergewise {
 
 void add_help_commands(CLI::App& app, Action& action);
 
-/// Rewrites `help COMMAND` as `COMMAND --help`, which the Python commands understand too. Other
-/// command lines are returned unchanged.
+/// Rewrites `help COMMAND` and `--help COMMAND` as `COMMAND --help`, which the Python commands
+/// understand too. A completion after `help COMMAND` becomes that after COMMAND. Other command
+/// lines are returned unchanged.
 [[nodiscard]] std::vector<std::string> with_help_flag(std::vector<std::string> words);
 
 }  // namespace mergewise

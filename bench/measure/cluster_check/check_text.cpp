@@ -105,8 +105,8 @@ std::string links_table(const CheckRecord& record) {
 std::string links_text(const CheckRecord& record) {
   const std::string library = fact_text(record.ranks.front(), "/library");
   if (library.empty()) return "";
-  const std::string sum =
-      fmt::format("All ranks are connected, and their sum is right ({}).\n", library);
+  const std::string sum = fmt::format(
+      "All ranks are connected, and a test all-reduce gave the right sum ({}).\n", library);
   if (record.hosts.names.size() < 2) return sum + "A single host has no links to measure.\n";
   if (record.untimed) return sum + fmt::format("No rates are shown: {}.\n", *record.untimed);
   return sum + links_table(record);

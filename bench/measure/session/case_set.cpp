@@ -125,9 +125,9 @@ void keep_best(CaseSet& set, std::size_t max_count) {
         why_untimed(set.flags) ? "" : ": predicted " + human_time(iteration(i));
     const bool repeats = same_as[i] != i && kept[same_as[i]];
     set.left_out.push_back(
-        {all[i], repeats
-                     ? fmt::format("the same plan as {}{}", all[same_as[i]].strategy, predicted)
-                     : fmt::format("not among the best {} in the model{}", max_count, predicted)});
+        {all[i], repeats ? fmt::format("the same plan as {}{}", all[same_as[i]].strategy, predicted)
+                         : fmt::format("not among the {} with the best predictions{}", max_count,
+                                       predicted)});
   }
   set.strategies = std::move(best);
 }

@@ -51,7 +51,7 @@ std::string calibrated_text(const Result& result) {
     const int ranks = result.profiles.at(calibration.profile).ranks.value_or(1);
     if (!seen.insert(ranks).second) continue;
     text += fmt::format(
-        "Costs:  calibrated in this run; an all-reduce on {} takes about {} + {:.3g} ns a byte\n",
+        "Costs:  calibrated in this run; an all-reduce on {} takes about {} + {:.3g} ns per byte\n",
         counted(ranks, "rank"), human_time(calibration.fit.line.a_ns),
         calibration.fit.line.b_ns_per_byte);
   }

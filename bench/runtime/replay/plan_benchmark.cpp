@@ -275,7 +275,7 @@ class PlanBenchmark {
   void record_spans(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
     if (result.samples_ns.empty() || ranks_.remaining() < span_time(i)) return;
-    turn_to(i, "recording spans");
+    turn_to(i, "recording the timeline");
     RankStamps mine{ranks_.control().rank(), ranks_.control().sample_clock(), {}, {}};
     ranks_.control().barrier();
     if (ranks_.replayer() != nullptr) {
@@ -292,7 +292,7 @@ class PlanBenchmark {
     result.breakdown = summary.breakdown;
     if (ranks_.control().rank() == 0) result.spans = std::move(summary.spans);
     if (ranks_.control().rank() == 0) result.stamps = std::move(ranks);
-    report(i, "recording spans", time_left());
+    report(i, "recording the timeline", time_left());
   }
 
   // Once a rank cannot record, nobody tries again.

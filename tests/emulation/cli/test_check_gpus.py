@@ -27,7 +27,7 @@ def test_every_pair_of_hosts_is_connected_by_nccl_and_no_rate_is_shown(machine):
 def test_ranks_on_one_gpu_need_mending(machine):
     output = machine.call(machine.program, "check", "--device", "cuda", "--ranks", 2, status=3, PTX_GPUS="1")
     assert "1 x Fake GPU" in output and "Fix: ranks 0-1 on " in output
-    assert "use the same GPU" in output and "their sum is right" not in output
+    assert "use the same GPU" in output and "gave the right sum" not in output
 
 
 def test_a_wrong_sum_fails_the_check_after_the_hosts_were_shown(machine):

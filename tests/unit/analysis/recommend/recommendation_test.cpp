@@ -64,7 +64,7 @@ TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
   EXPECT_THAT(recommendation_text(found, kFiles),
               AllOf(HasSubstr("merge as ddp: 2 buckets, saves 8.0 % (7."),
                     HasSubstr("(92.0 ms instead of 100.0 ms)"), HasSubstr("Runner-up: single"),
-                    HasSubstr("it can be told apart"), HasSubstr("out/plan.json"),
+                    HasSubstr("the difference is significant"), HasSubstr("out/plan.json"),
                     HasSubstr("--strategy ddp --export horovod")));
 }
 
@@ -81,7 +81,7 @@ TEST(Recommendation, DoesNotMergeWhereThatLoses) {
   EXPECT_THAT(recommendation_text(found, kFiles),
               AllOf(HasSubstr("do not merge: sending every tensor alone is the fastest; merging as "
                               "single (one bucket) loses 12.0 % (11."),
-                    HasSubstr("switch merging off")));
+                    HasSubstr("turn bucketing off")));
 }
 
 TEST(Recommendation, SaysThatADifferenceWithinNoiseIsNone) {
@@ -113,7 +113,8 @@ TEST(Recommendation, OfATieTheFirstStrategyWins) {
       of({measured("wfbp", 100e6), measured("ddp", 90e6), measured("optimal", 90e6)});
   EXPECT_EQ(merged.measured[0].strategy, "ddp");
   EXPECT_FALSE(merged.runner_up_slower->distinguishable());
-  EXPECT_THAT(recommendation_text(merged, kFiles), HasSubstr("the two cannot be told apart"));
+  EXPECT_THAT(recommendation_text(merged, kFiles),
+              HasSubstr("the difference is below 1 % or within the noise"));
 }
 
 TEST(Recommendation, MakesNoDifferenceWhereAllPlansAreTheSame) {
@@ -171,7 +172,7 @@ TEST(Recommendation, IsNotToBeTrustedForAClusterWithFlags) {
     const auto found = of({alone, measured("ddp", 90e6)});
     EXPECT_THAT(found.flags, ElementsAre(flag));
     EXPECT_THAT(recommendation_text(found, kFiles),
-                AllOf(HasSubstr("Not to be trusted for a cluster"), HasSubstr(flag)));
+                AllOf(HasSubstr("may not hold on your cluster"), HasSubstr(flag)));
   }
   const auto local = recommend({alone, measured("ddp", 90e6)}, true);
   EXPECT_THAT(local.flags, Contains("one_host"));
@@ -304,8 +305,8 @@ TEST(KeepBest, WhatIsLeftOutIsRecordedAsSkippedAndFailsNothing) {
   const auto records = make_records(set, contest, kBlock, 1);
   ASSERT_EQ(records.size(), 3U);
   EXPECT_EQ(records[2].status, CaseStatus::kSkipped);
-  EXPECT_THAT(records[2].reason,
-              AllOf(HasSubstr("not among the best 1 in the model"), HasSubstr("predicted ")));
+  EXPECT_THAT(records[2].reason, AllOf(HasSubstr("not among the 1 with the best predictions"),
+                                       HasSubstr("predicted ")));
   EXPECT_TRUE(records[2].predicted_ns.has_value());
   EXPECT_TRUE(records[2].samples_ns.empty());
   EXPECT_EQ(exit_code_of(records), ExitCode::kOk);

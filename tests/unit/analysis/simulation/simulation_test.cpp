@@ -16,6 +16,7 @@
 namespace mergewise {
 namespace {
 
+using ::testing::AllOf;
 using ::testing::Each;
 using ::testing::ElementsAre;
 using ::testing::Field;
@@ -279,6 +280,34 @@ TEST(SimulationTables, TheSummaryCountsWhoIsFastestAndWhereMergingLoses) {
   EXPECT_THAT(text, HasSubstr("nothing was run"));
   EXPECT_THAT(text, HasSubstr("426 cases, 3 strategies on 142 combinations"));
   EXPECT_THAT(text, ::testing::ContainsRegex("optimal +142 of 142 +\\+0.0 % +\\+0.0 % +0 of 142"));
+}
+
+TEST(SimulationTables, AWorkloadsRowIsLeftOutWhereItWouldRepeatItsOnlyCombination) {
+  std::vector<CaseRecord> cases = simulate(simulation({"wfbp", "single", "ddp"}), 1).cases;
+  ASSERT_GT(cases.size(), 3U);
+  EXPECT_THAT(simulated_summary(cases), HasSubstr("What bucketing gains"));
+  cases.resize(3);
+  EXPECT_THAT(simulated_summary(cases),
+              AllOf(Not(HasSubstr("What bucketing gains")), HasSubstr("DDP's default against")));
+  cases.resize(2);
+  EXPECT_THAT(simulated_summary(cases), HasSubstr("What bucketing gains"));
+}
+
+TEST(SimulationTables, SkippedCasesShareTheirAdvice) {
+  std::vector<CaseRecord> cases =
+      simulate(simulation({"wfbp", "single", "ddp", "tuned", "xla"}), 1).cases;
+  cases.resize(5);
+  for (std::size_t i = 1; i < cases.size(); ++i) {
+    cases[i].predicted_ns.reset();
+    cases[i].reason = cases[i].strategy +
+                      (i < 4 ? " cannot: choose another strategy of the list" : " has no advice");
+  }
+  EXPECT_THAT(simulated_summary(cases),
+              ::testing::EndsWith("Skipped 1 case: ddp cannot: [1]\n"
+                                  "Skipped 1 case: single cannot: [1]\n"
+                                  "Skipped 1 case: tuned cannot: [1]\n"
+                                  "Skipped 1 case: xla has no advice\n"
+                                  "[1] choose another strategy of the list\n"));
 }
 
 TEST(SimulationTables, TimesThatDifferByLessThanOnePerCentAreEqualAsInReports) {
