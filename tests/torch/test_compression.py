@@ -50,8 +50,9 @@ def launch(name):
         finally:
             for process in started:
                 process.kill()
-        return [json.loads(log.read_text().splitlines()[-1]) if code == 0 else dict.fromkeys(cases, log.read_text())
-                for code, log in zip(codes, logs, strict=True)]
+        # The outcomes need not be the last line, since Triton reports at exit what gc.freeze() has kept alive.
+        return [json.loads(re.findall(r'^\{".*', text, re.MULTILINE)[-1]) if code == 0 else dict.fromkeys(cases, text)
+                for code, text in zip(codes, map(Path.read_text, logs), strict=True)]
 
 
 @pytest.mark.parametrize(("name", "case"), [
