@@ -53,8 +53,9 @@ def _row(experiment: Experiment, outcome: Outcome, links: list[StepTimes]) -> li
         return [*row, "diverged", f"in {failed} of {len(outcome.runs)} seeds" if failed else "at every rate", "", rate]
     pairs = [100 * (run.loss / dense.loss - 1)
              for run, dense in zip(outcome.runs, experiment.outcomes[0].runs, strict=True)]
-    change = "" if outcome.variant == variants.DENSE else \
-        f"{fmean(pairs):+.1f} % ({min(pairs):+.1f} to {max(pairs):+.1f})"
+    # Adding 0 turns a rounded -0.0 into +0.0.
+    mean, low, high = (f"{round(one, 1) + 0:+.1f}" for one in (fmean(pairs), min(pairs), max(pairs)))
+    change = "" if outcome.variant == variants.DENSE else f"{mean} % ({low} to {high})"
     accuracy = fmean(run.accuracy or 0 for run in outcome.runs)
     return [*row, f"{_loss(outcome):.3f}", change, f"{100 * accuracy:.1f} %", rate]
 
