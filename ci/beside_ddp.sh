@@ -23,11 +23,11 @@ run=$(mktemp -d "$OUT/$(date -u +%Y%m%dT%H%M%SZ).XXX")
 
 if [ -n "${TUNE:-}" ]; then
   mode=(--tune)
-  echo '| hosts | compute | default, ms | tuned, ms | buckets | tuned / default | steps | search / default | own work |'
+  echo '| hosts | layer times | default, ms | tuned, ms | buckets | tuned / default | steps | search / default | search overhead |'
   echo '| ---: | --- | ---: | ---: | ---: | --- | ---: | ---: | ---: |'
 else
   mode=()
-  echo '| hosts | compute | default, ms | found, ms | buckets | found / default | predicted, ms | replayed, ms |'
+  echo '| hosts | layer times | default, ms | found, ms | buckets | found / default | predicted, ms | replayed, ms |'
   echo '| ---: | --- | ---: | ---: | ---: | --- | --- | --- |'
 fi
 for hosts in ${HOSTS:-4 8}; do

@@ -52,5 +52,6 @@ for check in ${CHECKS:-buckets compression}; do
   on_cluster measure || status=1
   [ -f "$run/table.md" ] || failed
   cat "$run/table.md"
+  echo
 done
 exit "$status"

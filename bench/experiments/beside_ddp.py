@@ -126,8 +126,8 @@ def row_of(real: list[list[float]], replayed: list[list[dict[str, Any]]], direct
 
 
 def tuned_row(models: list[SimulatedModel], options: argparse.Namespace) -> str:
-    """The search's steps are compared with as many default steps. `own work` is the part in which the training
-    stood still for the search: measuring all-reduce, waiting for the planner, building reducers, exchanging times."""
+    """The search's steps are compared with as many default steps. The search overhead is the part in which
+    training stood still, to measure the all-reduce, wait for the planner, build reducers or exchange times."""
     ddps = [DistributedDataParallel(model) for model in models]
     for ddp in 2 * ddps:
         timed_step(ddp)

@@ -57,14 +57,13 @@ def real_ddp(ddp: Json) -> str:
 
 
 def diagnosed(predictions: Json) -> str:
-    # The script prints its two tables without a line between them.
-    buckets, compressed = tables_in(predictions["diagnose"].replace("\n| compute |", "\n\n| compute |"))
+    buckets, compressed = tables_in(predictions["diagnose"])
     rows = [[row["compute"], f"{row['proposed buckets']} buckets".replace("none buckets", "no change"),
              row["predicted and measured step, ms"], f"{row['predicted / default']}, {row['measured / default']}"]
             for row in buckets if row["delayed rank"] == "none"]
     rows += [[row["compute"], row["compressor"], f"{row['predicted, ms']}, {row['measured, ms']} ({row['error']})", ""]
              for row in compressed]
-    head = ["compute", "advice", "predicted and measured step, ms", "predicted and measured, of the default"]
+    head = ["layer times", "advice", "predicted and measured step, ms", "predicted and measured, of the default"]
     right = sum(row["delayed rank"] == row["named rank"] for row in buckets)
     return (table(head, rows) + "\n\n" +
             wrapped(f"The script also delays each rank in turn by 50{units.NBSP}ms a step. `diagnose` names the "
@@ -86,7 +85,7 @@ def headline(clusters: Json, time_to_loss: Json) -> str:
         return f"{changes[0]} to {changes[-1]}".replace(" %", f"{units.NBSP}%")
 
     cluster = clusters["4 hosts"]
-    return (f"**Compression.** With ResNet-18's gradients on 4 hosts at 100{units.NBSP}Mbit/s, a step takes "
-            f"{_of_fp16(cluster, 'tuned-int8')} of the time of PyTorch's fp16 hook with `int8`, and "
+    return (f"**Compression.** With ResNet-18's gradients and `tune` on 4 emulated hosts at 100{units.NBSP}Mbit/s, "
+            f"a step takes {_of_fp16(cluster, 'tuned-int8')} of the time of PyTorch's fp16 hook with `int8`, and "
             f"{_of_fp16(cluster, 'tuned-int4')} with `int4`. After equal steps, the held-out loss of two small models "
             f"changes by {span('int8')} with `int8`, and by {span('int4')} with `int4`.")

@@ -16,7 +16,9 @@ from tutorial_page import ROOT, with_outputs
 MEASURING_STEPS = ("demo", "tutorial", "compressors", "ddp", "step_times", "time_to_loss", "predictions")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
-PICTURE_HEIGHT = 1080
+PICTURE_HEIGHT = 1150
+# The picture has the summary and the first bars, but not the index and the section on compression between them.
+PICTURE_HIDES = "nav, #r1c1"
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
 
@@ -79,7 +81,7 @@ def _filled(page: Path, blocks: dict[str, str]) -> str:
 def _picture(out: Path, optimal: str, target: Path) -> None:
     """The picture notes the time of `optimal`, so that a test can compare it with the text."""
     output_of(sys.executable, ROOT / "tests/browser/screenshot.py", out / "report.html", out / "report.png",
-              "--height", PICTURE_HEIGHT)
+              "--height", PICTURE_HEIGHT, "--hide", PICTURE_HIDES)
     notes = PngImagePlugin.PngInfo()
     notes.add_text("optimal", optimal.replace(units.NBSP, " "))
     with Image.open(out / "report.png") as picture:
@@ -152,17 +154,17 @@ def _compressors(measured: Json) -> str:
             one = row["one_thread"]
             cells.setdefault(f"`{row['compressor']}`", []).extend(
                 [f"{one['real_time']:.1f} ({one['of_triad']:.2f})", f"{row['torch_ms']:.0f}"])
-    head = ["compressor", "compress, ms (of the triad)", "plain PyTorch, ms", "decompress, ms (of the triad)",
-            "plain PyTorch, ms"]
+    head = ["compressor", "compress, ms (share of bandwidth)", "plain PyTorch, ms",
+            "decompress, ms (share of bandwidth)", "plain PyTorch, ms"]
     return (table(head, ([name, *figures] for name, figures in cells.items())) + "\n\n" +
-            wrapped(f"Each figure is from a single run, so it is approximate. The triad's median was "
+            wrapped(f"Each figure is from a single run, so it is approximate. The median memory bandwidth was "
                     f"{triad / 1e9:.1f} GB/s."))
 
 
 def _blocks(benchmarks: list[Json]) -> str:
     cells = {tuple(row["name"].split("/")[:2]): f"{row['real_time']:.1f} ({row['of_triad']:.2f})" for row in benchmarks}
     stages = ("encode", "reduce", "decode")
-    return table(["ms (of the triad)", *stages],
+    return table(["ms (share of bandwidth)", *stages],
                  ([f"`{name}`", *(cells[name, stage] for stage in stages)] for name in ("int8", "int4")))
 
 

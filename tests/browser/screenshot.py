@@ -5,6 +5,7 @@ python tests/browser/screenshot.py out/quickstart/report.html docs/report.png --
 """
 
 import argparse
+import json
 import sys
 
 from chromium import Browser, BrowserError, find
@@ -16,6 +17,7 @@ def main():
     parser.add_argument("picture", help="the PNG to write")
     parser.add_argument("--width", type=int, default=1280, help="CSS pixels (1280)")
     parser.add_argument("--height", type=int, help="only so much from the top; else all of it")
+    parser.add_argument("--hide", metavar="SELECTOR", help="leave out the elements that this CSS selector matches")
     parser.add_argument("--scheme", choices=("light", "dark"), default="light")
     parser.add_argument("--media", choices=("screen", "print"), default="screen")
     options = parser.parse_args()
@@ -25,6 +27,8 @@ def main():
     try:
         with Browser(path) as browser:
             browser.open(options.report, options.width, scheme=options.scheme, media=options.media)
+            if options.hide:
+                browser.evaluate(f"document.querySelectorAll({json.dumps(options.hide)}).forEach(e => e.remove())")
             browser.screenshot(options.picture, options.height)
     except BrowserError as error:
         sys.exit(f"screenshot: {error}")
