@@ -46,14 +46,19 @@ def wrap(text: str, width: int, first: str = "", indent: str = "") -> list[str]:
     return lines or [first.rstrip()]
 
 
+def fit_line(line: str, width: int | None) -> str:
+    """Wraps a line that is wider than `width`, with a hanging indent. Without a width it stays whole."""
+    indent = line[:len(line) - len(line.lstrip(" "))]
+    return "\n".join(wrap(line, width, indent, indent + "    ")) if width and len(line) > width else line
+
+
 def fit_to_standard_error(line: str) -> str:
     """Wraps a message to the terminal on standard error. In a log it stays whole, whatever COLUMNS is."""
     try:
         columns = os.get_terminal_size(sys.stderr.fileno()).columns
     except (OSError, ValueError):
         return line
-    width, indent = max(columns, _NARROWEST), line[:len(line) - len(line.lstrip(" "))]
-    return "\n".join(wrap(line, width, indent, indent + "    ")) if columns and len(line) > width else line
+    return fit_line(line, max(columns, _NARROWEST) if columns else None)
 
 
 def _section(heading: str, entries: list[tuple[str, str]], width: int) -> list[str]:

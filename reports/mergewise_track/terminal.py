@@ -4,7 +4,7 @@
 from collections import Counter
 from collections.abc import Iterable
 
-from mergewise_export.command_line import terminal_columns, wrap
+from mergewise_export.command_line import fit_line, terminal_columns, wrap
 
 _INDENT = "    "
 _NARROWEST_TEXT = 30
@@ -15,11 +15,7 @@ _MIN_REPEATS = 3
 def fit(text: str) -> str:
     """Wraps the lines that are wider than the terminal."""
     width = terminal_columns()
-    lines = []
-    for line in text.split("\n"):
-        indent = line[:len(line) - len(line.lstrip(" "))]
-        lines += wrap(line, width, indent, indent + _INDENT) if width and len(line) > width else [line]
-    return "\n".join(lines)
+    return "\n".join(fit_line(line, width) for line in text.split("\n"))
 
 
 def footnotes(texts: Iterable[str]) -> dict[str, str]:
