@@ -8,12 +8,10 @@ that has given back all its residuals has the very weights of a dense one.
 import contextlib
 import copy
 import hashlib
-import io
 import json
 import os
 import pickle
 import sys
-import warnings
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
@@ -21,6 +19,7 @@ from unittest import mock
 
 import torch
 import torch.distributed as dist
+import tuned_training
 from mergewise_torch import internals, tune
 from mergewise_torch.compressing import library
 from mergewise_torch.owning import agreement
@@ -87,14 +86,7 @@ def train(call, steps=range(STEPS), model=None, scaler=None, arguments=None, pre
             "hook": internals.comm_hook_name(ddp), "drew": not torch.equal(random, torch.get_rng_state())}
 
 
-def heard(action):
-    with warnings.catch_warnings(record=True) as warned, contextlib.redirect_stdout(io.StringIO()) as said:
-        warnings.simplefilter("always")
-        found = action()
-    lines = said.getvalue().splitlines()
-    began = [line for line in lines[:1] if "tune searches" in line]
-    return {**found, "began": began, "said": lines[len(began):],
-            "warned": [str(warning.message) for warning in warned if "find_unused_parameters=True" not in str(warning)]}
+heard = partial(tuned_training.heard, counts=lambda warning: "find_unused_parameters=True" not in str(warning))
 
 
 @contextlib.contextmanager

@@ -112,14 +112,14 @@ def train(call, kind="", arguments=None, prepare=None, passes=1, run=backward, b
             "gradients": [p.numel() * p.element_size() for p in model.parameters() if p.requires_grad]}
 
 
-def heard(action):
+def heard(action, counts=lambda warning: "mergewise" in str(warning.message)):
     with warnings.catch_warnings(record=True) as warned, contextlib.redirect_stdout(io.StringIO()) as said:
         warnings.simplefilter("always")
         found = action()
     lines = said.getvalue().splitlines()
     began = [line for line in lines[:1] if "tune searches" in line]
     return {**found, "began": began, "said": lines[len(began):],
-            "warned": [str(warning.message) for warning in warned if "mergewise" in str(warning.message)]}
+            "warned": [str(warning.message) for warning in warned if counts(warning)]}
 
 
 def compare(strategy="wfbp", call=None, fault=contextlib.nullcontext, **options):
