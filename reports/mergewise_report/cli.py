@@ -2,7 +2,9 @@
 """The command `mergewise-report`. Exit codes: 0 fine, 2 bad input, bad usage or no place to write."""
 
 import argparse
+import os
 import sys
+from collections.abc import Container
 from pathlib import Path
 
 from mergewise_export import __version__
@@ -36,7 +38,7 @@ def main(arguments=None):
         prog="mergewise-report",
         description="Creates reports from Mergewise result files. `mergewise report` and `mergewise-report` are the "
         "same. It also runs compare, ab, history and import nccl-tests, as `mergewise` does.",
-        examples=[_HTML_EXAMPLES[0], _EXPORT_EXAMPLES[0]],
+        examples=[("Write report.html next to a result", "mergewise report out/demo/result.json"), _EXPORT_EXAMPLES[0]],
         epilog=_EXIT_CODES,
     )
     parser.add_argument("-V", "--version", action="version", version=f"mergewise-report {__version__}",
@@ -59,14 +61,31 @@ def main(arguments=None):
     _add_measured(html)
     html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="HTML file to write")
     _add_export(commands)
+    is_short = bool(arguments) and _names_a_result(arguments[0], commands.choices)
+    if is_short:
+        result = Path(arguments[0]) / "result.json" if os.path.isdir(arguments[0]) else Path(arguments[0])
+        arguments = ["html", f"--output={_page_for(result)}", str(result), *arguments[1:]]
     options = parser.parse(arguments)
     try:
-        return _export(options) if options.command == "export" else _html(options)
+        code = _export(options) if options.command == "export" else _html(options)
+        if is_short:
+            print(f"Report: {options.output}")
+        return code
     except ResultError as error:
         print(fit_to_standard_error(f"mergewise-report: {error}"), file=sys.stderr)
         return 2
     except KeyboardInterrupt:
         return 130
+
+
+def _names_a_result(word: str, commands: Container[str]) -> bool:
+    return word not in commands and not word.startswith("-") and (word.endswith(".json") or os.path.exists(word))
+
+
+def _page_for(result: Path) -> Path:
+    """Returns the path at which the binary writes the page of this result."""
+    is_ours = result.stem.partition("-")[0] == "result"
+    return result.with_name(f"report{result.stem.removeprefix('result')}.html" if is_ours else f"{result.stem}.report.html")
 
 
 def _add_measured(command: argparse.ArgumentParser) -> None:

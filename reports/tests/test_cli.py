@@ -95,3 +95,14 @@ def test_the_version_is_that_of_the_whole_project():
         pytest.skip("not in a checkout of the whole project")
     project = re.search(r"project\(mergewise VERSION ([\d.]+)", root.read_text())[1]
     assert re.search(r'^version = "(.*?)"', (REPORTS / "pyproject.toml").read_text(), re.M)[1] == project
+
+
+@pytest.mark.parametrize(("name", "words", "page"), [
+    ("result.json", "result.json", "report.html"), ("result.json", ".", "report.html"),
+    ("result-1.json", "result-1.json", "report-1.html"), ("a.json", "a.json", "a.report.html"),
+    ("a.json", "a.json -o b.html", "b.html")])
+def test_a_result_alone_gets_its_page_next_to_it(tmp_path, document, monkeypatch, capsys, name, words, page):
+    monkeypatch.chdir(tmp_path)
+    Path(name).write_text(json.dumps(document | {"cases": [], "calibrations": []}))
+    assert cli.main(words.split()) == 0 and capsys.readouterr().out == f"Report: {page}\n"
+    assert set(os.listdir()) == {name, page}
