@@ -17,6 +17,7 @@ from mergewise_track.details import Details, by_key
 PLAN, LAYERS, COSTS, SOFTWARE = "plan", "layer times", "calibrated costs", "software and hosts"
 GRADIENTS = "gradient size"
 _PINNED = "pinned costs (which were not measured)"
+_NEGLIGIBLE = 0.001  # This fraction of a loss is not worth a figure.
 _MIN_CHANGE = math.log(1.03)
 _ALPHA = 0.01  # The probability that noise alone is named as a change of the layer times, or of the costs.
 
@@ -45,7 +46,10 @@ class Cause:
         if self.compute_ns is None or self.exposed_ns is None:
             unknown = [*unknown, "the split into compute and exposed communication"]
         else:
-            found.insert(0, f"Compute {_signed(self.compute_ns)}, exposed communication {_signed(self.exposed_ns)}.")
+            least = _NEGLIGIBLE * abs(self.compute_ns + self.exposed_ns)
+            compute, exposed = (_signed(ns) if abs(ns) > least else "is unchanged"
+                                for ns in (self.compute_ns, self.exposed_ns))
+            found.insert(0, f"Compute {compute}, exposed communication {exposed}.")
         return found + [f"These are not recorded: {', '.join(unknown)}."] * bool(unknown)
 
 

@@ -41,6 +41,15 @@ def _dots(row: Row) -> list[list[float]]:
     return [sorted({axis.place(value - (low + high) / 2) for value in side}) for side in sides]
 
 
+def _worst(comparison: Comparison) -> str:
+    """Names the case that the headline is about. The rows are sorted, with the worst first."""
+    row = next((row for row in comparison.rows if row.fails or row.verdict == "faster"), None)
+    if row is None or (comparison.exit_code and not row.fails):
+        return ""
+    _, name, base, new, *_ = texts.cells(row)
+    return f"{name}: {texts.change(row.ratio)}, from {base} to {new}." if row.ratio else f"{name}: {row.verdict}."
+
+
 def build(comparison: Comparison) -> str:
     widest = max((abs(math.log(end)) for row in comparison.rows for end in (row.low, row.high, row.ratio) if end),
                  default=0)
@@ -48,4 +57,5 @@ def build(comparison: Comparison) -> str:
     reach = next((step for step in (0.1, 0.2, 0.3, 0.5) if step >= needed), 1)
     return str(render("comparison.html.j2", comparison=comparison, context=texts.context(comparison),
                       cells=texts.cells, dots=_dots, axis=Axis(math.log1p(reach)), reach=round(100 * reach),
-                      curves=curves_of(comparison.rows, comparison.threshold or 0), listed=listed))
+                      curves=curves_of(comparison.rows, comparison.threshold or 0), listed=listed,
+                      change=texts.change, worst=_worst(comparison)))

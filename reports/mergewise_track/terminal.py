@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fits tables and sentences to the terminal. In a pipe, each row and each sentence stays on one line."""
+"""Fits tables and sentences to the terminal. In a pipe, nothing is wrapped, so that grep finds it."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -10,6 +10,7 @@ _INDENT = "    "
 _NARROWEST_TEXT = 30
 _WIDEST_PADDING = 80
 _MIN_REPEATS = 3
+_WIDEST_IN_A_LOG = 120
 
 
 def fit(text: str) -> str:
@@ -42,10 +43,22 @@ def unwrapped_table(rows: list[list[str]]) -> str:
     return "\n".join(line.rstrip() for line in _aligned(rows, _WIDEST_PADDING))
 
 
+def _for_a_log(rows: list[list[str]]) -> str:
+    """Puts a row's long text below it, where the row would be too wide to read in the log of a CI job."""
+    lines = []
+    for start, (*_, text) in zip(_aligned([row[:-1] for row in rows], _WIDEST_PADDING), rows, strict=True):
+        line = f"{start}  {text}"
+        is_long = len(line) > _WIDEST_IN_A_LOG and min(len(start), len(text)) > _NARROWEST_TEXT
+        lines += [start, _INDENT + text] if is_long else [line]
+    return "\n".join(line.rstrip() for line in lines)
+
+
 def table(rows: list[list[str]]) -> str:
     """Aligns the columns, and wraps the last one. A name stays whole, for copying, if a line can hold it."""
     whole, width = unwrapped_table(rows), terminal_columns()
-    if not width or all(len(line) <= width for line in whole.splitlines()):
+    if not width:
+        return _for_a_log(rows)
+    if all(len(line) <= width for line in whole.splitlines()):
         return whole
     heads, starts = [""] * len(rows), _aligned([row[:-1] for row in rows], width)
     if max(map(len, starts)) > width:

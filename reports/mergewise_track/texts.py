@@ -13,7 +13,7 @@ from mergewise_track.excluded_runs import SLOW_HOSTS, Note
 from mergewise_track.terminal import fit, footnotes, table
 from mergewise_track.verdicts import Comparison, Row
 
-_HEAD = ["verdict", "case", "base", "new", "new/base", "95 % interval", "what to do"]
+_HEAD = ["verdict", "case", "base", "new", "change", "new/base", "95 % interval", "what to do"]
 _MAX_MARKDOWN_ROWS = 500  # GitHub drops a job summary of more than 1 MiB.
 _MAX_PLANS = 5  # The line of changes counts the other plans. The JSON output has all.
 _MAX_ANNOTATIONS = 10  # GitHub shows no more than these per step.
@@ -23,6 +23,10 @@ def cells(row: Row) -> list[str]:
     return [row.verdict, row.name, value_text(row.base, row.unit), value_text(row.new, row.unit),
             f"{row.ratio:.3f}" if row.ratio else "-", f"{row.low:.3f} to {row.high:.3f}" if row.low else "-",
             row.advice]
+
+
+def change(ratio: float | None) -> str:
+    return f"{round(100 * (ratio - 1), 1) + 0.0:+.1f} %" if ratio else "-"
 
 
 def sentence(row: Row) -> str:
@@ -75,7 +79,7 @@ def context(comparison: Comparison) -> list[str]:
 def _shown(comparison: Comparison) -> list[list[str]]:
     """Returns the header and the rows of the table. An exact comparison omits the cases that are equal."""
     if comparison.threshold is not None:
-        return [_HEAD, *map(cells, comparison.rows)]
+        return [_HEAD, *([*cells(row)[:4], change(row.ratio), *cells(row)[4:]] for row in comparison.rows)]
     rows = [[row.verdict, f"{row.name}: {row.advice}"] for row in comparison.rows if row.verdict != "same"]
     return rows and [["verdict", "case"], *rows]
 
