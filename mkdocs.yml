@@ -49,6 +49,7 @@ nav:
       - tutorial.md
       - install.md
       - clusters.md
+      - advice.md
       - report.md
       - tracking.md
       - pytorch.md

@@ -16,6 +16,7 @@ SESSION, CALIBRATION, CLUSTER_CHECK, RESULT = (
     f"bench/measure/{name}" for name in ("session", "calibration", "cluster_check", "result"))
 TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE = (
     f"bench/analysis/{name}" for name in ("torch_trace/reader", "torch_trace/steps", "framework_export", "diagnose"))
+ADVICE = "bench/analysis/advice"
 PLANNING = ["bench/core", "bench/config", "workloads", "bench/cost", "bench/plan", "bench/strategies"]
 REPLAYING = [DEVICE, NET, CONTROL, COLLECTIVE, "kernels", REPLAY]
 
@@ -44,13 +45,15 @@ ALLOWED = {
     REPLAY: ["bench/core", "bench/stats", "bench/cost", "bench/plan", DEVICE, NVTX, CONTROL, COLLECTIVE, "kernels"],
     RESULT: ["bench/core", "bench/stats", "bench/cost", "bench/plan"],
     "bench/loaders": PLANNING,
-    "bench/analysis/simulation": [*PLANNING, "bench/loaders", RESULT],
+    ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
+    "bench/analysis/describe": [*PLANNING, "bench/loaders"],
+    "bench/analysis/simulation": [*PLANNING, "bench/loaders", RESULT, ADVICE],
     "bench/analysis/papers": [*PLANNING, "bench/loaders"],
     FRAMEWORK_EXPORT: [*PLANNING, "bench/loaders"],
-    "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT],
-    DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
+    "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
+    DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     "bench/analysis/torch_trace/diagnosis": [
-        *PLANNING, "bench/stats", "bench/loaders", TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE,
+        *PLANNING, "bench/stats", "bench/loaders", TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE, ADVICE,
     ],
     LAUNCH: [*PLANNING, NET, CONTROL, "bench/loaders", RESULT],
     BACKEND: ["bench/core", "bench/config", "workloads", *REPLAYING, "bench/loaders", RESULT],
@@ -61,6 +64,7 @@ ALLOWED = {
     ],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
+        ADVICE,
     ],
     "bench/cli/help": "*",
     "bench/cli": "*",

@@ -23,7 +23,7 @@ declare -A sanitized_directories=(
           unit/distributed/control unit/distributed/launch unit/distributed/net
           unit/measure/calibration unit/measure/cluster_check unit/measure/session
           unit/analysis/diagnose unit/analysis/framework_export unit/analysis/papers unit/analysis/recommend
-          unit/analysis/simulation unit/analysis/torch_trace"
+          unit/analysis/advice unit/analysis/simulation unit/analysis/torch_trace"
   [tsan]="contract/device unit/runtime/collective unit/runtime/device unit/runtime/replay unit/distributed/control
           unit/measure/calibration unit/analysis/simulation unit/emulation/simt"
 )

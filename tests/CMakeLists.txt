@@ -20,7 +20,7 @@ foreach(directory core stats config workloads analysis/torch_trace cost plan str
                distributed/control runtime/collective kernels runtime/replay measure/result loaders analysis/simulation
                analysis/papers analysis/framework_export analysis/recommend analysis/diagnose distributed/launch
                runtime/backend measure/cluster_check measure/calibration measure/session cli emulation/simt
-               emulation/ptx distributed/net)
+               emulation/ptx distributed/net analysis/advice)
   add_subdirectory(unit/${directory})
 endforeach()
 if(TARGET mergewise::device_activity)

@@ -130,14 +130,18 @@ void read_throughput(const Node& root, Accelerator& accelerator) {
   }
 }
 
-/// Returns the device with the overrides of the file's `bf16`. Published runs in another arithmetic
-/// do not apply to it.
-Accelerator in_bf16(const Node& node, Accelerator accelerator) {
-  if (accelerator.arithmetic == "bf16") {
-    node.fail("the file's `arithmetic` is bf16 already, expected no `bf16` beside it");
+/// Returns the device with the overrides of the file's key `arithmetic`, or null without that key.
+/// Published runs in another arithmetic do not apply to it.
+std::shared_ptr<const Accelerator> read_variant(const Node& root, const std::string& arithmetic,
+                                                Accelerator accelerator) {
+  if (!root.find(arithmetic)) return nullptr;
+  const Node node = root.at(arithmetic);
+  if (accelerator.arithmetic == arithmetic) {
+    node.fail("the file's `arithmetic` is " + arithmetic + " already, expected no `" + arithmetic +
+              "` beside it");
   }
   node.allow_keys({"peak_flops", "flops_fraction", "achieved", "throughput"});
-  accelerator.arithmetic = "bf16";
+  accelerator.arithmetic = arithmetic;
   accelerator.peak_flops = node.at("peak_flops").as_number(1, kMaxRate);
   accelerator.flops_fraction = node.at("flops_fraction").as_number(kMinFraction, 1);
   if (const auto achieved = node.find("achieved")) {
@@ -145,7 +149,19 @@ Accelerator in_bf16(const Node& node, Accelerator accelerator) {
   }
   accelerator.throughput.clear();
   read_throughput(node, accelerator);
-  return accelerator;
+  return std::make_shared<const Accelerator>(std::move(accelerator));
+}
+
+void read_variants(const Node& root, Accelerator& accelerator) {
+  const Accelerator own = accelerator;
+  accelerator.bf16 = read_variant(root, "bf16", own);
+  accelerator.fp16 = read_variant(root, "fp16", own);
+  accelerator.fp32 = read_variant(root, "fp32", own);
+  // Tensor cores that have bf16 run fp16 at the same rate.
+  Accelerator half = accelerator.bf16 ? *accelerator.bf16 : own;
+  if (accelerator.fp16 || own.arithmetic == "fp16" || half.arithmetic != "bf16") return;
+  half.arithmetic = "fp16";
+  accelerator.fp16 = std::make_shared<const Accelerator>(std::move(half));
 }
 
 std::optional<Bytes> memory_from(const Node& root) {
@@ -159,7 +175,7 @@ Accelerator accelerator_from(const Node& root, const std::string& expected_name)
   reject_other_kind(root, "accelerator");
   root.allow_keys({"schema", "name", "description", "arithmetic", "peak_flops", "flops_fraction",
                    "memory_bytes_per_s", "bandwidth_fraction", "achieved", "layer_overhead_ns",
-                   "throughput", "bf16", "memory_bytes"});
+                   "throughput", "bf16", "fp16", "fp32", "memory_bytes", "node_gbps"});
   static_cast<void>(memory_from(root));
   static_cast<void>(one_of(root.at("schema"), "schema", {kAcceleratorSchema}));
   Accelerator accelerator;
@@ -168,7 +184,8 @@ Accelerator accelerator_from(const Node& root, const std::string& expected_name)
   if (const auto description = root.find("description")) {
     accelerator.description = description->as_string();
   }
-  accelerator.arithmetic = one_of(root.at("arithmetic"), "arithmetic", {"fp32", "tf32", "bf16"});
+  accelerator.arithmetic =
+      one_of(root.at("arithmetic"), "arithmetic", {"fp32", "tf32", "bf16", "fp16"});
   accelerator.peak_flops = root.at("peak_flops").as_number(1, kMaxRate);
   accelerator.flops_fraction = root.at("flops_fraction").as_number(kMinFraction, 1);
   accelerator.memory_bytes_per_s = root.at("memory_bytes_per_s").as_number(1, kMaxRate);
@@ -180,9 +197,8 @@ Accelerator accelerator_from(const Node& root, const std::string& expected_name)
     accelerator.layer_overhead_ns = overhead->as_number(0, 1e9);
   }
   read_throughput(root, accelerator);
-  if (const auto bf16 = root.find("bf16")) {
-    accelerator.bf16 = std::make_shared<const Accelerator>(in_bf16(*bf16, accelerator));
-  }
+  if (const auto gbps = root.find("node_gbps")) accelerator.node_gbps = gbps->as_number(1e-6, 1e9);
+  read_variants(root, accelerator);
   return accelerator;
 }
 
@@ -214,8 +230,7 @@ std::optional<Bytes> accelerator_memory(const std::string& id,
 
 double saved_activation_bytes(const Model& model, std::int64_t batch, const Accelerator& device,
                               const std::string& arithmetic) {
-  const bool by_default = device.arithmetic == "bf16" || (model.trains_in_bf16 && device.bf16);
-  const bool in_half = arithmetic.empty() ? by_default : arithmetic == "bf16";
+  const bool in_half = in_arithmetic(device, model, arithmetic).has_16_bits();
   double elements = 0;
   for (const Layer& layer : model.layers) {
     if (layer.kind == LayerKind::kConv || layer.kind == LayerKind::kLinear) {

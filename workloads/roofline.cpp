@@ -36,8 +36,8 @@ AchievedFractions achieved_by(const Model& model, const Layer& layer,
 Nanoseconds pass_time(double flops, Bytes bytes, const AchievedFractions& achieved,
                       const Accelerator& accelerator) {
   const double arithmetic = flops / (accelerator.peak_flops * achieved.flops);
-  // The bytes are counted as fp32, and bf16 tensors have half of them.
-  const double moved = static_cast<double>(bytes) * (accelerator.arithmetic == "bf16" ? 0.5 : 1);
+  // The bytes are counted as fp32, and 16-bit tensors have half of them.
+  const double moved = static_cast<double>(bytes) * (accelerator.has_16_bits() ? 0.5 : 1);
   const double memory = moved / (accelerator.memory_bytes_per_s * achieved.bandwidth);
   return accelerator.layer_overhead_ns + 1e9 * std::max(arithmetic, memory);
 }

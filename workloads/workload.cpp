@@ -66,18 +66,23 @@ Scale scale_to_published(const Model& model, std::int64_t batch, const Accelerat
           scale_note(*published, reference, model, batch)};
 }
 
+}  // namespace
+
 const Accelerator& in_arithmetic(const Accelerator& device, const Model& model,
                                  const std::string& arithmetic) {
-  const bool wants_bf16 = arithmetic.empty() ? model.trains_in_bf16 : arithmetic == "bf16";
-  if (wants_bf16 && device.bf16) return *device.bf16;
-  if (arithmetic.empty() || arithmetic == device.arithmetic) return device;
-  throw InputError(fmt::format(
-      "model '{}': accelerator '{}' has no {} arithmetic, expected {}{}: change the "
-      "arithmetic or the accelerator",
-      model.name, device.name, arithmetic, device.arithmetic, device.bf16 ? " or bf16" : ""));
+  if (arithmetic.empty()) return model.trains_in_bf16 && device.bf16 ? *device.bf16 : device;
+  std::vector<std::string> offered;
+  for (const Accelerator* variant :
+       {&device, device.bf16.get(), device.fp16.get(), device.fp32.get()}) {
+    if (variant == nullptr) continue;
+    if (variant->arithmetic == arithmetic) return *variant;
+    offered.push_back(variant->arithmetic);
+  }
+  throw InputError(
+      fmt::format("model '{}': accelerator '{}' has no {} arithmetic, expected {}: change the "
+                  "arithmetic or the accelerator",
+                  model.name, device.name, arithmetic, fmt::join(offered, " or ")));
 }
-
-}  // namespace
 
 const char* name_of(TimesKind kind) {
   switch (kind) {

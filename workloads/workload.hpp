@@ -48,7 +48,7 @@ struct AchievedFractions {
 struct Accelerator {
   std::string name;  ///< "v100"
   std::string description;
-  std::string arithmetic;  ///< of the products: "fp32", "tf32" of fp32 tensors; "bf16"
+  std::string arithmetic;  ///< of the products: "fp32", "tf32" of fp32 tensors; "bf16", "fp16"
   double peak_flops = 0;   ///< FLOP/s of the stated arithmetic
   double memory_bytes_per_s = 0;
   double flops_fraction = 0;      ///< achieved part of the peak for GEMMs, 0..1 ...
@@ -57,7 +57,17 @@ struct Accelerator {
   std::vector<PublishedThroughput> throughput;          ///< layer times are scaled to meet one
   std::map<std::string, AchievedFractions> achieved{};  ///< by achieved_kind_names()
   std::shared_ptr<const Accelerator> bf16{};  ///< the same device in bf16, where it has both
+  std::shared_ptr<const Accelerator> fp16{};  ///< in fp16, which has bf16's rates by default
+  std::shared_ptr<const Accelerator> fp32{};  ///< in fp32, if its own arithmetic is another
+  /// The usual rate between two such GPUs in one node, in Gbit/s. It is 0 if it is not known.
+  double node_gbps = 0;
+
+  [[nodiscard]] bool has_16_bits() const { return arithmetic == "bf16" || arithmetic == "fp16"; }
 };
+/// Returns `device`, or the variant of it that computes in `arithmetic`. If that is "",
+/// Model::trains_in_bf16 decides. Throws InputError for an arithmetic that the device lacks.
+[[nodiscard]] const Accelerator& in_arithmetic(const Accelerator& device, const Model& model,
+                                               const std::string& arithmetic);
 /// Loads `id` from the accelerator directory, or a path ending in .yaml. Throws InputError with
 /// file, line and column, or with the ids that exist.
 [[nodiscard]] Accelerator load_accelerator(const std::string& id,

@@ -8,7 +8,6 @@ mergewise_library(cli
     commands.cpp
     compressor_option.cpp
     cuda_build.cpp
-    describe.cpp
     describe_command.cpp
     device_option.cpp
     diagnose_command.cpp
@@ -34,7 +33,8 @@ mergewise_library(cli
     run_command.cpp
     simulate_command.cpp
     version_command.cpp
-  DEPENDS mergewise::framework_export mergewise::launch mergewise::papers mergewise::session mergewise::simulation
+  DEPENDS mergewise::advice mergewise::describe
+          mergewise::framework_export mergewise::launch mergewise::papers mergewise::session mergewise::simulation
           mergewise::recommend mergewise::diagnose mergewise::torch_trace_diagnosis mergewise::torch_trace_reader
   PRIVATE fmt::fmt CLI11::CLI11)
 mergewise_untimed(mergewise_cli)

@@ -19,7 +19,8 @@ namespace mergewise {
 namespace {
 
 constexpr const char* kDescription =
-    "Mergewise benchmarks gradient bucketing (tensor fusion) for data-parallel training. It "
+    "Mergewise benchmarks gradient bucketing (tensor fusion) and compression for data-parallel "
+    "training. It "
     "replays a model's layers, all-reduces the gradients with each strategy, and compares each "
     "with the optimal contiguous buckets under its performance model";
 
@@ -71,7 +72,7 @@ ExitCode run_action(const Action& action) {
 void normalize_values(CLI::App& command) {
   const std::set<std::string> words{"KIND",      "paper",         "--format",   "--device",
                                     "--buffers", "--collectives", "--variants", "--nvtx",
-                                    "--export",  "--grad-dtype",  "SHELL"};
+                                    "--export",  "--grad-dtype",  "SHELL",      "--arithmetic"};
   for (CLI::Option* option : command.get_options()) {
     if (words.contains(option->get_name()))
       option->transform([](const std::string& word) { return as_id(word); });

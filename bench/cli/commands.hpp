@@ -57,6 +57,10 @@ void check_outputs_are_not_inputs(const std::filesystem::path& directory,
                                   const std::filesystem::path& config,
                                   const std::vector<WorkloadConfig>& workloads);
 
+/// Prints what `mergewise list` has about an id, as a table or as JSON. Returns false if it has
+/// nothing.
+[[nodiscard]] bool print_listed(const std::string& id, const std::string& format);
+
 /// Prints each note as a line on stderr.
 void print_notes(const std::vector<std::string>& notes);
 

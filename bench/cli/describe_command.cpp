@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise describe MODEL` prints a model's layers, tensors and times, as a table, as JSON or as
 // a model file.
+#include "bench/analysis/describe/describe.hpp"
 #include "bench/cli/commands.hpp"
-#include "bench/cli/describe.hpp"
 #include "bench/cli/measure_layers.hpp"
 #include "bench/cli/model_options.hpp"
 #include "bench/config/choices.hpp"
@@ -28,6 +28,7 @@ struct DescribeArguments {
   std::string arithmetic;
   std::string format = "table";
   bool measure = false;
+  bool all = false;
   std::optional<DType> grad_dtype;
 };
 
@@ -49,6 +50,10 @@ UserModel load(const DescribeArguments& arguments) {
 }
 
 ExitCode describe(const DescribeArguments& arguments) {
+  const bool needs_model = is_file(arguments.model) || arguments.measure ||
+                           arguments.format == "yaml" ||
+                           std::ranges::count(model_ids(), as_id(arguments.model)) > 0;
+  if (!needs_model && print_listed(arguments.model, arguments.format)) return ExitCode::kOk;
   UserModel user_model = load(arguments);
   if (arguments.grad_dtype) set_grad_dtype(user_model.workload, *arguments.grad_dtype);
   if (arguments.measure) {
@@ -58,7 +63,9 @@ ExitCode describe(const DescribeArguments& arguments) {
   } else if (arguments.format == "yaml") {
     fmt::print("{}", user_model_yaml(user_model));
   } else {
-    fmt::print("{}", fit_to_terminal(describe_table(user_model)));
+    // A pipe gets every layer, for grep.
+    fmt::print("{}",
+               fit_to_terminal(describe_table(user_model, arguments.all || !terminal_columns())));
   }
   return ExitCode::kOk;
 }
@@ -90,14 +97,10 @@ void add_describe_command(CLI::App& app, Action& action) {
           ->check(positive)
           ->capture_default_str(),
       command
-          ->add_option("--accelerator", arguments->accelerator,
+          ->add_option("--accelerator,--gpu", arguments->accelerator,
                        "GPU whose layer times are modeled, see `mergewise list accelerators`")
           ->capture_default_str(),
-      command
-          ->add_option("--arithmetic", arguments->arithmetic,
-                       "Arithmetic of the modeled layer times (default: bf16 for Llama if the GPU "
-                       "has it, else the GPU's own)")
-          ->check(CLI::IsMember({"fp32", "tf32", "bf16"}))};
+      add_arithmetic_option(*command, arguments->arithmetic)};
   command
       ->add_option("--format", arguments->format,
                    "Output format; yaml is a model file that a config can use")
@@ -105,6 +108,8 @@ void add_describe_command(CLI::App& app, Action& action) {
       ->capture_default_str();
   add_json_flag(*command, arguments->format);
   add_grad_dtype_option(*command, arguments->grad_dtype);
+  command->add_flag("--all", arguments->all,
+                    "Show the layers of every repeated block, as in a pipe");
   command->add_flag("--measure", arguments->measure,
                     "Time each layer's GEMMs and memory passes on this machine, and compare them "
                     "with its GEMM and copy rates");

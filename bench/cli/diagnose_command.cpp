@@ -5,7 +5,6 @@
 #include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/report_option.hpp"
-#include "bench/core/terminal.hpp"
 #include "bench/loaders/data_directory.hpp"
 #include "bench/measure/result/output_checks.hpp"
 #include "bench/measure/result/report_page.hpp"
@@ -44,6 +43,7 @@ struct DiagnoseArguments {
   std::string cluster;
   std::string format = "table";
   bool report = true;
+  bool only_advice = false;
 };
 
 void check_diagnose_outputs(const DiagnoseArguments& arguments,
@@ -98,13 +98,19 @@ ExitCode diagnose_result_file(const std::filesystem::path& result,
         "{} is a result and not a trace: give it alone, and without --profile-out or --cluster",
         result.string()));
   }
+  const auto print = [&](const DiagnosedResult& found) {
+    fmt::print("{}", arguments.format == "json" ? found.diagnosis.dump() + "\n" : found.text);
+  };
+  if (arguments.only_advice) {
+    print(stored_advice(result));
+    return ExitCode::kOk;
+  }
   const std::filesystem::path copy = std::filesystem::path(arguments.out) / "diagnosed.json";
   check_not_input(copy, "--out:", {result});
   const DiagnosedResult found = diagnose_result(result);
   prepare_output_directory(arguments.out);
   write_file(copy, found.result.dump() + "\n");
-  fmt::print("{}", arguments.format == "json" ? found.diagnosis.dump() + "\n"
-                                              : fit_to_terminal(found.text));
+  print(found);
   replace_report(copy, arguments);
   return ExitCode::kOk;
 }
@@ -112,6 +118,10 @@ ExitCode diagnose_result_file(const std::filesystem::path& result,
 ExitCode diagnose_files(const DiagnoseArguments& arguments) {
   for (const std::string& file : arguments.files) {
     if (const auto result = as_result_file(file)) return diagnose_result_file(*result, arguments);
+  }
+  if (arguments.only_advice) {
+    throw InputError("--advice: " + arguments.files[0] +
+                     " is no result, expected the result.json of `run` or `simulate`");
   }
   return diagnose_trace_files(arguments);
 }
@@ -136,6 +146,8 @@ void add_diagnose_command(CLI::App& app, Action& action) {
   command->add_option("--cluster", arguments->cluster,
                       "Compare the bandwidths with a cluster: the file of `import nccl-tests`, or "
                       "one of `mergewise list clusters`");
+  command->add_flag("--advice", arguments->only_advice,
+                    "Print only the advice of a result, and write no file");
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   command->footer(kDiagnoseFooter);

@@ -97,8 +97,7 @@ std::string options_text(const std::vector<OptionSpec>& options) {
   return text;
 }
 
-ExitCode list(const std::string& kind, const std::string& format) {
-  const auto all = entries(kind);
+void print_entries(const std::vector<Entry>& all, const std::string& format) {
   if (format == "json") {
     nlohmann::json document = nlohmann::json::object();
     for (const Entry& entry : all) {
@@ -113,7 +112,7 @@ ExitCode list(const std::string& kind, const std::string& format) {
           {{"id", entry.id}, {"summary", entry.summary}, {"options", options}});
     }
     fmt::print("{}\n", document.dump(2));
-    return ExitCode::kOk;
+    return;
   }
   std::vector<std::vector<std::string>> rows;
   for (const Entry& entry : all) {
@@ -125,12 +124,23 @@ ExitCode list(const std::string& kind, const std::string& format) {
                                        [](const Entry& entry) { return !entry.options.empty(); });
   const char* heading = any_options ? "description [option=default|alternative]" : "description";
   fmt::print("{}", format_table({"kind", "id", heading}, rows, 3));
-  if (kind == "configs")
+}
+
+ExitCode list(const std::string& kind, const std::string& format) {
+  print_entries(entries(kind == "gpus" ? "accelerators" : kind), format);
+  if (kind == "configs" && format != "json")
     fmt::print("\nTo change one, copy {}/ID.yaml\n", configs_directory().string());
   return ExitCode::kOk;
 }
 
 }  // namespace
+
+bool print_listed(const std::string& id, const std::string& format) {
+  std::vector<Entry> found = entries("all");
+  std::erase_if(found, [&](const Entry& entry) { return entry.id != as_id(id); });
+  if (!found.empty()) print_entries(found, format);
+  return !found.empty();
+}
 
 void add_list_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand("list",
@@ -139,7 +149,7 @@ void add_list_command(CLI::App& app, Action& action) {
   const auto kind = std::make_shared<std::string>("all");
   const auto format = std::make_shared<std::string>("table");
   command->add_option("KIND", *kind, "List only this kind")
-      ->check(CLI::IsMember({"all", "strategies", "models", "accelerators", "clusters",
+      ->check(CLI::IsMember({"all", "strategies", "models", "accelerators", "gpus", "clusters",
                              "compressors", "devices", "collectives", "configs"}))
       ->capture_default_str();
   add_format_option(*command, *format);

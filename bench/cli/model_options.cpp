@@ -22,6 +22,14 @@ void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype) {
       ->check(CLI::IsMember(grad_dtypes()));
 }
 
+CLI::Option* add_arithmetic_option(CLI::App& command, std::string& arithmetic) {
+  return command
+      .add_option("--arithmetic", arithmetic,
+                  "Arithmetic of the modeled layer times (default: bf16 for Llama if the GPU has "
+                  "it, else the GPU's own)")
+      ->check(CLI::IsMember({"fp32", "tf32", "bf16", "fp16"}));
+}
+
 void add_model_options(CLI::App& command, ModelOptions& arguments, const std::string& model_help,
                        const std::string& accelerator_help) {
   auto* model = command.add_option("--model", arguments.model, model_help);
@@ -30,7 +38,8 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, const std::st
   auto* file =
       command.add_option("--file", arguments.file,
                          "Model file to use instead of --model; it specifies its own batch size");
-  auto* accelerator = command.add_option("--accelerator", arguments.accelerator, accelerator_help);
+  auto* accelerator =
+      command.add_option("--accelerator,--gpu", arguments.accelerator, accelerator_help);
   file->excludes(model)->excludes(batch)->excludes(accelerator);
   add_grad_dtype_option(command, arguments.grad_dtype);
 }
@@ -40,8 +49,11 @@ std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
   if (!arguments.file.empty()) {
     workload.file = std::filesystem::absolute(arguments.file);
   } else if (names_a_file(arguments.model)) {
-    throw InputError("--model takes an id of `mergewise list models`: write --file " +
-                     shell_word(arguments.model));
+    if (arguments.batch > 0 || !arguments.accelerator.empty()) {
+      throw InputError("the model file " + arguments.model +
+                       " has its own batch size and layer times: leave out --batch and --gpu");
+    }
+    workload.file = std::filesystem::absolute(arguments.model);
   } else if (!arguments.model.empty()) {
     workload.model = spelled_as(arguments.model, model_ids());
     workload.batch = std::max<std::int64_t>(arguments.batch, 1);

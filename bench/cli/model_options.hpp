@@ -11,7 +11,8 @@
 
 namespace CLI {
 class App;
-}
+class Option;
+}  // namespace CLI
 
 namespace mergewise {
 
@@ -24,6 +25,8 @@ struct ModelOptions {
 };
 
 void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype);
+/// Adds `--arithmetic`.
+CLI::Option* add_arithmetic_option(CLI::App& command, std::string& arithmetic);
 
 /// Adds all five options. `model_help` and `accelerator_help` are the help texts of `--model` and
 /// `--accelerator`.

@@ -5,6 +5,7 @@
 #include "bench/analysis/framework_export/export_horovod.hpp"
 #include "bench/analysis/framework_export/export_size.hpp"
 #include "bench/analysis/recommend/explanation.hpp"
+#include "bench/analysis/simulation/assumptions.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
 #include "bench/analysis/simulation/simulation_tables.hpp"
 #include "bench/cli/commands.hpp"
@@ -151,6 +152,9 @@ PlanArguments with_strategy(PlanArguments arguments) {
   check_file_or_query("--profile", arguments.profile, arguments.query);
   const std::string& framework = arguments.export_for;
   if (!exports_a_size(framework)) {
+    if (arguments.strategy.empty() && parse_strategy_options(arguments.options).contains("caps")) {
+      arguments.strategy = kDdpBaseline;
+    }
     if (arguments.strategy.empty() && arguments.profile.empty()) arguments.strategy = "optimal";
     if (!arguments.strategy.empty()) return arguments;
     throw InputError("--strategy is required: see `mergewise list strategies`");
@@ -170,35 +174,37 @@ PlanArguments with_strategy(PlanArguments arguments) {
 /// Returns the profile that `simulate` makes from the same flags, and notes what it assumes.
 Profile simulated_profile(const PlanArguments& arguments, const Options& options) {
   const SimulationQuery& query = arguments.query;
-  if (query.models.size() > 1 || query.clusters.size() > 1 || query.ranks.size() > 1) {
+  if (query.models.size() > 1 || query.clusters.size() > 1 || query.ranks.size() > 1 ||
+      query.nodes.size() > 1 || query.network_gbps.size() > 1) {
     throw InputError(
         "a plan is made for one model, cluster and number of ranks: give one of each, or compare "
         "several with `mergewise simulate`");
   }
   SimulateConfig config = config_of(query);
   check_not_input(arguments.output, "--output",
-                  {config.workloads[0].file, config.clusters[0], config.accelerators[0]});
+                  {config.workloads[0].file, config.clusters.empty() ? "" : config.clusters[0],
+                   config.accelerators[0]});
   config.strategies = {{as_id(arguments.strategy), options}};
   if (!arguments.compressor.empty()) config.compressors = named_compressor(arguments.compressor);
   config.own_compressors = false;
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
-  const Simulation simulation = load_simulation(config);
+  Simulation simulation = load_simulation(config);
+  simulation.advises = false;
   print_notes(simulation.notes);
   const Result result = simulate(simulation, 1);
   const CaseRecord& record = result.cases.front();
   if (record.status != CaseStatus::kOk) throw UnsupportedError(record.reason);
-  fmt::print(stderr, "{}", simulated_assumptions(record));
+  const std::string assumed =
+      assumptions_of(query, simulation.workloads[0], simulation.networks[0].cluster, record.ranks);
+  fmt::print(stderr, "{}{}", simulated_assumptions(record),
+             assumed.empty() ? "" : wrapped_line(assumed));
   return result.profiles.at(record.profile);
 }
 
 ExitCode plan(const PlanArguments& arguments) {
   check_not_input(arguments.output, "--output", {arguments.profile});
   check_output_file(arguments.output, "--output");
-  Options options;
-  for (const std::string& assignment : arguments.options) {
-    const auto [name, value] = parse_assignment(assignment);
-    options.set(name, value);
-  }
+  const Options options = parse_strategy_options(arguments.options);
   check_not_input(arguments.output, "--output", {plan_file_of({arguments.strategy, options})});
   Profile profile = arguments.profile.empty() ? simulated_profile(arguments, options)
                                               : load_profile(arguments.profile);

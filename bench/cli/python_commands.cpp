@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 
 namespace mergewise {
 namespace {
@@ -55,6 +56,8 @@ Action python_action(std::vector<std::string> words) {
   if (command == "report" || command == "export") words.erase(words.begin());
   return [command, words]() -> ExitCode {
     if (command == "export") exec_export_command(words);
+    // The page of an older result asks this binary for the advice.
+    ::setenv("MERGEWISE_PROGRAM", program_file().c_str(), 0);
     exec_report_command(words, report_command_directories());
   };
 }

@@ -22,9 +22,38 @@ void add_query_options(CLI::App& command, SimulationQuery& query, const std::str
       ->check(CLI::Range(1, 1 << 16));
   command.add_option("--batch", query.batch, "Batch size per rank (default: 1)")
       ->check(CLI::Range(std::int64_t{1}, std::int64_t{1} << 20));
-  command.add_option("--accelerator", query.accelerator,
-                     "GPU whose layer times are modeled, see `mergewise list accelerators` "
-                     "(default: the cluster's, else v100)");
+  command.add_option(
+      "--accelerator,--gpu", query.accelerator,
+      "One of `mergewise list gpus`, or an accelerator file (default: the cluster's, else v100)");
+  const CLI::Range rate(1e-6, 1e9);
+  HardwareConfig& hardware = query.hardware;
+  command.add_option("--nodes", query.nodes, "Number of nodes, instead of --ranks")
+      ->delimiter(',')
+      ->check(CLI::Range(1, 1 << 16));
+  command.add_option("--gpus-per-node", hardware.gpus_per_node, "GPUs in each node")
+      ->check(CLI::Range(1, 4096));
+  command
+      .add_option("--network-gbps", query.network_gbps,
+                  "A node's network rate in Gbit/s, which its GPUs share")
+      ->delimiter(',')
+      ->check(rate);
+  command
+      .add_option("--network-latency-us", hardware.network_latency_us,
+                  "Latency of one message (default: the cluster's, else TCP's below 100 Gbit/s and "
+                  "RDMA's from there)")
+      ->check(CLI::Range(0.0, 1e9));
+  command
+      .add_option(
+          "--node-gbps", hardware.node_gbps,
+          "Rate between a node's GPUs in Gbit/s (default: the cluster's, else the GPU's usual one)")
+      ->check(rate);
+  command
+      .add_option("--sequence-length", query.sequence_length,
+                  "Tokens per input sequence (default: the model's own)")
+      ->check(CLI::Range(1, 1 << 16));
+  command.add_option("--accumulation", query.accumulation, "Micro-batches per step (default: 1)")
+      ->check(CLI::Range(1, 1'000'000));
+  add_arithmetic_option(command, query.arithmetic);
   add_grad_dtype_option(command, query.grad_dtype);
   command.option_defaults()->group(usual);
 }
@@ -32,10 +61,26 @@ void add_query_options(CLI::App& command, SimulationQuery& query, const std::str
 void check_file_or_query(const std::string& name, const std::string& file,
                          const SimulationQuery& query) {
   if (file.empty() != query.empty()) return;
-  throw InputError(file.empty() ? name + " is required, or else --model, --cluster and --ranks"
-                                : "expected either " + name +
-                                      " or the flags --model, --cluster, --ranks, --batch, "
-                                      "--accelerator and --grad-dtype: leave one out");
+  throw InputError(file.empty()
+                       ? name +
+                             " is required, or else --model with its hardware, as in --model gpt2 "
+                             "--gpu a100 --gpus-per-node 8"
+                       : "expected either " + name +
+                             " or the flags for a model and its hardware, such as --ranks and "
+                             "--grad-dtype: leave one out");
+}
+
+Options parse_strategy_options(const std::vector<std::string>& assignments) {
+  Options options;
+  for (const std::string& assignment : assignments) {
+    const auto [name, value] = parse_assignment(assignment);
+    if (name == "bucket_cap_mb" || name == "bucket_cap_mb_list") {
+      options.set("caps", to_string(value));
+    } else {
+      options.set(name, value);
+    }
+  }
+  return options;
 }
 
 }  // namespace mergewise

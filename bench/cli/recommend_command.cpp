@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise recommend` calibrates these ranks, predicts every strategy, replays the best ones, and
 // says whether and how to bucket the gradients.
+#include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/framework_export/export_ddp.hpp"
 #include "bench/analysis/recommend/recommendation.hpp"
 #include "bench/cli/commands.hpp"
@@ -119,7 +120,16 @@ void write_advice(const Result& result, const Recommendation& found,
   }
 }
 
-// The page is made from the result alone, and must give the advice that the terminal gives.
+// If DDP's default has no time, nothing is advised, and the first row has the best plan.
+std::optional<std::size_t> advised_case(const nlohmann::json& advice) {
+  if (advice.is_null() || advice.at("settings").empty()) return std::nullopt;
+  const nlohmann::json& setting = advice.at("settings").at(0);
+  const std::size_t index = setting.at("advised").is_null()
+                                ? setting.at("rows").at(0).at("candidate")
+                                : setting.at("advised");
+  return setting.at("candidates").at(index).at("case").get<std::size_t>();
+}
+
 void add_to_result(const Result& result, const nlohmann::json& advice,
                    const RecommendationFiles& files) {
   nlohmann::json document = to_json(result);
@@ -133,7 +143,7 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   const Result result = writer.snapshot();
   const RecommendationFiles files{writer.file("plan"), writer.file("profile"),
                                   writer.file("result")};
-  Recommendation found = recommend(result.cases, options.local_launch);
+  Recommendation found = recommend(result.cases, options.local_launch, advised_case(result.advice));
   if (found.advised) {
     found.caps = caps_for_ddp(found.advised->plan, result.profiles.at(found.advised->profile));
   }
@@ -158,7 +168,7 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     const std::string text =
         fmt::format("{}\n{}{}\n{}\n", device_line(result), ranking(result.cases),
                     placement_summary(result.cases), recommendation_text(found, files));
-    fmt::print("{}{}", fit_to_terminal(text), writer.files_text());
+    fmt::print("{}{}{}", fit_to_terminal(text), advice_text(result.advice), writer.files_text());
   }
   return exit_code_of(result.cases);
 }
@@ -212,7 +222,7 @@ void add_recommend_command(CLI::App& app, Action& action) {
       "Recommend buckets for a model on these ranks: calibrate, predict the strategies, then "
       "measure the best three against PyTorch DDP's default and one all-reduce per tensor");
   const auto arguments = std::make_shared<RecommendArguments>();
-  add_model_options(*command, arguments->model, "Built-in model, see `mergewise list models`",
+  add_model_options(*command, arguments->model, "One of `mergewise list models`, or a model file",
                     "Use this GPU's modeled layer times instead of running the model's GEMMs, see "
                     "`mergewise list accelerators`");
   add_device_option(

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise simulate` predicts the cases of a config, or those that its flags name, on simulated
 // clusters. It starts no ranks.
+#include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
 #include "bench/analysis/simulation/simulation_tables.hpp"
@@ -35,6 +36,7 @@ struct SimulateArguments {
   std::string out;
   std::string format = "table";
   bool report = true;
+  bool all = false;
 };
 
 SimulateConfig chosen_config(const SimulateArguments& arguments) {
@@ -54,16 +56,20 @@ SimulateConfig chosen_config(const SimulateArguments& arguments) {
   return config;
 }
 
-std::string simulation_text(const std::vector<CaseRecord>& cases) {
+std::string simulation_text(const Result& result, const SimulateArguments& arguments) {
+  const std::vector<CaseRecord>& cases = result.cases;
   // If one reason skips all cases, the error says everything.
   const auto skipped_alike = [&](const CaseRecord& record) {
     return !record.predicted_ns && record.reason == cases.front().reason;
   };
   if (std::ranges::all_of(cases, skipped_alike)) return "";
+  const std::string advice = advice_text(result.advice);
+  if (!arguments.all && arguments.config.empty() && arguments.query.strategies.empty() &&
+      !advice.empty()) {
+    return skipped_scenarios(cases) + advice;
+  }
   const bool few = cases.size() <= kMaxListedCases;
-  return fit_to_terminal(few ? simulated_ranking(cases) + diagnosis_lines(cases)
-                             : simulated_summary(cases) + diagnosis_tally(cases)) +
-         simulated_conclusion(cases);
+  return fit_to_terminal(few ? simulated_ranking(cases) : simulated_summary(cases) + "\n") + advice;
 }
 
 ExitCode run_simulation(const SimulateArguments& arguments) {
@@ -73,7 +79,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     config.own_compressors = false;
   }
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
-  const Simulation simulation = load_simulation(config);
+  Simulation simulation = load_simulation(config);
+  if (arguments.config.empty()) simulation.query = arguments.query;
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_outputs_are_not_inputs(out, {"result.json"}, config.source, config.workloads);
@@ -81,15 +88,17 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   Result result = simulate(simulation, usable_cpu_count());
   diagnose_cases(result.cases, result.profiles, result.simulated);
   std::string failure;  // The ranking is printed even if the disk is full.
+  std::string caps_line;
   try {
     directory.save(result);
+    caps_line = write_caps_file(result.advice, directory.file(kCapsFile));
   } catch (const BackendError& error) {
     failure = error.what();
   }
   if (arguments.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
-    fmt::print("{}", simulation_text(result.cases));
+    fmt::print("{}{}", simulation_text(result, arguments), caps_line);
     if (!directory.older().empty()) fmt::print("Older:  {}\n", directory.older().string());
     if (directory.saved())
       fmt::print("Result: {} (simulated)\n", directory.file("result").string());
@@ -111,8 +120,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
 
 void add_simulate_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand("simulate",
-                                     "Predict how fast each strategy is on simulated clusters, "
-                                     "without starting ranks, and write the result");
+                                     "Predict which buckets or compressor pay on given hardware, "
+                                     "and how fast each strategy is, without starting ranks");
   const auto arguments = std::make_shared<SimulateArguments>();
   command->add_option("CONFIG", arguments->config,
                       "Simulation config (YAML), or one of `mergewise list configs`");
@@ -120,16 +129,28 @@ void add_simulate_command(CLI::App& app, Action& action) {
       "-o,--out,--output", arguments->out,
       "Directory for result.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
-                        "Compressor to use instead of the config's (may be repeated)");
+                        "Compressors to use instead of the config's, and to limit the advice to (a "
+                        "list, or repeated)");
+  command->add_flag("--all", arguments->all,
+                    "Also print the table of all strategies, as CONFIG and --strategy do");
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   const std::string heading =
-      "Options instead of CONFIG (--model, --cluster and --ranks take lists: a,b)";
+      "Options instead of CONFIG (--model, --cluster, --ranks, --nodes and --network-gbps take "
+      "lists)";
   add_query_options(*command, arguments->query, heading);
   command
       ->add_option("--strategy", arguments->query.strategies,
                    "One or more of `mergewise list strategies` (default: all)")
       ->delimiter(',')
+      ->group(heading);
+  command
+      ->add_option_function<std::vector<std::string>>(
+          "--option",
+          [arguments](const auto& given) {
+            arguments->query.ddp_options = parse_strategy_options(given);
+          },
+          "Your present setting of DDP, such as bucket_cap_mb=100, for the advice to compare with")
       ->group(heading);
   command->callback(
       [&action, arguments] { action = [arguments] { return run_simulation(*arguments); }; });

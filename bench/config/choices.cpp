@@ -16,6 +16,13 @@ bool contains(const std::vector<std::string>& words, const std::string& word) {
   return std::find(words.begin(), words.end(), word) != words.end();
 }
 
+// Many users have a GPU that is not built in, so that message must not be a dead end.
+std::string unknown_choice(std::string_view kind, const std::string& word,
+                           const std::vector<std::string>& choices) {
+  return unknown_name(kind, word, choices) +
+         (kind == "accelerator" ? ", or the path of an accelerator file (docs/models.md)" : "");
+}
+
 OptionValue option_value(const Node& node) {
   const std::string& text = node.text();
   OptionValue value = parse_value(text);
@@ -29,7 +36,7 @@ OptionValue option_value(const Node& node) {
 std::string one_of(const Node& node, std::string_view kind,
                    const std::vector<std::string>& choices) {
   std::string text = spelled_as(node.text(), choices);
-  if (!contains(choices, text)) node.fail(unknown_name(kind, text, choices));
+  if (!contains(choices, text)) node.fail(unknown_choice(kind, text, choices));
   return text;
 }
 
@@ -98,7 +105,7 @@ std::filesystem::path yaml_file(const std::string& id, const std::filesystem::pa
   if (names_a_file(id)) return id;
   const std::vector<std::string> ids = yaml_ids(directory, kind);
   const std::string known = spelled_as(id, ids);
-  if (!contains(ids, known)) throw InputError(unknown_name(kind, id, ids));
+  if (!contains(ids, known)) throw InputError(unknown_choice(kind, id, ids));
   return directory / (known + ".yaml");
 }
 

@@ -23,9 +23,9 @@ const Keys& own_keys(ConfigReader reader) {
   static const Keys kOfRun{
       "device", "collective", "compute",  "link", "nccl",   "buffers",  "iterations", "search",
       "budget", "seed",       "deadline", "nvtx", "graphs", "activity", "nccl_sweep", "placement"};
-  static const Keys kOfSimulate{
-      "accelerators",     "clusters", "simulated_ranks", "bandwidths_gbps",
-      "compressor_costs", "pack",     "unpack",          "update"};
+  static const Keys kOfSimulate{"accelerators",    "clusters",         "simulated_ranks",
+                                "bandwidths_gbps", "compressor_costs", "pack",
+                                "unpack",          "update",           "hardware"};
   return reader == ConfigReader::kRun ? kOfRun : kOfSimulate;
 }
 

@@ -37,7 +37,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
       workload.sequence_length = length->as_integer(1, kMaxSize);
     }
     if (auto arithmetic = node.find("arithmetic")) {
-      workload.arithmetic = one_of(*arithmetic, "arithmetic", {"fp32", "tf32", "bf16"});
+      workload.arithmetic = one_of(*arithmetic, "arithmetic", {"fp32", "tf32", "bf16", "fp16"});
     }
     return workload;
   }
@@ -156,14 +156,17 @@ std::string read_name(const Node& node) {
   const std::string name = node.as_string();
   constexpr std::size_t kLongest = 100;
   const bool fits = !name.empty() && name.size() <= kLongest && name.front() != '.' &&
-                    std::all_of(name.begin(), name.end(), [](char c) {
-                      return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                             (c >= '0' && c <= '9') || c == '.' || c == '_' || c == '-';
-                    });
+                    std::all_of(name.begin(), name.end(),
+                                [](char c) {
+                                  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+                                         (c >= '0' && c <= '9') || c == '.' || c == '_' ||
+                                         c == '-' || static_cast<unsigned char>(c) >= 0x80;
+                                }) &&
+                    excerpt(name, kLongest) == name;
   if (!fits) {
     node.fail(
         fmt::format("'{}' is not a name, expected letters, digits, '.', '_' and '-' (at most "
-                    "{}), since it names files",
+                    "{} bytes), since it names files",
                     excerpt(name), kLongest));
   }
   return name;

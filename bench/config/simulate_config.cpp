@@ -30,16 +30,26 @@ void read_accelerators(const Node& root, const std::filesystem::path& directory,
     return detail::id_or_file(entry, "accelerator", vocabulary.accelerators, directory);
   });
   if (count_models(config) > 0) return;
-  const bool compresses = std::any_of(config.compressors.begin(), config.compressors.end(),
-                                      [](const ChoiceConfig& one) { return one.id != "none"; });
-  if (!compresses) {
-    node->fail("no workload here is a model: files and profiles bring their own layer times");
-  }
   if (config.accelerators.size() > 1) {
     node->fail(
-        "no workload here is a model, so the accelerator only gives the costs of compression: "
+        "no workload here is a model, so the accelerator only gives the memory and the costs of "
+        "compression: "
         "expected a single one");
   }
+}
+
+HardwareConfig read_hardware(const Node& node) {
+  node.allow_keys({"gpus_per_node", "node_gbps", "network_latency_us"});
+  HardwareConfig hardware;
+  if (const auto gpus = node.find("gpus_per_node")) {
+    hardware.gpus_per_node = detail::small_integer(*gpus, 1, 4096);
+  }
+  if (const auto gbps = node.find("node_gbps"))
+    hardware.node_gbps = gbps->as_number(kMinGbps, kMaxGbps);
+  if (const auto latency = node.find("network_latency_us")) {
+    hardware.network_latency_us = latency->as_number(0, 1e9);
+  }
+  return hardware;
 }
 
 void read_clusters_and_ranks(const Node& root, const std::filesystem::path& directory,
@@ -48,6 +58,9 @@ void read_clusters_and_ranks(const Node& root, const std::filesystem::path& dire
     config.clusters = detail::read_distinct(*node, "cluster", [&](const Node& entry) {
       return detail::id_or_file(entry, "cluster", vocabulary.clusters, directory);
     });
+  }
+  if (const auto node = root.find("hardware")) config.hardware = read_hardware(*node);
+  if (!config.uses_own_costs()) {
     const auto own_ranks = root.find("simulated_ranks");
     config.ranks = detail::read_ranks(own_ranks ? *own_ranks : root.at("ranks"));
     if (const auto bandwidths = root.find("bandwidths_gbps")) {
@@ -142,6 +155,14 @@ SimulateConfig simulate_config_from(const Node& root, const std::filesystem::pat
   return config;
 }
 
+nlohmann::json to_json(const HardwareConfig& hardware) {
+  nlohmann::json object = nlohmann::json::object();
+  if (hardware.gpus_per_node) object["gpus_per_node"] = *hardware.gpus_per_node;
+  if (hardware.node_gbps) object["node_gbps"] = *hardware.node_gbps;
+  if (hardware.network_latency_us) object["network_latency_us"] = *hardware.network_latency_us;
+  return object;
+}
+
 nlohmann::json to_json(const SimulateConfig& config) {
   nlohmann::json object = {
       {"name", config.name},
@@ -152,10 +173,9 @@ nlohmann::json to_json(const SimulateConfig& config) {
   if (count_models(config) > 0 || (config.root && config.root->find("accelerators"))) {
     object["accelerators"] = config.accelerators;
   }
-  if (!config.clusters.empty()) {
-    object["clusters"] = config.clusters;
-    object["ranks"] = config.ranks;
-  }
+  if (!config.clusters.empty()) object["clusters"] = config.clusters;
+  if (!config.uses_own_costs()) object["ranks"] = config.ranks;
+  if (config.hardware) object["hardware"] = to_json(*config.hardware);
   if (!config.bandwidths_gbps.empty()) object["bandwidths_gbps"] = config.bandwidths_gbps;
   if (config.grad_dtype) object["grad_dtype"] = *config.grad_dtype;
   if (config.accumulation) object["accumulation"] = *config.accumulation;

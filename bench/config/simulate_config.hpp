@@ -15,6 +15,14 @@
 
 namespace mergewise {
 
+/// Describes nodes without a cluster file, or overrides these values of every cluster.
+struct HardwareConfig {
+  std::optional<int> gpus_per_node;
+  std::optional<double> node_gbps;  ///< The rate between the GPUs of a node, in Gbit/s.
+  std::optional<double> network_latency_us;
+  friend bool operator==(const HardwareConfig&, const HardwareConfig&) = default;
+};
+
 /// A validated simulation config. Every combination of the entries of its lists is one case.
 struct SimulateConfig {
   std::string name;  ///< Used in file names, so it has only letters, digits, '.', '_' and '-'.
@@ -26,9 +34,9 @@ struct SimulateConfig {
   /// The GPUs whose layer times are modeled, as ids in configs/accelerators or absolute paths. Each
   /// built-in model is simulated on each of them.
   std::vector<std::string> accelerators{"v100"};
-  /// The clusters, as ids in configs/clusters or absolute paths. If this is empty, all workloads
-  /// must be profiles, and each uses its own collective costs and its own number of ranks. `ranks`
-  /// and `bandwidths_gbps` are then empty too.
+  /// The clusters, as ids in configs/clusters or absolute paths. If this and `hardware` are empty,
+  /// all workloads must be profiles, and each uses its own collective costs and its own number of
+  /// ranks. `ranks` and `bandwidths_gbps` are then empty too.
   std::vector<std::string> clusters;
   std::vector<int> ranks;  ///< The world sizes to simulate.
   /// Every cluster is simulated with each of these network bandwidths, in Gbit/s. If this is empty,
@@ -51,6 +59,10 @@ struct SimulateConfig {
   /// The parsed file. Errors that appear only when the clusters or models are loaded use it to
   /// report a line and column.
   std::optional<Node> root;
+  std::optional<HardwareConfig> hardware{};
+
+  /// Returns whether the profiles' own collective costs are used.
+  [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }
 };
 
 /// Reads and validates a simulation config. Throws InputError for the first problem, with a message
@@ -70,5 +82,6 @@ struct SimulateConfig {
 /// Serializes a config in the form of a config file. The cost models are left out, so the caller
 /// that parses them must add them.
 [[nodiscard]] nlohmann::json to_json(const SimulateConfig& config);
+[[nodiscard]] nlohmann::json to_json(const HardwareConfig& hardware);
 
 }  // namespace mergewise

@@ -157,6 +157,12 @@ CollectiveCosts published(const Cluster& cluster, int ranks) {
 
 CollectiveCosts by_formulas(const Cluster& cluster, int ranks) {
   const int gpus = cluster.gpus_per_node;
+  if (!cluster.has_network && ranks > gpus) {
+    throw InputError(fmt::format(
+        "cluster '{}' is one machine with {} GPUs, so it has no {} ranks: give it a `network`, or "
+        "--network-gbps",
+        cluster.name, gpus, ranks));
+  }
   if (gpus == 1) return costs_of_links(cluster.network, cluster.algorithm, ranks);
   MERGEWISE_CHECK(gpus > 1 && cluster.node, "a node of several GPUs has links inside");
   if (ranks <= gpus) return costs_of_links(*cluster.node, std::nullopt, ranks);
@@ -216,8 +222,17 @@ Cluster with_bandwidth(Cluster cluster, double gbps) {
   if (!(gbps > 0)) {
     throw InputError(fmt::format("a bandwidth of {} Gbit/s, expected more than 0", gbps));
   }
+  if (!cluster.has_network) cluster.network = usual_network(gbps);
+  cluster.has_network = true;
   cluster.network.beta_ns_per_byte = 8 / gbps;
   return cluster;
+}
+
+// The latencies are those of the built-in clusters, whose files give their sources.
+LinkCosts usual_network(double gbps) { return {gbps < 100 ? 30'300.0 : 9'600.0, 8 / gbps, 0}; }
+
+LinkCosts usual_node_link(double gbps) {
+  return {gbps <= kFastestPcieGbps ? 5'700.0 : 3'400.0, 8 / gbps, 0};
 }
 
 }  // namespace mergewise

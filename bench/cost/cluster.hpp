@@ -65,12 +65,13 @@ struct Cluster {
   /// none.
   std::string accelerator;
   std::map<int, LinearCost> all_to_all{};  ///< Published linear costs, like `all_reduce`.
+  bool has_network = true;  ///< If it is false, the cluster is one node, and `network` is unused.
   friend bool operator==(const Cluster&, const Cluster&) = default;
 
   /// Returns whether the cluster has costs only for the numbers of ranks that it lists.
   [[nodiscard]] bool published() const {
     return !all_reduce.empty() || !all_gather.empty() || !reduce_scatter.empty() ||
-           !all_to_all.empty() || (!measurements.empty() && network == LinkCosts{});
+           !all_to_all.empty() || (!measurements.empty() && has_network && network == LinkCosts{});
   }
   /// Returns a pointer to the matching element of `measurements`, or nullptr if there is none.
   [[nodiscard]] const Measurement* measurement(Collective collective, int ranks) const;
@@ -88,6 +89,15 @@ struct Cluster {
 /// Returns the cluster with another network bandwidth, in Gbit/s. Throws InputError if the
 /// bandwidth is not above 0, or if the cluster has published linear costs or measurements.
 [[nodiscard]] Cluster with_bandwidth(Cluster cluster, double gbps);
+
+/// A faster link inside a node is taken for NVLink. PCIe 5.0 x16 has this many Gbit/s.
+inline constexpr double kFastestPcieGbps = 512;
+
+/// Returns a link between nodes with a positive rate in Gbit/s. Its latency is TCP's below 100
+/// Gbit/s, and RDMA's from there.
+[[nodiscard]] LinkCosts usual_network(double gbps);
+/// Returns a link inside a node. Its latency is PCIe's up to that bus's rate, and NVLink's above.
+[[nodiscard]] LinkCosts usual_node_link(double gbps);
 
 /// Loads ID.yaml from the directory, or the file `id` if that is a path. Throws InputError for an
 /// invalid file, with its line and column, and for an unknown id, with the existing ids.

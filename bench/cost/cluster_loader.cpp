@@ -35,11 +35,10 @@ Nanoseconds time_from(const Node& node, const std::string& name) {
   return in_us ? 1e3 * in_us->as_number(0, kMaxTimeNs / 1e3) : in_ns->as_number(0, kMaxTimeNs);
 }
 
-LinkCosts link_from(const Node& node) {
+LinkCosts link_from(const Node& node, LinkCosts (*usual)(double gbps)) {
   node.allow_keys({"alpha_us", "alpha_ns", "gbps", "gamma_ns_per_byte"});
-  LinkCosts link;
-  link.alpha_ns = time_from(node, "alpha");
-  link.beta_ns_per_byte = 8 / node.at("gbps").as_number(kMinLinkGbps, kMaxLinkGbps);
+  LinkCosts link = usual(node.at("gbps").as_number(kMinLinkGbps, kMaxLinkGbps));
+  if (node.find("alpha_us") || node.find("alpha_ns")) link.alpha_ns = time_from(node, "alpha");
   if (const auto gamma = node.find("gamma_ns_per_byte")) {
     link.gamma_ns_per_byte = gamma->as_number(0, kMaxTimeNs);
   }
@@ -114,7 +113,8 @@ bool needs_links(const Node& root) {
 }
 
 void read_links(const Node& root, Cluster& cluster) {
-  cluster.network = link_from(root.at("network"));
+  cluster.has_network = root.find("network") || !(root.find("node") || root.find("gpus_per_node"));
+  if (cluster.has_network) cluster.network = link_from(root.at("network"), usual_network);
   if (const auto gpus = root.find("gpus_per_node")) {
     cluster.gpus_per_node = static_cast<int>(gpus->as_integer(1, kMaxGpus));
     if (cluster.gpus_per_node > 1 && !root.find("node")) {
@@ -126,7 +126,7 @@ void read_links(const Node& root, Cluster& cluster) {
     if (cluster.gpus_per_node == 1) {
       node->fail("one GPU a node has no links inside, expected 'gpus_per_node' above 1 with it");
     }
-    cluster.node = link_from(*node);
+    cluster.node = link_from(*node, usual_node_link);
   }
   if (const auto algorithm = root.find("algorithm")) {
     // The published double-tree formula exceeds the network's bandwidth, so no real cluster may use
@@ -142,12 +142,13 @@ Cluster cluster_from(const Node& root, const std::filesystem::path& file) {
   root.allow_keys({"schema", "name", "description", "source", "gpus_per_node", "network", "node",
                    "algorithm", "accelerator", "all_reduce", "all_gather", "reduce_scatter",
                    "all_to_all"});
-  static_cast<void>(one_of(root.at("schema"), "schema", {kSchema}));
+  if (const auto schema = root.find("schema")) (void)one_of(*schema, "schema", {kSchema});
   Cluster cluster;
   // One id everywhere: results name the cluster, so the name must lead back to the file.
-  cluster.name = one_of(root.at("name"), "cluster name", {file.stem().string()});
-  cluster.description = said(root.at("description"), "description");
-  cluster.source = said(root.at("source"), "source");
+  cluster.name = file.stem().string();
+  if (const auto name = root.find("name")) (void)one_of(*name, "cluster name", {cluster.name});
+  if (const auto text = root.find("description")) cluster.description = said(*text, "description");
+  if (const auto text = root.find("source")) cluster.source = said(*text, "source");
   if (const auto accelerator = root.find("accelerator")) {
     const std::string text = accelerator->as_string();
     if (text.empty()) accelerator->fail("'accelerator' is empty, expected an id or a file");

@@ -15,11 +15,38 @@ std::string name_of_cap(const Options& options, std::size_t index) {
   return index == 0 ? "first_cap_bytes" : "cap_bytes";
 }
 
+// `observe` gets each possible boundary, the bytes of the bucket up to it, and the index of its
+// cap.
+template <typename Observe>
+std::vector<std::size_t> fill_buckets(const TimeModel& model, const std::vector<Bytes>& caps,
+                                      bool from_the_end, const Observe& observe) {
+  const std::size_t count = model.tensor_count();
+  std::vector<std::size_t> ends;
+  Bytes bucket = 0;
+  for (std::size_t taken = 1; taken < count; ++taken) {
+    const std::size_t border = from_the_end ? count - taken : taken;
+    const std::size_t cap = std::min(ends.size(), caps.size() - 1);
+    bucket += model.bytes(from_the_end ? border : border - 1);
+    observe(border, bucket, cap);
+    if (bucket < caps[cap]) continue;
+    ends.push_back(border);
+    bucket = 0;
+  }
+  if (from_the_end) std::reverse(ends.begin(), ends.end());
+  ends.push_back(count);
+  return ends;
+}
+
 }  // namespace
 
 std::vector<Bytes> ddp_caps(const Options& complete) {
   if (!complete.is_word("caps", "none")) return parse_size_list(complete.word("caps"), "caps");
   return {complete.integer("first_cap_bytes"), complete.integer("cap_bytes")};
+}
+
+std::vector<std::size_t> ddp_ends(const TimeModel& model, const std::vector<Bytes>& caps,
+                                  bool find_unused) {
+  return fill_buckets(model, caps, find_unused, [](std::size_t, Bytes, std::size_t) {});
 }
 
 Decision detail::by_cap(std::size_t border, Bytes bucket, Bytes cap, const std::string& cap_name) {
@@ -79,28 +106,16 @@ Options Ddp::do_recorded(const Options& given) const {
 
 MergePlan Ddp::do_plan(const Task& task) const {
   const TimeModel& model = task.model;
-  const std::size_t count = model.tensor_count();
   const std::vector<Bytes> caps = ddp_caps(task.options);
   const bool from_the_end = task.options.is_word(kFindUnused, "true");
-  std::vector<std::size_t> ends;
-  Bytes bucket = 0;
-  for (std::size_t taken = 1; taken < count; ++taken) {
-    const std::size_t border = from_the_end ? count - taken : taken;
-    const std::size_t cap = std::min(ends.size(), caps.size() - 1);
-    bucket += model.bytes(from_the_end ? border : border - 1);
-    if (task.decisions != nullptr) {
-      task.decisions->push_back(
-          detail::by_cap(border, bucket, caps[cap], name_of_cap(task.options, cap)));
-    }
-    if (bucket < caps[cap]) continue;
-    ends.push_back(border);
-    bucket = 0;
-  }
-  if (from_the_end) {
-    std::reverse(ends.begin(), ends.end());
-    if (task.decisions != nullptr) std::reverse(task.decisions->begin(), task.decisions->end());
-  }
-  ends.push_back(count);
+  const auto explain = [&](std::size_t border, Bytes bucket, std::size_t cap) {
+    if (task.decisions == nullptr) return;
+    task.decisions->push_back(
+        detail::by_cap(border, bucket, caps[cap], name_of_cap(task.options, cap)));
+  };
+  const std::vector<std::size_t> ends = fill_buckets(model, caps, from_the_end, explain);
+  if (from_the_end && task.decisions != nullptr)
+    std::reverse(task.decisions->begin(), task.decisions->end());
   return plan_from_ends(id(), ends, model.collective());
 }
 

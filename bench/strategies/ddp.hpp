@@ -19,6 +19,10 @@ inline constexpr const char* kFindUnused = "find_unused_parameters";
 /// of `ddp` with their defaults. There is at least one cap, and the last applies to all further
 /// buckets.
 [[nodiscard]] std::vector<Bytes> ddp_caps(const Options& complete);
+/// Returns the number of tensors up to the end of each bucket that DDP builds from `caps`. They are
+/// bytes and not empty, and the last one repeats. The model needs no costs.
+[[nodiscard]] std::vector<std::size_t> ddp_ends(const TimeModel& model,
+                                                const std::vector<Bytes>& caps, bool find_unused);
 
 /// Follows Li et al., VLDB 2020 (arXiv 2006.15704), with the caps of PyTorch's reducer. The first
 /// bucket is small by default, so that communication starts early. Caps count uncompressed bytes.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# All tensors are fp32; GEMMs run in TF32, which is cuDNN's default for fp32 tensors on this GPU. The plain fp32
-# peak is 19.5e12. docs/models.md explains how the numbers were found and how they are used.
+# All tensors are fp32; GEMMs run in TF32, which is cuDNN's default for fp32 tensors on this GPU.
+# docs/models.md explains how the numbers were found and how they are used.
 schema: mergewise/accelerator/1
 name: a100
 description: NVIDIA A100 SXM 80 GB (2020), TF32 GEMMs on fp32 tensors, or bf16
@@ -12,6 +12,7 @@ memory_bytes: 80GiB              # NVIDIA A100 data sheet, 80 GB SXM
 memory_bytes_per_s: 2039e9       # NVIDIA A100 data sheet, 80 GB SXM
 bandwidth_fraction: 0.7          # assumed: streaming kernels commonly reach 0.7 to 0.85 of the data sheet's rate
 layer_overhead_ns: 30000         # assumed, as in v100.yaml
+node_gbps: 1880                  # NVLink, as in the cluster a100_nvlink
 
 achieved:                        # round numbers fitted to the throughputs below, not measurements
   conv: {flops: 0.22}            # thin GEMMs leave tensor cores idle; layout conversions come before and after
@@ -27,6 +28,11 @@ bf16:                            # Llama's default; kinds of layer that are not 
   flops_fraction: 0.65           # assumed; docs/models.md compares the result with a published Llama training run
   achieved:
     attention: {flops: 0.5}      # assumed for a fused kernel, of the FLOPs that the causal mask leaves
+
+fp32:                            # without tensor cores, at the fractions of v100.yaml
+  peak_flops: 19.5e12
+  flops_fraction: 0.75
+  achieved: {conv: {flops: 0.55}, conv_square: {flops: 1.5}, attention: {flops: 0.4}}
 
 # DenseNet has no entry, because its published TF32 throughputs are limited by the host that launches the kernels. They are
 # 160 images/s for DenseNet-121 and 90 for DenseNet-201, next to 330 for ResNet-50 (github.com/ryujaehun/pytorch-gpu-benchmark,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# All tensors are fp32; GEMMs run in TF32, as in a100.yaml. The plain fp32 peak is 67e12.
+# All tensors are fp32; GEMMs run in TF32, as in a100.yaml.
 # docs/models.md explains how the numbers were found and how they are used.
 schema: mergewise/accelerator/1
 name: h100
@@ -12,6 +12,7 @@ memory_bytes: 80GiB              # NVIDIA H100 data sheet, SXM
 memory_bytes_per_s: 3350e9       # NVIDIA H100 data sheet, SXM, HBM3
 bandwidth_fraction: 0.7          # assumed, as in a100.yaml
 layer_overhead_ns: 30000         # assumed, as in v100.yaml
+node_gbps: 2966                  # NVLink, as in the cluster h100_nvlink
 
 achieved:                        # round numbers fitted to the throughputs below, not measurements
   conv: {flops: 0.17}            # as in a100.yaml; the peak grew 3.2 times, the memory bandwidth 1.6 times
@@ -27,6 +28,11 @@ bf16:                            # as in a100.yaml
   flops_fraction: 0.55           # assumed: less than on the A100, since the peak outgrew the memory bandwidth
   achieved:
     attention: {flops: 0.3}      # assumed for FlashAttention-2, which does not use this GPU's new instructions
+
+fp32:                            # without tensor cores, at the fractions of v100.yaml
+  peak_flops: 67e12
+  flops_fraction: 0.75
+  achieved: {conv: {flops: 0.55}, conv_square: {flops: 1.5}, attention: {flops: 0.4}}
 
 throughput:                      # on one GPU; a model's times are scaled to match one of its entries
   - model: resnet50

@@ -4,7 +4,7 @@
 # docs/models.md explains how the numbers were found and how accurate they are.
 schema: mergewise/accelerator/1
 name: v100
-description: NVIDIA Tesla V100 SXM2 (2017), fp32
+description: NVIDIA Tesla V100 SXM2 (2017), fp32 or fp16
 
 arithmetic: fp32
 peak_flops: 15.7e12              # NVIDIA V100 data sheet, single precision, SXM2
@@ -13,6 +13,7 @@ memory_bytes: 32GiB              # the larger of the two models; the other has 1
 memory_bytes_per_s: 900e9        # NVIDIA V100 data sheet, HBM2
 bandwidth_fraction: 0.8          # assumed: streaming kernels commonly reach 0.75 to 0.9 of the data sheet's rate
 layer_overhead_ns: 30000         # assumed: a pass is some kernels of an eager framework, each 5 to 10 us to launch and drain
+node_gbps: 960                   # NVLink, as in the cluster v100_nvlink
 
 achieved:                        # round numbers fitted to the throughputs below, not measurements
   conv: {flops: 0.55}            # mostly 1x1: little arithmetic for each byte, and the weight gradient is a thin GEMM
@@ -20,6 +21,11 @@ achieved:                        # round numbers fitted to the throughputs below
   attention: {flops: 0.4}        # the GEMM of each head and sample is small
   norm: {bandwidth: 0.75}        # reductions over a batch need a second kernel
   embedding: {bandwidth: 0.5}    # gathers rows
+
+fp16:                            # tensor cores, at the fractions that a100.yaml assumes for bf16
+  peak_flops: 125e12
+  flops_fraction: 0.65
+  achieved: {conv: {flops: 0.22}, conv_square: {flops: 0.35}, attention: {flops: 0.5}}
 
 throughput:                      # on one GPU; a model's times are scaled to match one of its entries
   - model: resnet50

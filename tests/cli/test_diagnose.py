@@ -36,8 +36,8 @@ def test_the_proposed_buckets_take_the_predicted_time(diagnose: Diagnose, gloo: 
     assert found["predicted_step_ns"] < 0.8 * found["step_ns"]
     assert found["bf16_gain_bound_ns"] == pytest.approx(run.step_ns() - replace(run, per_mib=400).step_ns(), rel=1e-2)
     assert json.loads((diagnose.directory / "out/diagnosis.json").read_text()) == found
-    pasted = diagnose.text(run.traces()).split("bucket_cap_mb_list=")[1].split("]")[0] + "]"
-    assert json.loads(pasted) == found["bucket_cap_mb_list"]
+    pasted = json.loads(diagnose.text(run.traces()).split("(model, bucket_cap_mb=")[1].split(")")[0])
+    assert replace(run, caps=[pasted]).step_ns() == replace(run, caps=found["bucket_cap_mb_list"]).step_ns()
 
 
 @pytest.mark.parametrize("run", [FAST_LINK, Run(per_mib=100_000)], ids=["hidden", "link too slow for any buckets"])

@@ -79,15 +79,16 @@ def test_a_boundary_moves_and_no_bucket_is_added_for_nothing(program: Any, tmp_p
     """DDP's second bucket runs 180-209. With t1 in the first bucket, or in one of its own, the last one ends at 189."""
     (found,) = diagnoses(program, tmp_path, profile([10, 10, 60], [4, 20, 4], 5), "ddp")
     assert remedy(found) == ("move_boundary", [2, 3], 20)
-    assert found["remedy"]["text"].startswith("Move a boundary to after `t1`")
+    assert found["remedy"]["text"].startswith("Predicted gain of bucket_cap_mb=5 (2 buckets): 20.0 ms")
 
 
 def test_nothing_hides_a_large_tensor_that_is_ready_last(program: Any, tmp_path: Path) -> None:
     given = profile([10, 90], [69, 31])
     given["tensors"][1]["name"] = "wte.weight"
-    done = program.run(*simulation(tmp_path, given, ["wfbp"]))
+    program.run(*simulation(tmp_path, given, ["wfbp"]))
+    done = program.run("diagnose", tmp_path / "out", COLUMNS="200")
     assert (
-        "\nwfbp: 32.0 ms (14 %) in bucket 2 of 2, last transfer. "
+        "\nwfbp: 32.0 ms (14 %) exposed in bucket 2 of 2. Main cause: last transfer. "
         "`wte.weight` is 31 % of all bytes and ready last; merging cannot hide it.\n"
     ) in done.stdout
     found = result_of(tmp_path / "out")["cases"][0]["diagnosis"]
@@ -114,7 +115,7 @@ def test_copies_are_exposed_and_the_optimizer_is_not(
 
 @pytest.mark.parametrize(
     ("compress_ms", "remedies"),
-    [(2, [("compress", [1], 15), ("none", None, 0)]), (30, [("none", None, 0), ("uncompressed", [1], 13)])],
+    [(1, [("compress", [1], 16), ("none", None, 0)]), (30, [("none", None, 0), ("uncompressed", [1], 13)])],
 )
 def test_compression_is_weighed_with_its_costs(
     program: Any, tmp_path: Path, compress_ms: int, remedies: list[Any]
@@ -191,9 +192,8 @@ def test_the_causes_add_up_in_every_simulated_case(simulated: tuple[Path, str]) 
         assert case["diagnosis"]["step_ns"] == pytest.approx(case["predicted_ns"])
 
 
-def test_many_cases_get_a_line_for_each_table(simulated: tuple[Path, str]) -> None:
-    lines = simulated[1].partition("Exposed time")[2].splitlines()
-    assert [text.partition(":")[0] for text in lines if "%)" in text and text[0] != " "] == ["ddp"] * 4
+def test_a_simulation_leaves_the_exposed_time_to_diagnose(simulated: tuple[Path, str]) -> None:
+    assert "Exposed time" not in simulated[1] and simulated[1].count("against default") == 2
     assert max(map(len, simulated[1].splitlines()[:-1])) <= 140
 
 
@@ -245,9 +245,10 @@ def test_the_causes_add_up_in_every_measured_case(program: Any, make_config: Any
         "none",
         "topk",
     }
+    explained = program.run("diagnose", tmp_path / "out").stdout
     for case in cases:
         assert_adds_up(case, case["spans"])
-        assert f"\n{case['strategy']}: {case['diagnosis']['text']}" in done.stdout
+        assert f"\n{case['strategy']}: {case['diagnosis']['text']}" in explained
     assert_diagnosed_again(program, tmp_path / "out")
 
 
@@ -346,4 +347,5 @@ def test_a_result_is_not_mixed_with_traces_and_its_copy_has_the_diagnoses(progra
     assert program.run("diagnose", STORED, "--out", "there").returncode == 0
     copied = json.loads((tmp_path / "there/diagnosed.json").read_text())
     assert all(case.pop("diagnosis") for case in copied["cases"])
+    assert copied.pop("advice")["settings"]
     assert copied == json.loads(STORED.read_text())

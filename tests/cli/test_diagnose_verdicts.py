@@ -188,7 +188,7 @@ def test_compression_is_predicted_and_int8_is_advised_first(diagnose: Diagnose) 
     known = diagnose.program.run("list", "compressors").stdout.split()
     assert all(one["available"] and one["compressor"] in known for one in found["compression"])
     (said,) = (text for text in found["advice"] if 'mergewise.compress_gradients(model, "int8")' in text)
-    assert said.index("`int8`") < said.index("`fp16`") < said.index("`int4`") < said.index("2 % higher")
+    assert said.index("`fp16`") < said.index("`int8`") < said.index("`int4`") < said.index("int4 is not advised")
     assert "unscaled column" in said
     assert diagnose(Run(per_mib=10).traces())["compression"] == []
 

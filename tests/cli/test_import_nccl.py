@@ -67,7 +67,7 @@ def test_a_simulation_takes_the_times_of_the_logs_and_marks_the_others(program, 
     costs = [(case["predicted_ns"] - case["compute_alone_ns"]) / (1e3 * time_of(4 * MIB)) for case in cases]
     assert costs[:2] == pytest.approx([1, 3 + 2]) and costs[2] < costs[0] < costs[4]
     assert [case["flags"] for case in cases] == [[]] * 2 + [["costs_scaled"]] * 4
-    assert ["scaled" in part for part in done.stdout.split("Simulated: ")[1:]] == [False, True, True]
+    assert ["scaled" in part for part in done.stdout.split("Simulated: ")[1:]] == [False, True, True] * 2
 
 
 def test_runs_count_by_their_median_and_an_all_gather_by_one_ranks_share(imported):

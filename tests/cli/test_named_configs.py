@@ -19,7 +19,7 @@ def test_all_are_listed_with_their_command(program):
 
 def test_the_helps_first_command_finds_its_config(program):
     command = program.run("--help").stdout.partition("Start with: mergewise")[2].split()
-    assert "workload 'resnet50' takes" in program.run(*command, "--budget", "1ms").stderr
+    assert "workload 'densenet121' takes" in program.run(*command, "--budget", "1ms").stderr
 
 
 def test_a_folder_of_that_name_does_not_hide_it(program, tmp_path):

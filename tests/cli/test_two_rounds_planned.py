@@ -74,11 +74,11 @@ def test_int8_is_advised_before_a_faster_compressor(program, tmp_path):
     dense, *_ = diagnoses(program, tmp_path, flat(), "single", compressors=["none", "topk", "int4", "int8"])
     assert (dense["remedy"]["compressor"], dense["alternative"]["compressor"]) == ("int8", "topk")
     said = " ".join(program.run("diagnose", tmp_path / "out").stdout.split())
-    assert ONE_LINE in said and "Take int4 on slow links" in said and "Top-k needs more steps" in said
+    assert ONE_LINE in said and "int4 is not advised" in said and "With topk, a training may need more" in said
     assert "unscaled column" in said
 
 
 def test_int8_is_not_advised_where_it_was_tried_and_is_slower(program, tmp_path):
     dense, *_ = diagnoses(program, tmp_path, flat(all_to_all=line(50)), "single", compressors=["none", "topk", "int8"])
-    assert dense["remedy"]["compressor"] == "topk"
+    assert (dense["remedy"]["kind"], dense["alternative"]["compressor"]) == ("none", "topk")
     assert "compress_gradients" not in program.run("diagnose", tmp_path / "out").stdout

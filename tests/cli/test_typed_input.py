@@ -108,7 +108,7 @@ def test_a_model_file_may_have_any_name(program, name):
 
 @pytest.mark.parametrize(("command", "said"), [
     ("lists", "'lists', did you mean 'list'"), ("import torch_trace t.json", "did you mean 'torch-trace'"),
-    ("recommend --model cnn.yaml", "write --file cnn.yaml"), ("describe p.json", "this is a profile"),
+    ("recommend --model cnn.yaml", "cnn.yaml: cannot open"), ("describe p.json", "this is a profile"),
     ("run break_even", "this is a config of `mergewise simulate`"),
     ("simulate quickstart", "this is a config of `mergewise run`"),
     ("plan --strategy ddp --profile M.YAML", "mergewise calibrate --file")])

@@ -10,7 +10,8 @@ from processes import ROOT
 from terminals import in_terminal
 
 LLAMA = "--model llama_3_8b --cluster h100_nvlink --ranks 64"
-PATH_LINE = re.compile(r"(Result|Trace|Older|Report): |To change one, copy ")
+RESNET = "--model resnet50 --batch 64 --cluster ethernet_10g --ranks 2"
+PATH_LINE = re.compile(r"(Result|Trace|Older|Report|Caps): |To change one, copy ")
 
 
 @pytest.fixture(autouse=True)
@@ -20,7 +21,7 @@ def empty_directory(tmp_path, monkeypatch):
 
 def too_wide(text, columns):
     return [line for line in text.splitlines() if len(line) > columns and not PATH_LINE.match(line)
-            and not line.lstrip().startswith("mergewise ")]
+            and not line.lstrip().startswith(("mergewise ", "model = "))]
 
 
 def ids_and_numbers(text):
@@ -59,11 +60,9 @@ def test_list_has_kind_and_id_first(program, columns):
     assert sorted(line.split()[:2] for line in lines[1:] if not line.startswith(" ")) == sorted(listed)
 
 
-def test_advice_is_printed_once_and_the_conclusion_last(program):
-    text = program.run("simulate", *LLAMA.split()).stdout
-    assert text.count("That is too little to act on.") == 1
-    conclusion, paths = text.rpartition("\n\n")[2].split("Result: ")
-    assert conclusion.startswith("Prediction: deepspeed is the fastest that does not exceed the GPU's memory")
+def test_the_advice_follows_the_tables(program):
+    *_, code, paths = program.run("simulate", *RESNET.split(), "--all").stdout.split("\n\n")
+    assert code.startswith("    model = DistributedDataParallel(") and paths.startswith("Result: ")
     assert paths.count("\n") == 1
 
 
@@ -76,13 +75,15 @@ def test_an_error_is_wrapped_on_a_terminal_and_whole_in_a_log(program, words):
 
 
 def test_diagnose_ends_with_its_conclusion(program):
-    program.run("simulate", *LLAMA.split(), "--strategy", "ddp,single", "-o", "result")
-    assert program.run("diagnose", "result").stdout.splitlines()[-1].startswith("Other buckets would gain 2 % or more")
+    program.run("simulate", *RESNET.split(), "--strategy", "ddp,single", "-o", "result")
+    text = program.run("diagnose", "result").stdout
+    assert "Other buckets would gain 2 % or more" in text
+    assert text.rstrip().splitlines()[-1].startswith("    model = DistributedDataParallel(")
 
 
 def test_a_note_on_several_tables_is_printed_once(program):
-    text = program.run("simulate", "--model", "vgg11", "--cluster", "aws_p4d", "--ranks", "8,64").stdout
-    assert text.count("Simulated: ") == 2 and text.count("the costs are scaled") == 1
+    text = program.run("simulate", "--model", "vgg11", "--cluster", "aws_p4d", "--ranks", "8,64", "--all").stdout
+    assert text.count("(times in ms)") == 2 and text.count("the costs are scaled") == 1
 
 
 def test_a_run_fits_a_terminal_and_ends_with_its_conclusion(program, make_config):
@@ -90,4 +91,5 @@ def test_a_run_fits_a_terminal_and_ends_with_its_conclusion(program, make_config
     assert too_wide(text, 80) == []
     assert re.search(r"(?m)^ +mergewise calibrate .* --out profile.json$", text)
     *_, conclusion, paths = text.split("\n\n")
-    assert conclusion.startswith("Against DDP's default: ") and all(map(PATH_LINE.match, paths.splitlines()))
+    assert re.search(r"(?m)^(Keep the default: |    model = )", conclusion)
+    assert all(map(PATH_LINE.match, paths.splitlines()))

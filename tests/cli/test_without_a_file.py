@@ -48,18 +48,16 @@ def test_plan_says_what_it_assumed_and_that_the_model_does_not_fit(program):
 
 
 def test_the_conclusion_has_the_saving_against_ddp(program):
-    given = flags(strategy="single,ddp", batch="64", cluster="ethernet_100g")
-    times = {case["strategy"]: case["predicted_ns"]
-             for case in program.json("simulate", *given, "--json")["cases"]}
-    assert times["ddp"] < 0.99 * times["single"]
-    text = program.run("simulate", *given).stdout
-    assert f"Prediction: ddp is the fastest, with {times['ddp'] / 1e6:.2f} ms.\n" in text
-    given = flags(strategy="optimal,ddp", batch="64")
-    best, ddp = (case["predicted_ns"] for case in program.json("simulate", *given, "--json")["cases"])
-    saving = f"{100 * (1 - best / ddp):.1f} %"
-    assert f"It saves {saving} against DDP's default." in program.run("simulate", *given).stdout
-    text = " ".join(program.run("simulate", *flags(strategy="optimal,ddp", batch="64", ranks="1,8")).stdout.split())
-    assert f"in 1 of 2 combinations. The largest saving is {saving}, by optimal for resnet18" in text
+    given = flags(strategy="optimal,ddp", batch="64", compressor="none")
+    result = program.json("simulate", *given, "--json")
+    best, ddp = (case["predicted_ns"] for case in result["cases"])
+    (advice,) = result["advice"]["settings"]
+    advised = advice["candidates"][advice["advised"]]["step_ns"]
+    assert best <= advised <= 1.01 * best
+    saving = f"{100 * (1 - advised / ddp):.1f} %"
+    assert f"is predicted to save {saving} of the step." in program.run("simulate", *given).stdout
+    both = program.json("simulate", *given, "--ranks", "1", "--json")["advice"]["headline"]
+    assert both == f"A change pays in 1 of 2 settings. It is predicted to save up to {saving} without loss."
 
 
 def test_files_work_as_model_and_cluster_and_are_not_overwritten(program):

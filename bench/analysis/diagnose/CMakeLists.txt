@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(diagnose
-  SOURCES better_buckets.cpp case_diagnosis.cpp case_diagnosis_text.cpp case_exposure.cpp case_remedy.cpp causes.cpp
+  SOURCES baseline_step.cpp case_diagnosis.cpp case_diagnosis_text.cpp case_exposure.cpp case_remedy.cpp causes.cpp
           stored_result.cpp
-  DEPENDS mergewise::loaders mergewise::result
+  DEPENDS mergewise::advice mergewise::loaders mergewise::result
   PRIVATE fmt::fmt)
 mergewise_untimed(mergewise_diagnose)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
 
+#include "bench/analysis/advice/predicted_candidates.hpp"
 #include "bench/analysis/diagnose/case_remedy.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/result/json_values.hpp"
@@ -18,22 +19,18 @@ namespace {
 struct CasesOfProfile {
   const Profile* profile = nullptr;
   std::vector<CaseRecord*> cases;
-  std::optional<std::vector<std::size_t>> best;
+  std::vector<Candidate> candidates;
 };
 
-std::optional<std::vector<std::size_t>> best_buckets(CasesOfProfile& set) {
-  for (const CaseRecord* record : set.cases) {
-    if (!record->optimal_ends.empty()) return record->optimal_ends;
-    if (record->strategy == "optimal" && !record->options.is_word("unit", "layer")) {
-      return record->plan.ends();
-    }
+std::vector<Candidate> candidates_of(const CasesOfProfile& set) {
+  const TimeModel model(*set.profile);
+  if (!model.has_transfer_cost()) return {};
+  KnownPlans known =
+      known_plans(std::vector<const CaseRecord*>(set.cases.begin(), set.cases.end()));
+  if (known.best.empty() && set.cases.front()->optimal_ns) {
+    known.best = set.cases.front()->optimal_ends = optimal_ends(model).value_or(known.best);
   }
-  // A search that has reached its limit once would only reach it again.
-  const auto found = [](const CaseRecord* record) { return record->optimal_ns.has_value(); };
-  if (std::none_of(set.cases.begin(), set.cases.end(), found)) return std::nullopt;
-  auto ends = optimal_ends(TimeModel(*set.profile));
-  if (ends) set.cases.front()->optimal_ends = *ends;
-  return ends;
+  return predicted_candidates(model, set.cases.front()->compressor, {}, std::move(known));
 }
 
 // Combines the compressor and the costs of `other` with the layer times of `profile`. The layer
@@ -47,14 +44,16 @@ CompressorChoice with_compressor_of(const CasesOfProfile& other, Profile profile
   profile.all_reduce = theirs.all_reduce;
   profile.all_gather = theirs.all_gather;
   profile.all_to_all = theirs.all_to_all;
-  return {other.cases.front()->compressor, TimeModel(profile), other.best};
+  CompressorChoice choice{other.cases.front()->compressor, TimeModel(profile), other.candidates};
+  for (Candidate& one : choice.candidates) one.step_ns = predict_iteration(choice.model, one.ends);
+  return choice;
 }
 
 CompressorChoices choices_of(const CasesOfProfile& set, const std::vector<CasesOfProfile>& setting,
                              bool simulated) {
   const Profile& profile = *set.profile;
   CompressorChoices choices{
-      profile, {set.cases.front()->compressor, TimeModel(profile), set.best}, {}};
+      profile, {set.cases.front()->compressor, TimeModel(profile), set.candidates}, {}};
   bool has_dense = profile.compressor == "none";
   for (const CasesOfProfile& other : setting) {
     if (&other == &set || other.profile->tensors.size() != profile.tensors.size()) continue;
@@ -66,7 +65,7 @@ CompressorChoices choices_of(const CasesOfProfile& set, const std::vector<CasesO
     Profile dense = profile;
     set_compressor(dense, "none", {});
     const TimeModel model(dense);
-    choices.others.push_back({"none", model, optimal_ends(model)});
+    choices.others.push_back({"none", model, predicted_candidates(model, "none", {})});
   }
   return choices;
 }
@@ -143,9 +142,9 @@ nlohmann::json diagnosis_of(const CaseRecord& record, const CompressorChoices& c
   }
   std::string text = "Nothing is exposed.";
   if (exposure.exposed_ns > 0) {
-    text = fmt::format("{}{}, {}.", time_and_share(exposure.exposed_ns, exposed.step_ns),
-                       which_buckets(buckets, record.plan.ends().size()),
-                       words_for(exposure.largest()));
+    text = fmt::format(
+        "{} exposed{}. Main cause: {}.", time_and_share(exposure.exposed_ns, exposed.step_ns),
+        which_buckets(buckets, record.plan.ends().size()), words_for(exposure.largest()));
   }
   return {{"measured", exposed.measured},
           {"step_ns", exposed.step_ns},
@@ -177,7 +176,7 @@ void diagnose_cases(std::span<CaseRecord> cases, const std::map<std::string, Pro
     set->cases.push_back(&record);
   }
   for (auto& [setting, sets] : settings) {
-    for (CasesOfProfile& set : sets) set.best = best_buckets(set);
+    for (CasesOfProfile& set : sets) set.candidates = candidates_of(set);
     for (const CasesOfProfile& set : sets) {
       const CompressorChoices choices = choices_of(set, sets, simulated);
       for (CaseRecord* record : set.cases) {

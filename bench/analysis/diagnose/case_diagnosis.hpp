@@ -17,11 +17,6 @@ namespace mergewise {
 void diagnose_cases(std::span<CaseRecord> cases, const std::map<std::string, Profile>& profiles,
                     bool simulated);
 
-/// Returns the text that `run` and `simulate` print below their tables. It has a line for each
-/// case, or a line for each table if there are many cases. It is empty if no case has a diagnosis.
-[[nodiscard]] std::string diagnosis_lines(std::span<const CaseRecord> cases);
-/// Returns one sentence that counts the remedies of all cases, or "" if no case has a diagnosis.
-[[nodiscard]] std::string diagnosis_tally(std::span<const CaseRecord> cases);
 /// Returns the text that `diagnose` prints for a result: tables of the causes, every remedy, and
 /// their count.
 [[nodiscard]] std::string diagnosis_tables(std::span<const CaseRecord> cases);

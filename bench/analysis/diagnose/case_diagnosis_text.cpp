@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Formats the diagnoses of a result's cases for the terminal.
-#include "bench/analysis/diagnose/better_buckets.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
 #include "bench/analysis/diagnose/causes.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
-#include "bench/loaders/planning.hpp"
 #include "bench/measure/result/case_labels.hpp"
 
 #include <fmt/format.h>
@@ -17,11 +15,9 @@
 namespace mergewise {
 namespace {
 
-constexpr std::size_t kMaxDiagnosisLines = 40;
 constexpr std::size_t kMaxListedBuckets = 40;
 constexpr const char* kDiagnosisHeading =
     "Exposed time (share of the step), its buckets and its largest cause, and what would help";
-constexpr const char* kDiagnoseHint = "`mergewise diagnose RESULT` explains every case";
 
 std::string indented_line(const std::string& text) {
   const std::size_t room = output_columns() - 4;
@@ -81,20 +77,7 @@ std::vector<std::vector<NamedCase>> diagnosed_sets(std::span<const CaseRecord> c
 }
 
 std::string setting_line(const CaseRecord& record) {
-  std::string text = workload_label(record);
-  if (!record.accelerator.empty()) text += ", on " + record.accelerator;
-  text += ", " + counted(record.ranks, "rank");
-  if (!record.cluster.empty()) text += ", " + record.cluster;
-  if (record.gbps > 0) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
-  return wrapped_line(fmt::format("{}, compressor {}", text, record.compressor));
-}
-
-// DDP is the baseline that users have. Without it, the fastest case shows what is left to gain.
-const NamedCase& case_to_show(const std::vector<NamedCase>& set) {
-  const auto baseline = std::find_if(set.begin(), set.end(), [](const NamedCase& one) {
-    return one.record->strategy == kDdpBaseline;
-  });
-  return baseline == set.end() ? set.front() : *baseline;
+  return wrapped_line(fmt::format("{}, compressor {}", setting_label(record), record.compressor));
 }
 
 std::string causes_table(const std::vector<NamedCase>& set) {
@@ -121,26 +104,6 @@ std::string causes_table(const std::vector<NamedCase>& set) {
   return format_table(header, rows);
 }
 
-// Says which compressor to take, if some case would gain from one. It does not advise int8 where
-// that was tried and does not help.
-std::string compressor_advice(std::span<const CaseRecord> cases) {
-  const auto is_int8 = [](const std::string& label) { return label.starts_with("int8"); };
-  const bool tried = std::ranges::any_of(cases, is_int8, &CaseRecord::compressor);
-  for (const CaseRecord& record : cases) {
-    if (record.diagnosis.is_null()) continue;
-    for (const char* key : {"remedy", "alternative"}) {
-      const nlohmann::json& remedy = record.diagnosis.at(key);
-      if (remedy.is_null()) continue;
-      if (remedy.at("kind") != "compress" && remedy.at("kind") != "bf16_bound") continue;
-      if (tried && !is_int8(remedy.at("compressor"))) continue;
-      return wrapped_line(fmt::format(
-          "To compress, try int8 first: `mergewise.compress_gradients(model, \"int8\")`. {}",
-          kStrongerCompressors));
-    }
-  }
-  return "";
-}
-
 // Counts the remedies in a sentence without its full stop. Returns "" if no case has a diagnosis.
 std::string remedy_counts(std::span<const CaseRecord> cases) {
   std::int64_t all = 0;
@@ -161,37 +124,6 @@ std::string remedy_counts(std::span<const CaseRecord> cases) {
 
 }  // namespace
 
-std::string diagnosis_lines(std::span<const CaseRecord> cases) {
-  const auto sets = diagnosed_sets(cases);
-  std::size_t count = 0;
-  for (const auto& set : sets) count += set.size();
-  if (count == 0) return "";
-  const bool all = count <= kMaxDiagnosisLines;
-  std::string text = all ? fmt::format("{}:\n", kDiagnosisHeading)
-                         : fmt::format("{}; {}:\n", kDiagnosisHeading, kDiagnoseHint);
-  const bool one_table = cases.front().profile == cases.back().profile;
-  const auto shown = [&](const std::vector<NamedCase>& set) {
-    return all ? std::span(set) : std::span(&case_to_show(set), 1);
-  };
-  std::vector<std::string> advice;
-  for (const auto& set : sets) {
-    for (const NamedCase& one : shown(set)) advice.push_back(one.remedy());
-  }
-  const std::string footnotes = extract_footnotes(advice);
-  auto next = advice.begin();
-  for (const auto& set : sets) {
-    if (!one_table) text += (all ? "\n" : "") + setting_line(*set.front().record);
-    for (const NamedCase& one : shown(set)) text += one.line(*next++);
-  }
-  return text + footnotes + compressor_advice(cases) + "\n";
-}
-
-std::string diagnosis_tally(std::span<const CaseRecord> cases) {
-  const std::string counts = remedy_counts(cases);
-  if (counts.empty()) return "";
-  return wrapped_line(fmt::format("{}; {}.", counts, kDiagnoseHint)) + compressor_advice(cases);
-}
-
 std::string diagnosis_tables(std::span<const CaseRecord> cases) {
   std::string text;
   for (const auto& set : diagnosed_sets(cases)) {
@@ -208,7 +140,7 @@ std::string diagnosis_tables(std::span<const CaseRecord> cases) {
     text += footnotes + "\n";
   }
   if (text.empty()) return "";
-  return text + compressor_advice(cases) + wrapped_line(remedy_counts(cases) + ".");
+  return text + wrapped_line(remedy_counts(cases) + ".");
 }
 
 }  // namespace mergewise

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <iterator>
 #include <utility>
 
 namespace mergewise {
@@ -42,77 +41,48 @@ std::string case_time(Nanoseconds time) {
   return time < 1e9 ? human_time(time) : fixed(time / 1e6, 1) + " ms";
 }
 
-std::string buckets_text(std::size_t count) {
-  return counted(static_cast<std::int64_t>(count), "bucket");
-}
-
 std::string tensor_text(const Profile& profile, std::size_t tensor) {
   return fmt::format("`{}`", excerpt(profile.tensors[tensor].name));
 }
 
-// The kind of a change of buckets, and its verb phrase.
-std::pair<const char*, std::string> change_of(const MergePlan& plan,
-                                              const std::vector<std::size_t>& ends,
-                                              const Profile& profile) {
+const char* kind_of_change(const CaseRecord& record, const Candidate& better) {
+  if (better.compressor != record.compressor) return better.lossy() ? "compress" : "uncompressed";
   const auto when_ready = [](const Group& g) {
     return std::holds_alternative<WhenReady>(g.release);
   };
-  if (!std::all_of(plan.groups.begin(), plan.groups.end(), when_ready)) {
-    return {"reschedule",
-            fmt::format("All-reduce {} as they become ready", buckets_text(ends.size()))};
-  }
-  const std::vector<std::size_t> before = plan.ends();
-  if (ends.size() < before.size()) return {"merge", "Merge into " + buckets_text(ends.size())};
-  if (ends.size() > before.size()) return {"split", "Split into " + buckets_text(ends.size())};
-  std::vector<std::size_t> moved;
-  std::set_difference(ends.begin(), ends.end(), before.begin(), before.end(),
-                      std::back_inserter(moved));
-  return {"move_boundary",
-          moved.size() == 1 ? "Move a boundary to after " + tensor_text(profile, moved.front() - 1)
-                            : fmt::format("Move {} boundaries", moved.size())};
+  if (!std::ranges::all_of(record.plan.groups, when_ready)) return "reschedule";
+  const std::size_t before = record.plan.ends().size();
+  if (better.buckets == before) return "move_boundary";
+  return better.buckets < before ? "merge" : "split";
 }
 
-std::optional<Remedy> remedy_by(const CompressorChoice& choice, const CaseRecord& record,
-                                const BaselineStep& baseline, const Profile& profile) {
-  auto better = choice.best ? better_buckets(choice.model, *choice.best, baseline) : std::nullopt;
-  if (!better) return std::nullopt;
-  const std::string buckets = buckets_text(better->ends.size());
-  std::pair<const char*, std::string> change;
-  if (choice.compressor == record.compressor) {
-    change = change_of(record.plan, better->ends, profile);
-  } else if (choice.model.wire().dense()) {
-    change = {"uncompressed", fmt::format("Send {} uncompressed", buckets)};
-  } else {
-    change = {"compress", fmt::format("Compress {} with {}", buckets, excerpt(choice.compressor))};
-  }
-  return Remedy{change.first,
-                fmt::format("{}: predicted gain {}.", change.second,
-                            time_and_share(better->gain_ns, baseline.step_ns)),
-                better->gain_ns, choice.compressor, std::move(better->ends)};
+Remedy remedy_by(const Candidate& better, const CaseRecord& record, Nanoseconds step_ns) {
+  const Nanoseconds gain = step_ns - better.step_ns;
+  std::string detail = counted(std::ssize(better.ends), "bucket");
+  if (better.compressor != record.compressor)
+    detail += better.lossy() ? ", lossy" : ", uncompressed";
+  return {kind_of_change(record, better),
+          fmt::format("Predicted gain of {} ({}): {}.", excerpt(better.label, 100), detail,
+                      time_and_share(gain, step_ns)),
+          gain, better.compressor, better.ends};
 }
 
-using WireFilter = bool (*)(const WireFormat&);
+// The case itself comes first. The other steps are its own, less their predicted gain.
+std::vector<Candidate> candidates_for(const CaseRecord& record, const BaselineStep& baseline,
+                                      const CompressorChoices& choices) {
+  std::vector<Candidate> all{{record.strategy, record.compressor, baseline.step_ns}};
+  const auto add = [&](const CompressorChoice& choice) {
+    for (const Candidate& one : choice.candidates) {
+      all.emplace_back(one).step_ns = baseline.step_ns - baseline.gain(one.step_ns);
+    }
+  };
+  add(choices.own);
+  std::ranges::for_each(choices.others, add);
+  return all;
+}
 
-bool is_uncompressed(const WireFormat& wire) { return wire.dense(); }
-bool is_compressed(const WireFormat& wire) { return !wire.dense(); }
-bool is_int8(const WireFormat& wire) { return wire.compressor() == "int8"; }
 bool halves(const WireFormat& wire) {
   return wire.compressor() == "bf16" || wire.compressor() == "fp16";
-}
-bool keeps_the_loss(const WireFormat& wire) { return is_int8(wire) || halves(wire); }
-
-// The fastest of the other choices that pass the filter; null if there is none.
-const CompressorChoice* fastest_other(const CompressorChoices& choices, WireFilter wanted) {
-  const CompressorChoice* fastest = nullptr;
-  Nanoseconds min_time = 0;
-  for (const CompressorChoice& other : choices.others) {
-    if (!other.best || !wanted(other.model.wire())) continue;
-    const Nanoseconds time = predict_iteration(other.model, *other.best);
-    if (fastest != nullptr && time >= min_time) continue;
-    fastest = &other;
-    min_time = time;
-  }
-  return fastest;
 }
 
 std::optional<Remedy> bf16_remedy(const CaseRecord& record, const BaselineStep& baseline,
@@ -155,9 +125,9 @@ std::string why_no_buckets_help(const CaseRecord& record, const CaseExposure& ex
   const Cause largest = exposed.exposure.largest();
   const bool on_the_network = largest == Cause::kEarlierBuckets || largest == Cause::kLastTransfer;
   if (largest == Cause::kLateRank) return "Buckets will not help while rank 0 waits for another.";
-  if (!choices.own.best) return "The best buckets are not known for this profile.";
+  if (!record.optimal_ns) return "The best buckets are not known for this profile.";
   if (is_before_forward(record.plan.groups.back()))
-    return "No plan that only all-reduces buckets gains 2 %.";
+    return "No setting of DDP's buckets is 2 % faster.";
   if (!on_the_network) return "No other buckets gain 2 %.";
   if (const auto reason = last_tensor_reason(exposed, choices)) return *reason;
   const TimeModel& model = choices.own.model;
@@ -194,22 +164,19 @@ Remedies remedies_for(const CaseRecord& record, const CaseExposure& exposed,
     return nothing_because("There is no cost model to predict a gain with.");
   }
   const BaselineStep baseline = baseline_step(record, exposed, model);
-  const auto by = [&](const CompressorChoice* choice) {
-    return choice == nullptr ? std::nullopt : remedy_by(*choice, record, baseline, choices.profile);
+  const std::vector<Candidate> all = candidates_for(record, baseline, choices);
+  const Choice choice = choose(all, 0, {kMinGain});
+  const auto by = [&](std::size_t index) {
+    return index == 0 ? std::nullopt
+                      : std::optional(remedy_by(all[index], record, baseline.step_ns));
   };
-  std::optional<Remedy> first = by(&choices.own);
-  if (auto dense = by(fastest_other(choices, is_uncompressed));
-      dense && (!first || dense->gain_ns > first->gain_ns)) {
-    first = std::move(dense);
-  }
-  const std::optional<Remedy> fastest = by(fastest_other(choices, is_compressed));
-  // A stronger compressor has shorter steps, but may need more of them. So int8 comes first
-  // wherever it helps, unless 16 bits are faster still.
-  const std::optional<Remedy> int8 = by(fastest_other(choices, is_int8));
-  const bool int8_helps = int8 && baseline.worth(int8->gain_ns - (first ? first->gain_ns : 0));
-  std::optional<Remedy> lossy = int8_helps ? by(fastest_other(choices, keeps_the_loss)) : fastest;
-  if (!first && lossy) {
-    first = std::exchange(lossy, int8_helps ? fastest : std::nullopt);
+  const auto step = [&](std::size_t index) { return all[index].step_ns; };
+  const std::size_t fastest = choice.lossy.empty() ? 0 : std::ranges::min(choice.lossy, {}, step);
+  const bool compresses = choice.advised != choice.lossless;
+  std::optional<Remedy> first = by(choice.lossless.value());
+  std::optional<Remedy> lossy = by(compresses ? choice.advised.value() : fastest);
+  if (!first && compresses) {
+    first = std::exchange(lossy, by(fastest));
     first->instead = why_no_buckets_help(record, exposed, choices);
   }
   if (!lossy && (!first || first->kind != "compress"))

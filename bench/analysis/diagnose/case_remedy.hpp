@@ -3,7 +3,8 @@
 // simulated case. If there is none, it explains why.
 #pragma once
 
-#include "bench/analysis/diagnose/better_buckets.hpp"
+#include "bench/analysis/advice/choice.hpp"
+#include "bench/analysis/diagnose/baseline_step.hpp"
 #include "bench/analysis/diagnose/case_exposure.hpp"
 
 #include <cstddef>
@@ -13,11 +14,11 @@
 
 namespace mergewise {
 
-/// The workload of a case with one compressor, which may be `none`, and its optimal buckets.
+/// The workload of a case with one compressor, which may be `none`, and the settings of DDP for it.
 struct CompressorChoice {
   std::string compressor;  ///< the compressor's label, with its options
   TimeModel model;
-  std::optional<std::vector<std::size_t>> best;  ///< nothing where the optimum is not known
+  std::vector<Candidate> candidates;  ///< with the step times of `model`
 };
 
 /// The compressors that the cases of one profile can choose from.

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/diagnose/stored_result.hpp"
 
+#include "bench/analysis/advice/advice_text.hpp"
+#include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
 #include "bench/analysis/diagnose/case_exposure.hpp"
 #include "bench/core/error.hpp"
+#include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/measure/result/case_from_json.hpp"
+#include "bench/measure/result/trust.hpp"
 
 #include <fmt/format.h>
 
@@ -103,10 +107,15 @@ CaseRecord stored_case(nlohmann::json& document, bool simulated) {
 
 Result stored_result(nlohmann::json& document) {
   Result result;
+  result.name = document.value("name", "");
   result.simulated = document.at("simulated");
   for (nlohmann::json& stored : document.at("cases")) {
-    const CaseRecord& record = result.cases.emplace_back(stored_case(stored, result.simulated));
-    if (!has_timeline(record, result.simulated)) continue;
+    CaseRecord& record = result.cases.emplace_back(stored_case(stored, result.simulated));
+    record.block = std::max(document.value("/config/iterations/block"_json_pointer, std::size_t{1}),
+                            std::size_t{1});
+    if (!has_timeline(record, result.simulated) &&
+        !(is_timed(record) && !record.plan.groups.empty()))
+      continue;
     if (!result.profiles.contains(record.profile)) {
       const std::string text = document.at("profiles").at(record.profile).dump();
       const std::string name = fmt::format("profile '{}'", excerpt(record.profile));
@@ -115,6 +124,28 @@ Result stored_result(nlohmann::json& document) {
     check(record.plan, result.profiles[record.profile].tensors.size());
   }
   return result;
+}
+
+// An older result, or that of an interrupted run, has no advice yet.
+void add_advice(nlohmann::json& document, const Result& result) {
+  if (document["advice"].is_null()) document["advice"] = advice_json(advise_on(result));
+}
+
+// Applies `read` to the file's document, and names the file if that finds it damaged.
+template <typename Read>
+DiagnosedResult reading(const std::filesystem::path& file, const Read& read) {
+  const auto damaged = [&](const std::exception& error) {
+    return InputError(fmt::format(
+        "{} is not a whole result ({}): give the result.json of `mergewise run` or `simulate`",
+        file.string(), excerpt(error.what(), 200)));
+  };
+  try {
+    return read(read_result_document(file));
+  } catch (const nlohmann::json::exception& error) {
+    throw damaged(error);
+  } catch (const InputError& error) {
+    throw damaged(error);
+  }
 }
 
 DiagnosedResult diagnosed(nlohmann::json document) {
@@ -140,6 +171,8 @@ DiagnosedResult diagnosed(nlohmann::json document) {
   if (!text.empty() && without > 0) {
     text += fmt::format("Left out: {} without a timeline.\n", counted(without, "case"));
   }
+  add_advice(document, result);
+  if (!text.empty()) text = fit_to_terminal(text) + "\n" + advice_text(document["advice"]);
   nlohmann::json diagnosis{{"schema", "mergewise/diagnosis/1"}, {"cases", std::move(cases)}};
   for (const char* key : {"step_ns", "late_rank", "bucket_cap_mb_list", "predicted_step_ns"}) {
     diagnosis[key] = nullptr;
@@ -172,20 +205,18 @@ std::optional<std::filesystem::path> as_result_file(const std::filesystem::path&
   return result ? std::optional(file) : std::nullopt;
 }
 
+DiagnosedResult stored_advice(const std::filesystem::path& file) {
+  return reading(file, [](nlohmann::json document) {
+    add_advice(document, stored_result(document));
+    const nlohmann::json& advice = document["advice"];
+    std::string text = advice_text(advice);
+    if (text.empty()) text = advice.at("headline").get<std::string>() + "\n";
+    return DiagnosedResult{{}, advice, std::move(text)};
+  });
+}
+
 DiagnosedResult diagnose_result(const std::filesystem::path& file) {
-  const auto damaged = [&](const std::exception& error) {
-    return InputError(fmt::format(
-        "{} is not a whole result ({}): give the result.json of `mergewise run` or `simulate`",
-        file.string(), excerpt(error.what(), 200)));
-  };
-  DiagnosedResult found;
-  try {
-    found = diagnosed(read_result_document(file));
-  } catch (const nlohmann::json::exception& error) {
-    throw damaged(error);
-  } catch (const InputError& error) {
-    throw damaged(error);
-  }
+  DiagnosedResult found = reading(file, diagnosed);
   if (found.text.empty()) {
     throw InputError(fmt::format(
         "{} has no case with a timeline to diagnose: a simulation keeps timelines for up to 400 "

@@ -26,4 +26,8 @@ struct DiagnosedResult {
 /// has no timeline.
 [[nodiscard]] DiagnosedResult diagnose_result(const std::filesystem::path& file);
 
+/// Returns only the advice, in `diagnosis` and `text`. It is derived from the cases if the file has
+/// none. Throws like diagnose_result(), but needs no timeline.
+[[nodiscard]] DiagnosedResult stored_advice(const std::filesystem::path& file);
+
 }  // namespace mergewise

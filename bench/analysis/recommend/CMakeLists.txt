@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(recommend
   SOURCES explanation.cpp recommendation.cpp recommendation_text.cpp
-  DEPENDS mergewise::loaders mergewise::result
+  DEPENDS mergewise::advice mergewise::loaders mergewise::result
   PRIVATE fmt::fmt)
 mergewise_untimed(mergewise_recommend)

@@ -27,14 +27,13 @@ std::optional<Difference> slower_by(const CaseRecord& slow, const CaseRecord& fa
                     compared.ordering};
 }
 
-void choose_plan(Recommendation& found) {
+void find_missed_plan(Recommendation& found) {
   const auto usable = [&](const CaseRecord& record) {
     return suits_training(record.plan, found.compressor != "none");
   };
   Nanoseconds to_beat = std::numeric_limits<double>::infinity();
   for (const CaseRecord& record : found.measured) {
     if (!usable(record)) continue;
-    if (!found.advised) found.advised = record;
     to_beat = std::min(to_beat, record.predicted_ns.value_or(to_beat) * (1 - kMinDifference));
   }
   for (const CaseRecord& record : found.failed) {
@@ -113,7 +112,8 @@ const char* name_of(Verdict verdict) {
   return "unknown";
 }
 
-Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host) {
+Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host,
+                         std::optional<std::size_t> advised) {
   Recommendation found;
   if (!cases.empty()) found.compressor = cases.front().compressor;
   if (!cases.empty() && why_untimed(cases.front().flags)) {
@@ -135,7 +135,8 @@ Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host) {
                      return a.summary->median < b.summary->median;
                    });
   compare(found);
-  choose_plan(found);
+  if (advised) found.advised = cases.at(*advised);
+  find_missed_plan(found);
   // Nothing can be said against merging while its best plan is untried.
   if (found.missed && found.verdict != Verdict::kMerge) found.verdict = Verdict::kUnknown;
   for (const CaseRecord& record : cases) {

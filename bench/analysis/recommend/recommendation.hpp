@@ -46,8 +46,7 @@ struct Recommendation {
   std::optional<Difference> saved;
   /// The fraction by which measured[1] is slower than measured[0].
   std::optional<Difference> runner_up_slower;
-  /// The plan to train with: `missed` if it is set, or else the fastest measured plan that training
-  /// frameworks can run.
+  /// The plan to train with: `missed` if it is set, or else that of the result's advice.
   std::optional<CaseRecord> advised;
   /// A plan that frameworks can run and that is predicted to be faster than all measured ones, but
   /// that was not measured because the time budget ran out.
@@ -65,8 +64,10 @@ struct Recommendation {
 };
 
 /// All cases must have the same workload, number of ranks and compressor. `one_host` means that all
-/// ranks ran on this host, so that nothing went over a network.
-[[nodiscard]] Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host);
+/// ranks ran on this host, so that nothing went over a network. `advised` is the index of the case
+/// whose plan the result's advice has chosen.
+[[nodiscard]] Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host,
+                                       std::optional<std::size_t> advised);
 
 /// The paths of the files that the recommendation refers to.
 struct RecommendationFiles {

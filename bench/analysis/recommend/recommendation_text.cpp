@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Formats a recommendation as text and as JSON.
+#include "bench/analysis/advice/training_code.hpp"
 #include "bench/analysis/recommend/recommendation.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
@@ -11,10 +12,8 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <cctype>
 #include <cmath>
 #include <map>
-#include <sstream>
 
 namespace mergewise {
 namespace {
@@ -84,39 +83,6 @@ std::string verdict_text(const Recommendation& found) {
   return "no verdict: too little was measured to compare merging with sending every tensor alone";
 }
 
-std::string doubts_text(const Recommendation& found) {
-  std::string text;
-  for (const std::string& doubt : {found.trust.value("text", ""), found.low_power}) {
-    if (!doubt.empty()) text += doubt + "\n";
-  }
-  return text;
-}
-
-std::string ddp_comparison_text(const Recommendation& found) {
-  const std::string against = "Against ddp with PyTorch's defaults: ";
-  if (found.missed) {
-    return against + fmt::format(
-                         "not known, since the budget ended before {} was measured, which is "
-                         "predicted to be better ({}).\n",
-                         found.missed->strategy, human_time(*found.missed->predicted_ns));
-  }
-  if (!found.saved_against_baseline) return against + "too little was measured to compare.\n";
-  const CaseRecord& advised = *found.advised;
-  if (advised.plan.groups == found.baseline->plan.groups) {
-    return against + fmt::format(
-                         "nothing to save, its plan ({}) is the fastest measured that a training "
-                         "job can use.\n",
-                         bucket_count_text(advised));
-  }
-  const Difference& saved = *found.saved_against_baseline;
-  return against + fmt::format("{} ({}) saves {} {} of the iteration ({}){}.\n", advised.strategy,
-                               bucket_count_text(advised), percent(saved.part),
-                               interval_text(saved), times_text(advised, *found.baseline),
-                               saved.matters()
-                                   ? ""
-                                   : ", which is too small or too uncertain to justify a change");
-}
-
 std::string runner_up_text(const Recommendation& found) {
   if (!found.runner_up_slower) return "";
   const Difference& slower = *found.runner_up_slower;
@@ -174,20 +140,6 @@ std::string caveats_text(const Recommendation& found) {
   return text;
 }
 
-// Turns a label such as "topk density=0.01 entries=compact" into the call that switches it on.
-std::string compressing_call(const std::string& label) {
-  std::istringstream words(label);
-  std::string word;
-  words >> word;
-  std::string call = fmt::format("mergewise.compress_gradients(model, \"{}\"", word);
-  while (words >> word) {
-    const std::size_t value = word.find('=') + 1;
-    const char* quote = std::isdigit(static_cast<unsigned char>(word[value])) != 0 ? "" : "\"";
-    call += fmt::format(", {1}{0}{2}{0}", quote, word.substr(0, value), word.substr(value));
-  }
-  return call + ")";
-}
-
 std::string compression_text(const Recommendation& found) {
   if (found.compressor == "none") return "";
   return fmt::format("All plans compress with {}, also those of ddp and wfbp.\n", found.compressor);
@@ -196,20 +148,13 @@ std::string compression_text(const Recommendation& found) {
 std::string use_text(const Recommendation& found, const RecommendationFiles& files) {
   const CaseRecord& advised = *found.advised;
   std::string text =
-      fmt::format("- {} is the fastest plan measured that a training job can use, that of {} ({})",
-                  files.plan.string(), advised.strategy, human_time(advised.summary->median));
+      fmt::format("- {} has the advised buckets, those of {} ({})", files.plan.string(),
+                  advised.strategy, human_time(advised.summary->median));
   if (!suits_training(found.measured[0].plan, found.compressor != "none")) {
     text += fmt::format(": {} does more than all-reduce buckets when they are ready",
                         found.measured[0].strategy);
   }
-  if (!found.caps.empty()) {
-    text += fmt::format(
-        "\n- PyTorch 2.11 or later: DistributedDataParallel(model, bucket_cap_mb_list=[{}])",
-        size_list_text(found.caps));
-  }
-  if (found.compressor != "none") {
-    return text + fmt::format("\n- compress as measured: {}\n", compressing_call(found.compressor));
-  }
+  if (found.compressor != "none") return text + "\n";
   return text + fmt::format(
                     "\n- any PyTorch: give it to load_plan() of mergewise_torch (docs/pytorch.md)\n"
                     "- Horovod: mergewise plan --profile {} --strategy {} --export horovod\n",
@@ -218,22 +163,12 @@ std::string use_text(const Recommendation& found, const RecommendationFiles& fil
 
 std::string next_text(const Recommendation& found, const RecommendationFiles& files) {
   std::string text = "\nNext:\n";
-  if (found.missed || found.verdict == Verdict::kUnknown) {
+  if (found.missed || !found.advised || found.verdict == Verdict::kUnknown) {
     text += "- see above what was not measured, and try again with more time: a larger --budget\n";
     if (!found.advised) return text;
     return text +
            fmt::format("- until then {} has the plan of {}, which is not proven to be the best\n",
                        files.plan.string(), found.advised->strategy);
-  }
-  if (found.saved_against_baseline ? !found.saved_against_baseline->matters()
-                                   : found.verdict == Verdict::kNoDifference) {
-    const bool sure = doubts_text(found).empty();
-    text += fmt::format(
-        "- {}keep {}\n", sure ? "" : "run it again, as the warning above says; until then ",
-        found.compressor == "none" ? "what you have, if that is DDP with its defaults"
-                                   : "DDP's default buckets");
-  } else if (found.advised->strategy == kPerTensorBaseline) {
-    text += "- turn bucketing off, or make the buckets small\n";
   }
   return text + use_text(found, files);
 }
@@ -274,8 +209,7 @@ std::string recommendation_text(const Recommendation& recommendation,
   if (const auto untimed = why_untimed(recommendation.flags)) {
     return fmt::format("No verdict and no plan: {}. Start one rank for each real GPU.\n", *untimed);
   }
-  std::string text = doubts_text(recommendation) + compression_text(recommendation) +
-                     ddp_comparison_text(recommendation) +
+  std::string text = compression_text(recommendation) +
                      "Against wfbp: " + verdict_text(recommendation) + ".\n" +
                      runner_up_text(recommendation) + predictions_text(recommendation);
   for (const CaseRecord& record : recommendation.failed) {

@@ -2,6 +2,7 @@
 #include "bench/analysis/simulation/simulation.hpp"
 
 #include "bench/analysis/simulation/memory_fit.hpp"
+#include "bench/analysis/simulation/simulated_advice.hpp"
 #include "bench/core/error.hpp"
 #include "bench/cost/measured_cluster.hpp"
 #include "bench/cost/two_rounds.hpp"
@@ -17,18 +18,10 @@
 #include <atomic>
 #include <exception>
 #include <thread>
+#include <tuple>
 
 namespace mergewise {
 namespace {
-
-// A scenario stands for the cases that differ only in their strategy.
-struct Scenario {
-  const SimulatedWorkload* workload;
-  const ChoiceConfig* compressor;
-  const SimulatedNetwork* network;  // null: the workload's own costs
-  int ranks;
-  const std::vector<ChoiceConfig>* strategies;
-};
 
 // `cases` has an entry for each workload.
 std::vector<Scenario> scenarios_of(const Simulation& simulation,
@@ -73,46 +66,6 @@ std::string scenario_key(const Scenario& scenario) {
   return fmt::format("{}/{} ranks/{}", key, scenario.ranks, label_of(*scenario.compressor));
 }
 
-// Returns the scenario's GPU, or null if neither the config nor the cluster names one.
-const KernelDevice* gpu_of(const Scenario& scenario) {
-  const SimulatedWorkload& workload = *scenario.workload;
-  const std::optional<KernelDevice>& device = workload.kernels || scenario.network == nullptr
-                                                  ? workload.kernels
-                                                  : scenario.network->kernels;
-  return device ? &*device : nullptr;
-}
-
-// The `rounds` of a profile include its own network, so they say nothing about a cluster.
-bool has_kernel_costs(const Scenario& scenario) {
-  const auto& costs = scenario.workload->profile.compressors;
-  const auto found = costs.find(scenario.compressor->id);
-  return found != costs.end() && !(found->second.rounds && scenario.network != nullptr);
-}
-
-// Returns the GPU on which the compressor's costs are modelled, or null if they are given.
-const KernelDevice* modelled_on(const Scenario& scenario) {
-  const bool given = scenario.compressor->id == "none" || has_kernel_costs(scenario);
-  return given ? nullptr : gpu_of(scenario);
-}
-
-Profile profile_of(const Scenario& scenario) {
-  Profile profile = scenario.workload->profile;
-  set_compressor(profile, scenario.compressor->id, scenario.compressor->options);
-  if (const KernelDevice* device = modelled_on(scenario)) {
-    profile.compressors[profile.compressor] =
-        modelled_cost(compressor_of(profile), profile.grad_dtype, scenario.ranks, *device);
-  } else if (profile.compressors.contains(profile.compressor) && !has_kernel_costs(scenario) &&
-             profile.compressor != "none") {
-    throw InputError(fmt::format(
-        "profile '{}' has the `rounds` of '{}' on its own network, but not the costs of the "
-        "kernels alone: name one GPU to model them on, such as `accelerators: [a100]`",
-        profile.name, profile.compressor));
-  }
-  if (scenario.network == nullptr) return profile;
-  place_on_cluster(profile, scenario.network->cluster, scenario.ranks);
-  return profile;
-}
-
 // A profile does not say where its ranks run. Its own `rounds` may therefore be those of either
 // topology, and the result then names none.
 std::string topology_of(const Scenario& scenario, const Profile& profile) {
@@ -129,40 +82,6 @@ Profile without_collectives(Profile profile) {
   profile.reduce_scatter.reset();
   profile.all_to_all.reset();
   return profile;
-}
-
-Nanoseconds compute_alone(const Profile& profile) {
-  Nanoseconds backward = 0;
-  for (const ProfileTensor& tensor : profile.tensors) backward += tensor.backward_ns;
-  return profile.accumulation * (profile.forward_ns + backward);
-}
-
-// Returns a case of the scenario. Its status is `skipped` until it has been planned.
-CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) {
-  CaseRecord record;
-  const SimulatedWorkload& workload = *scenario.workload;
-  record.workload = workload.profile.name;
-  record.batch = workload.batch;
-  record.grad_dtype = workload.profile.grad_dtype;
-  record.times = workload.times;
-  record.times_from = workload.times_from;
-  record.strategy = strategy.id;
-  const auto planner = make_strategy(strategy.id);
-  record.options = planner->recorded(strategy.options);
-  record.within_optimal = planner->within_optimal(record.options);
-  record.compressor = label_of(*scenario.compressor);
-  record.ranks = scenario.ranks;
-  record.accelerator = workload.accelerator;
-  if (scenario.network != nullptr) {
-    record.cluster = scenario.network->cluster.name;
-    record.gbps = scenario.network->gbps;
-  }
-  if (const KernelDevice* device = modelled_on(scenario)) {
-    record.compression_modelled_on = device->name;
-    record.flags.emplace_back("compression_modelled");
-  }
-  record.compute_alone_ns = compute_alone(workload.profile);
-  return record;
 }
 
 // The strategy `optimal` is skipped if the search for the optimum has already given up.
@@ -249,11 +168,8 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
     if (const KernelDevice* gpu = gpu_of(scenario)) {
       check_memory_fit(record, planned.plan.sharded, *scenario.workload, *gpu);
     }
-    if (compact) {
-      record.predicted.spans = {};
-      return;
-    }
-    record.plan_hash = fmt::format("{:016x}", hash(planned.plan, model));
+    if (compact) record.predicted.spans = std::vector<Span>();
+    if (!compact) record.plan_hash = fmt::format("{:016x}", hash(planned.plan, model));
     record.plan = std::move(planned.plan);
     record.optimal_ends = optima.known_ends();
   } catch (const UnsupportedError& reason) {
@@ -274,10 +190,20 @@ bool keeps_all(const std::vector<Scenario>& scenarios, std::size_t strategies) {
 struct SimulatedScenario {
   std::vector<CaseRecord> records;
   std::optional<Profile> profile;  // where the result keeps it
+  std::vector<Candidate> candidates;
 };
 
+void drop_plans(SimulatedScenario& simulated) {
+  for (CaseRecord& record : simulated.records) {
+    record.plan = MergePlan();
+    record.optimal_ends = std::vector<std::size_t>();
+  }
+  for (Candidate& one : simulated.candidates) one.ends = std::vector<std::size_t>();
+}
+
 SimulatedScenario simulate_scenario(const Scenario& scenario,
-                                    const std::vector<ChoiceConfig>& strategies, bool compact) {
+                                    const std::vector<ChoiceConfig>& strategies, bool compact,
+                                    bool advises) {
   SimulatedScenario simulated;
   for (const ChoiceConfig& strategy : strategies) {
     simulated.records.push_back(blank_record(scenario, strategy));
@@ -299,7 +225,16 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
     plan(record, strategies[i].options, scenario, model, optima, compact);
     if (record.status == CaseStatus::kOk) record.topology = topology_of(scenario, profile);
   }
-  if (!compact) simulated.profile = std::move(profile);
+  if (advises) {
+    std::vector<const CaseRecord*> records;
+    for (const CaseRecord& record : simulated.records) records.push_back(&record);
+    simulated.candidates = candidates_of(scenario, model, known_plans(records));
+  }
+  if (compact) {
+    drop_plans(simulated);
+  } else {
+    simulated.profile = std::move(profile);
+  }
   return simulated;
 }
 
@@ -329,6 +264,35 @@ void in_parallel(std::size_t count, int threads, const Work& work) {
   if (first_failed < count) std::rethrow_exception(failures[first_failed]);
 }
 
+nlohmann::json advice_of(const Simulation& simulation, const std::vector<Scenario>& scenarios,
+                         std::vector<SimulatedScenario> simulated,
+                         std::span<const CaseRecord> cases, int threads) {
+  std::vector<SimulatedSetting> settings;
+  std::map<std::tuple<const void*, const void*, int>, std::size_t> known;
+  std::size_t next_case = 0;
+  for (std::size_t i = 0; i < scenarios.size(); ++i) {
+    const Scenario& scenario = scenarios[i];
+    const auto [entry, is_new] =
+        known.try_emplace({scenario.workload, scenario.network, scenario.ranks}, settings.size());
+    SimulatedSetting& setting = is_new ? settings.emplace_back() : settings[entry->second];
+    setting.scenarios.push_back(scenario);
+    for (std::size_t k = 0; k < scenario.strategies->size(); ++k)
+      setting.cases.push_back(next_case++);
+    std::ranges::move(simulated[i].candidates, std::back_inserter(setting.candidates));
+    simulated[i] = {};
+  }
+  std::vector<std::optional<SettingAdvice>> found(settings.size());
+  in_parallel(settings.size(), threads, [&](std::size_t i) {
+    found[i] = simulated_advice(simulation, std::move(settings[i]), cases,
+                                found.size() <= kMaxDetailedSettings);
+  });
+  std::vector<SettingAdvice> advice;
+  for (auto& one : found) {
+    if (one) advice.push_back(std::move(*one));
+  }
+  return advice_json(advice);
+}
+
 }  // namespace
 
 Result simulate(const Simulation& simulation, int threads) {
@@ -340,7 +304,8 @@ Result simulate(const Simulation& simulation, int threads) {
   const bool compact = !keeps_all(scenarios, simulation.strategies.size());
   std::vector<SimulatedScenario> simulated(scenarios.size());
   in_parallel(scenarios.size(), threads, [&](std::size_t i) {
-    simulated[i] = simulate_scenario(scenarios[i], *scenarios[i].strategies, compact);
+    simulated[i] =
+        simulate_scenario(scenarios[i], *scenarios[i].strategies, compact, simulation.advises);
   });
   Result result;
   result.name = simulation.name;
@@ -357,6 +322,8 @@ Result simulate(const Simulation& simulation, int threads) {
     std::move(simulated[i].records.begin(), simulated[i].records.end(),
               std::back_inserter(result.cases));
   }
+  if (simulation.advises)
+    result.advice = advice_of(simulation, scenarios, std::move(simulated), result.cases, threads);
   result.complete = true;
   return result;
 }

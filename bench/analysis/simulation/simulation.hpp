@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/analysis/simulation/kernel_costs.hpp"
+#include "bench/analysis/simulation/simulation_query.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/config/simulate_config.hpp"
 #include "bench/cost/cluster.hpp"
@@ -34,7 +35,9 @@ struct SimulatedWorkload {
   /// The indices of the `networks` whose cluster has this workload's accelerator. If it is empty,
   /// the workload is simulated on all of them.
   std::vector<std::size_t> networks{};
-  double activation_bytes = 0;  ///< what a forward pass keeps at least; 0 if it is not known
+  double activation_bytes = 0;       ///< what a forward pass keeps at least; 0 if it is not known
+  std::string arithmetic{};          ///< of modeled layer times; "" for given ones
+  std::int64_t sequence_length = 0;  ///< 0 unless a language model's layer times are modeled
 };
 
 /// A cluster's interconnect at one bandwidth.
@@ -56,6 +59,11 @@ struct Simulation {
   std::vector<ChoiceConfig> compressors{{"none", {}}};  ///< empty: each profile's own
   std::vector<ChoiceConfig> strategies;
   std::vector<std::string> notes{};  ///< for the user, such as ignored parts of profiles
+  /// The flags that describe this simulation, if no file does. The advice names what they leave
+  /// open.
+  std::optional<SimulationQuery> query{};
+  bool advises = true;
+  bool tries_compressors = true;  ///< whether the advice adds fp16, int8 and int4 to `compressors`
 };
 
 /// Loads everything that the config names. Throws an InputError that names the cause for:

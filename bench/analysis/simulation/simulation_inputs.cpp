@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Loads what a simulation config names: layer times, clusters, and the costs of packing,
 // compression and the optimizer.
+#include "bench/analysis/simulation/hardware.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/grad_dtype.hpp"
@@ -38,7 +39,7 @@ GivenCosts given_costs(const SimulateConfig& config) {
   GivenCosts costs;
   if (config.compressor_costs) costs.compressors = compressor_costs_from(*config.compressor_costs);
   for (const auto& [id, cost] : costs.compressors) {
-    if (!cost.rounds || config.clusters.empty()) continue;
+    if (!cost.rounds || config.uses_own_costs()) continue;
     config.compressor_costs->fail(fmt::format(
         "the `rounds` of '{}' would be the same on every cluster, expected only the costs of its "
         "kernels: `compress`, `reduce` and `decompress`",
@@ -120,7 +121,7 @@ KernelDevice kernels_on(const std::string& id) {
 // A workload file or a profile does not name its GPU, so the config must name exactly one.
 SimulatedWorkload with_own_times(const WorkloadConfig& workload, const SimulateConfig& config) {
   SimulatedWorkload simulated = workload.file.empty()
-                                    ? from_profile(workload.profile, config.clusters.empty())
+                                    ? from_profile(workload.profile, config.uses_own_costs())
                                     : from_workload(load_workload(workload, "").workload, "");
   if (config.root->find("accelerators") && config.accelerators.size() == 1) {
     simulated.kernels = kernels_on(config.accelerators.front());
@@ -187,9 +188,11 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
                       is_path ? std::filesystem::path(accelerator).stem().string() : accelerator));
     on_each.back().kernels = kernels_on(accelerator);
     on_each.back().networks = networks;
-    on_each.back().activation_bytes = saved_activation_bytes(
-        model, workload.batch, load_accelerator(accelerator, accelerators_directory()),
-        workload.arithmetic);
+    const Accelerator device = load_accelerator(accelerator, accelerators_directory());
+    on_each.back().arithmetic = in_arithmetic(device, model, workload.arithmetic).arithmetic;
+    if (model.input_shape.size() == 1) on_each.back().sequence_length = model.input_shape[0];
+    on_each.back().activation_bytes =
+        saved_activation_bytes(model, workload.batch, device, workload.arithmetic);
   }
   return on_each;
 }
@@ -230,7 +233,8 @@ void check_compressors(const SimulateConfig& config, const Simulation& simulatio
       if (workload.kernels || workload.profile.compressors.contains(id)) continue;
       const std::string message = fmt::format(
           "what compressing by '{0}' costs is not known for workload '{1}', which names no GPU: "
-          "to model the costs, put the compressor and one GPU, such as `accelerators: [a100]`, "
+          "to model the costs, add --gpu to --model, or put the compressor and one GPU, such as "
+          "`accelerators: [a100]`, "
           "into the config; to give them, add `compressor_costs: {{{0}: {{compress: {{model: "
           "linear, a_ns: .., b_ns_per_byte: ..}}, decompress: {{..}}}}}}` (functions of a "
           "bucket's bytes before compression), or take a profile that has them: `mergewise "
@@ -244,27 +248,9 @@ void check_compressors(const SimulateConfig& config, const Simulation& simulatio
   }
 }
 
-// Rounded to a bit/s, since 8 / (8 / x) need not be x.
-double described_gbps(const Cluster& cluster) {
-  const Nanoseconds beta = cluster.network.beta_ns_per_byte;
-  const bool has_times = cluster.published() || !cluster.measurements.empty();
-  return has_times || beta <= 0 ? 0 : std::round(8e9 / beta) / 1e9;
-}
-
-std::vector<SimulatedNetwork> networks_of(const Cluster& cluster, const SimulateConfig& config) {
-  if (config.bandwidths_gbps.empty()) return {{cluster, described_gbps(cluster)}};
-  std::vector<SimulatedNetwork> networks;
-  for (const double gbps : config.bandwidths_gbps) {
-    try {
-      networks.push_back({with_bandwidth(cluster, gbps), gbps});
-    } catch (const InputError& error) {
-      config.root->at("bandwidths_gbps").as_list()[networks.size()].fail(error.what());
-    }
-  }
-  return networks;
-}
-
 std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config) {
+  if (config.hardware && config.clusters.empty())
+    return networks_of(bare_nodes(*config.hardware), config);
   std::vector<SimulatedNetwork> networks;
   std::map<std::pair<std::string, double>, std::size_t> known;  // the entry of name and bandwidth
   for (std::size_t i = 0; i < config.clusters.size(); ++i) {
@@ -304,6 +290,7 @@ Simulation load_simulation(const SimulateConfig& config) {
   }
   check_distinct(simulation.workloads, nodes);
   check_compressors(config, simulation);
+  simulation.tries_compressors = config.own_compressors;
   simulation.ranks = config.ranks;
   simulation.compressors = config.compressors;
   simulation.strategies = config.strategies;

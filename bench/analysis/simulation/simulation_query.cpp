@@ -4,6 +4,9 @@
 #include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/cost/cluster.hpp"
+#include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/planning.hpp"
 #include "bench/loaders/vocabulary.hpp"
 
 #include <fmt/format.h>
@@ -11,21 +14,18 @@
 
 #include <algorithm>
 #include <cctype>
+#include <set>
 
 namespace mergewise {
 namespace {
 
-constexpr std::string_view kQuerySource = "command line";
+// Without a network, more ranks than this are not taken for one machine.
+constexpr int kMostGpusOfOneMachine = 16;
 constexpr std::size_t kLongestQueryName = 100;
 
 // The config's own messages would send the user to a file that does not exist.
 template <typename Value>
 void check_flag(std::string_view flag, const std::vector<Value>& values, std::string_view example) {
-  if (values.empty()) {
-    throw InputError(fmt::format(
-        "{0} is missing: --model, --cluster and --ranks go together, so add one such as {0} {1}",
-        flag, example));
-  }
   for (const Value& value : values) {
     const std::string text = fmt::format("{}", value);
     if (std::count(values.begin(), values.end(), value) > 1) {
@@ -46,6 +46,10 @@ std::string query_name(const SimulationQuery& query) {
     for (const std::string& id : *ids)
       parts.push_back(as_id(std::filesystem::path(id).stem().string()));
   }
+  if (query.clusters.empty() && !query.accelerator.empty()) {
+    parts.push_back(std::filesystem::path(query.accelerator).stem().string());
+  }
+  for (const double gbps : query.network_gbps) parts.push_back(fmt::format("{}gbps", gbps));
   std::string name = fmt::format("{}-{}", join(parts, "-"), fmt::join(query.ranks, "-"));
   std::replace_if(
       name.begin(), name.end(),
@@ -53,34 +57,124 @@ std::string query_name(const SimulationQuery& query) {
   return name.substr(0, kLongestQueryName);
 }
 
-nlohmann::json query_workload(const std::string& model, std::int64_t batch) {
-  if (!names_a_file(model)) return {{"model", model}, {"batch", std::max<std::int64_t>(batch, 1)}};
-  if (batch == 0) return {{"file", model}};
+nlohmann::json query_workload(const std::string& model, const SimulationQuery& query) {
+  if (!names_a_file(model)) {
+    nlohmann::json workload{{"model", model}, {"batch", std::max<std::int64_t>(query.batch, 1)}};
+    if (query.sequence_length > 0) workload["sequence_length"] = query.sequence_length;
+    if (!query.arithmetic.empty()) workload["arithmetic"] = query.arithmetic;
+    return workload;
+  }
+  const auto reject = [&](const char* flag, const char* own) {
+    throw InputError(
+        fmt::format("{}: the model file {} has its own {}, so leave it out", flag, model, own));
+  };
+  if (query.batch > 0) reject("--batch", "batch size");
+  if (query.sequence_length > 0) reject("--sequence-length", "layer times");
+  if (!query.arithmetic.empty()) reject("--arithmetic", "layer times");
+  return {{"file", model}};
+}
+
+// Accepts a GPU's name as nvidia-smi or a shop writes it, such as "NVIDIA GeForce RTX 4090".
+std::string gpu_id(const std::string& name) {
+  if (names_a_file(name)) return name;
+  std::string id = as_id(name);
+  std::erase_if(id, [](char c) { return c == '_' || c == ' '; });
+  for (const std::string_view brand : {"nvidia", "geforce", "tesla"}) {
+    if (id.starts_with(brand)) id.erase(0, brand.size());
+  }
+  for (const std::string& known : vocabulary().accelerators) {
+    if (known == id || known == "rtx" + id) return known;
+  }
+  return name;
+}
+
+// Returns the size of a node where --gpus-per-node does not give it.
+int implied_gpus_per_node(const SimulationQuery& query) {
+  if (!query.nodes.empty() && !query.ranks.empty())
+    return std::max(query.ranks[0] / query.nodes[0], 1);
+  if (query.clusters.empty()) {
+    const bool one_machine = query.nodes.empty() && query.network_gbps.empty();
+    return one_machine ? std::min(std::ranges::max(query.ranks), kMostGpusOfOneMachine) : 1;
+  }
+  std::set<int> sizes;
+  for (const std::string& id : query.clusters)
+    sizes.insert(load_cluster(id, clusters_directory()).gpus_per_node);
+  if (sizes.size() == 1) return *sizes.begin();
   throw InputError(
-      fmt::format("--batch: the model file {} has its own batch size, so leave it out", model));
+      "--nodes: these clusters differ in their GPUs per node, so give --ranks instead");
+}
+
+// Derives the ranks and the size of a node from those of their flags that were given.
+void complete_layout(SimulationQuery& query) {
+  std::optional<int>& gpus = query.hardware.gpus_per_node;
+  if (query.ranks.empty() && query.nodes.empty()) {
+    if (!gpus) {
+      throw InputError(
+          "--ranks is missing: give the number of GPUs, as in --ranks 64, or as in --nodes 8 "
+          "--gpus-per-node 8");
+    }
+    query.nodes = {1};
+  }
+  if (query.nodes.empty() && !query.clusters.empty()) return;
+  if (!gpus) gpus = implied_gpus_per_node(query);
+  std::vector<int> ranks;
+  for (const int nodes : query.nodes) ranks.push_back(nodes * *gpus);
+  if (query.ranks.empty()) query.ranks = ranks;
+  if (!ranks.empty() && ranks != query.ranks) {
+    throw InputError(
+        fmt::format("--ranks is {}, but --nodes {} with {} each make {}: leave one of them out",
+                    fmt::join(query.ranks, ","), fmt::join(query.nodes, ","), counted(*gpus, "GPU"),
+                    fmt::join(ranks, ",")));
+  }
+  if (query.clusters.empty() && query.network_gbps.empty() &&
+      std::ranges::max(query.ranks) > *gpus) {
+    throw InputError(
+        "--network-gbps is missing: several nodes need a network, so add a node's rate, such as "
+        "--network-gbps 100, or a --cluster");
+  }
+}
+
+// The user's own setting takes the place of DDP's default among the strategies.
+nlohmann::json query_strategies(const SimulationQuery& query) {
+  std::vector<std::string> ids = query.strategies;
+  if (ids.empty()) ids = {"all"};
+  if (query.ddp_options.values().empty()) return ids;
+  if (std::ranges::count(ids, "all", as_id) > 0) ids = simulation_vocabulary().all_strategies;
+  std::erase_if(ids, [](const std::string& id) { return as_id(id) == kDdpBaseline; });
+  nlohmann::json strategies = ids;
+  strategies.push_back({{kDdpBaseline, to_json(query.ddp_options)}});
+  return strategies;
 }
 
 }  // namespace
 
-bool SimulationQuery::empty() const {
-  return models.empty() && clusters.empty() && ranks.empty() && strategies.empty() && batch == 0 &&
-         accelerator.empty() && !grad_dtype;
-}
-
-SimulateConfig config_of(const SimulationQuery& query) {
+SimulateConfig config_of(SimulationQuery query) {
+  if (query.models.empty())
+    throw InputError("--model is missing: add one such as --model resnet50");
   check_flag("--model", query.models, "resnet50");
   check_flag("--cluster", query.clusters, "h100_nvlink");
   check_flag("--ranks", query.ranks, "64");
-  nlohmann::json document{{"name", query_name(query)},
-                          {"clusters", query.clusters},
-                          {"ranks", query.ranks},
-                          {"strategies", "all"}};
-  for (const std::string& model : query.models) {
-    document["workloads"].push_back(query_workload(model, query.batch));
+  check_flag("--nodes", query.nodes, "2");
+  check_flag("--network-gbps", query.network_gbps, "100");
+  if (query.clusters.empty() && query.accelerator.empty() && query.network_gbps.empty() &&
+      query.nodes.empty() && query.hardware == HardwareConfig{}) {
+    throw InputError(
+        "--cluster is missing: add one such as --cluster h100_nvlink, or describe the hardware, as "
+        "in --gpu a100 --nodes 2 --gpus-per-node 8 --network-gbps 100");
   }
-  if (!query.strategies.empty()) document["strategies"] = query.strategies;
+  complete_layout(query);
+  query.accelerator = gpu_id(query.accelerator);
+  nlohmann::json document{
+      {"name", query_name(query)}, {"ranks", query.ranks}, {"strategies", query_strategies(query)}};
+  for (const std::string& model : query.models) {
+    document["workloads"].push_back(query_workload(model, query));
+  }
+  if (!query.clusters.empty()) document["clusters"] = query.clusters;
+  if (!query.network_gbps.empty()) document["bandwidths_gbps"] = query.network_gbps;
+  if (query.hardware != HardwareConfig{}) document["hardware"] = to_json(query.hardware);
+  if (query.accumulation > 0) document["accumulation"] = query.accumulation;
   if (!query.accelerator.empty()) {
-    check_flag("--accelerator", std::vector{query.accelerator}, "h100");
+    check_flag("--gpu", std::vector{query.accelerator}, "h100");
     document["accelerators"].push_back(query.accelerator);
   }
   if (query.grad_dtype) document["grad_dtype"] = name_of(*query.grad_dtype);

@@ -12,6 +12,9 @@
 
 namespace mergewise {
 
+/// The `source` of a config that was made from flags.
+inline constexpr const char* kQuerySource = "command line";
+
 struct SimulationQuery {
   std::vector<std::string> models;    ///< ids or model files
   std::vector<std::string> clusters;  ///< ids or cluster files
@@ -20,13 +23,21 @@ struct SimulationQuery {
   std::int64_t batch = 0;               ///< 0: not given, which means 1 for a built-in model
   std::string accelerator;              ///< "": the cluster's own
   std::optional<DType> grad_dtype;
+  std::vector<int> nodes;
+  std::vector<double> network_gbps;  ///< of a node, whose GPUs share it
+  HardwareConfig hardware;
+  std::int64_t sequence_length = 0;  ///< 0: the model's own
+  int accumulation = 0;              ///< 0: not given, which means 1
+  std::string arithmetic;            ///< "": the default of the model and the GPU
+  Options ddp_options;               ///< the setting that the user has, if it is not the default
+  friend bool operator==(const SimulationQuery&, const SimulationQuery&) = default;
 
   /// Returns whether no flag was given.
-  [[nodiscard]] bool empty() const;
+  [[nodiscard]] bool empty() const { return *this == SimulationQuery{}; }
 };
 
 /// Returns the config that a file with the same entries would give. Throws InputError if the model,
-/// the cluster or the number of ranks is missing, or if such a file would be rejected.
-[[nodiscard]] SimulateConfig config_of(const SimulationQuery& query);
+/// the network or the number of ranks is missing, or if such a file would be rejected.
+[[nodiscard]] SimulateConfig config_of(SimulationQuery query);
 
 }  // namespace mergewise

@@ -113,10 +113,8 @@ std::string workload_text(const CaseRecord& record) {
 }
 
 std::string scenario_text(const CaseRecord& record) {
-  std::string text = workload_text(record) + ", " + counted(record.ranks, "rank");
-  text += record.cluster.empty() ? ", the profile's own costs" : ", " + record.cluster;
-  if (record.gbps > 0) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
-  return fmt::format("{}, compressor {}", text, record.compressor);
+  return fmt::format("{}{}, compressor {}", setting_label(record),
+                     record.cluster.empty() ? ", the profile's own costs" : "", record.compressor);
 }
 
 std::string title_of(const CaseRecord& record) {
@@ -285,7 +283,7 @@ std::string gains_table(const std::vector<Cases>& scenarios) {
     if (ddp == nullptr) continue;
     const Nanoseconds least = fastest(set);
     std::string network = ddp->cluster.empty() ? "the profile's" : ddp->cluster;
-    if (ddp->gbps > 0) network += fmt::format(" at {:.6g} Gbit/s", ddp->gbps);
+    if (ddp->gbps > 0 && !ddp->one_node) network += fmt::format(" at {:.6g} Gbit/s", ddp->gbps);
     rows.push_back({workload_text(*ddp), ddp->compressor, network, fmt::format("{}", ddp->ranks),
                     milliseconds(time_of(*ddp)) + (ddp->memory ? " (exceeds memory)" : ""),
                     milliseconds(least), percent(times_as_long(time_of(*ddp), least) - 1)});
@@ -347,94 +345,14 @@ std::string remarks_text(Cases cases) {
   return text + skipped_text(cases);
 }
 
-// Returns the fastest case that is not known to exceed the GPU's memory, or null.
-const CaseRecord* fastest_that_fits(Cases set) {
-  const CaseRecord* best = nullptr;
-  for (const CaseRecord& record : set) {
-    if (!record.predicted_ns || record.memory) continue;
-    if (best == nullptr || time_of(record) < time_of(*best)) best = &record;
-  }
-  return best;
-}
-
-double saved_percent(const CaseRecord& record, const CaseRecord& baseline) {
-  return 100 * (1 - 1 / times_as_long(time_of(baseline), time_of(record)));
-}
-
-std::string scenario_conclusion(Cases set) {
-  const CaseRecord* best = fastest_that_fits(set);
-  if (best == nullptr) return "every strategy that has a time exceeds the GPU's memory.";
-  const auto exceeds = [](const CaseRecord& record) { return record.memory.has_value(); };
-  const auto ties = std::count_if(set.begin(), set.end(), [&](const CaseRecord& record) {
-    return &record != best && record.predicted_ns && !exceeds(record) &&
-           is_fastest(record, time_of(*best));
-  });
-  std::string text = fmt::format(
-      "{} is the fastest{}, with {} ms",
-      labels_of(set)[static_cast<std::size_t>(best - set.data())],
-      std::any_of(set.begin(), set.end(), exceeds) ? " that does not exceed the GPU's memory" : "",
-      milliseconds(time_of(*best)));
-  if (ties > 0) text += fmt::format("; {} more {} within 1 %", ties, ties == 1 ? "is" : "are");
-  const CaseRecord* ddp = default_ddp(set);
-  if (ddp == nullptr || exceeds(*ddp) || ddp == best) return text + ".";
-  if (is_fastest(*ddp, time_of(*best))) return text + ". DDP's default is as good.";
-  return text +
-         fmt::format(". It saves {:.1f} % against DDP's default.", saved_percent(*best, *ddp));
-}
-
-// Returns "" if DDP's default has a time in no scenario, or exceeds the memory in all.
-std::string conclusion_over_ddp(const std::vector<Cases>& scenarios) {
-  Tally gains;
-  double most = 0;
-  std::string where;
-  for (const Cases set : scenarios) {
-    const CaseRecord* ddp = default_ddp(set);
-    if (ddp == nullptr || ddp->memory) continue;
-    const CaseRecord& best = *fastest_that_fits(set);
-    gains.add(is_slower(*ddp, time_of(best)));
-    if (saved_percent(best, *ddp) <= most) continue;
-    most = saved_percent(best, *ddp);
-    where = fmt::format("{} for {}", labels_of(set)[static_cast<std::size_t>(&best - set.data())],
-                        scenario_text(best));
-  }
-  if (gains.asked == 0) return "";
-  const std::string text = fmt::format(
-      "DDP's default is 1 % or more slower than the fastest strategy in {} combinations{}.",
-      gains.text(), gains.asked < scenarios.size() ? " in which it can run" : "");
-  if (gains.holds == 0) return text;
-  return text + fmt::format(" The largest saving is {:.1f} %, by {}.", most, where);
-}
-
-// Names the strategy that is the fastest in the most scenarios, of which there may be several.
-std::string conclusion_by_wins(const std::vector<Cases>& scenarios) {
-  const std::vector<std::string> labels = labels_of(scenarios.front());
-  std::vector<std::size_t> wins(labels.size());
-  for (const Cases set : scenarios) {
-    const CaseRecord* best = fastest_that_fits(set);
-    for (std::size_t i = 0; best != nullptr && i < std::min(set.size(), wins.size()); ++i) {
-      if (set[i].predicted_ns && !set[i].memory && is_fastest(set[i], time_of(*best))) ++wins[i];
-    }
-  }
-  const std::size_t most = *std::max_element(wins.begin(), wins.end());
-  if (most == 0) return "every strategy that has a time exceeds the GPU's memory.";
-  std::vector<std::string> winners;
-  for (std::size_t i = 0; i < wins.size(); ++i) {
-    if (wins[i] == most) winners.push_back(labels[i]);
-  }
-  return fmt::format("{} {} within 1 % of the fastest that can run in {} of {} combinations.",
-                     join(winners), winners.size() == 1 ? "is" : "are each", most,
-                     scenarios.size());
-}
-
 }  // namespace
 
-std::string simulated_conclusion(const std::vector<CaseRecord>& cases) {
-  if (!std::isfinite(fastest(cases))) return "";
-  const std::vector<Cases> scenarios = split_into_scenarios(cases);
-  std::string text =
-      scenarios.size() == 1 ? scenario_conclusion(cases) : conclusion_over_ddp(scenarios);
-  if (text.empty()) text = conclusion_by_wins(scenarios);
-  return wrapped_line("Prediction: " + text);
+std::string skipped_scenarios(const std::vector<CaseRecord>& cases) {
+  std::vector<CaseRecord> unanswered;
+  for (const Cases set : split_into_scenarios(cases)) {
+    if (!std::isfinite(fastest(set))) unanswered.push_back(set.front());
+  }
+  return skipped_text(unanswered);
 }
 
 std::string simulated_assumptions(const CaseRecord& record) {

@@ -17,9 +17,8 @@ namespace mergewise {
 /// where bucketing is slower than no bucketing, and what was skipped.
 [[nodiscard]] std::string simulated_summary(const std::vector<CaseRecord>& cases);
 
-/// Says in a sentence or two what the fastest strategies gain over DDP's default. Returns "" if no
-/// case has a time.
-[[nodiscard]] std::string simulated_conclusion(const std::vector<CaseRecord>& cases);
+/// Says why some scenarios have no time for any strategy. Returns "" if all have one.
+[[nodiscard]] std::string skipped_scenarios(const std::vector<CaseRecord>& cases);
 
 /// Names the model, GPU and cluster of one case, and says if it exceeds the GPU's memory or if its
 /// costs are modelled or scaled.

@@ -10,7 +10,7 @@ constexpr CommandSummary kCommandSummaries[] = {
     {"measure", "check", "Find slow links and mismatched hosts in a cluster"},
     {"measure", "calibrate", "Measure collectives and layers, and write a profile for `plan`"},
     {"measure", "export", "Time your PyTorch model, and write a model file"},
-    {"predict", "simulate", "Compare the strategies on a simulated cluster"},
+    {"predict", "simulate", "Predict which buckets or compressor pay on your hardware"},
     {"predict", "plan", "Compute one strategy's buckets, and export them to a framework"},
     {"predict", "import", "Make a model or cluster file from a trace or from nccl-tests"},
     {"predict", "reproduce", "Recompute the results of the published papers"},
@@ -27,7 +27,7 @@ constexpr CommandSummary kCommandSummaries[] = {
 
 // An example is never wrapped, so it has at most 78 columns.
 constexpr HelpExample kHelpExamples[] = {
-    {"run", "Take a first measurement on this machine", "mergewise run quickstart"},
+    {"run", "Take a first measurement on this machine", "mergewise run demo"},
     {"run", "Validate a config on a login node", "mergewise run cluster --ranks 16 --dry-run"},
     {"run", "Measure a cluster, with one process per GPU",
      "srun -K -N2 --ntasks-per-node=8 --gpus-per-node=8 mergewise run cluster"},
@@ -42,10 +42,10 @@ constexpr HelpExample kHelpExamples[] = {
      "mergewise calibrate --ranks 4"},
     {"calibrate", "Write a model's profile on a cluster, with one process per GPU",
      "srun mergewise calibrate --model resnet50 --batch 64 --device cuda"},
-    {"simulate", "Compare all strategies for Llama on 64 H100",
+    {"simulate", "Find the best setting for one machine with eight RTX 4090",
+     "mergewise simulate --model gpt2 --batch 8 --gpu rtx4090 --gpus-per-node 8"},
+    {"simulate", "Find it for Llama on 64 H100",
      "mergewise simulate --model llama_3_8b --cluster h100_nvlink --ranks 64"},
-    {"simulate", "See how a model scales",
-     "mergewise simulate --model gpt2 --batch 8 --cluster aws_p4d --ranks 8,64,512"},
     {"simulate", "Simulate a config, here a built-in one", "mergewise simulate suite"},
     {"plan", "Print the optimal buckets for Llama on 64 H100",
      "mergewise plan --model llama_3_8b --cluster h100_nvlink --ranks 64"},

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <sstream>
 
 namespace mergewise {
@@ -134,21 +135,63 @@ std::string manual_line() {
   }
 }
 
-// Returns the valid option or value that is nearest to the mistyped one, or "".
-std::string nearest_spelling(const CLI::App& command, const std::string& message) {
+// Returns the valid value that is nearest to the mistyped one, or "".
+std::string nearest_value(const std::string& message) {
   const std::size_t end = message.rfind(" not in {");
   if (const std::size_t begin = message.find(": "); end != std::string::npos && begin + 2 <= end) {
     return nearest(message.substr(begin + 2, end - begin - 2), choices_in(message.substr(end)));
   }
+  return "";
+}
+
+// Returns the name of the flag that the user probably meant and has not given yet, or "". Names
+// have no leading dashes, which would count as letters that match.
+std::string meant_flag(const CLI::App& command, const std::string& typed) {
+  static const std::map<std::string, std::string> kOtherNames{
+      {"bandwidth", "network-gbps"},
+      {"gbps", "network-gbps"},
+      {"network", "network-gbps"},
+      {"latency", "network-latency-us"},
+      {"gpus", "ranks"},
+      {"num_gpus", "ranks"},
+      {"world_size", "ranks"},
+      {"hosts", "nodes"},
+      {"num_nodes", "nodes"},
+      {"nproc_per_node", "gpus-per-node"},
+      {"batch_size", "batch"},
+      {"seq_len", "sequence-length"},
+      {"seq_length", "sequence-length"},
+      {"precision", "arithmetic"},
+      {"dtype", "arithmetic"},
+      {"grad_accum", "accumulation"},
+      {"gradient_accumulation_steps", "accumulation"},
+      {"file", "model"},
+      {"bucket_cap_mb", "option bucket_cap_mb=N"}};
+  std::vector<std::string> names;
+  for (const CLI::Option* option : shown_options(command)) {
+    if (option->count() > 0) continue;
+    names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
+  }
+  if (const auto other = kOtherNames.find(as_id(typed)); other != kOtherNames.end()) {
+    const std::string& meant = other->second;
+    if (std::ranges::count(names, meant.substr(0, meant.find(' '))) > 0) return meant;
+  }
+  return nearest(typed, names);
+}
+
+// Returns the message about the first flag that the command does not have, or "".
+std::string unknown_flag(const CLI::App& command) {
   for (const std::string& word : command.remaining()) {
-    if (!word.starts_with("--") || message.find(word) == std::string::npos) continue;
-    // The dashes would count as letters that match.
-    std::vector<std::string> names;
-    for (const std::string& flag : flags_of(command)) {
-      if (flag.starts_with("--")) names.push_back(flag.substr(2));
+    if (!word.starts_with("--") || word == "--") continue;
+    const std::string flag = word.substr(0, word.find('='));
+    if (command.get_name() == "run" && (flag == "--model" || flag == "--file")) {
+      return fmt::format(
+          "run takes its models from a config: measure one model with `mergewise recommend {} ...`",
+          flag);
     }
-    const std::string name = nearest(word.substr(2, word.find('=') - 2), names);
-    return name.empty() ? "" : "--" + name;
+    const std::string meant = meant_flag(command, flag.substr(2));
+    return fmt::format("not expected: {}{}", excerpt(flag),
+                       meant.empty() ? "" : fmt::format(", did you mean '--{}'?", meant));
   }
   return "";
 }
@@ -166,7 +209,7 @@ std::string help_text(const CLI::App& command) {
   if (command.get_parent() != nullptr) {
     return text + examples_section(command) + "\n" + exit_codes;
   }
-  return text + "\n" + exit_codes + manual_line() + "Start with: mergewise run quickstart\n";
+  return text + "\n" + exit_codes + manual_line() + "Start with: mergewise run demo\n";
 }
 
 const CLI::App& chosen_command(const CLI::App& app) {
@@ -186,7 +229,12 @@ std::string usage_error(const CLI::App& command, const CLI::ParseError& error) {
   std::string message = error.what();
   if (const std::vector<std::string> names = subcommand_names(command); !names.empty()) {
     message = "expected a command: " + join(names);
-  } else if (const std::string hint = nearest_spelling(command, message); !hint.empty()) {
+  } else if (const std::string unknown = unknown_flag(command); !unknown.empty()) {
+    message = unknown;
+  } else if (error.get_name() == "ExtrasError" && !command.remaining().empty()) {
+    // CLI11 lists the words backwards.
+    message = "not expected: " + excerpt(join(command.remaining(), " "));
+  } else if (const std::string hint = nearest_value(message); !hint.empty()) {
     message += fmt::format(", did you mean '{}'?", hint);
   }
   return fmt::format("{}\nusage: {} (see --help)", message, synopsis(command));

@@ -3,6 +3,8 @@
 
 #include "bench/core/text.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace mergewise {
@@ -27,6 +29,15 @@ std::string workload_label(const CaseRecord& record) {
   std::string label = record.workload + ", batch " + std::to_string(record.batch);
   if (record.grad_dtype == DType::kFloat32) return label;
   return label + ", " + name_of(record.grad_dtype) + " gradients";
+}
+
+std::string setting_label(const CaseRecord& record) {
+  std::string text = workload_label(record);
+  if (!record.accelerator.empty()) text += ", on " + record.accelerator;
+  text += ", " + counted(record.ranks, "rank");
+  if (!record.cluster.empty()) text += ", " + record.cluster;
+  if (record.gbps > 0 && !record.one_node) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
+  return text;
 }
 
 std::string median_text(const Summary& summary, int digits) {

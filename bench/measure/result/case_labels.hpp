@@ -18,6 +18,10 @@ namespace mergewise {
 /// the like.
 [[nodiscard]] std::string workload_label(const CaseRecord& record);
 
+/// Names the model, GPU, ranks and cluster, as in "gpt2, batch 8, on a100, 8 ranks, ethernet_10g at
+/// 10 Gbit/s".
+[[nodiscard]] std::string setting_label(const CaseRecord& record);
+
 /// Formats the median and its confidence interval in milliseconds, as in "7.0 [6.9, 7.2]". With too
 /// few samples for an interval it gives "7.0 (4 samples)".
 [[nodiscard]] std::string median_text(const Summary& summary, int digits = 1);

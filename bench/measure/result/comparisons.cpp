@@ -23,14 +23,6 @@ bool ran_same_plan(const CaseRecord& a, const CaseRecord& b) {
          a.stored_sends == b.stored_sends;
 }
 
-// The lowest of several medians of one plan would be luck, so the middle one stands for them.
-const Summary& middle_summary(std::span<const CaseRecord> cases, CaseIndices indices) {
-  std::sort(indices.begin(), indices.end(), [&](std::size_t a, std::size_t b) {
-    return cases[a].summary->median < cases[b].summary->median;
-  });
-  return *cases[indices[(indices.size() - 1) / 2]].summary;
-}
-
 // A case with too few samples counts only if no other case ran its plan with enough.
 CaseIndices with_intervals(std::span<const CaseRecord> cases, const CaseIndices& indices) {
   CaseIndices kept = indices;
@@ -49,12 +41,22 @@ std::string pair_text(const CaseRecord& one, const CaseRecord& other) {
   return join(labels, " against ");
 }
 
+}  // namespace
+
+std::size_t typical_case(std::span<const CaseRecord> cases, const CaseIndices& of_plan) {
+  CaseIndices indices = with_intervals(cases, of_plan);
+  std::ranges::sort(indices, {},
+                    [&](std::size_t i) { return std::pair(cases[i].summary->median, i); });
+  return indices[(indices.size() - 1) / 2];
+}
+
 PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices& ones,
                             const CaseIndices& others) {
   const CaseIndices over = with_intervals(cases, ones);
   const CaseIndices under = with_intervals(cases, others);
   const std::size_t block = cases[over.front()].block;
-  Ratio ratio = median_ratio(middle_summary(cases, over), middle_summary(cases, under), block);
+  Ratio ratio = median_ratio(*cases[typical_case(cases, over)].summary,
+                             *cases[typical_case(cases, under)].summary, block);
   std::size_t samples = std::numeric_limits<std::size_t>::max();
   for (const std::size_t i : over) {
     for (const std::size_t j : under) {
@@ -66,8 +68,6 @@ PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices
   }
   return {ones, others, ratio, ordering_of(ratio, samples)};
 }
-
-}  // namespace
 
 PlanComparison compare_cases(const CaseRecord& one, const CaseRecord& other) {
   const Ratio ratio = median_ratio(*one.summary, *other.summary, one.block);

@@ -23,6 +23,16 @@ struct PlanComparison {
   Ordering ordering = Ordering::kTooFewSamples;
 };
 
+/// Returns the index of the case that stands for several timed cases of one plan. The lowest median
+/// would be luck, so it has the middle one.
+[[nodiscard]] std::size_t typical_case(std::span<const CaseRecord> cases,
+                                       const std::vector<std::size_t>& of_plan);
+
+/// Compares two plans, each given by the indices of the timed cases that ran it.
+[[nodiscard]] PlanComparison compare_pair(std::span<const CaseRecord> cases,
+                                          const std::vector<std::size_t>& ones,
+                                          const std::vector<std::size_t>& others);
+
 /// Compares two cases that have summaries, as compare_plans() does if no other case ran their
 /// plans. The lists of indices stay empty.
 [[nodiscard]] PlanComparison compare_cases(const CaseRecord& one, const CaseRecord& other);

@@ -43,15 +43,6 @@ json spans_json(const std::vector<MeasuredSpan>& spans) {
   return out;
 }
 
-json predicted_json(const Timeline& timeline) {
-  json out = json::array();
-  for (const Span& span : timeline.spans) {
-    out.push_back(
-        span_json(0, span.lane, name_of(span.activity), span.index, span.begin, span.end));
-  }
-  return out;
-}
-
 json summary_json(const std::optional<Summary>& summary) {
   if (!summary) return nullptr;
   return {{"count", summary->count},
@@ -248,6 +239,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
     out["compression_modelled_on"] = record.compression_modelled_on;
   }
   if (!record.topology.empty()) out["topology"] = record.topology;
+  if (record.one_node) out["one_node"] = true;
   if (!record.sweep.empty()) out["sweep"] = record.sweep;
   if (!record.not_used.empty()) out["not_used"] = record.not_used;
   if (record.arrivals) out["arrivals"] = *record.arrivals;
@@ -309,6 +301,15 @@ const char* name_of(CaseStatus status) {
   return "unknown";
 }
 
+json predicted_json(const Timeline& timeline) {
+  json out = json::array();
+  for (const Span& span : timeline.spans) {
+    out.push_back(
+        span_json(0, span.lane, name_of(span.activity), span.index, span.begin, span.end));
+  }
+  return out;
+}
+
 json to_json(const Calibration& calibration) {
   json points = json::array();
   for (const CalibrationPoint& point : calibration.points) {
@@ -365,6 +366,7 @@ json to_json(const Result& result) {
            {"calibrations", std::move(calibrations)},
            {"order", result.order},
            {"cases", std::move(cases)}};
+  if (!result.advice.is_null()) out["advice"] = result.advice;
   if (!result.setup.is_null()) out["setup"] = result.setup;
   if (!result.earlier.is_null()) add_earlier(out, result.earlier);
   if (!result.simulated) add_verdicts(out, result.cases);

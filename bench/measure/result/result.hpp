@@ -166,6 +166,7 @@ struct CaseRecord {
   std::vector<std::size_t> optimal_ends;
   /// How int8 or int4 exchanged their blocks: "flat" or "hierarchical". Otherwise it is "".
   std::string topology{};
+  bool one_node = false;  ///< Simulated: all ranks share a node, so `gbps` has no effect.
 };
 
 struct Result {
@@ -185,11 +186,13 @@ struct Result {
   /// profiles, calibrations and cases from the earlier file. Those cases are also the first ones in
   /// `cases`, but they are written from this JSON.
   nlohmann::json earlier;
+  nlohmann::json advice;  ///< which setting to train with; null until the run has ended
 };
 
 /// These convert to JSON. NaN and infinity become null.
 [[nodiscard]] nlohmann::json to_json(const Calibration& calibration);
 [[nodiscard]] nlohmann::json to_json(const Result& result);
+[[nodiscard]] nlohmann::json predicted_json(const Timeline& timeline);  ///< as `predicted_spans`
 /// Writes a file atomically, with a temporary file in the same directory, fsync and rename. It
 /// follows a symbolic link, and writes directly to devices and pipes. Throws BackendError with the
 /// path, for example if the directory is read-only or the disk is full.

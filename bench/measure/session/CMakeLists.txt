@@ -6,4 +6,4 @@ mergewise_library(session
           session_costs.cpp stop_signals.cpp sweep.cpp sweep_table.cpp placement_summary.cpp workload_compute.cpp
           verdict_text.cpp
   DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check
-  PRIVATE fmt::fmt mergewise::diagnose)
+  PRIVATE fmt::fmt mergewise::advice mergewise::diagnose)

@@ -8,6 +8,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
+
 namespace mergewise {
 namespace {
 
@@ -32,8 +34,15 @@ std::string device_line(const Result& result) {
   std::string line = device_line(result.environment,
                                  result.cases.empty() ? "" : result.cases.front().communicator);
   // The full sentences stand above the tables that they concern, which may be far below.
-  if (!distrust_text(result.cases).empty()) {
-    line.insert(line.size() - 1, ". Do not trust these times.");
+  const auto timed = std::ranges::count_if(result.cases, is_timed);
+  const auto distrusted = std::ranges::count_if(result.cases, [](const CaseRecord& record) {
+    return !distrust_text({&record, 1}).empty();
+  });
+  if (distrusted > 0) {
+    line.insert(line.size() - 1,
+                distrusted == timed
+                    ? ". Do not trust these times."
+                    : fmt::format(". The times of {} of {} cases are unsure.", distrusted, timed));
   } else if (!low_power_text(result.cases, compare_plans(result.cases)).empty()) {
     line.insert(line.size() - 1, ". Too noisy to rank all plans.");
   }

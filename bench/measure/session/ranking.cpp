@@ -124,8 +124,9 @@ std::string verification_table(const std::vector<CaseRecord>& set) {
   return format_table({"strategy", "sums"}, rows, 2);
 }
 
-// The gains over DDP's default go to `conclusion`. If that is null, each follows its table.
-std::string ranking_tables(const std::vector<CaseRecord>& cases, std::string* conclusion) {
+}  // namespace
+
+std::string ranking(const std::vector<CaseRecord>& cases) {
   std::string text;
   const std::vector<PlanComparison> comparisons = compare_plans(cases);
   std::size_t begin = 0;
@@ -141,34 +142,13 @@ std::string ranking_tables(const std::vector<CaseRecord>& cases, std::string* co
     const std::string title = fmt::format(
         "{}, {}, compressor {}", workload_label(set[0]), counted(set[0].ranks, "rank"),
         set[0].compressor + (set[0].topology.empty() ? "" : ", " + set[0].topology + " exchange"));
-    const std::string below = (conclusion == nullptr ? verdict.gain : "") + verdict.below;
     text += fmt::format(
         "{}{} ({})\n{}\n", verdict.above, title, untimed.value_or("times in ms"),
-        untimed ? verification_table(set) : time_table(set) + below + sweep_tables(set));
-    if (conclusion != nullptr && !untimed && !verdict.gain.empty()) {
-      if (set.size() < cases.size()) *conclusion += title + ":\n  ";
-      *conclusion += verdict.gain;
-      // The gain must not look sure where it stands far from the doubts.
-      if (!verdict.above.empty())
-        conclusion->insert(conclusion->size() - 1, " Mind the warning above the table.");
-    }
+        untimed ? verification_table(set) : time_table(set) + verdict.below + sweep_tables(set));
     if (!set[0].findings.empty()) text += warning_lines(set[0].findings) + "\n";
     begin = end;
   }
-  return text;
-}
-
-}  // namespace
-
-std::string ranking(const std::vector<CaseRecord>& cases) {
-  return fit_to_terminal(ranking_tables(cases, nullptr));
-}
-
-std::string ranking_with_conclusion(const std::vector<CaseRecord>& cases,
-                                    const std::string& details) {
-  std::string conclusion;
-  const std::string tables = ranking_tables(cases, &conclusion);
-  return fit_to_terminal(tables + details + (conclusion.empty() ? "" : "\n" + conclusion + "\n"));
+  return fit_to_terminal(text);
 }
 
 }  // namespace mergewise

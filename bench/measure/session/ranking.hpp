@@ -14,8 +14,4 @@ namespace mergewise {
 /// whose times cannot be trusted.
 [[nodiscard]] std::string ranking(const std::vector<CaseRecord>& cases);
 
-/// Returns the same tables, then `details`, and last the gain over DDP's default of each table.
-[[nodiscard]] std::string ranking_with_conclusion(const std::vector<CaseRecord>& cases,
-                                                  const std::string& details);
-
 }  // namespace mergewise

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/result_writer.hpp"
 
+#include "bench/analysis/advice/advice_text.hpp"
+#include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
 #include "bench/core/error.hpp"
 #include "bench/distributed/net/host_name.hpp"
@@ -23,6 +25,7 @@ void ResultWriter::write() {
   try {
     directory_.save(result_);
     current_ = directory_.saved();
+    if (current_) caps_line_ = write_caps_file(result_.advice, file(kCapsFile));
     if (current_ && trace_ != file("trace")) {
       write_file(file("trace"), to_chrome_trace(traces_, earlier_events_).dump());
       trace_ = file("trace");
@@ -60,7 +63,7 @@ void ResultWriter::check_disk(Nanoseconds timeout_ns) const {
 
 std::string ResultWriter::files_text() const {
   const std::scoped_lock lock(mutex_);
-  std::string text;
+  std::string text = caps_line_;
   if (!directory_.older().empty()) text += "Older:  " + directory_.older().string() + "\n";
   if (current_) text += "Result: " + file("result").string() + "\n";
   if (!trace_.empty())
@@ -133,6 +136,7 @@ void ResultWriter::complete() {
   result_.complete = count_partial(result_.cases) == 0;
   // Only now can every set be compared with those of all other compressors.
   diagnose_cases(result_.cases, result_.profiles, false);
+  result_.advice = advice_json(advise_on(result_));
   write();
 }
 

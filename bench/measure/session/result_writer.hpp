@@ -63,6 +63,7 @@ class ResultWriter {
   [[nodiscard]] std::string saved_files_message() const;
 
   ResultDirectory directory_;
+  std::string caps_line_;
   std::string failure_;          // the error of the latest write, or ""
   bool current_ = false;         // The latest write saved the result file.
   std::filesystem::path trace_;  // the trace file if it is up to date, else empty

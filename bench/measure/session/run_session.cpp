@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/run_session.hpp"
 
-#include "bench/analysis/diagnose/case_diagnosis.hpp"
+#include "bench/analysis/advice/advice_text.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/measure/result/result_directory.hpp"
@@ -43,10 +43,10 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   if (options.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
-    const std::string details = diagnosis_lines(result.cases) + placement_summary(result.cases) +
+    const std::string details = placement_summary(result.cases) +
                                 costs_text(config, workloads, result, options.local_launch);
-    fmt::print("{}\n{}{}", fit_to_terminal(device_line(result)),
-               ranking_with_conclusion(result.cases, details), writer.files_text());
+    fmt::print("{}\n{}{}\n{}{}", fit_to_terminal(device_line(result)), ranking(result.cases),
+               fit_to_terminal(details), advice_text(result.advice), writer.files_text());
   }
   writer.check_saved();
   const bool skipped =

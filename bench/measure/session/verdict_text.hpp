@@ -14,7 +14,6 @@ namespace mergewise {
 struct TableVerdict {
   std::string above;  ///< why the times cannot be trusted, or cannot be ranked
   std::string below;  ///< the plans that uncertain costs change
-  std::string gain;   ///< over DDP's default
 };
 
 /// The table shows the cases [begin, end). `comparisons` are those of all `cases`.

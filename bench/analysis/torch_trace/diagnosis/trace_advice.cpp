@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Says what would help a traced run, beginning with what concerns its most important cause.
+#include "bench/analysis/advice/advice.hpp"
+#include "bench/analysis/advice/training_code.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_findings.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <tuple>
 
 namespace mergewise::detail {
 namespace {
@@ -28,15 +29,14 @@ const char* what_to_check(Reason reason) {
   return "check its data loading, its share of the work, and other jobs on its host";
 }
 
-/// Returns the compressors to name, with the one to try first in front. That is int8, unless its
-/// second latency makes fp16 faster. int4 costs some loss, so it comes last and must beat both.
-std::vector<CompressionGain> worth_advising(std::vector<CompressionGain> gains, Nanoseconds step) {
-  std::ranges::sort(gains, {}, [](const CompressionGain& one) {
-    return std::tuple(one.compressor == "int4", -one.gain, one.compressor != "int8");
-  });
-  if (!gains.empty() && gains.back().gain - gains.front().gain < kMinGain * step) gains.pop_back();
-  std::erase_if(gains, [&](const CompressionGain& one) { return one.gain < kMinGain * step; });
-  return gains;
+/// Returns the traced setting, the better buckets if there are any, and the compressors.
+std::vector<Candidate> traced_candidates(const TracePrediction& prediction, Nanoseconds step) {
+  std::vector<Candidate> all{{"the traced buckets", "none", step}};
+  if (prediction.bucket_count > 0) all.push_back(prediction.setting);
+  for (const CompressionGain& one : prediction.compression) {
+    all.emplace_back(ddp_candidate(one.compressor, {}, {}, {})).step_ns = step - one.gain;
+  }
+  return all;
 }
 
 }  // namespace
@@ -44,12 +44,15 @@ std::vector<CompressionGain> worth_advising(std::vector<CompressionGain> gains, 
 std::string TraceFindings::bucket_advice() const {
   const Nanoseconds step = diagnosis_.metrics.step;
   if (!prediction_.caps.empty()) {
-    return fmt::format(
-        "With {} the step is predicted to take {}, {} % less. Give the list to "
-        "DistributedDataParallel (PyTorch 2.11 or later), or confirm the gain with "
-        "`mergewise.tune()`.",
-        counted(static_cast<std::int64_t>(prediction_.bucket_count), "bucket"),
-        milliseconds_text(step - *prediction_.gain), fixed(100 * *prediction_.gain / step, 1));
+    const std::string needs = caps_requirements(prediction_.setting);
+    return fmt::format("With {} the step is predicted to take {}, {} % less. {}{}",
+                       counted(static_cast<std::int64_t>(prediction_.bucket_count), "bucket"),
+                       milliseconds_text(step - *prediction_.gain),
+                       fixed(100 * *prediction_.gain / step, 1), needs.empty() ? "" : needs + " ",
+                       prediction_.setting.caps.size() > kMaxPastedCaps
+                           ? "Their list is in diagnosis.json. It is too long to paste, so let "
+                             "your training find its buckets."
+                           : "Set them, or confirm the gain with `mergewise.tune()`.");
   }
   if (prediction_.bucket_count > 0) {
     return fmt::format(
@@ -149,22 +152,32 @@ std::string TraceFindings::advice_for(const TraceCause& cause) const {
 
 void TraceFindings::advise_on_compression() {
   const Nanoseconds step = diagnosis_.metrics.step;
-  const std::vector<CompressionGain> gains = worth_advising(prediction_.compression, step);
-  if (!gains.empty()) {
-    std::vector<std::string> steps;
-    steps.reserve(gains.size());
-    for (const CompressionGain& one : gains) {
-      steps.push_back(fmt::format("{} with `{}` ({} % less)", milliseconds_text(step - one.gain),
-                                  one.compressor, fixed(100 * one.gain / step, 1)));
-    }
+  const std::vector<Candidate> all = traced_candidates(prediction_, step);
+  const Choice choice = choose(all, 0, {kMinGain});
+  const Candidate& advised = all[choice.advised.value()];
+  std::vector<std::string> steps;
+  std::string warning;
+  Nanoseconds fastest = step;
+  for (const std::size_t index : choice.lossy) {
+    const Candidate& one = all[index];
+    // int4 comes last, and is only worth a mention if it beats the others.
+    if ((is_advisable(one) ? step : fastest) - one.step_ns < kMinGain * step) continue;
+    fastest = std::min(fastest, one.step_ns);
+    steps.push_back(fmt::format("{} with `{}` ({} less)", milliseconds_text(one.step_ns),
+                                one.compressor, percent_text(saving(one.step_ns, step))));
+    if (!is_advisable(one)) warning = fmt::format(" {}", kInt4Warning);
+  }
+  if (!steps.empty()) {
     std::string text = fmt::format(
-        "With compressed gradients the step is predicted to take {}. Encoding is not counted.",
-        join(steps, ", or "));
-    if (rank_.names_ddp) {
-      text += fmt::format(" Try `mergewise.compress_gradients(model, \"{}\")` first.",
-                          gains.front().compressor);
+        "With compressed gradients the step is predicted to take {}. Encoding is not counted.{}",
+        join(steps, ", or "), warning);
+    if (!advised.lossy()) {
+      text += " Neither fp16 nor int8 saves the further 10 % that would justify a lossy setting.";
+    } else if (rank_.names_ddp) {
+      const std::string code = training_code(advised, {});
+      text += fmt::format(" Try `{}`, which is lossy, and check your loss.",
+                          code.substr(code.rfind('\n') + 1));
     }
-    if (gains.back().compressor == "int4") text += fmt::format(" {}", kStrongerCompressors);
     diagnosis_.advice.push_back(std::move(text));
   } else if (prediction_.bf16_bound) {
     diagnosis_.advice.push_back(fmt::format("Sending the gradients as bf16 would gain at most {}.",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes the diagnosis of profiler traces as JSON.
+#include "bench/analysis/advice/training_code.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
@@ -164,6 +165,7 @@ json traced_timeline(const TraceDiagnosis& diagnosis) {
 void add_traced_prediction(const TracePrediction& prediction, Nanoseconds step, json& document) {
   const bool proposes = !prediction.caps.empty();
   document["bucket_cap_mb_list"] = proposes ? json(in_mebibytes(prediction.caps)) : json();
+  document["code"] = proposes ? json(training_code(prediction.setting, {})) : json();
   document["predicted_step_ns"] = proposes ? whole_ns(step - *prediction.gain) : json();
   document["bf16_gain_bound_ns"] = whole_ns(prediction.bf16_bound);
   document["overlaps"] = document["kind"] == "ddp" ? json(!prediction.blocking) : json();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Formats the diagnosis of profiler traces for the terminal.
+#include "bench/analysis/advice/training_code.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
-#include "bench/core/size_list.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 
@@ -91,10 +91,9 @@ std::string trace_diagnosis_text(const TraceDiagnosis& diagnosis) {
   text += "\n";
   for (const std::string& advice : diagnosis.advice) {
     text += wrapped_line(advice);
-    // The list stays on one line, so that it can be pasted.
+    // The code stays on one line, so that it can be pasted.
     if (&advice == &diagnosis.advice.front() && !diagnosis.prediction.caps.empty()) {
-      text += fmt::format("    bucket_cap_mb_list=[{}]\n",
-                          fmt::join(in_mebibytes(diagnosis.prediction.caps), ", "));
+      text += "    " + training_code(diagnosis.prediction.setting, {}) + "\n";
     }
   }
   if (!diagnosis.caveats.empty()) text += "\n";

@@ -3,7 +3,7 @@
 // trace_advice.cpp and trace_caveats.cpp each implement one part.
 #pragma once
 
-#include "bench/analysis/diagnose/better_buckets.hpp"
+#include "bench/analysis/diagnose/baseline_step.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
 
 #include <functional>

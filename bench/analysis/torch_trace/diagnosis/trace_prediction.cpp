@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/torch_trace/diagnosis/trace_prediction.hpp"
 
-#include "bench/analysis/diagnose/better_buckets.hpp"
+#include "bench/analysis/advice/predicted_candidates.hpp"
+#include "bench/analysis/diagnose/baseline_step.hpp"
 #include "bench/analysis/framework_export/export_ddp.hpp"
 #include "bench/core/median.hpp"
 #include "bench/cost/wire.hpp"
@@ -193,23 +194,27 @@ void propose_buckets(const std::vector<std::size_t>& traced_ends, const RunMetri
   const TimeModel pessimistic(with_line(profile, {slower * a, slower * b}));
   const BaselineStep& baseline = models.front().baseline;
   prediction.gain = 0;
+  std::vector<Candidate> candidates{{"the traced buckets", "none", metrics.step}};
+  const DdpSetting traced{shortest_caps(pessimistic, traced_ends)};
   for (const ModelledTrace& planned : models) {
-    const std::vector<std::size_t> best = optimal_ends(planned.model).value();
-    const auto better = better_buckets(planned.model, best, planned.baseline);
-    const std::vector<std::size_t>& ends = better ? better->ends : best;
-    Nanoseconds gain = metrics.cost;
-    for (const ModelledTrace& evaluated : models) {
-      gain = std::min(gain, evaluated.baseline.gain(predict_iteration(evaluated.model, ends)));
+    for (Candidate& one : predicted_candidates(planned.model, "none", traced)) {
+      Nanoseconds gain = metrics.cost;
+      for (const ModelledTrace& evaluated : models) {
+        gain =
+            std::min(gain, evaluated.baseline.gain(predict_iteration(evaluated.model, one.ends)));
+      }
+      prediction.gain = std::max(*prediction.gain, gain);
+      if (!baseline.worth(baseline.gain(predict_iteration(pessimistic, one.ends)))) continue;
+      one.step_ns = metrics.step - gain;
+      candidates.push_back(std::move(one));
     }
-    if (gain <= *prediction.gain) continue;
-    prediction.gain = gain;
-    prediction.caps.clear();
-    prediction.bucket_count = 0;
-    if (!baseline.worth(std::min(gain, baseline.gain(predict_iteration(pessimistic, ends)))))
-      continue;
-    prediction.caps = caps_for_ddp(plan_from_ends("optimal", ends), profile);
-    prediction.bucket_count = ends.size();
   }
+  const std::size_t best = choose(candidates, 0, {kMinGain}).lossless.value();
+  if (best == 0) return;
+  prediction.setting = candidates[best];
+  prediction.gain = metrics.step - prediction.setting.step_ns;
+  prediction.caps = caps_for_ddp(plan_from_ends("optimal", prediction.setting.ends), profile);
+  prediction.bucket_count = prediction.setting.buckets;
 }
 
 /// Returns the cost of a compressor's collectives by the bytes of the fp32 bucket. The all-to-all

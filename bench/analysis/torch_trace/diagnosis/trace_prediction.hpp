@@ -3,6 +3,7 @@
 // linear cost model to the transfers in the trace.
 #pragma once
 
+#include "bench/analysis/advice/choice.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_metrics.hpp"
 #include "bench/cost/profile.hpp"
 
@@ -38,6 +39,7 @@ struct TracePrediction {
   /// DDP's bucket size limits for better buckets, in bytes. Empty unless they gain kMinGain of the
   /// step even if all transfers are slower than the fit by its scatter.
   std::vector<Bytes> caps;
+  Candidate setting;             ///< the shortest way to give DDP the buckets of `caps`
   std::size_t bucket_count = 0;  ///< of the better buckets, also outside DDP; 0 if there are none
   /// The gain of `caps`, or else of the best buckets. Empty if other buckets cannot be evaluated.
   std::optional<Nanoseconds> gain;

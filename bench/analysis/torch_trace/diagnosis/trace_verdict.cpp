@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/torch_trace/diagnosis/trace_verdict.hpp"
 
-#include "bench/analysis/diagnose/better_buckets.hpp"
+#include "bench/analysis/diagnose/baseline_step.hpp"
 #include "bench/core/median.hpp"
 #include "bench/stats/summary.hpp"
 

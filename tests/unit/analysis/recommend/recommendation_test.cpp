@@ -51,11 +51,14 @@ CaseRecord failed(const std::string& strategy) {
   return record;
 }
 
-Recommendation of(const std::vector<CaseRecord>& cases) { return recommend(cases, false); }
+// `advised` stands for the choice of the result's advice.
+Recommendation of(const std::vector<CaseRecord>& cases, std::optional<std::size_t> advised = {}) {
+  return recommend(cases, false, advised);
+}
 
 TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
-  const auto found =
-      of({measured("wfbp", 100e6), measured("ddp", 92e6, 0.002, {1, 3}), measured("single", 95e6)});
+  const auto found = of(
+      {measured("wfbp", 100e6), measured("ddp", 92e6, 0.002, {1, 3}), measured("single", 95e6)}, 1);
   EXPECT_EQ(found.verdict, Verdict::kMerge);
   EXPECT_NEAR(found.saved->part, 0.08, 0.001);
   EXPECT_LT(found.saved->interval.low, 0.08);
@@ -68,20 +71,20 @@ TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
                     HasSubstr("--strategy ddp --export horovod")));
 }
 
-TEST(Recommendation, GivesDdpsListToPaste) {
-  auto found = of({measured("wfbp", 100e6), measured("optimal", 92e6, 0.002, {1, 3})});
+TEST(Recommendation, GivesDdpsListAsJson) {
+  auto found = of({measured("wfbp", 100e6), measured("optimal", 92e6, 0.002, {1, 3})}, 1);
   found.caps = {Bytes{1} << 19, Bytes{3} << 20};
-  EXPECT_THAT(recommendation_text(found, kFiles), HasSubstr("(model, bucket_cap_mb_list=[0.5,3])"));
+  EXPECT_EQ(recommendation_json(found, kFiles)["bucket_cap_mb_list"], nlohmann::json({0.5, 3}));
 }
 
 TEST(Recommendation, DoesNotMergeWhereThatLoses) {
-  const auto found = of({measured("wfbp", 100e6), measured("single", 112e6, 0.002, {3})});
+  const auto found = of({measured("wfbp", 100e6), measured("single", 112e6, 0.002, {3})}, 0);
   EXPECT_EQ(found.verdict, Verdict::kDoNotMerge);
   EXPECT_NEAR(found.saved->part, -0.12, 0.001);
   EXPECT_THAT(recommendation_text(found, kFiles),
               AllOf(HasSubstr("do not merge: sending every tensor alone is the fastest; merging as "
                               "single (one bucket) loses 12.0 % (11."),
-                    HasSubstr("turn bucketing off")));
+                    HasSubstr("those of wfbp")));
 }
 
 TEST(Recommendation, SaysThatADifferenceWithinNoiseIsNone) {
@@ -89,9 +92,9 @@ TEST(Recommendation, SaysThatADifferenceWithinNoiseIsNone) {
     const auto found = of({measured("wfbp", 100e6, 0.2), measured("ddp", merged, 0.2, {1, 3})});
     EXPECT_EQ(found.verdict, Verdict::kNoDifference) << merged;
     EXPECT_FALSE(found.saved->distinguishable());
-    EXPECT_THAT(recommendation_text(found, kFiles),
-                AllOf(HasSubstr("it makes no difference: merging as ddp"),
-                      HasSubstr("within the noise"), HasSubstr("keep what you have")));
+    EXPECT_THAT(
+        recommendation_text(found, kFiles),
+        AllOf(HasSubstr("it makes no difference: merging as ddp"), HasSubstr("within the noise")));
   }
 }
 
@@ -144,13 +147,13 @@ TEST(Recommendation, HasTheVerdictOfTheResult) {
   }
 }
 
-TEST(Recommendation, BeginsWithItsDoubts) {
+TEST(Recommendation, HasTheDoubtsOfTheResult) {
   std::vector cases{measured("wfbp", 100e6, 0.4), measured("ddp", 97e6, 0.4, {1, 3})};
-  EXPECT_THAT(recommendation_text(of(cases), kFiles), ::testing::StartsWith("Too noisy to rank"));
+  EXPECT_THAT(of(cases).low_power, ::testing::StartsWith("Too noisy to rank"));
   EXPECT_TRUE(recommendation_json(of(cases), kFiles)["low_power"].is_string());
   cases[0].flags = {"unstable"};
-  EXPECT_THAT(recommendation_text(of(cases), kFiles),
-              AllOf(::testing::StartsWith("Do not trust these times"), HasSubstr("run it again")));
+  EXPECT_THAT(of(cases).trust.value("text", ""),
+              AllOf(::testing::StartsWith("Do not trust these times"), HasSubstr("run again")));
   EXPECT_EQ(recommendation_json(of(cases), kFiles)["trust"]["level"], "distrusted");
 }
 
@@ -174,7 +177,7 @@ TEST(Recommendation, IsNotToBeTrustedForAClusterWithFlags) {
     EXPECT_THAT(recommendation_text(found, kFiles),
                 AllOf(HasSubstr("may not hold on your cluster"), HasSubstr(flag)));
   }
-  const auto local = recommend({alone, measured("ddp", 90e6)}, true);
+  const auto local = recommend({alone, measured("ddp", 90e6)}, true, 1);
   EXPECT_THAT(local.flags, Contains("one_host"));
 }
 
@@ -183,25 +186,21 @@ TEST(Recommendation, NamesThePlanToApplyWhereTheFastestIsTooMuchForFrameworks) {
   both.plan.groups[0].collective = Collective::kReduceScatter;
   both.plan.groups.push_back({0, 3, Collective::kAllGather, BeforeForward{}});
   EXPECT_FALSE(is_plain(both.plan));
-  const auto found = of({measured("wfbp", 100e6), both, measured("optimal", 85e6)});
+  const auto found = of({measured("wfbp", 100e6), both, measured("optimal", 85e6)}, 2);
   EXPECT_THAT(recommendation_text(found, kFiles),
               AllOf(HasSubstr("merge as dear: one bucket"), HasSubstr("dear does more"),
-                    HasSubstr("that of optimal (85.0 ms)"),
+                    HasSubstr("those of optimal (85.0 ms)"),
                     HasSubstr("--strategy optimal --export horovod")));
   EXPECT_EQ(found.advised->strategy, "optimal");
 }
 
-TEST(Recommendation, BeginsWithWhatItSavesAgainstDdp) {
+TEST(Recommendation, HasWhatTheAdviceSavesAgainstDdp) {
   CaseRecord same_as_single = failed("ddp");
   same_as_single.status = CaseStatus::kSkipped;
   std::vector cases{measured("wfbp", 200e6), measured("single", 100e6, 0.002, {3}), same_as_single};
-  EXPECT_THAT(recommendation_text(of(cases), kFiles),
-              AllOf(HasSubstr("nothing to save"), HasSubstr("keep what you have")));
+  EXPECT_EQ(of(cases, 1).saved_against_baseline->part, 0);
   cases.push_back(measured("optimal", 90e6, 0.002, {1, 3}));
-  EXPECT_THAT(recommendation_text(of(cases), kFiles),
-              ::testing::StartsWith(
-                  "Against ddp with PyTorch's defaults: optimal (2 buckets) saves 10.0 %"));
-  const auto json = recommendation_json(of(cases), kFiles);
+  const auto json = recommendation_json(of(cases, 3), kFiles);
   EXPECT_NEAR(json["saved_against_ddp"]["part"].get<double>(), 0.1, 0.001);
   EXPECT_NEAR(json["saved"]["part"].get<double>(), 0.55, 0.001);
 }
@@ -215,7 +214,7 @@ TEST(Recommendation, AdvisesMoreTimeWhereABetterPlanWasNotReached) {
   EXPECT_EQ(found.verdict, Verdict::kUnknown);
   EXPECT_EQ(found.advised->strategy, "optimal");
   EXPECT_THAT(recommendation_text(found, kFiles),
-              AllOf(HasSubstr("budget ended before optimal"), HasSubstr("more time"),
+              AllOf(HasSubstr("the plan of optimal, which is not proven"), HasSubstr("more time"),
                     Not(HasSubstr("merging off"))));
   unreached.predicted_ns = 150e6;
   EXPECT_FALSE(of({measured("wfbp", 100e6), unreached}).missed);

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/analysis/advice/result_advice.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/result/case_from_json.hpp"
 #include "bench/measure/result/comparisons.hpp"
@@ -33,6 +34,20 @@ nlohmann::json document_with(std::vector<CaseRecord> cases) {
   return to_json(result);
 }
 
+// The sizes are such that the case of `ddp` has DDP's default buckets.
+SettingAdvice advice_with(std::vector<CaseRecord> cases) {
+  Result result;
+  auto& tensors = result.profiles[""].tensors;
+  tensors.resize(9);
+  for (ProfileTensor& tensor : tensors) tensor.bytes = 4;
+  for (CaseRecord& record : cases) {
+    record.ranks = 2;
+    if (record.strategy == "ddp") tensors[record.plan.ends()[0] - 1].bytes = 1 << 20;
+  }
+  result.cases = std::move(cases);
+  return advise_on(result).at(0);
+}
+
 TEST(Verdicts, TheFileAndTheTerminalHaveTheSameGainWhereTheIntervalsOverlap) {
   const std::vector cases{judged_case("optimal", 1, 95, 3), judged_case("ddp", 2, 100, 3)};
   const auto document = document_with(cases);
@@ -41,8 +56,7 @@ TEST(Verdicts, TheFileAndTheTerminalHaveTheSameGainWhereTheIntervalsOverlap) {
   EXPECT_EQ(document["comparisons"][0]["verdict"], "slower");
   EXPECT_EQ(document["trust"]["level"], "trusted");
   EXPECT_TRUE(document["low_power"].is_null());
-  EXPECT_THAT(ranking(cases),
-              testing::HasSubstr("\nAgainst DDP's default: optimal saves 5.0 % (0."));
+  EXPECT_THAT(advice_with(cases).headline, testing::HasSubstr(" saves 5.0 % of the step (0."));
 }
 
 TEST(Verdicts, DistrustIsStoredForEachCaseAndForTheRun) {
@@ -54,7 +68,8 @@ TEST(Verdicts, DistrustIsStoredForEachCaseAndForTheRun) {
   EXPECT_EQ(document["cases"][1]["trust"]["causes"], nlohmann::json({"machine_bound"}));
   EXPECT_EQ(document["trust"]["level"], "distrusted");
   EXPECT_THAT(ranking(cases), testing::StartsWith(document["trust"]["text"].get<std::string>()));
-  EXPECT_THAT(ranking(cases), testing::HasSubstr("default: no plan is measurably faster."));
+  EXPECT_THAT(advice_with(cases).action,
+              testing::HasSubstr("default: no other buckets are measurably faster."));
 }
 
 TEST(Verdicts, LowPowerIsTheFirstLine) {
@@ -63,7 +78,7 @@ TEST(Verdicts, LowPowerIsTheFirstLine) {
   EXPECT_THAT(said, testing::StartsWith("Too noisy to rank 1 of 1 pair of plans: the time of "
                                         "optimal against ddp may be anything from -1"));
   EXPECT_THAT(ranking(cases), testing::StartsWith(said + "\ntiny"));
-  EXPECT_THAT(ranking(cases), testing::HasSubstr("cannot tell whether a plan is faster"));
+  EXPECT_THAT(advice_with(cases).doubt, testing::HasSubstr("noise could hide a gain"));
 }
 
 TEST(Verdicts, APlanIsFasterOnlyIfAllItsCasesAre) {

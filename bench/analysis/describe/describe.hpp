@@ -9,8 +9,9 @@
 namespace mergewise {
 
 /// Returns a table with a line for each layer and tensor, followed by totals. For a model without
-/// layers, it shows the tensors with their times.
-[[nodiscard]] std::string describe_table(const UserModel& user_model);
+/// layers, it shows the tensors with their times. Unless `all` is set, a long run of equal blocks
+/// appears once.
+[[nodiscard]] std::string describe_table(const UserModel& user_model, bool all = false);
 
 /// Returns {name, input_shape, batch, grad_dtype, times, times_from, forward_ns, backward_ns,
 /// total_parameters, total_macs, total_activation_bytes, tensors (definition order), ready_order,

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/describe.hpp"
+#include "bench/analysis/describe/describe.hpp"
 
 #include "bench/core/table.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <numeric>
 
 namespace mergewise {
@@ -55,15 +56,60 @@ void add_layer_rows(const Model& model, const Layer& layer,
   }
 }
 
-std::string layer_table(const Model& model) {
+// A run of layers whose names begin alike, up to a number, such as "model.layers.7".
+struct LayerBlock {
+  std::string name;
+  std::vector<std::vector<std::string>> rows{};  // The layers' names lack the block's.
+};
+
+std::string block_name(const std::string& layer) {
+  for (std::size_t dot = layer.find('.'); dot != std::string::npos;
+       dot = layer.find('.', dot + 1)) {
+    const std::size_t end = std::min(layer.find_first_not_of("0123456789", dot + 1), layer.size());
+    if (end > dot + 1) return layer.substr(0, end);
+  }
+  return "";
+}
+
+std::vector<LayerBlock> blocks_of(const Model& model) {
+  std::vector<LayerBlock> blocks;
+  for (const Layer& layer : model.layers) {
+    const std::string name = block_name(layer.name);
+    if (blocks.empty() || blocks.back().name != name) blocks.push_back({name});
+    auto& rows = blocks.back().rows;
+    const std::size_t first = rows.size();
+    add_layer_rows(model, layer, rows);
+    rows[first][0].erase(0, name.size());
+  }
+  return blocks;
+}
+
+std::string layer_table(const Model& model, bool all) {
+  constexpr std::ptrdiff_t kFewestFolded = 8;
+  const std::vector<LayerBlock> blocks = blocks_of(model);
   std::vector<std::vector<std::string>> rows;
-  for (const Layer& layer : model.layers) add_layer_rows(model, layer, rows);
+  std::string folded;
+  for (auto block = blocks.begin(); block != blocks.end(); ++block) {
+    for (std::vector<std::string> row : block->rows) {
+      if (!row[1].empty()) row[0].insert(0, block->name);
+      rows.push_back(std::move(row));
+    }
+    if (all) continue;
+    const auto end = std::find_if(
+        block, blocks.end(), [&](const LayerBlock& other) { return other.rows != block->rows; });
+    if (end - block < kFewestFolded) continue;
+    folded +=
+        wrapped_line(fmt::format("{} to {} equal {}. The total counts them, and --all shows them.",
+                                 block[1].name, end[-1].name, block->name));
+    block = end - 1;
+  }
   rows.push_back({"total", "", "", "", fmt::format("{}", model.total_macs()),
                   fmt::format("{}", kFloatBytes * model.total_parameters()),
                   fmt::format("{}", total_activation_bytes(model))});
   return format_table(
-      {"layer", "kind", "tensors", "output", "MACs", "parameter bytes", "activation bytes"}, rows,
-      4);
+             {"layer", "kind", "tensors", "output", "MACs", "parameter bytes", "activation bytes"},
+             rows, 4) +
+         folded;
 }
 
 std::string tensor_table(const Workload& workload) {
@@ -97,7 +143,7 @@ nlohmann::json layer_json(const Model& model, const Layer& layer) {
 
 }  // namespace
 
-std::string describe_table(const UserModel& user_model) {
+std::string describe_table(const UserModel& user_model, bool all) {
   const Model& model = user_model.model;
   const Workload& workload = user_model.workload;
   std::string text = model.name + ": ";
@@ -115,7 +161,7 @@ std::string describe_table(const UserModel& user_model) {
               : "Shapes, MACs and bytes are those of one sample; convolutions and linear layers "
                 "count as "
                 "MACs.\n\n";
-  text += model.layers.empty() ? tensor_table(workload) : layer_table(model);
+  text += model.layers.empty() ? tensor_table(workload) : layer_table(model, all);
   text += "\n" + wrapped_line(fmt::format("A batch of {}: forward {}, backward {} ({}: {}).",
                                           workload.batch, human_time(workload.forward_ns),
                                           human_time(workload.backward_ns()),

@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+mergewise_library(advice
+  SOURCES advice.cpp advice_json.cpp advice_text.cpp bucket_caps.cpp choice.cpp predicted_candidates.cpp result_advice.cpp
+          training_code.cpp
+  DEPENDS mergewise::loaders mergewise::result
+  PRIVATE fmt::fmt)
+mergewise_untimed(mergewise_advice)

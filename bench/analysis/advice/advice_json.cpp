@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+// Converts the advice to JSON, and sums up that of several settings.
+#include "bench/analysis/advice/advice.hpp"
+#include "bench/core/text.hpp"
+#include "bench/measure/result/json_values.hpp"
+#include "bench/measure/result/result.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+nlohmann::json candidate_json(const Candidate& one) {
+  nlohmann::json out{{"label", one.label},
+                     {"compressor", one.compressor},
+                     {"lossy", one.lossy()},
+                     {"bucket_cap_mb", nullptr},
+                     {"bucket_cap_mb_list", nullptr},
+                     {"buckets", one.buckets},
+                     {"step_ns", one.step_ns},
+                     {"predicted", one.predicted},
+                     {"fits", one.fits},
+                     {"doubts", one.doubts},
+                     {"case", nullptr}};
+  if (one.caps.size() == 1) {
+    out["bucket_cap_mb"] = cap_mebibytes(one.caps[0]);
+  } else {
+    for (const Bytes cap : one.caps) out["bucket_cap_mb_list"].push_back(cap_mebibytes(cap));
+  }
+  if (!one.cases.empty()) out["case"] = one.cases.front();
+  if (!one.timeline.spans.empty()) {
+    out["groups"] = one.ends;
+    out["predicted_spans"] = predicted_json(one.timeline);
+  }
+  return out;
+}
+
+nlohmann::json setting_json(const SettingAdvice& advice) {
+  const Question& question = advice.question;
+  nlohmann::json out{{"title", question.title},
+                     {"cases", question.cases},
+                     {"assumptions", question.assumptions},
+                     {"outcome", advice.outcome},
+                     {"candidates", nlohmann::json::array()},
+                     {"baseline", or_null(question.baseline)},
+                     {"lossless", or_null(advice.choice.lossless)},
+                     {"advised", or_null(advice.choice.advised)},
+                     {"header", advice.header},
+                     {"rows", nlohmann::json::array()},
+                     {"headline", advice.headline},
+                     {"notes", advice.notes},
+                     {"doubt", advice.doubt},
+                     {"action", advice.action},
+                     {"code", advice.code}};
+  for (const Candidate& one : question.candidates) out["candidates"].push_back(candidate_json(one));
+  for (const AdviceRow& row : advice.rows) {
+    out["rows"].push_back({{"candidate", or_null(row.candidate)}, {"cells", row.cells}});
+  }
+  return out;
+}
+
+double saving_of(const SettingAdvice& advice, std::optional<std::size_t> index) {
+  const Question& question = advice.question;
+  if (!index || !question.baseline) return 0;
+  return saving(question.candidates[*index].step_ns,
+                question.candidates[*question.baseline].step_ns);
+}
+
+std::string overall_headline(std::span<const SettingAdvice> settings) {
+  if (settings.empty()) return "There is no advice, since no setting of DDP has a usable time.";
+  if (settings.size() == 1) return settings[0].headline;
+  double lossless = 0;
+  double lossy = 0;
+  std::size_t changes = 0;
+  std::size_t compared = 0;
+  for (const SettingAdvice& one : settings) {
+    if (!one.choice.advised) continue;
+    ++compared;
+    if (one.choice.advised != one.question.baseline) ++changes;
+    lossless = std::max(lossless, saving_of(one, one.choice.lossless));
+    if (one.choice.advised != one.choice.lossless)
+      lossy = std::max(lossy, saving_of(one, one.choice.advised));
+  }
+  std::vector<std::string> savings;
+  if (lossless > 0) savings.push_back("up to " + percent_text(lossless) + " without loss");
+  if (lossy > 0) savings.push_back("up to " + percent_text(lossy) + " with lossy compression");
+  std::vector<std::string> sentences;
+  const auto count = [&](const char* start, auto some) {
+    if (some > 0)
+      sentences.push_back(fmt::format("{} {} of {} settings.", start, some, settings.size()));
+  };
+  count(changes > 0 ? "A change pays in" : "Nothing is worth a change in",
+        changes > 0 ? changes : compared);
+  if (!savings.empty()) {
+    const bool predicted = settings[0].question.candidates[0].predicted;
+    sentences.push_back(fmt::format("It {} {}.", predicted ? "is predicted to save" : "saves",
+                                    join(savings, ", and ")));
+  }
+  count("The job exceeds the GPU's memory in",
+        std::ranges::count(settings, "too_large", &SettingAdvice::outcome));
+  count("No gain is known in", std::ranges::count(settings, "unknown", &SettingAdvice::outcome));
+  count("The times are unsure in", std::ranges::count_if(settings, [](const SettingAdvice& one) {
+          return !one.doubt.empty();
+        }));
+  return join(sentences, " ");
+}
+
+}  // namespace
+
+nlohmann::json advice_json(std::span<const SettingAdvice> settings) {
+  nlohmann::json out{{"headline", overall_headline(settings)},
+                     {"settings", nlohmann::json::array()}};
+  for (const SettingAdvice& one : settings) out["settings"].push_back(setting_json(one));
+  return out;
+}
+
+}  // namespace mergewise

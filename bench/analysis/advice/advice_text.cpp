@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/analysis/advice/advice_text.hpp"
+
+#include "bench/analysis/advice/advice.hpp"
+#include "bench/analysis/advice/training_code.hpp"
+#include "bench/core/table.hpp"
+#include "bench/core/terminal.hpp"
+#include "bench/core/text.hpp"
+#include "bench/measure/result/result.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <sstream>
+
+namespace mergewise {
+namespace {
+
+using nlohmann::json;
+
+constexpr std::size_t kMaxFullSettings = 3;
+constexpr std::size_t kMaxListedSettings = 50;
+
+std::string paragraph(std::vector<std::string> sentences) {
+  std::erase(sentences, "");
+  if (sentences.empty()) return "";
+  return join(wrap_words(join(sentences, " "), output_columns(), output_columns()), "\n") + "\n";
+}
+
+// Returns the candidate whose index is under `key`, or null.
+const json* candidate_at(const json& setting, const char* key) {
+  const json& index = setting.at(key);
+  return index.is_null() ? nullptr : &setting.at("candidates").at(index.get<std::size_t>());
+}
+
+double advised_saving(const json& setting) {
+  const json* advised = candidate_at(setting, "advised");
+  const json* baseline = candidate_at(setting, "baseline");
+  return advised == nullptr || baseline == nullptr
+             ? 0
+             : saving(advised->at("step_ns"), baseline->at("step_ns"));
+}
+
+std::string setting_text(const json& setting) {
+  const std::vector<std::string> header = setting.at("header");
+  std::vector<std::vector<std::string>> rows;
+  for (const json& row : setting.at("rows")) {
+    rows.push_back(row.at("cells"));
+    rows.back().resize(header.size());
+  }
+  std::vector<std::string> sentences = setting.at("notes");
+  sentences.insert(sentences.begin(), setting.at("headline").get<std::string>());
+  sentences.push_back(setting.at("doubt"));
+  const bool predicted = setting.at("candidates").at(0).at("predicted");
+  std::string text =
+      paragraph({predicted ? "Simulated:" : "Measured:", setting.at("title").get<std::string>()}) +
+      paragraph({setting.at("assumptions").get<std::string>()}) + "\n" +
+      format_table(header, rows) + "\n" + paragraph(sentences) +
+      paragraph({setting.at("action").get<std::string>()});
+  std::istringstream code(setting.at("code").get<std::string>());
+  if (!code.str().empty()) text += "\n";
+  for (std::string line; std::getline(code, line);)
+    text += (line.empty() ? "" : "    " + line) + "\n";
+  return text + "\n";
+}
+
+std::string settings_table(const json& settings) {
+  std::vector<std::vector<std::string>> rows;
+  for (const json& setting : settings) {
+    std::vector<std::string> row{setting.at("title"),
+                                 setting.at("outcome") == "too_large" ? "exceeds memory" : "none",
+                                 "", ""};
+    if (const json* advised = candidate_at(setting, "advised")) {
+      row[1] = advised->at("label").get<std::string>() +
+               (advised->at("lossy") == true ? " (lossy)" : "");
+      row[2] = step_text(advised->at("step_ns"));
+      row[3] = percent_text(advised_saving(setting));
+    }
+    if (!setting.at("doubt").get<std::string>().empty()) row[1] += " (unsure)";
+    rows.push_back(std::move(row));
+  }
+  return format_table({"setting", "advice", "step", "saves"}, rows, 2) + "\n";
+}
+
+}  // namespace
+
+std::string advice_text(const json& advice) {
+  if (advice.is_null()) return "";
+  const json& settings = advice.at("settings");
+  std::string text;
+  if (settings.size() <= kMaxFullSettings) {
+    for (const json& setting : settings) text += setting_text(setting);
+    return text;
+  }
+  if (settings.size() <= kMaxListedSettings) text = settings_table(settings);
+  const json& largest = *std::max_element(
+      settings.begin(), settings.end(),
+      [](const json& a, const json& b) { return advised_saving(a) < advised_saving(b); });
+  return text +
+         paragraph({advice.at("headline").get<std::string>(),
+                    "The result has the advice for each setting.",
+                    advised_saving(largest) > 0 ? "This one gains most:" : "This is the first:"}) +
+         "\n" + setting_text(largest);
+}
+
+std::string write_caps_file(const json& advice, const std::filesystem::path& file) {
+  if (advice.is_null()) return "";
+  json lists = json::array();
+  for (const json& setting : advice.at("settings")) {
+    const auto add = [&](const json* one) {
+      if (one == nullptr || one->at("bucket_cap_mb_list").size() <= kMaxPastedCaps) return;
+      lists.push_back({{"setting", setting.at("title")},
+                       {"compressor", one->at("compressor")},
+                       {"bucket_cap_mb_list", one->at("bucket_cap_mb_list")}});
+    };
+    add(candidate_at(setting, "advised"));
+    if (setting.at("lossless") != setting.at("advised")) add(candidate_at(setting, "lossless"));
+  }
+  if (lists.empty()) return "";
+  write_file(file, lists.dump(1, ' ', false, json::error_handler_t::replace) + "\n");
+  return fmt::format("Caps:   {}\n", file.string());
+}
+
+}  // namespace mergewise

@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: Apache-2.0
+mergewise_library(describe
+  SOURCES describe.cpp
+  DEPENDS mergewise::loaders
+  PRIVATE fmt::fmt)
+mergewise_untimed(mergewise_describe)

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/analysis/simulation/scenario.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/cost/two_rounds.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/strategies/registry.hpp"
+
+#include <fmt/format.h>
+
+namespace mergewise {
+namespace {
+
+// The `rounds` of a profile include its own network, so they say nothing about a cluster.
+bool has_kernel_costs(const Scenario& scenario) {
+  const auto& costs = scenario.workload->profile.compressors;
+  const auto found = costs.find(scenario.compressor->id);
+  return found != costs.end() && !(found->second.rounds && scenario.network != nullptr);
+}
+
+// Returns the GPU on which the compressor's costs are modelled, or null if they are given.
+const KernelDevice* modelled_on(const Scenario& scenario) {
+  const bool given = scenario.compressor->id == "none" || has_kernel_costs(scenario);
+  return given ? nullptr : gpu_of(scenario);
+}
+
+Nanoseconds compute_alone(const Profile& profile) {
+  Nanoseconds backward = 0;
+  for (const ProfileTensor& tensor : profile.tensors) backward += tensor.backward_ns;
+  return profile.accumulation * (profile.forward_ns + backward);
+}
+
+}  // namespace
+
+const KernelDevice* gpu_of(const Scenario& scenario) {
+  const SimulatedWorkload& workload = *scenario.workload;
+  const std::optional<KernelDevice>& device = workload.kernels || scenario.network == nullptr
+                                                  ? workload.kernels
+                                                  : scenario.network->kernels;
+  return device ? &*device : nullptr;
+}
+
+bool has_compressor_costs(const Scenario& scenario) {
+  return scenario.compressor->id == "none" || has_kernel_costs(scenario) ||
+         gpu_of(scenario) != nullptr;
+}
+
+Profile profile_of(const Scenario& scenario) {
+  Profile profile = scenario.workload->profile;
+  set_compressor(profile, scenario.compressor->id, scenario.compressor->options);
+  if (const KernelDevice* device = modelled_on(scenario)) {
+    profile.compressors[profile.compressor] =
+        modelled_cost(compressor_of(profile), profile.grad_dtype, scenario.ranks, *device);
+  } else if (profile.compressors.contains(profile.compressor) && !has_kernel_costs(scenario) &&
+             profile.compressor != "none") {
+    throw InputError(fmt::format(
+        "profile '{}' has the `rounds` of '{}' on its own network, but not the costs of the "
+        "kernels alone: name one GPU to model them on, such as `accelerators: [a100]`",
+        profile.name, profile.compressor));
+  }
+  if (scenario.network == nullptr) return profile;
+  place_on_cluster(profile, scenario.network->cluster, scenario.ranks);
+  return profile;
+}
+
+CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) {
+  CaseRecord record;
+  const SimulatedWorkload& workload = *scenario.workload;
+  record.workload = workload.profile.name;
+  record.batch = workload.batch;
+  record.grad_dtype = workload.profile.grad_dtype;
+  record.times = workload.times;
+  record.times_from = workload.times_from;
+  record.strategy = strategy.id;
+  const auto planner = make_strategy(strategy.id);
+  record.options = planner->recorded(strategy.options);
+  record.within_optimal = planner->within_optimal(record.options);
+  record.compressor = label_of(*scenario.compressor);
+  record.ranks = scenario.ranks;
+  record.accelerator = workload.accelerator;
+  if (scenario.network != nullptr) {
+    record.cluster = scenario.network->cluster.name;
+    record.gbps = scenario.network->gbps;
+    record.one_node = scenario.ranks <= scenario.network->cluster.gpus_per_node;
+  }
+  if (const KernelDevice* device = modelled_on(scenario)) {
+    record.compression_modelled_on = device->name;
+    record.flags.emplace_back("compression_modelled");
+  }
+  record.compute_alone_ns = compute_alone(workload.profile);
+  return record;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/analysis/advice/result_advice.hpp"
+#include "bench/analysis/advice/training_code.hpp"
+#include "bench/core/size_list.hpp"
+#include "bench/stats/random.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace mergewise {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+// The first candidate is the baseline.
+std::size_t advised(const std::vector<Candidate>& all, const Evidence& evidence = {}) {
+  return choose(all, 0, evidence).advised.value();
+}
+
+Candidate dense(double step, int complexity = 0) { return {"", "none", step, complexity}; }
+Candidate lossy(const char* compressor, double step) { return {"", compressor, step}; }
+
+TEST(Choice, TheSimplestWithinOnePercentOfTheBestWins) {
+  EXPECT_EQ(advised({dense(100.9), dense(100.5, 2), dense(100, 5)}), 0U);
+  EXPECT_EQ(advised({dense(105), dense(100.9, 2), dense(100, 5)}), 1U);
+  EXPECT_EQ(advised({dense(105), dense(101.1, 2), dense(100, 5)}), 2U);
+}
+
+TEST(Choice, OfTwoNearlyEqualCapsTheOneWithFewerBucketsWins) {
+  std::vector all{dense(105), dense(100, 2), dense(100.2, 2), dense(100.5, 2)};
+  for (std::size_t i = 0; i < all.size(); ++i) all[i].buckets = 10 - i;
+  EXPECT_EQ(advised(all), 2U);
+}
+
+TEST(Choice, AChangeMustReachTheLeastGain) {
+  EXPECT_EQ(advised({dense(100), dense(98.1, 2)}, {0.02}), 0U);
+  EXPECT_EQ(advised({dense(100), dense(98.1, 2), dense(97.9, 5)}, {0.02}), 2U);
+}
+
+TEST(Choice, ALossySettingMustSaveATenthOfTheBestLosslessStep) {
+  EXPECT_EQ(advised({dense(100), dense(80, 2), lossy("int8", 72.1)}), 1U);
+  EXPECT_EQ(advised({dense(100), dense(80, 2), lossy("int8", 71.9)}), 2U);
+}
+
+TEST(Choice, Fp16WinsWithThreeQuartersOfTheGainOfInt8) {
+  EXPECT_EQ(advised({dense(100), lossy("fp16", 69.9), lossy("int8", 60)}), 1U);
+  EXPECT_EQ(advised({dense(100), lossy("fp16", 70.1), lossy("int8", 60)}), 2U);
+  EXPECT_EQ(advised({dense(100), lossy("fp16", 91), lossy("int8", 89)}), 2U);
+}
+
+TEST(Choice, StrongerCompressorsAreOnlyMentioned) {
+  const std::vector all{dense(100), lossy("int4", 20), lossy("topk density=0.01", 10)};
+  EXPECT_EQ(advised(all), 0U);
+  EXPECT_THAT(choose(all, 0).lossy, ElementsAre(1, 2));
+}
+
+TEST(Choice, OffersOnlyWhatFits) {
+  std::vector all{dense(100), lossy("int8", 50)};
+  all[1].fits = false;
+  EXPECT_EQ(advised(all), 0U);
+  all[0].fits = false;
+  EXPECT_FALSE(choose(all, 0).advised);
+}
+
+Profile with_sizes(const std::vector<Bytes>& sizes) {
+  Profile profile;
+  for (const Bytes bytes : sizes) profile.tensors.emplace_back().bytes = bytes;
+  return profile;
+}
+
+TEST(BucketCaps, AreAsFewAndAsShortAsPossible) {
+  const TimeModel model(with_sizes(std::vector<Bytes>(9, 300'000)));
+  const auto code = [&](const std::vector<std::size_t>& ends) {
+    return training_code(ddp_candidate("none", shortest_caps(model, ends), ends, {}), {});
+  };
+  EXPECT_THAT(code({4, 8, 9}), HasSubstr("(model, bucket_cap_mb=1)"));
+  EXPECT_THAT(code({9}), HasSubstr("(model, bucket_cap_mb=3)"));
+  EXPECT_THAT(code({4, 6, 8, 9}), HasSubstr("(model, bucket_cap_mb_list=[1, 0.3])"));
+}
+
+TEST(BucketCaps, GiveTheSameBucketsAfterPyTorchHasTruncatedThem) {
+  SplitMix64 random(5);
+  for (int trial = 0; trial < 500; ++trial) {
+    std::vector<Bytes> sizes(1 + random.below(30));
+    std::vector<std::size_t> ends;
+    for (std::size_t i = 0; i < sizes.size(); ++i) {
+      sizes[i] = 4 * static_cast<Bytes>(1 + random.below(1ULL << random.below(30)));
+      if (i + 1 == sizes.size() || random.below(3) == 0) ends.push_back(i + 1);
+    }
+    const TimeModel model(with_sizes(sizes));
+    std::vector<Bytes> caps = shortest_caps(model, ends);
+    for (Bytes& cap : caps) cap = static_cast<Bytes>(cap_mebibytes(cap) * 1024 * 1024);
+    ASSERT_EQ(ends_of(model, {caps}), ends) << trial;
+  }
+}
+
+TEST(BucketCaps, AnEmptyTensorMovesIntoTheNextBucket) {
+  const TimeModel model(with_sizes({0, 400, 0, 400, 0}));
+  EXPECT_THAT(ends_of(model, {shortest_caps(model, {1, 3, 5})}), ElementsAre(2, 5));
+}
+
+// A run of four tensors of 2 MiB. DDP's default ends its buckets at 1 and 4.
+class MeasuredAdvice : public ::testing::Test {
+ protected:
+  MeasuredAdvice() { result_.profiles[""] = with_sizes(std::vector(4, 2 * kMebibyte)); }
+
+  CaseRecord& add(const std::vector<std::size_t>& ends, double ms, double spread = 0.002,
+                  const char* compressor = "none") {
+    CaseRecord& record = result_.cases.emplace_back();
+    record.ranks = 2;
+    record.status = CaseStatus::kOk;
+    record.compressor = compressor;
+    record.plan = plan_from_ends("", ends);
+    record.predicted_ns = 1e6 * ms;
+    for (int i = 0; i < 30; ++i) {
+      const double noise = static_cast<double>(random_.below(2001)) / 1000 - 1;
+      record.samples_ns.push_back(1e6 * ms * (1 + spread * noise));
+    }
+    record.block = 3;
+    record.summary = summarize(record.samples_ns, record.block, 1);
+    return record;
+  }
+  [[nodiscard]] SettingAdvice advice() const { return advise_on(result_).at(0); }
+
+  // Returns in how many of 100 runs with noise of up to 5 % a change is advised.
+  int changes(double best_ms) {
+    int count = 0;
+    for (int run = 0; run < 100; ++run) {
+      result_.cases.clear();
+      add({1, 4}, 100, 0.05);
+      add({4}, 100, 0.05);
+      add({3, 4}, 100, 0.05);
+      add({2, 4}, best_ms, 0.05);
+      count += advice().outcome == "keep" ? 0 : 1;
+    }
+    RecordProperty("changes_at_" + std::to_string(static_cast<int>(best_ms)), count);
+    return count;
+  }
+
+ private:
+  Result result_;
+  SplitMix64 random_{3};
+};
+
+TEST_F(MeasuredAdvice, RarelyFollowsNoiseAndFindsAPlantedGain) {
+  EXPECT_LE(changes(100), 5);
+  EXPECT_GE(changes(94), 95);
+}
+
+TEST_F(MeasuredAdvice, ANoisySimpleSettingDoesNotDisplaceAProvenOne) {
+  add({1, 4}, 100);
+  add({4}, 95, 0.9);
+  add({1, 2, 4}, 90);
+  EXPECT_THAT(advice().code, HasSubstr("bucket_cap_mb_list=[1, 1, 3]"));
+  EXPECT_THAT(advice().headline, HasSubstr(" saves 10.0 % of the step (9."));
+}
+
+TEST_F(MeasuredAdvice, OffersNoPlanThatDdpCannotRun) {
+  add({1, 4}, 100);
+  add({4}, 50).plan.groups[0].release = NotBefore{1};
+  add({2, 4}, 50).sweep = "max_ctas=4";
+  EXPECT_THAT(advice().action, HasSubstr("no other buckets that DDP can use were measured"));
+}
+
+TEST_F(MeasuredAdvice, DoubtsOnlyTheCasesThatItRestsOn) {
+  add({1, 4}, 100);
+  add({1, 4}, 40, 0.002, "topk").flags = {"machine_bound"};
+  CaseRecord& int8 = add({1, 4}, 60, 0.002, "int8");
+  EXPECT_EQ(advice().code, "mergewise.compress_gradients(model, \"int8\")");
+  EXPECT_EQ(advice().doubt, "");
+  int8.flags = {"unstable"};
+  EXPECT_THAT(advice().doubt, HasSubstr("did not settle"));
+}
+
+TEST_F(MeasuredAdvice, KeepsTheDefaultWithItsReasonAndItsDoubt) {
+  add({1, 4}, 100);
+  add({4}, 200);
+  EXPECT_EQ(advice().action, "Keep the default: no other buckets are measurably faster.");
+  EXPECT_EQ(advice().doubt, "");
+  add({2, 4}, 97, 0.9);
+  EXPECT_THAT(advice().doubt, HasSubstr("noise could hide a gain"));
+  CaseRecord& unreached = add({3, 4}, 50);
+  unreached.status = CaseStatus::kPartial;
+  unreached.summary.reset();
+  EXPECT_THAT(advice().doubt, HasSubstr("more time"));
+}
+
+TEST_F(MeasuredAdvice, ClaimsNoGainWithoutTheDefault) {
+  add({4}, 100);
+  add({2, 4}, 50);
+  EXPECT_EQ(advice().outcome, "unknown");
+  EXPECT_EQ(advice().code, "");
+}
+
+}  // namespace
+}  // namespace mergewise
