@@ -1,39 +1,99 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the `recommendation` object that `mergewise recommend` stores in a result file."""
+"""Reads the `advice` of a result. The binary decides it and words it, and the page changes neither."""
 
 from dataclasses import dataclass
 
 from mergewise_report.document import Node
+from mergewise_report.spans import Span, spans_from
 
 
 @dataclass(frozen=True)
-class Saving:
-    """The time saved as a fraction of the iteration time of DDP's default, with its confidence interval."""
+class Candidate:
+    label: str
+    compressor: str
+    step_ns: float | None
+    fits: bool
+    case: int | None  # It is the index of a case with the same plan and compressor.
+    predicted_spans: tuple[Span, ...]
 
-    part: float
-    low: float
-    high: float
+
+@dataclass(frozen=True)
+class Row:
+    candidate: Candidate | None
+    cells: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class SettingAdvice:
+    """The advice for one model on one cluster with one number of ranks."""
+
+    title: str
+    cases: tuple[int, ...]
+    assumptions: str
+    outcome: str
+    baseline: Candidate | None
+    advised: Candidate | None
+    header: tuple[str, ...]
+    rows: tuple[Row, ...]
+    headline: str
+    notes: tuple[str, ...]
+    doubt: str
+    action: str
+    code: str
+
+    def cell(self, candidate: Candidate | None, column: str) -> str:
+        """Returns the candidate's text in the column whose heading begins with `column`, or ""."""
+        cells = next((row.cells for row in self.rows if candidate and row.candidate is candidate), ())
+        return next((text for name, text in zip(self.header, cells, strict=False) if name.startswith(column)), "")
 
 
 @dataclass(frozen=True)
 class Advice:
-    strategy: str  # It is "" if no plan is recommended.
-    caps_mib: tuple[float, ...]
-    saving: Saving | None
-    needs_more_time: bool
-    matters: bool | None = None  # It tells whether the saving counts. An older result has None.
-    compress_call: str = ""  # It switches on the compressor that all plans used, if there was one.
+    headline: str
+    settings: tuple[SettingAdvice, ...] = ()
 
 
-def advice(node: Node) -> Advice:
-    saved = node["saved_against_ddp"]
-    numbers = [None] if saved.is_null() else [saved[key].number() for key in ("part", "low", "high")]
-    known = [number for number in numbers if number is not None]
-    return Advice(
-        strategy=node["advised"].text(),
-        caps_mib=tuple(cap.number() or 0 for cap in node["bucket_cap_mb_list"].items()),
-        saving=Saving(*known) if len(known) == 3 else None,
-        needs_more_time=node["needs_more_time"].flag(),
-        matters=None if saved.is_null() or saved.get("matters").is_null() else saved["matters"].flag(),
-        compress_call=node.get("compress_call").text(),
+MISSING = "This result was written without advice."
+
+
+def advice_from(node: Node, cases: int) -> Advice:
+    """Reads the advice of a result that has so many cases."""
+    return Advice(node["headline"].text(), tuple(_setting(one, cases) for one in node["settings"].items()))
+
+
+def _setting(node: Node, cases: int) -> SettingAdvice:
+    candidates = [_candidate(one, cases) for one in node["candidates"].items()]
+
+    def chosen(index: Node) -> Candidate | None:
+        return None if index.is_null() else candidates[index.index(len(candidates), "candidates")]
+
+    return SettingAdvice(
+        title=node["title"].text(),
+        cases=tuple(one.index(cases, "cases") for one in node["cases"].items()),
+        assumptions=node["assumptions"].text(),
+        outcome=node["outcome"].text(),
+        baseline=chosen(node["baseline"]),
+        advised=chosen(node["advised"]),
+        header=_texts(node["header"]),
+        rows=tuple(Row(chosen(row["candidate"]), _texts(row["cells"])) for row in node["rows"].items()),
+        headline=node["headline"].text(),
+        notes=_texts(node["notes"]),
+        doubt=node["doubt"].text(),
+        action=node["action"].text(),
+        code=node["code"].text(),
     )
+
+
+def _candidate(node: Node, cases: int) -> Candidate:
+    return Candidate(
+        label=node["label"].text(),
+        compressor=node["compressor"].text(),
+        step_ns=node["step_ns"].number(),
+        fits=node["fits"].flag(),
+        case=None if node["case"].is_null() else node["case"].index(cases, "cases"),
+        predicted_spans=spans_from(node.get("predicted_spans")),
+    )
+
+
+def _texts(node: Node) -> tuple[str, ...]:
+    return tuple(one.text() for one in node.items())

@@ -12,6 +12,7 @@ from mergewise_export.command_line import Parser, fit_to_standard_error
 
 from mergewise_report import installation, tracking_commands
 from mergewise_report.document import Node, ResultError, read
+from mergewise_report.older_results import with_advice
 from mergewise_report.outputs import reject_input_as_output, write_atomically
 from mergewise_report.results import load, result_from
 
@@ -161,7 +162,7 @@ def _result_page(documents: list[Node], measured: list[str]) -> str:
     errors = _errors(results, measured)
     from mergewise_report.page import build  # matplotlib takes a second; errors should not wait
 
-    return build(results, errors=errors)
+    return build([with_advice(result) for result in results], errors=errors)
 
 
 def _errors(results, paths):

@@ -130,13 +130,9 @@ def lead(field):
     if not timed:
         return "No case has a timing here.", ""
     best, *others = sorted(timed, key=lambda c: c.summary.median_ns)
-    time, doubt = best.summary.median_ns, _doubt(best, others)
-    text = f"{_worded(best.compressor)}, {best.name}, {duration(time)}"
-    text = f"Lowest median: {text}, {doubt}" if doubt else f"Fastest: {text}"
-    dense = [c for c in others if c.compressor == DENSE]
-    if best.compressor != DENSE and dense and not _doubt(best, dense):
-        longer = longer_by(dense[0].summary.median_ns, time)
-        text += f"; the best without compression takes {percent(longer)} longer"
+    doubt = _doubt(best, others)
+    text = f"{best.name} with {_worded(best.compressor)}"
+    text = f"{text} has the lowest median, {doubt}" if doubt else f"{text} has the shortest step"
     return text + ".", _merging(field)
 
 

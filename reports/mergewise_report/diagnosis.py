@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads and validates the file that `mergewise diagnose` writes for profiler traces (mergewise/diagnosis/1)."""
 
+import time
 from dataclasses import dataclass
+from pathlib import Path
 
 from mergewise_report.causes import Mark, time_of
 from mergewise_report.document import Node
@@ -91,7 +93,6 @@ class TraceDiagnosis:
     late_ranks: tuple[int, ...]
     mean_step_ns: float | None  # This is set only if the causes are means, because slow steps hold much of the time.
     reference_rank: int | None
-    caps: tuple[float, ...]
     predicted_step_ns: float | None
     findings: tuple[Finding, ...]  # the most important first
     advice: tuple[str, ...]
@@ -103,6 +104,9 @@ class TraceDiagnosis:
     by_step: tuple[StepParts, ...]
     bandwidths: tuple[Bandwidth, ...]
     cluster: str
+    code: str  # It is the line to paste, or "".
+    files: tuple[str, ...]
+    written: str  # A diagnosis stores no date, so this is the date of its file.
 
 
 def diagnosis_from(root: Node) -> TraceDiagnosis:
@@ -112,6 +116,7 @@ def diagnosis_from(root: Node) -> TraceDiagnosis:
     timeline = root["timeline"]
     late = [root["late_rank"].whole(), *(n.whole() for n in root.get("late_ranks").items())]
     ranks = tuple(_rank(n) for n in root["ranks"].items())
+    caps = [n.number() or 0.0 for n in root["bucket_cap_mb_list"].items()]
     return TraceDiagnosis(
         summary=root["summary"].text(),
         step_ns=time_of(root, "step_ns"),
@@ -119,7 +124,6 @@ def diagnosis_from(root: Node) -> TraceDiagnosis:
         late_ranks=tuple(dict.fromkeys(rank for rank in late if rank is not None)),
         mean_step_ns=None if root.get("slow_steps").is_null() else root["mean_step_ns"].number(),
         reference_rank=root["reference_rank"].whole(),
-        caps=tuple(n.number() or 0.0 for n in root["bucket_cap_mb_list"].items()),
         predicted_step_ns=root["predicted_step_ns"].number(),
         findings=tuple(Finding(n["cause"].text(), time_of(n, "ns"), n["text"].text()) for n in root["causes"].items()),
         advice=tuple(n.text() for n in root["advice"].items()),
@@ -131,7 +135,14 @@ def diagnosis_from(root: Node) -> TraceDiagnosis:
         by_step=tuple(_step_parts(n, len(ranks)) for n in root.get("by_step").items()),
         bandwidths=tuple(_bandwidth(n) for n in root.get("bandwidths").items()),
         cluster=root.get("cluster").text(),
+        code=root.get("code").text(f"bucket_cap_mb_list={caps}" if caps else ""),
+        files=tuple(dict.fromkeys(name for n in root["ranks"].items() if (name := n.get("file").text()))),
+        written=_date_of(Path(root.file)),
     )
+
+
+def _date_of(file: Path) -> str:
+    return time.strftime("%Y-%m-%d", time.gmtime(file.stat().st_mtime)) if file.is_file() else ""
 
 
 def _step_parts(node: Node, ranks: int) -> StepParts:

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the HTML page of `mergewise diagnose`: a summary, all steps, one step's timeline, and tables."""
 
+import os
 import re
 
 from mergewise_report import causes, units
-from mergewise_report.diagnosis import PARTS, TraceDiagnosis
+from mergewise_report.diagnosis import TraceDiagnosis
 from mergewise_report.figures import canvas, rank_steps, ranks_by_steps
+from mergewise_report.lists import listed
 from mergewise_report.rendering import render
 
 MAX_RANKS_DRAWN = 16
@@ -28,9 +30,9 @@ def build(found: TraceDiagnosis) -> str:
         lead=lead + period.strip(),
         rest=rest,
         tiles=_tiles(found),
-        caps=", ".join(map(repr, found.caps)),
+        source=_source(found.files),
         grid=grid and canvas.Drawing(ranks_by_steps, grid, "steps", canvas.WIDE),
-        parts=[*zip(PARTS, ranks_by_steps.COLOURS, strict=True), ("exposed transfers", ranks_by_steps.REST)],
+        parts=ranks_by_steps.legend(grid) if grid else [],
         whole=whole and canvas.Drawing(rank_steps, whole, "step", canvas.WIDE),
         tail=tail and canvas.Drawing(rank_steps, tail, "tail", canvas.WIDE),
         marked=causes.in_order(mark.cause for step in found.steps for mark in step.marks),
@@ -38,6 +40,12 @@ def build(found: TraceDiagnosis) -> str:
         DASH=units.DASH,
     )
     return page
+
+
+def _source(files: tuple[str, ...]) -> str:
+    """Returns the directory that holds all traces, or else the first trace."""
+    directories = {os.path.dirname(file) for file in files}
+    return directories.pop() if len(files) > len(directories) == 1 and "" not in directories else listed(files, 1)
 
 
 def _unbroken(text: str) -> str:

@@ -159,6 +159,12 @@ class Node:
             self._must_be("a whole number or null")
         return None if value is None else int(value)
 
+    def index(self, count: int, of: str) -> int:
+        """An index into a list of `count` elements, which an error calls `of`."""
+        if self.whole() not in range(count):
+            self.fail(f"is {self.value}, expected the index of one of the {count} {of}")
+        return int(self.value)
+
     def text(self, default=""):
         if self.value is None:
             return default

@@ -1,56 +1,82 @@
 # SPDX-License-Identifier: Apache-2.0
 """Puts a result's doubts into words: distrusted times, low power, uncertain plans and models that do not fit."""
 
-import re
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from mergewise_report import judgements, metrics
+from mergewise_report.lists import listed
 from mergewise_report.results import Case, Result
 from mergewise_report.units import duration, join_words, plural, size
 
 _DISTRUST = "Do not trust these times:"
+_AGAIN = ", so run again"
 
 
 def distrusted(cases: Iterable[Case]) -> bool:
     return any(case.distrust and metrics.is_timed(case) for case in cases)
 
 
-def qualified(conclusion: str, cases: Iterable[Case]) -> str:
-    """Returns a conclusion about these cases. If they are distrusted, it begins with that and gives no advice."""
-    if not distrusted(cases):
-        return conclusion
-    return "Not to be trusted. " + re.sub(r": (leave it|use the plan of .*)\.$", ".", conclusion)
+def qualified(conclusion: str, cases: Sequence[Case]) -> str:
+    """Returns a conclusion about these cases, followed by the names of those that are distrusted."""
+    return f"{conclusion} Do not trust {_whose(cases)}." if distrusted(cases) else conclusion
 
 
-def distrust(result: Result) -> list[tuple[str, str]]:
-    """Returns the title and text of the warning about distrusted times, if there is one."""
-    if not distrusted(result.cases):
-        return []
-    if result.distrust_text:
-        return [(_DISTRUST, result.distrust_text.removeprefix(_DISTRUST).strip())]
+def _whose(cases: Sequence[Case]) -> str:
+    """Names the distrusted times by their compressors or models, if those have no others, and else one by one."""
+    timed = [case for case in cases if metrics.is_timed(case)]
+    bad, good = [case for case in timed if case.distrust], [case for case in timed if not case.distrust]
+    if not good:
+        return "these times"
+    namings: list[Callable[[Case], str]] = [
+        lambda case: "the uncompressed cases" if case.compressor == "none" else case.compressor,
+        lambda case: case.workload.name,
+        lambda case: case.name,
+        lambda case: case.full_name + " without compression" * (case.compressor == "none"),
+        lambda case: f"{case.full_name} on {case.workload.name} with {plural(case.ranks or 1, 'rank')}",
+    ]
+    name = next((one for one in namings if set(map(one, bad)).isdisjoint(map(one, good))), namings[-1])
+    return f"the time{'s' * (len(bad) > 1)} of {listed(list(dict.fromkeys(map(name, bad))), 3, ' and ')}"
+
+
+def distrust(result: Result) -> list[tuple[str, str, str]]:
+    """Returns the kind, title and text of the warning about distrusted times. It is red only if they all are."""
     timed = [case for case in result.cases if metrics.is_timed(case)]
     counts = Counter(cause for case in timed for cause in case.distrust)
+    if not counts:
+        return []
     causes = [f"{count} of {plural(len(timed), 'case')} {judgements.CAUSES.get(cause, f'have the flag {cause}')}"
               for cause, count in counts.items()]
-    return [(_DISTRUST, f"{join_words(causes)}, so run again on an idle machine.")]
+    _, _, remedy = result.distrust_text.partition(_AGAIN)
+    text = f"{join_words(causes)}{_AGAIN}{remedy or ' on an idle machine.'}"
+    if all(case.distrust for case in timed):
+        return [("failure", _DISTRUST, result.distrust_text.removeprefix(_DISTRUST).strip() or text)]
+    return [("warning", f"Do not trust {_whose(timed)}:", text)]
 
 
-def warnings(result: Result) -> list[tuple[str, str]]:
-    """Returns the title and text of each other doubt that a reader must see without unfolding anything."""
+def cautions(result: Result) -> list[tuple[str, str]]:
+    """Returns the title and text of each other doubt. The advice and the rankings repeat what concerns them."""
     found = []
     if result.low_power:
-        title, colon, text = result.low_power.partition(":")
-        found.append((title + colon, text.strip()))
-    if short := [case for case in result.cases if case.memory]:
+        found.append(("Too noisy to rank all plans:", result.low_power.partition(":")[2].strip()))
+    if short := [case for case in result.cases if not case.fits]:
         first = short[0]
         found.append((f"{len(short):,} of {plural(len(result.cases), 'case')} cannot fit into the GPU's memory.",
                       f"{first.workload.name} with {first.name} {needs(first)}."))
     return found
 
 
+def noise(section: metrics.Section, result: Result) -> list[str]:
+    """Returns a sentence if the section has pairs that cannot be ranked. It counts as the terminal's table does."""
+    own = {row.case.index for row in section.rows}
+    verdicts = [verdict for first, verdict in result.pairs if first in own]
+    noisy = verdicts.count("inconclusive")
+    return [f"Too noisy to rank {noisy:,} of {plural(len(verdicts), 'pair')} of plans."] if noisy else []
+
+
 def needs(case: Case) -> str:
-    assert case.memory
+    if case.memory is None:
+        return "does not fit into the GPU's memory"
     needed, available = size(case.memory.needed_bytes), size(case.memory.available_bytes)
     return f"needs at least {needed} with Adam, and the GPU has {available}"
 

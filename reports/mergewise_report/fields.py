@@ -38,6 +38,8 @@ class Cell:
     alone_ns: float | None
     default_ns: float | None = None  # of DDP's default
     best_ns: float | None = None  # of all cases, that of the bound too
+    one_node: bool = False
+    too_large: frozenset = frozenset()  # These strategies do not fit into the GPU's memory.
 
 
 @dataclass(frozen=True)
@@ -48,9 +50,18 @@ class Field:
     networks: tuple[Network, ...]  # slowest first
     ranks: tuple[int, ...]
     compressors: tuple[str, ...]  # dense first
-    settings: frozenset  # the gains.key_of() of its cases
+    settings: dict  # (network, ranks) -> gains.key_of()
     strategies: dict  # display name -> strategy, in the order of the file
     cells: dict = field(repr=False)  # (compressor, network, ranks) -> Cell
+
+    @property
+    def full_title(self) -> str:
+        return ", ".join(filter(None, (self.title, self.where)))
+
+    @property
+    def has_two_axes(self) -> bool:
+        """A map with one row or one column shows nothing that the curves or a table do not."""
+        return min(len(self.networks), len(self.ranks)) > 1
 
     def of(self, compressor):
         """(network, ranks, cell) of a compressor, slowest network and fewest ranks first."""
@@ -112,7 +123,7 @@ def _field(cases, where):
         networks=tuple(sorted(networks, key=lambda n: n.gbps or 0.0)),
         ranks=tuple(sorted({ranks for _, _, ranks in groups})),
         compressors=tuple(sorted(compressors, key=lambda c: c != DENSE)),
-        settings=frozenset(map(gains.key_of, cases)),
+        settings={(Network(c.cluster, c.gbps), c.ranks): gains.key_of(c) for c in cases},
         strategies=strategies,
         cells=cells,
     )
@@ -124,7 +135,8 @@ def _cell(cases, names):
     bounds += [c.optimal_ns for c in cases if c.optimal_ns is not None]
     alone = [c.compute_alone_ns for c in cases if c.compute_alone_ns is not None]
     default = next((c.predicted_ns for c in cases if gains.is_default(c)), None)
-    return Cell(times, min(bounds, default=None), min(alone, default=None), default, min(c.predicted_ns for c in cases))
+    return Cell(times, min(bounds, default=None), min(alone, default=None), default, min(c.predicted_ns for c in cases),
+                cases[0].one_node, frozenset(n for n, c in zip(names, cases) if not c.fits))
 
 
 def _title(case):
@@ -258,14 +270,3 @@ def _standing(one, name, cells):
 
 def _largest(extremes):
     return max(extremes, key=lambda e: e.value, default=None)
-
-
-def letters(names, reserved=None):
-    """One letter or digit for each name, the same all over a page: the first of its own left."""
-    taken = {letter: name for name, letter in (reserved or {}).items()}
-    for name in names:
-        wanted = [c for c in name.upper() if c.isascii() and c.isalnum()]
-        free = [c for c in wanted + list("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789") if c not in taken]
-        letter = free[0] if free else f"#{len(taken)}"
-        taken[letter] = name
-    return {name: letter for letter, name in taken.items()}

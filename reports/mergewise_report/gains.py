@@ -2,16 +2,16 @@
 """Compares every case of a result with DDP's default buckets, across all compressors.
 
 Cases are grouped into scenarios (model, cluster and ranks). The distinct plans of a scenario are its candidates.
-docs/report.md defines the gains.
+The chart of all strategies shows these comparisons. The advice does not come from here.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
 from mergewise_report import metrics
 from mergewise_report.results import Case, Result
-from mergewise_report.units import NBSP, join_words, plural
+from mergewise_report.units import NBSP, plural
 
 DENSE = "none"
 MEBIBYTE = 2**20
@@ -20,13 +20,7 @@ _DDP_DEFAULTS: dict[str, tuple[object, ...]] = {
     "cap_bytes": (25 * MEBIBYTE,), "first_cap_bytes": ("auto", MEBIBYTE), "unit": ("tensor",), "caps": ("none",),
     "find_unused_parameters": ("false", False),
 }
-# These strategies do more than all-reduce a bucket when it is ready, so DDP cannot run their plans. They are listed by
-# name because a compact result has no plans.
-_BEYOND_DDP = ("horovod", "dear", "bytescheduler", "fsdp")
 _PRESENTED = {"faster": "faster", "slower": "slower", "inconclusive": "noisy", "too_few_samples": "unclear"}
-INT8 = "int8"
-_KEEP_THE_LOSS = (INT8, "fp16", "bf16")
-_ESTIMATES = {"compression_modelled": "modeled compression costs", "costs_scaled": "scaled collective costs"}
 
 
 @dataclass(frozen=True)
@@ -40,24 +34,6 @@ class Candidate:
     @property
     def compressor(self) -> str:
         return self.cases[0].compressor
-
-    @property
-    def compressor_id(self) -> str:
-        return self.compressor.partition(" ")[0]
-
-    @property
-    def name(self) -> str:
-        return str(join_words(self.names)) if len(self.names) < 3 else f"{self.names[0]} and {len(self.names) - 1} more"
-
-    @property
-    def estimates(self) -> list[str]:
-        """Names the costs behind this time that are estimated, and that a reader might take for measured."""
-        return [text for flag, text in _ESTIMATES.items() if flag in self.cases[0].flags]
-
-    @property
-    def suits_ddp(self) -> bool:
-        case = self.cases[0]
-        return case.within_optimal and case.strategy not in _BEYOND_DDP and (case.plan is None or case.plan.is_plain)
 
 
 @dataclass(frozen=True)
@@ -88,13 +64,6 @@ class Scenario:
     def compressed(self) -> list[Candidate]:
         return [one for one in self.candidates if one.compressor != self.base_compressor]
 
-    @cached_property
-    def too_large(self) -> Case | None:
-        """The case of DDP's default, or without one the fastest case, if it does not fit into the GPU's memory."""
-        cases = (self.default or self.candidates[0]).cases
-        case = next(filter(is_default, cases), cases[0])
-        return case if case.memory else None
-
     def verdict(self, one: Candidate, base: Candidate) -> str:
         """Compares `one` with `base`.
 
@@ -114,70 +83,6 @@ class Scenario:
         if found == "same":
             return "overlap"
         return "faster" if one.time_ns < base.time_ns else "slower"
-
-    def fastest_beating(self, base: Candidate | None, among: Iterable[Candidate]) -> Candidate | None:
-        """Returns the first candidate that is significantly faster than `base`, or None.
-
-        A candidate with a lower median but a wide interval is skipped. Nothing beats a plan that cannot run.
-        """
-        if self.too_large:
-            return None
-        return next((one for one in among if base and self.verdict(one, base) == "faster"), None)
-
-    @cached_property
-    def best_plain(self) -> Candidate | None:
-        return self.fastest_beating(self.default, self.plain)
-
-    @cached_property
-    def best_for_ddp(self) -> Candidate | None:
-        return self.fastest_beating(self.default, (one for one in self.plain if one.suits_ddp))
-
-    @cached_property
-    def worth_compressing(self) -> list[Candidate]:
-        """The compressed candidates that also beat new bucket sizes, which they must since they risk accuracy."""
-        bases = (self.default, self.best_for_ddp or self.default)
-        return [one for one in self.compressed if all(self.fastest_beating(base, [one]) for base in bases)]
-
-    @cached_property
-    def best_compressed(self) -> Candidate | None:
-        """The compressed candidate to advise.
-
-        A stronger compressor has shorter steps, but may need more of them. So int8 comes first wherever it helps,
-        unless 16 bits are faster still.
-        """
-        among = self.worth_compressing
-        if any(one.compressor_id == INT8 for one in among):
-            among = [one for one in among if one.compressor_id in _KEEP_THE_LOSS]
-        return next(iter(among), None)
-
-    def saving(self, one: Candidate | None) -> float:
-        """Returns the fraction of the iteration time of DDP's default that the candidate saves."""
-        return 1 - one.time_ns / self.default.time_ns if one and self.default and self.default.time_ns else 0.0
-
-    @cached_property
-    def outcome(self) -> str:
-        """Classifies the scenario for the advice.
-
-        The value is "too_large" (the model does not fit), "no_default" (DDP's default has no time), "alone" (nothing
-        else has), "compress", "resize" (other buckets are faster), "beyond_ddp" (DDP cannot run the faster plan), or
-        else the verdict "unclear", "noisy", "overlap" or "within".
-        """
-        if self.too_large:
-            return "too_large"
-        if self.default is None:
-            return "no_default"
-        if self.best_compressed:
-            return "compress"
-        if self.best_plain:
-            return "resize" if self.best_for_ddp else "beyond_ddp"
-        others = [one for one in self.candidates if one is not self.default]
-        if not others:
-            return "alone"
-        verdicts = {self.verdict(one, self.default) for one in others if one.time_ns <= self.default.time_ns}
-        if not self.simulated and not any(metrics.has_interval(case.summary) for case in self.default.cases):
-            return "unclear"
-        verdicts |= {"noisy"} & {self.verdict(one, self.default) for one in others}
-        return next((doubt for doubt in ("unclear", "noisy", "overlap") if doubt in verdicts), "within")
 
 
 def is_default(case: Case) -> bool:
@@ -200,13 +105,6 @@ def scenarios(result: Result) -> list[Scenario]:
         for groups, model, place in zip(grouped.values(), _models(firsts), _places(firsts), strict=True)
     ]
     return [one for one in found if one.candidates]
-
-
-def shared(found: Sequence[Scenario]) -> list[str]:
-    """Returns the properties that all scenarios share, such as the model or the number of ranks, as text."""
-    firsts = [one.cases[0] for one in found]
-    parts = (_name, _batch, _accelerator, _cluster, _rate, _ranks)
-    return [text for part in parts if len({part(case) for case in firsts}) == 1 and (text := part(firsts[0]))]
 
 
 def _scenario(groups: list[list[Case]], model: str, place: str, simulated: bool) -> Scenario:
@@ -269,10 +167,6 @@ def _name(case: Case) -> str:
 
 def _batch(case: Case) -> str:
     return f"batch {case.workload.batch:,}" if case.workload.batch else ""
-
-
-def _accelerator(case: Case) -> str:
-    return f"{case.accelerator} layer times" if case.accelerator else ""
 
 
 def _cluster(case: Case) -> str:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from mergewise_report.document import Node
 
-# Older results have no `trust`. Their terminal distrusted a case with one of these flags.
+# The binary distrusts a case with one of these flags. A later release may store further causes in `trust`.
 CAUSES = {
     "few_samples": "got fewer than 10 samples",
     "machine_bound": "measured this machine instead of the emulated link",
@@ -37,12 +37,12 @@ class Shortfall:
 
 def distrust(case: Node) -> tuple[str, ...]:
     """Returns the causes for which the case's times are not trusted, or () if they are."""
+    flagged = tuple(flag for node in case["flags"].items() if (flag := node.text()) in CAUSES)
     trust = case.get("trust")
-    if trust.is_null():
-        return tuple(flag for node in case["flags"].items() if (flag := node.text()) in CAUSES)
-    if trust["level"].text() == "trusted":
-        return ()
-    return tuple(node.text() for node in trust["causes"].items()) or ("unknown",)
+    if trust.is_null() or trust["level"].text() == "trusted":
+        return flagged
+    stored = [node.text() for node in trust["causes"].items()] or ["unknown"]
+    return (*flagged, *(cause for cause in stored if cause not in CAUSES))
 
 
 def distrust_text(root: Node) -> str:
@@ -70,10 +70,12 @@ def verdicts(comparisons: Node, count: int) -> Sequence[dict[int, str] | None]:
 
 
 def _indices(node: Node, count: int) -> list[int]:
-    for item in node.items():
-        if item.whole() not in range(count):
-            item.fail(f"is {item.value}, expected the index of one of the {count} cases")
-    return [int(item.value) for item in node.items()]
+    return [item.index(count, "cases") for item in node.items()]
+
+
+def pairs(comparisons: Node) -> tuple[tuple[int, str], ...]:
+    return tuple((first.whole(), node["verdict"].text())
+                 for node in comparisons.items() for first in node["cases"].items()[:1])
 
 
 def other_plan(node: Node) -> OtherPlan:

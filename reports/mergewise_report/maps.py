@@ -1,14 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Break-even maps of a field, as tables of squares: who wins, what merging and compressing gain."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mergewise_report import fields
 from mergewise_report.figures.canvas import SERIES
 from mergewise_report.units import DASH, duration, join_words, number, percent
 
 _GAINS = (0.10, 0.30, 1.00)  # where the shades of a gain change
-_LETTERS = 3  # more leaders than these are counted
+_SIGNS = {
+    "same =": "= is less than 1 %.",
+    "×": "A number with × is that many times as long.",
+    "loss": "In orange cells with a minus sign, it loses.",
+    "below −": "In green cells with a minus sign, it is faster because it overlaps with the next forward pass.",
+    "pale": "In pale cells, more strategies are within 1 % of it.",
+    "unfit": "In gray cells, cases do not fit into the GPU's memory.",
+}
 
 
 @dataclass(frozen=True)
@@ -19,6 +26,7 @@ class Square:
     remark: str
     kind: str
     title: str
+    link: str = ""  # A click shows the element with this id.
 
 
 @dataclass(frozen=True)
@@ -27,6 +35,16 @@ class Map:
     named: bool  # whether the rows have names, not numbers
     columns: tuple[str, ...]
     rows: tuple  # (name, squares), fastest network first, as an axis that points upwards
+
+    @property
+    def squares(self) -> list[Square]:
+        return [square for _, row in self.rows for square in row if square]
+
+    @property
+    def signs(self) -> str:
+        """Explains those signs that the map has."""
+        shown = " ".join(f"{square.kind} {'' if square.remark else square.text}" for square in self.squares)
+        return " ".join(meaning for sign, meaning in _SIGNS.items() if sign in shown)
 
 
 def make(one, square):
@@ -39,8 +57,21 @@ def make(one, square):
     return Map("cluster" if named else "Gbit/s", named, tuple(str(r) for r in one.ranks), tuple(rows))
 
 
+def _of_strategies(one: fields.Field, square) -> Map:
+    """Like make(), but marks the settings whose comparison includes cases that cannot run."""
+
+    def marked(network, ranks):
+        made = square(network, ranks)
+        cells = filter(None, (_cell(one, compressor, network, ranks) for compressor in one.compressors))
+        if made is None or not any(cell.too_large for cell in cells):
+            return made
+        return replace(made, kind=made.kind + " unfit", title=made.title + "; some cases do not fit into memory")
+
+    return make(one, marked)
+
+
 def winners(one, compressor, marks):
-    """Who leads by at least 1 %, and by how much; `marks`: name -> (letter, colour)."""
+    """Who leads by at least 1 %, and by how much; `marks`: name -> colour."""
 
     def square(network, ranks):
         cell = _cell(one, compressor, network, ranks)
@@ -49,20 +80,17 @@ def winners(one, compressor, marks):
         judged = fields.verdict(cell.times)
         return _winner(cell.times, judged, marks, _said(one, network, ranks, cell, judged))
 
-    return make(one, square)
+    return _of_strategies(one, square)
 
 
 def _winner(times, judged, marks, title):
-    first = f"w{marks[judged.leaders[0]][1] % SERIES}"
-    found = [marks[name][0] for name in judged.leaders]
-    others = [marks[name][0] for name in times if name not in judged.leaders]
-    if not others and len(found) > 1:
-        return Square("=", "", "same", title)
-    if len(found) > _LETTERS:
-        return Square(f"{len(found)} tie", "", "same", title)
-    if len(found) == 1:
-        return Square(found[0], amount(judged.lead), first, title)
-    return Square("".join(found), "", first + " pale", title)
+    fastest = min(judged.leaders, key=times.get)
+    colour, others = f"w{marks[fastest] % SERIES}", len(judged.leaders) - 1
+    if not others:
+        return Square(fastest, "" if judged.lead is None else f"by {percent(judged.lead)}", colour, title)
+    if len(judged.leaders) == len(times):
+        return Square("all equal", "", "same", title)
+    return Square(fastest, f"and {others} more", colour + " pale", title)
 
 
 def against_default(one, compressor):
@@ -77,9 +105,9 @@ def against_default(one, compressor):
         if not fields.differs(best, cell.default_ns):
             return Square("=", "", "same", f"{place}, within 1 % of the best")
         saved = 1 - best / cell.default_ns
-        return Square(amount(saved), "", f"gain{_shade(saved)}", f"{place}, the best {duration(best)}")
+        return Square(amount(saved), "", f"gain{shade_of(saved)}", f"{place}, the best {duration(best)}")
 
-    return make(one, square)
+    return _of_strategies(one, square)
 
 
 def merging(one, compressor):
@@ -96,7 +124,7 @@ def merging(one, compressor):
             "bucketing loses {}",
         )
 
-    return make(one, square)
+    return _of_strategies(one, square)
 
 
 def gaps(one, compressor):
@@ -112,9 +140,9 @@ def gaps(one, compressor):
             return Square(amount(gap), "", "below", f"{place}: {percent(-gap)} below the optimum")
         if gap < fields.SAME:
             return Square("=", "", "same", f"{place}: no difference from the optimum")
-        return Square(amount(gap), "", f"far{_shade(gap)}", f"{place}: {percent(gap)} above the optimum")
+        return Square(amount(gap), "", f"far{shade_of(gap)}", f"{place}: {percent(gap)} above the optimum")
 
-    return make(one, square)
+    return _of_strategies(one, square)
 
 
 def behind(one, compressor, name):
@@ -131,9 +159,9 @@ def behind(one, compressor, name):
             return Square(DASH, "", "same", f"{place}: the fastest takes no time")
         by = cell.times[name] / best - 1
         title = f"{place}: {name} takes {percent(by)} longer than the fastest"
-        return Square(amount(by), "", f"far{_shade(by)}", title)
+        return Square(amount(by), "", f"far{shade_of(by)}", title)
 
-    return make(one, square)
+    return _of_strategies(one, square)
 
 
 def compressing(one):
@@ -148,7 +176,7 @@ def compressing(one):
             gain, one.place(network, ranks), compressor + " gains {}", compressor + " loses {}"
         )
 
-    return make(one, square)
+    return _of_strategies(one, square)
 
 
 def _cell(one, compressor, network, ranks):
@@ -164,11 +192,11 @@ def _signed(gain, place, won, lost):
     if by < fields.SAME:
         return Square("=", "", "same", f"{place}: no difference")
     if gain > 0:
-        return Square(amount(by), "", f"gain{_shade(by)}", f"{place}: {won.format(percent(by))}")
-    return Square(amount(-by), "", f"loss{_shade(by)}", f"{place}: {lost.format(percent(by))}")
+        return Square(amount(by), "", f"gain{shade_of(by)}", f"{place}: {won.format(percent(by))}")
+    return Square(amount(-by), "", f"loss{shade_of(by)}", f"{place}: {lost.format(percent(by))}")
 
 
-def _shade(share):
+def shade_of(share):
     return sum(share >= limit for limit in _GAINS)
 
 

@@ -134,11 +134,6 @@ def hidden_share(case):
     return ratio(case.breakdown.hidden_ns, case.breakdown.busy_ns) if case.breakdown else None
 
 
-def communication_share(case):
-    """Cost of communication / median iteration."""
-    return ratio(case.communication_cost_ns, case.summary.median_ns if case.summary else None)
-
-
 @dataclass(frozen=True)
 class Parts:
     """An iteration's median, split for the bars; the parts sum to it."""
@@ -191,7 +186,7 @@ def section(cases, simulated):
         title += f", {first.workload.grad_dtype} gradients"
     if first.ranks is not None:
         title += ", " + plural(first.ranks, "rank")
-    if simulated and first.gbps:
+    if simulated and first.gbps and not first.one_node:
         title += f" at {first.gbps:g}\u00a0Gbit/s"
     if first.compressor != "none":
         title += ", " + first.compressor
@@ -224,13 +219,14 @@ def _ranked(timed, simulated):
     """
     names = {id(case): name for case, name in timed}
     plans = by_plan([case for case, _ in timed], simulated)
+    plans.sort(key=lambda twins: _time_of_plan(twins, simulated))
     places, leader, above = [], None, 0
     for twins in plans:
         if leader is None or _verdict(leader, twins, simulated) != "same":
             leader, place = twins, above + 1
         places += [place] * len(twins)
         above += len(twins)
-    best = time_of(timed[0][0], simulated) if timed else None
+    best = _time_of_plan(plans[0], simulated) if timed else None
     for index, (twins, case) in enumerate((twins, case) for twins in plans for case in twins):
         verdict = "same" if twins is plans[0] else _verdict(plans[0], twins, simulated)
         standing = {"same": "tied", "different": "slower", "unclear": "unclear"}[verdict]
@@ -240,10 +236,15 @@ def _ranked(timed, simulated):
             place=places[index],
             shared=places.count(places[index]) > 1,
             standing="fastest" if index == 0 else standing,
-            longer=ratio(time_of(twins[0], simulated) - best, best),
+            longer=ratio(_time_of_plan(twins, simulated) - best, best),
             same_plan_as=None if case is twins[0] else names[id(twins[0])],
             simulated=simulated,
         )
+
+
+def _time_of_plan(twins: list[Case], simulated: bool) -> float:
+    """Stored verdicts rest on the middle one of a plan's medians, so a ranking by the lowest could reverse them."""
+    return time_of(twins[0 if simulated or twins[0].verdicts is None else (len(twins) - 1) // 2], simulated)
 
 
 def _verdict(ones, others, simulated):

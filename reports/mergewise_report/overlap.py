@@ -61,7 +61,7 @@ class Sweep:
         best, unchanged = self.candidates[0], self.settings[0]
         if best.interval_ns is None:
             return f"Too few samples to name a best setting; {best.case.sweep} has the lowest median."
-        text = f"Best total: {best.case.sweep}, {duration(best.total_ns)} per iteration"
+        text = f"Best total: {best.case.sweep}, {duration(best.total_ns)} per step"
         if unchanged in self.candidates and metrics.compare(best.case, unchanged.case) == "different":
             text += f", {percent(1 - ratio(best.total_ns, unchanged.total_ns))} shorter than unchanged"
         return doubts.qualified(text + ".", [one.case for one in self.settings])

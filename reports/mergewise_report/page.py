@@ -4,9 +4,9 @@
 import json
 from dataclasses import dataclass, field
 
-from mergewise_report import buckets, compression, doubts, exposure, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, summary, tables, units, untimed, words
+from mergewise_report import advice, advice_view, buckets, compression, doubts, exposure, fields, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
 from mergewise_report.exposure import Table
-from mergewise_report.figures import bars, canvas, compressing, fit, labels, overlap_slowdown, overview, prediction, samples, timeline
+from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, overlap_slowdown, overview, prediction, samples, timeline
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
@@ -16,6 +16,7 @@ MOST_ROWS_IN_A_FIGURE = 20
 MOST_SECTIONS_WITH_FIGURES = 20
 MOST_SIMULATED_SECTIONS = 24  # of more, only maps and curves are shown
 MOST_SIMULATED_SECTIONS_WITH_FIGURES = 4  # drawing them takes far longer than simulating does
+MOST_SETTINGS_WITH_TIMELINES = 24
 _FIGURES = {
     "bars": (bars, canvas.WIDE),
     "timeline": (timeline, canvas.WIDE),
@@ -38,7 +39,6 @@ class SectionView:
     section: metrics.Section
     lead: str
     rest: str
-    tiles: list
     ranking: list
     unit: str
     reasons: list
@@ -57,7 +57,8 @@ class SectionView:
     links: slow_hosts.LinkTable | None = None
     exposure: Table | None = None
     buckets: list = field(default_factory=list)
-    uncertain_plans: list = field(default_factory=list)
+    doubts: list = field(default_factory=list)
+    scope: str = ""
 
 
 @dataclass
@@ -73,12 +74,13 @@ class CompressionView:
 
 @dataclass
 class SettingView:
-    """The sections of one setting. Of several settings, the page shows one at a time."""
+    """The advice and the sections of one setting. Of several settings, the page shows one at a time."""
 
     ident: str
     title: str
-    sections: list
-    compression: list
+    sections: list = field(default_factory=list)
+    compression: list = field(default_factory=list)
+    answers: list = field(default_factory=list)  # (advice.SettingAdvice or None, its timeline or None)
 
 
 @dataclass
@@ -97,17 +99,11 @@ class RunView:
     sections_left_out: int = 0
     sweeps: list = field(default_factory=list)  # (id, overlap.Sweep, renditions)
     verdicts: list = field(default_factory=list)  # of the cases whose times are not shown
-    answer: object = None
+    headline: str = ""  # It is "" where the only setting has it.
     overview: Figure | None = None
     phrases: list = field(default_factory=list)  # (strategy, phrase); without them the rankings have the phrases
-    settings: list = field(default_factory=list)  # summary.Row
-    settings_left_out: int = 0
+    maps: list = field(default_factory=list)  # advice_view.AdviceMap
     groups: dict = field(default_factory=dict)  # gains.key_of() -> SettingView
-
-    def link_to(self, setting):
-        """The id of the setting's sections, or "" where it has none."""
-        group = self.groups.get(gains.key_of(setting.cases[0]))
-        return group.ident if group and len(self.groups) > 1 else ""
 
 
 def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
@@ -146,17 +142,16 @@ def _run(whole, ident, left, errors):
     for index, cases in enumerate(shown):
         section = metrics.section(cases, result.simulated)
         views.append(_section(section, f"{ident}s{index + 1}", index in illustrated))
-        if result.advice and result.advice.saving:
-            views[-1].lead = words.under_a_verdict(section) or views[-1].lead
-        if len({own[0].compressor for own in found}) > 1:
-            views[-1].lead = f"{words.scope(cases[0].compressor)}: {views[-1].lead}"
+        views[-1].doubts = doubts.noise(section, result) + doubts.uncertain_plans(section)
         views[-1].lead = doubts.qualified(views[-1].lead, cases)
         views[-1].buckets = buckets.rows(section, result)
     settings = gains.scenarios(result)
     compressions = [_compression(one, f"{ident}c{index + 1}") for index, one in enumerate(compression.fields(result))]
-    groups = _groups(views, compressions, settings, ident)
+    advised = advice_view.by_setting(whole)
+    is_large = result.simulated and len(settings) > simulation.MOST_SETTINGS
+    groups = {} if is_large else _groups(whole, advised, views, compressions, settings, ident)
     chart = _overview(settings, ident, result.simulated, groups)
-    rows = summary.rows(settings) if len(settings) > 1 else []
+    mapped = [one for one in fields.fields(result) if is_large or one.has_two_axes] if result.simulated else []
     return RunView(
         ident=ident,
         result=whole,
@@ -173,22 +168,33 @@ def _run(whole, ident, left, errors):
         groups=groups,
         simulation=simulation.view(result, ident, errors, settings) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
-        answer=summary.summarize(result, settings) if result.cases else None,
+        headline=_headline(whole, advised) if result.cases else "",
         overview=chart,
-        phrases=strategy_descriptions.explained(result.cases) if chart or rows or not views else [],
-        settings=rows,
-        settings_left_out=len(settings) - len(rows) if rows else 0,
+        phrases=strategy_descriptions.explained(result.cases) if chart or not views else [],
+        maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
     )
 
 
-def _groups(views, compressions, settings, ident):
-    """A SettingView for each setting that has sections, by its key."""
-    titles = {gains.key_of(one.cases[0]): one.title for one in settings}
-    groups = {}
+def _headline(result: Result, advised: dict) -> str:
+    if sum(map(len, advised.values())) == 1:
+        return ""
+    return (result.advice.headline or "There is no advice for these cases.") if result.advice else advice.MISSING
+
+
+def _groups(whole, advised, views, compressions, settings, ident):
+    """A SettingView for each setting that has advice or sections, by its key."""
+    scenarios = {gains.key_of(one.cases[0]): one for one in settings}
+    sections = {}
     for view in views:
-        key = gains.key_of(view.section.rows[0].case)
-        new = SettingView(f"{ident}g{len(groups) + 1}", titles.get(key, view.section.title), [], [])
-        groups.setdefault(key, new).sections.append(view)
+        sections.setdefault(gains.key_of(view.section.rows[0].case), []).append(view)
+    groups = {}
+    for number, key in enumerate({**advised, **sections}, 1):
+        named = scenarios.get(key) or (advised[key][0] if key in advised else sections[key][0].section)
+        group = groups[key] = SettingView(f"{ident}g{number}", named.title, sections.get(key, []))
+        for index, one in enumerate(advised.get(key, [None]), 1):
+            steps = advice_view.steps(whole, one, scenarios.get(key)) if number <= MOST_SETTINGS_WITH_TIMELINES else []
+            drawing = canvas.Drawing(advised_step, steps, f"{group.ident}a{index}-step", canvas.WIDE)
+            group.answers.append((one, Figure(drawing, advised_step.legend(steps), False) if steps else None))
     for view in compressions:
         groups[gains.key_of(next(iter(view.field.cases.values()))[0])].compression.append(view)
     return groups
@@ -240,7 +246,6 @@ def _section(section, ident, illustrated):
         section=section,
         lead=lead,
         rest=rest,
-        tiles=tables.tiles(section),
         ranking=tables.ranking(section, unit),
         unit=unit[0],
         reasons=words.reasons(section),
@@ -258,7 +263,7 @@ def _section(section, ident, illustrated):
         arrivals=slow_hosts.heat_map(section) if illustrated else None,
         links=slow_hosts.link_table(section),
         exposure=exposure.table(section),
-        uncertain_plans=doubts.uncertain_plans(section),
+        scope=words.scope(section.rows[0].case.compressor),
     )
     if illustrated:
         view.left_out = max(0, len(section.timed) - MOST_ROWS_IN_A_FIGURE)

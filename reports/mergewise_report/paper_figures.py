@@ -73,7 +73,7 @@ def _scaling(paper: Paper, ident: str) -> Iterator[PaperFigure]:
             gpus, compute, *times = numbers
             panel = found.setdefault((str(cluster), str(algorithm)), {})
             panel.setdefault(gpus, []).append([compute / time for time in times])
-    clusters, order, letters = (
+    clusters, order, colours = (
         list(dict.fromkeys(key[0] for key in found)),
         [*_ALGORITHMS],
         strategy_styles.of(_METHODS),
@@ -87,7 +87,7 @@ def _scaling(paper: Paper, ident: str) -> Iterator[PaperFigure]:
             for index in range(len(_METHODS) + 1)
         )
         curves = tuple(
-            scaling.Curve(name, "", letters[name][1], line, ()) for name, line in zip(_METHODS, lines, strict=True))
+            scaling.Curve(name, colours[name], line, ()) for name, line in zip(_METHODS, lines, strict=True))
         if len(dict(optimal)) > 1:
             chart = scaling.Chart("efficiency", curves, optimal, dict.fromkeys(dict(optimal), 1.0), from_zero=True)
             drawing = canvas.Drawing(scaling, chart, f"{ident}p{len(panels) + 1}", canvas.NARROW)

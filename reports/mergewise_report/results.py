@@ -8,10 +8,10 @@ from mergewise_report.advice import Advice
 from mergewise_report.document import Node
 from mergewise_report.host_records import HostRecords, host_records
 from mergewise_report.options import differences
+from mergewise_report.spans import Span, spans_from
 
 SCHEMA = "mergewise/result/1"
 STATUSES = ("ok", "partial", "failed", "skipped")
-LANES = ("compute", "communication")
 # Of results from before `within_optimal`: what they send may end in the next forward pass.
 _NEXT_FORWARD = ("dear", "bytescheduler")
 
@@ -60,16 +60,6 @@ class Link:
     collectives: int | None
     overran: int | None
     ranks: int | None = None  # that it joins
-
-
-@dataclass(frozen=True)
-class Span:
-    lane: str
-    activity: str
-    group: int
-    begin_ns: float
-    end_ns: float
-    stages: tuple["Span", ...] = ()  # They are the parts of a transfer of int8 or int4.
 
 
 @dataclass(frozen=True)
@@ -124,6 +114,7 @@ class Case:
     cluster: str = ""
     accelerator: str = ""
     gbps: float | None = None
+    one_node: bool = False  # Such a case does not use the network, whose rate it keeps in `gbps`.
     probes: tuple[Probe, ...] = ()
     compression: wire.Compression | None = None
     account: gpu.Account | None = None
@@ -145,6 +136,14 @@ class Case:
     @property
     def name(self) -> str:
         return f"{self.strategy} ({self.variant})" if self.variant else self.strategy
+
+    @property
+    def full_name(self) -> str:
+        return self.name if self.compressor == "none" else f"{self.name} with {self.compressor}"
+
+    @property
+    def fits(self) -> bool:
+        return "exceeds_memory" not in self.flags
 
 
 @dataclass(frozen=True)
@@ -194,6 +193,7 @@ class Result:
     advice: Advice | None = None
     distrust_text: str = ""
     low_power: str = ""
+    pairs: tuple[tuple[int, str], ...] = ()  # Each comparison of two plans has its first case and its verdict.
 
 
 def load(path):
@@ -218,9 +218,10 @@ def result_from(root: Node):
         calibrations=tuple(_calibration(n) for n in root["calibrations"].items()),
         order=tuple(n.text() for n in root["order"].items()),
         cases=_told_apart([_case(n) for n in root["cases"].items()], root.get("comparisons")),
-        advice=_optional(root.get("recommendation"), advice.advice),
+        advice=_optional(root.get("advice"), lambda node: advice.advice_from(node, len(root["cases"].items()))),
         distrust_text=judgements.distrust_text(root),
         low_power=root.get("low_power").text(),
+        pairs=judgements.pairs(root.get("comparisons")),
     )
 
 
@@ -264,12 +265,13 @@ def _case(node):
         tax_ns=node["tax_ns"].number(),
         breakdown=_optional(node["breakdown"], _breakdown),
         link=_optional(node["link"], _link),
-        spans=_spans(node["spans"]),
-        predicted_spans=_spans(node["predicted_spans"]),
+        spans=spans_from(node["spans"]),
+        predicted_spans=spans_from(node["predicted_spans"]),
         flags=tuple(n.text() for n in node["flags"].items()),
         cluster=node.get("cluster").text(),  # these are younger than the schema
         accelerator=node.get("accelerator").text(),
         gbps=node.get("gbps").number(),
+        one_node=node.get("one_node").flag(),
         probes=tuple(_probe(n) for n in node.get("probes").items()),
         compression=_optional(node.get("compression"), wire.compression),
         account=_optional(node.get("account"), gpu.account),
@@ -374,25 +376,6 @@ def _link(node):
         node["overran"].whole(),
         node.get("ranks").whole(),  # younger than the schema
     )
-
-
-def _spans(node):
-    """Spans in file order; one without a beginning or an end is left out."""
-    spans = []
-    for n in node.items():
-        lane, begin, end = n["lane"], n["begin_ns"].number(), n["end_ns"].number()
-        if lane.value not in LANES:
-            lane.fail(f"is {lane.value!r}, which is none of {', '.join(LANES)}")
-        if begin is not None and end is not None:
-            group = n["group"].whole() or 0
-            stages = _stages(n["stages"], lane.value, group) if "stages" in n.value else ()
-            spans.append(Span(lane.value, n["activity"].text(), group, begin, end, stages))
-    return tuple(spans)
-
-
-def _stages(node: Node, lane: str, group: int) -> tuple[Span, ...]:
-    found = ((n["name"].text(), n["begin_ns"].number(), n["end_ns"].number()) for n in node.items())
-    return tuple(Span(lane, name, group, begin, end) for name, begin, end in found if None not in (begin, end))
 
 
 def _calibration(node):

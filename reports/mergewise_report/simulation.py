@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the page shows of a simulated result: scaling curves, break-even maps, who leads where."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from mergewise_report import fields, gains, maps, simulation_words, summary, units
+from mergewise_report import fields, gains, maps, simulation_words, units
 from mergewise_report.figures import canvas, scaling
 from mergewise_report.strategy_styles import of as marks_of
 
@@ -12,8 +12,8 @@ MOST_NETWORKS_WITH_CURVES = 3
 MOST_CURVES = 18
 MOST_CHARTS = 24
 MOST_BANDS = 4  # more of them hide each other; then only the leader and layer-wise have one
-# A map with one row or one column shows nothing that the curves or the opening chart do not.
-SHORTEST_SIDE_OF_A_MAP = 2
+MOST_LINES = 6  # The optimum is one of them. The reader can add the others.
+MOST_SETTINGS = 100  # Of more, the advice is given only as maps.
 
 
 @dataclass
@@ -25,6 +25,8 @@ class ChartView:
     unit: str
     left_out: int
     banded: list  # whose band is drawn
+    extras: list  # (number, colour, name) of the lines that the reader can add
+    has_crosses: bool
 
 
 @dataclass
@@ -32,7 +34,6 @@ class MapsView:
     """The maps of one compressor, each None where there is none."""
 
     title: str
-    legend: list  # (letter, colour, name)
     default: object
     winners: object
     merging: object
@@ -44,7 +45,6 @@ class MapsView:
 class FieldView:
     ident: str
     field: fields.Field
-    lead: str
     rest: str
     charts: list
     networks_left_out: int
@@ -60,6 +60,7 @@ class SimulationView:
     band: str
     errors: list
     skipped: list
+    is_large: bool
 
 
 def view(result, ident, errors=None, settings=None):
@@ -67,19 +68,18 @@ def view(result, ident, errors=None, settings=None):
     settings = gains.scenarios(result) if settings is None else settings
     found = fields.fields(result)
     marks = marks_of(name for one in found for name in one.strategies)
-    by_key = {gains.key_of(setting.cases[0]): setting for setting in settings}
     left = MOST_CHARTS
     views = []
     for index, one in enumerate(found):
-        own = [setting for key, setting in by_key.items() if key in one.settings]
-        if len(one.ranks) == 1 and len(settings) <= summary.MAX_ROWS:
+        if len(one.ranks) == 1 and len(settings) <= MOST_SETTINGS:
             continue  # It has neither curves nor maps, and the opening table has all of its settings.
-        made = _field(one, f"{ident}f{index + 1}", summary.headline(own), marks, errors, left)
+        made = _field(one, f"{ident}f{index + 1}", marks, errors, left)
         left -= len(made.charts)
         views.append(made)
     return SimulationView(
         facts=simulation_words.origin(result, found),
         fields=views,
+        is_large=len(settings) > MOST_SETTINGS,
         band=simulation_words.band(errors),
         skipped=simulation_words.skipped(result),
         errors=simulation_words.error_rows(errors, dict.fromkeys(
@@ -88,7 +88,7 @@ def view(result, ident, errors=None, settings=None):
     )
 
 
-def _field(one, ident, lead, marks, errors, left):
+def _field(one, ident, marks, errors, left):
     rest = simulation_words.outcome(one, errors)
     drawn = chosen(one.networks)
     charts = []
@@ -97,18 +97,17 @@ def _field(one, ident, lead, marks, errors, left):
             if len(charts) < left:
                 at = f"{ident}c{len(charts) + 1}"
                 charts += _chart(one, compressor, network, marks, errors, at)
-    mapped = min(len(one.networks), len(one.ranks)) >= SHORTEST_SIDE_OF_A_MAP
+    mapped = one.has_two_axes
     return FieldView(
         ident=ident,
         field=one,
-        lead=lead,
         rest=rest,
         charts=charts,
         networks_left_out=len(one.networks) - len(drawn) if charts else 0,
         maps=[_maps(one, compressor, marks) for compressor in one.compressors] if mapped else [],
         compressing=maps.compressing(one) if mapped and len(one.compressors) > 1 else None,
         standings=[
-            (_named(compressor, one), simulation_words.standings(one, compressor, marks))
+            (_named(compressor, one), simulation_words.standings(one, compressor))
             for compressor in one.compressors
         ],
     )
@@ -140,15 +139,18 @@ def _chart(one, compressor, network, marks, errors, ident):
         for name in one.strategies
     ]
     curves = [curve for curve in curves if curve.points]
+    first = _shown_first(one, curves[:MOST_CURVES], MOST_LINES - bool(bound))
+    curves = [replace(curve, is_extra=curve.name not in first) for curve in curves]
     figures = []
-    for kind, heading in (("time", "Iteration time"), ("efficiency", "Scaling efficiency")):
+    for kind, heading in (("time", "Step time"), ("efficiency", "Scaling efficiency")):
         chart = scaling.drawable(scaling.Chart(kind, tuple(curves[:MOST_CURVES]), bound, alone))
         if chart:
             drawn = canvas.Drawing(scaling, chart, f"{ident}-{kind}", canvas.HALF)
             figures.append((heading, drawn))
     if not figures:
         return []
-    named = [one.where, network.rate] if one.where or not network.cluster else [network.cluster]
+    rate = "" if len(one.networks) == 1 and all(c.one_node for c in cells.values()) else network.rate
+    named = [one.where, rate] if one.where or not network.cluster else [network.cluster]
     named.append(_named(compressor, one))
     unit = units.time_unit(min(ns for curve in curves for _, ns in curve.points))
     rows = [(curve.name, dict(curve.points)) for curve in curves] + [(fields.BOUND, dict(bound))]
@@ -161,8 +163,17 @@ def _chart(one, compressor, network, marks, errors, ident):
             unit=unit[0],
             left_out=max(0, len(curves) - MOST_CURVES),
             banded=[curve.name for curve in curves[:MOST_CURVES] if curve.band],
+            extras=[(i, f"s{c.colour % canvas.SERIES}", c.name) for i, c in enumerate(curves[:MOST_CURVES]) if c.is_extra],
+            has_crosses=any(curve.too_large for curve in curves),
         )
     ]
+
+
+def _shown_first(one: fields.Field, curves: list[scaling.Curve], most: int) -> list[str]:
+    """Chooses those with a band, ddp, both extremes of bucketing, and then the fastest that fit on the most ranks."""
+    named = [next((c for c in curves if one.strategies[c.name] == s), None) for s in ("ddp", fields.LAYERWISE, "single")]
+    fastest = sorted(curves, key=lambda c: (len(c.too_large), -c.points[-1][0], c.points[-1][1]))
+    return list(dict.fromkeys(c.name for c in (*(c for c in curves if c.band), *named, *fastest) if c))[:most]
 
 
 def _banded(one, cells):
@@ -175,11 +186,10 @@ def _banded(one, cells):
 
 
 def _curve(one, name, cells, marks, errors):
-    letter, colour = marks[name]
     points = tuple((r, c.times[name]) for r, c in cells.items() if name in c.times)
     around = errors.of(one.strategies[name]).around if errors else None
     band = tuple((r, *around(ns)) for r, ns in points) if around else ()
-    return scaling.Curve(name, letter, colour, points, band)
+    return scaling.Curve(name, marks[name], points, band, tuple(r for r, c in cells.items() if name in c.too_large))
 
 
 def _maps(one, compressor, marks):
@@ -188,7 +198,6 @@ def _maps(one, compressor, marks):
     several = len(names) > 1
     return MapsView(
         title=_named(compressor, one),
-        legend=[(marks[n][0], f"w{marks[n][1] % canvas.SERIES}", n) for n in names],
         default=_some(maps.against_default(one, compressor)) if several else None,
         winners=maps.winners(one, compressor, marks) if several else None,
         merging=_some(maps.merging(one, compressor)),

@@ -5,7 +5,6 @@ from collections import Counter
 from dataclasses import dataclass
 
 from mergewise_report import fields
-from mergewise_report.figures.canvas import SERIES
 from mergewise_report.lists import listed
 from mergewise_report.prediction_error import FEWEST_FOR_QUANTILES
 from mergewise_report.units import DASH, join_words, number, percent, plural, shorten
@@ -25,7 +24,7 @@ def origin(result, found):
     clusters = dict.fromkeys(c.cluster for c in cases if c.cluster)
     if clusters:
         facts.append(("clusters" if len(clusters) > 1 else "cluster", _names(clusters)))
-    rates = sorted({c.gbps for c in cases if c.gbps})
+    rates = sorted({c.gbps for c in cases if c.gbps and not c.one_node})
     if rates:
         # A cluster of measured curves has no nominal bandwidth.
         with_rate = dict.fromkeys(c.cluster for c in cases if c.gbps and c.cluster)
@@ -89,6 +88,8 @@ def outcome(one, errors=None):
         return ""
     said = [*(_alone(ranked, cells) if len(ranked) > 1 else []), *_merging(one, cells), *_bound(one, cells)]
     said += _within_error(one, cells, errors)
+    if any(cell.too_large for cell in one.cells.values()):
+        said.append("These figures include cases that do not fit into the GPU's memory.")
     if len(one.compressors) > 1:
         said = [*_compressing(one), f"The rest of this paragraph is about {_worded(compressor)} only.", *said]
     return " ".join(said)
@@ -237,8 +238,6 @@ def skipped(result, most=12):
 
 @dataclass(frozen=True)
 class StandingRow:
-    letter: str
-    colour: int
     name: str
     alone: str
     shared: str
@@ -250,11 +249,9 @@ class StandingRow:
     furthest: str
 
 
-def standings(one, compressor, marks):
+def standings(one, compressor):
     return [
         StandingRow(
-            letter=marks[s.name][0],
-            colour=marks[s.name][1] % SERIES,
             name=s.name,
             alone=f"{s.alone:,}",
             shared=f"{s.shared:,}",

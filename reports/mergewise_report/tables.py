@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page's tables and lists as ready texts: ranking, tiles, plans, fit, environment."""
+"""The page's tables and lists as ready texts: ranking, plans, fit, environment."""
 
 import re
 from dataclasses import dataclass
@@ -7,11 +7,8 @@ from dataclasses import dataclass
 from mergewise_report import metrics, strategy_descriptions, words
 from mergewise_report.units import (
     DASH,
-    between,
-    binary_size,
     duration,
     in_unit,
-    join_words,
     number,
     percent,
     plural,
@@ -43,6 +40,7 @@ class RankingRow:
     gap: str
     verified: str
     verified_ok: bool
+    fits: bool
 
 
 def unit_of(section):
@@ -84,6 +82,7 @@ def _ranking_row(row, unit, common, section):
         gap=percent(case.gap, signed=True),
         verified="yes" if case.verified else ("no" if case.status == "failed" else DASH),
         verified_ok=case.verified or case.status != "failed",
+        fits=case.fits,
     )
 
 
@@ -107,48 +106,6 @@ def _longer(row, section):
     if row.same_plan_as:
         return "same plan"
     return percent(row.longer, signed=True)
-
-
-def tiles(section):
-    """The section's four key figures: (value, what it is, remark)."""
-    if not section.timed or section.simulated:
-        return []
-    best, last = section.timed[0], [row for row in section.timed if not row.same_plan_as][-1]
-    case = best.case
-    confidence = case.summary.confidence
-    interval = DASH
-    if metrics.has_interval(case.summary):
-        unit = time_unit(case.summary.median_ns)
-        interval = between(case.summary.low_ns, case.summary.high_ns, 4, unit)
-        if confidence:
-            interval = f"{percent(confidence)} interval {interval}"
-    tied = [r.name for r in section.timed if r.standing == "tied"]
-    names = best.name if len(tied) > 2 else join_words([best.name] + tied)
-    if len(tied) > 2:
-        names += f" and {len(tied)} more"
-    found = [(duration(case.summary.median_ns), f"per iteration, {names}", interval)]
-    share = metrics.communication_share(case)
-    found.append(
-        (
-            duration(case.communication_cost_ns),
-            "cost of communication",
-            DASH if share is None else f"{percent(share)} of the iteration",
-        )
-    )
-    split = case.breakdown
-    found.append(
-        (
-            percent(metrics.hidden_share(case)),
-            "of communication overlapped",
-            f"{duration(split.hidden_ns)} of {duration(split.busy_ns)}" if split else DASH,
-        )
-    )
-    if last is not best:
-        remark = {"tied": "no measurable difference", "unclear": "too few samples to tell"}
-        time = duration(last.case.summary.median_ns)
-        what = "slowest" if last.standing == "slower" else "highest median"
-        found.append((_longer(last, section), f"{what}, {last.name}", remark.get(last.standing, time)))
-    return found
 
 
 def probes(section):
@@ -296,7 +253,7 @@ def flatten(value, prefix=""):
     key = prefix.rsplit(".", 1)[-1]
     if isinstance(value, (int, float)) and not isinstance(value, bool):
         if key.endswith("_bytes"):
-            return [(prefix.removesuffix("_bytes"), binary_size(value))]
+            return [(prefix.removesuffix("_bytes"), size(value))]
         if key.endswith("_hz"):
             return [(prefix.removesuffix("_hz"), number(value / 1e9) + "\u00a0GHz")]
     return [(prefix, _plain(value))]

@@ -8,6 +8,8 @@ MINUS = "−"
 NBSP = "\u00a0"
 
 _TIME_UNITS = (("ns", 1.0), ("µs", 1e3), ("ms", 1e6), ("s", 1e9))
+_BINARY = (("GiB", 2**30), ("MiB", 2**20), ("KiB", 2**10))
+_DECIMAL = (("GB", 1e9), ("MB", 1e6), ("kB", 1e3))
 
 
 def number(value, digits=3, largest_decimals=3):
@@ -87,22 +89,22 @@ def between(low, high, digits=3, unit=None):
     return text + NBSP + unit[0]
 
 
-def size(count):
-    """Bytes in decimal units, 1 MB = 1e6 bytes."""
+def size(count, units=_BINARY):
+    """Bytes in the terminal's units: 23.8 MiB."""
     if count is None:
         return DASH
-    for name, scale in (("GB", 1e9), ("MB", 1e6), ("kB", 1e3)):
+    for name, scale in units:
         if abs(count) >= scale:
             return number(count / scale) + NBSP + name
     return number(count, 3, 0) + NBSP + "B"
 
 
 def binary_size(count):
-    """Bytes in binary units where they come out even (25 MiB), else as size()."""
-    for name, scale in (("GiB", 2**30), ("MiB", 2**20), ("KiB", 2**10)):
+    """Bytes in binary units where they come out even (25 MiB), else in decimal ones. Stored case names have it."""
+    for name, scale in _BINARY:
         if isinstance(count, int) and scale <= count < 1024 * scale and count % scale == 0:
             return f"{count // scale}{NBSP}{name}"
-    return size(count)
+    return size(count, _DECIMAL)
 
 
 def plural(count, noun, many=None):

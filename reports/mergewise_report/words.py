@@ -111,26 +111,15 @@ def headline(section):
         lead = _simulated_lead(section, best, tied)
     else:
         lead = _measured_lead(section, best, tied)
-    if best.case.memory:
-        lead += f" But it {doubts.needs(best.case)}."
-    rest = [*_below(section), *_slower(section), *_hiding(best), *_unclear(section), *_untimed(section)]
+    if not best.case.fits:
+        lead += f" But {best.name} {doubts.needs(best.case)}."
+    rest = [*_below(section), *_unclear(section), *_untimed(section)]
     return lead, " ".join(rest)
 
 
 def scope(compressor):
     """What a section's headline is about, on a page with several compressors."""
     return "Without compression" if compressor == compression.DENSE else f"With {compressor}"
-
-
-def under_a_verdict(section):
-    """The headline of a ranking whose ties would seem to contradict the verdict of `recommend`; else ""."""
-    tied = [row.name for row in section.timed if row.standing == "tied"]
-    if not tied or section.timed[0].case.verdicts is not None:
-        return ""
-    return (
-        f"The confidence intervals of {_leaders([section.timed[0].name, *tied])} overlap. "
-        "The verdict above uses the interval of their ratio, which is a sharper test."
-    )
 
 
 def _leaders(names):
@@ -156,7 +145,7 @@ def _measured_lead(section, best, tied):
             f"{best.name} has the lowest median, {duration(middle)}, "
             "from too few samples to call it fastest."
         )
-    return f"{best.name} is fastest: {duration(middle)}."
+    return f"{best.name} is fastest, at {duration(middle)}."
 
 
 def _simulated_lead(section, best, tied):
@@ -165,10 +154,10 @@ def _simulated_lead(section, best, tied):
         return f"{best.name} is predicted to take {duration(time)}."
     besides = f", apart from {metrics.BOUND}" if _below(section) else ""
     if section.has_fastest:
-        return f"{best.name} is predicted to be fastest{besides}: {duration(time)}."
+        return f"{best.name} is predicted to be fastest{besides}, at {duration(time)}."
     span = between(time, max(r.case.predicted_ns for r in tied))
     names = _leaders([best.name] + [r.name for r in tied])
-    return f"{names} are predicted to be fastest{besides}: {span}, within 1\u00a0% of each other."
+    return f"{names} are predicted to be fastest{besides}, at {span}, within 1\u00a0% of each other."
 
 
 def _below(section):
@@ -177,41 +166,6 @@ def _below(section):
         f"The plan of {row.name} takes {duration(row.case.predicted_ns)}, {percent(-row.longer)} less."
         for row in section.rows if row.standing == "bound" and (row.longer or 0) <= -metrics.SAME
     ]
-
-
-def _slower(section):
-    slower = [r for r in section.timed if r.standing == "slower" and r.longer is not None]
-    if not slower:
-        return []
-    if len(slower) == 1:
-        return [f"{slower[0].name} takes {percent(slower[0].longer)} longer."]
-    if len(slower) <= 4:
-        first, *others = slower
-        parts = [f"{first.name} takes {percent(first.longer)} longer"]
-        parts += [f"{r.name} {percent(r.longer)}" for r in others]
-        return [join_words(parts) + "."]
-    return [
-        f"The other {len(slower)} take {percent(slower[0].longer)} ({slower[0].name}) "
-        f"to {percent(slower[-1].longer)} ({slower[-1].name}) longer."
-    ]
-
-
-def _hiding(best):
-    case = best.case
-    hidden, cost = metrics.hidden_share(case), case.communication_cost_ns
-    if not metrics.is_timed(case):
-        return []
-    if hidden is not None and cost is not None:
-        return [
-            f"{best.name} overlaps {percent(hidden)} of its communication with compute. "
-            f"Communication still costs {duration(cost)}, "
-            f"{percent(metrics.communication_share(case))} of the iteration."
-        ]
-    if hidden is not None:
-        return [f"{best.name} overlaps {percent(hidden)} of its communication with compute."]
-    if cost is not None:
-        return [f"Communication costs {best.name} {duration(cost)} per iteration."]
-    return []
 
 
 def _unclear(section):
@@ -264,8 +218,8 @@ def reasons(section):
 
 def banners(result):
     """What a reader must know before any number of this result."""
-    found = [Banner("failure", *doubt) for doubt in doubts.distrust(result)]
-    found += [Banner("warning", *doubt) for doubt in doubts.warnings(result)]
+    found = [Banner(*doubt) for doubt in doubts.distrust(result)]
+    found += [Banner("caution", *doubt) for doubt in doubts.cautions(result)]
     if result.simulated:
         found.append(
             Banner(
@@ -408,6 +362,6 @@ def _flag_banners(result):
     for flag, (title, text) in texts.items():
         count = sum(flag in c.flags for c in ran)
         if count:
-            concerned = "all cases" if count == len(ran) else f"{count} of {plural(len(ran), 'case')}"
+            concerned = "all cases" if count == len(ran) else f"{count} of {plural(len(result.cases), 'case')}"
             found.append(Banner("caution", f"{title} ({concerned}).", text))
     return found

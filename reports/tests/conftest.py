@@ -15,6 +15,7 @@ import sample_results  # noqa: E402
 import sample_simulation  # noqa: E402
 
 from mergewise_report.document import Node, parse  # noqa: E402
+from mergewise_report.figures import canvas  # noqa: E402
 from mergewise_report.page import build  # noqa: E402
 from mergewise_report.results import result_from  # noqa: E402
 
@@ -52,6 +53,13 @@ def troubled_page(page_of):
 def swept_page(page_of):
     """A page of bandwidths and ranks, dense and compressed."""
     return page_of(sample_simulation.break_even(("resnet50",), 4, 3, ("none", "topk")))
+
+
+@pytest.fixture
+def undrawn(page_of, monkeypatch):
+    """The page without its drawings, which take most of the time."""
+    monkeypatch.setattr(canvas, "renditions", lambda *_: [])
+    return page_of
 
 
 @pytest.fixture

@@ -17,7 +17,6 @@ def test_table_and_headline_agree_on_fastest(read, document, medians, counts, is
     (section,) = metrics.sections(read(document))
     assert ("is fastest" in words.headline(section)[0]) == is_clear
     assert (tables.ranking(section, tables.unit_of(section))[0].longer == "fastest") == is_clear
-    assert ("slowest" in str(tables.tiles(section))) == is_clear
 
 
 @pytest.mark.parametrize(("change", "why"), [
@@ -27,7 +26,7 @@ def test_compressors_differ_only_by_their_intervals(read, change, why):
     for case in document["cases"]:
         case["summary"].update(change)
     said = " ".join(compression.lead(compression.fields(read(document))[0]))
-    assert why in said and "Fastest" not in said and "longer" not in said
+    assert why in said and "shortest" not in said and "longer" not in said
 
 
 def test_four_samples_name_no_best_setting(read):

@@ -93,10 +93,9 @@ def test_layer_by_layer_stands_against_the_fastest_merging(field):
     assert compression.merging_gain([merged]) is None
 
 
-def test_the_lead_names_the_fastest_and_what_dense_gradients_take(field):
+def test_the_lead_names_the_fastest_and_what_bucketing_gains(field):
     lead, rest = compression.lead(field)
-    assert lead.startswith("Fastest: topk density=0.01, ")
-    assert f"the best without compression takes 150{NBSP}% longer" in lead
+    assert lead == "optimal with topk density=0.01 has the shortest step."
     assert "Without bucketing, " in rest
 
 
@@ -122,7 +121,6 @@ def test_the_page_has_figure_costs_and_bytes(page_of):
     page = page_of(sample_results.compressed())
     for heading in ("Every strategy with every compressor", "where it pays", "Bytes on the wire"):
         assert heading in page
-    assert page.count("Compression: resnet50") == 2  # the section, and a line at the top
     rows = re.findall(r"<th>topk density=0.01</th>", page)
     assert len(rows) == 4  # layer-wise and merged, of two tables
 

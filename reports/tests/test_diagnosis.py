@@ -11,6 +11,7 @@ import sample_diagnosis
 from mergewise_report import exposure, metrics
 from mergewise_report.cli import main
 from mergewise_report.figures import timeline
+from test_page import without_our_script
 
 MARKUP = "<script>alert(1)</script>"
 
@@ -22,24 +23,28 @@ def page(tmp_path: Path, document: dict[str, Any]) -> str:
 
 
 def test_the_answer_comes_first_and_every_mark_is_explained(tmp_path: Path) -> None:
-    text = page(tmp_path, sample_diagnosis.traces())
+    document = sample_diagnosis.traces()
+    document["ranks"] = [rank | {"file": f"job7/{rank['rank']}.json"} for rank in document["ranks"]]
+    text = page(tmp_path, document)
+    assert re.search(r"<h1>Diagnosis</h1>\s*.*>job7<.*written \d{4}-", text)
+    assert '--transfer)"></i>exposed transfers' in text
     places = [
         text.index(part)
         for part in (
             "Rank 3 is late",
             ">45.0 ms<",
             "Buckets will not help",
-            "Ranks by steps",
-            "rank 0 waits 90.0 ms",
+            "rank 3 (late): the last bucket",
             ">rank 3 (late)<",
             "<b>ready:</b>",
             "<b>waiting:</b>",
             "<b>other collective:</b>",
             "<b>late rank:</b>",
             "<b>last transfer:</b>",
-            "rank 3 (late): the last bucket",
             "The last bucket, enlarged",
-            ">25.0 MB<",
+            "Ranks by steps",
+            "rank 0 waits 90.0 ms",
+            ">23.8 MiB<",
             ">37.5 GB/s<",
             ">150 GB/s (measured)<",
         )
@@ -62,7 +67,8 @@ def test_a_proposal_can_be_pasted_and_texts_stay_text(tmp_path: Path) -> None:
     }
     text = page(tmp_path, sample_diagnosis.traces() | changes)
     assert "bucket_cap_mb_list=[0.000123456, 25]" in text and "−20 %, predicted" in text
-    assert "<script" not in text and "<svg" not in text
+    assert "data-copy" in without_our_script(text)
+    assert "<script" not in without_our_script(text) and "<svg" not in text
 
 
 def test_the_late_one_of_many_ranks_is_drawn(tmp_path: Path) -> None:

@@ -6,25 +6,31 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from mergewise_report import buckets, gains, metrics, summary, words
+from mergewise_report import buckets, metrics, page, words
 from mergewise_report.document import ResultError
-from mergewise_report.figures import canvas
+from mergewise_report.figures import bars, canvas
 from mergewise_report.results import Result
+from sample_advice import advised
 from test_page import words_of
-from test_summary import advice, case, document_of, plain
+from test_rankings import case, document_of, plain
 
 Document = dict[str, Any]
 Read = Callable[[Document], Result]
 Page = Callable[[Document], str]
 TOO_LARGE = {"flags": ["exceeds_memory"], "memory": {"needed_bytes": 150e9, "available_bytes": 80e9}}
-OTHER_MODEL = {"workload": {**case("ddp", 1)["workload"], "name": "other"}}
 
 
 @pytest.fixture
-def unfolded(page_of: Page, monkeypatch: pytest.MonkeyPatch) -> Page:
-    """Returns the words of a page that can be read without unfolding anything."""
-    monkeypatch.setattr(canvas, "renditions", lambda *_: [])
-    return lambda document: words_of(re.sub(r"(?s)<details(?! open).*?</details>", "", page_of(document)))
+def unfolded(undrawn: Page) -> Page:
+    """Returns the words of a page without its folded parts."""
+
+    def words_without_folds(document: Document) -> str:
+        text, count = undrawn(document), 1
+        while count:
+            text, count = re.subn(r"(?s)<details(?![^>]* open)(?:(?!<details).)*?</details>", "", text)
+        return str(words_of(text))
+
+    return words_without_folds
 
 
 def judged(verdict: str, spread: float, **more: object) -> Document:
@@ -32,29 +38,16 @@ def judged(verdict: str, spread: float, **more: object) -> Document:
     return dict(document_of(case("ddp", 100, spread), case("tuned", 95, spread), comparisons=[comparison], **more))
 
 
-def headline_of(result: Result) -> str:
-    answer = summary.summarize(result, gains.scenarios(result))
-    assert answer
-    return str(plain(answer.headline))
-
-
-@pytest.mark.parametrize(("verdict", "spread", "headline", "lead"), [
-    ("faster", 4, "Other buckets save 5.0 %", "tuned is fastest"),
-    ("no_difference", 1, "Nothing is measurably faster", "tuned and ddp tie"),
-    ("inconclusive", 1, "Too noisy to tell whether", "Too noisy to rank tuned and ddp"),
-    ("too_few_samples", 1, "Too few samples", "tuned has the lowest median"),
+@pytest.mark.parametrize(("verdict", "spread", "lead"), [
+    ("faster", 4, "tuned is fastest"),
+    ("no_difference", 1, "tuned and ddp tie"),
+    ("inconclusive", 1, "Too noisy to rank tuned and ddp"),
+    ("too_few_samples", 1, "tuned has the lowest median"),
 ])
 def test_the_stored_verdict_decides_whatever_the_intervals_say(
-        read: Read, verdict: str, spread: float, headline: str, lead: str) -> None:
+        read: Read, verdict: str, spread: float, lead: str) -> None:
     result = read(judged(verdict, spread))
-    assert headline_of(result).startswith(headline)
     assert words.headline(metrics.sections(result)[0])[0].startswith(lead)
-
-
-def test_the_page_of_recommend_does_not_judge_the_saving_again(read: Read) -> None:
-    given = advice(0.05, 0.01, 0.09)
-    given["saved_against_ddp"]["matters"] = False
-    assert headline_of(read(judged("inconclusive", 1, recommendation=given))).startswith("Too noisy")
 
 
 @pytest.mark.parametrize("broken", [{"against": [2]}, {"cases": [None]}, {"verdict": "better"}])
@@ -65,21 +58,49 @@ def test_a_broken_comparison_is_rejected_at_its_place(read: Read, broken: Docume
         read(document)
 
 
-def test_distrust_and_low_power_come_first_as_text_and_end_the_advice(unfolded: Page) -> None:
-    said = "Do not trust these times: <b>1</b> of 2 cases did not settle."
-    document = judged("no_difference", 1, trust={"level": "distrusted", "causes": ["unstable"], "text": said},
-                      low_power="Too noisy to rank 1 pair: measure more.")
-    document["cases"][0]["trust"] = {"level": "distrusted", "causes": ["unstable"]}
-    text = unfolded(document)
-    assert text.index(said) < text.index("Too noisy to rank 1 pair: measure") < text.index("Not to be trusted. Nothing")
-    assert "Not to be trusted. tuned and ddp tie" in text and "leave it" not in text
+def test_a_ranking_has_the_stored_direction_although_one_median_of_the_slower_plan_is_lower(read: Read) -> None:
+    twins = [case(name, ms, 1, [5]) for name, ms in (("single", 80), ("omgs", 120), ("xla", 121))]
+    comparison = {"cases": [3], "against": [0, 1, 2], "verdict": "faster"}
+    (section,) = metrics.sections(read(document_of(*twins, case("ddp", 100, 1), comparisons=[comparison])))
+    assert section.timed[0].name == "ddp" and section.timed[1].longer == pytest.approx(0.2)
+
+
+def test_distrust_of_all_cases_comes_first_as_text(unfolded: Page) -> None:
+    said = "Do not trust these times: <b>2</b> of 2 cases did not settle."
+    document = judged("no_difference", 1, trust={"level": "distrusted", "causes": ["new"], "text": said})
+    for one in document["cases"]:
+        one["trust"] = {"level": "distrusted", "causes": ["new"]}
+    text = unfolded(advised(document))
+    assert text.index(said) < text.index("int8 saves") < text.index("difference. Do not trust these times.")
+
+
+@pytest.mark.parametrize(("disturbed", "whose"), [
+    ((2, 3), "times of topk"), ((1, 3), "times of wfbp"), ((3,), "time of wfbp with topk"),
+    ((1,), "time of wfbp without compression")])
+def test_distrust_names_its_cases_and_spares_the_advice(undrawn: Page, disturbed: tuple[int, ...], whose: str) -> None:
+    cases = [case(name, 100, 1, compressor=other) for other in ("none", "topk", "int8") for name in ("ddp", "wfbp")][:5]
+    for index in disturbed:
+        cases[index]["flags"] = ["machine_bound"]
+    made = undrawn(advised(document_of(*cases)))
+    assert f"Do not trust the {whose}: {len(disturbed)} of 5 cases measured this machine" in words_of(made)
+    answer = made.partition('class="workload answer"')[2].partition("</section>")[0]
+    assert "int8 saves" in answer and "trust" not in answer and "banner failure" not in made
+
+
+def test_noisy_pairs_are_counted_for_each_table_as_in_the_terminal(undrawn: Page) -> None:
+    document = judged("faster", 1, low_power="Too noisy to rank 1 of 3 pairs of plans: measure more.")
+    document["cases"].append(case("ddp", 96, 20, compressor="topk"))
+    document["comparisons"] += [{"cases": [2], "against": [index], "verdict": verdict}
+                                for index, verdict in enumerate(("inconclusive", "slower"))]
+    text = words_of(undrawn(document))
+    assert re.findall(r"\d of \d pairs?", text) == ["1 of 2 pairs"] and "measure more" in text
 
 
 @pytest.mark.parametrize(("flag", "is_distrusted"), [
     ("machine_bound", True), ("unstable", True), ("few_samples", True), ("oversubscribed", False)])
 def test_an_older_result_is_distrusted_by_its_flags(unfolded: Page, flag: str, is_distrusted: bool) -> None:
     text = unfolded(document_of(case("ddp", 100, 1, flags=[flag]), case("wfbp", 200, 1)))
-    assert ("Do not trust these times: 1 of 2 cases" in text) == is_distrusted == ("leave it" not in text)
+    assert ("Do not trust the time of ddp: 1 of 2 cases" in text) == is_distrusted
 
 
 def test_an_uncertain_plan_has_both_predictions(unfolded: Page) -> None:
@@ -89,26 +110,32 @@ def test_an_uncertain_plan_has_both_predictions(unfolded: Page) -> None:
     assert "nominal costs give 3 buckets (predicted 80.0 ms)" in text
 
 
-def test_no_plan_is_advised_that_does_not_fit(unfolded: Page) -> None:
-    cases = [case("ddp", 100, **TOO_LARGE), case("tuned", 80, **TOO_LARGE), case("fsdp", 120)]
-    text = unfolded(document_of(*cases))
-    assert "DDP's default does not fit into the GPU's memory: it needs at least 150 GB" in text
-    assert "Shard the model: fsdp may fit" in text and "bucket_cap_mb_list" not in text
-    text = unfolded(document_of(*cases, case("ddp", 10, **OTHER_MODEL), case("tuned", 10, **OTHER_MODEL)))
-    assert "In 1 of 2 settings, the model does not fit" in text and "keep DDP's default in 1 and shard" in text
+def test_what_does_not_fit_looks_different_and_only_the_flag_says_so(read: Read, undrawn: Page) -> None:
+    fitting = {"memory": {"needed_bytes": 20e9, "available_bytes": 80e9}}
+    document = document_of(*(case(name, ms, ranks=ranks, gbps=gbps, **more) for ranks in (2, 4) for gbps in (1, 2)
+                             for name, ms, more in (("ddp", 100, TOO_LARGE), ("fsdp", 120, fitting))))
+    made, view = undrawn(document), page.run_view(read(document), "r1")
+    assert "4 of 8 cases cannot fit" in words_of(made) and "But ddp needs at least 140 GiB" in words_of(made)
+    assert set(re.findall(r'(?s)<tr role="row" class="\w+ unfit">.*?"name">(\w+)', made)) == {"ddp"}
+    drawn = bars.draw(view.sections[0].section.timed, canvas.WIDE).axes[0]
+    assert [text.get_text() for text in drawn.texts].count("too large") == 1
+    assert view.overview.renditions.data.blocks[0].rows["dense§"]["ddp"][0] == "§"
+    (field,) = view.simulation.fields
+    assert [curve.too_large for curve in field.charts[0].figures[0][1].data.curves] == [(2, 4), ()]
+    assert "do not fit" in field.maps[0].winners.signs
 
 
-def test_buckets_come_unfolded_with_throughput_and_bus_bandwidth(read: Read, unfolded: Page) -> None:
+def test_buckets_come_with_throughput_and_bus_bandwidth(read: Read, undrawn: Page, unfolded: Page) -> None:
     made = case("ddp", 100, 1, [1, 4], ranks=4)
     made["workload"] |= {"batch": 64, "bytes": 50_000_000}
     made["breakdown"]["busy_ns"] = 60e6
     document = document_of(made, profiles={made["profile"]: {"accumulation": 2}})
-    assert "2 buckets: 524 kB, 3.15 MB 5,120 10.0" in unfolded(document)
+    assert "2 buckets: 512 KiB, 3.00 MiB 5,120 10.0" in words_of(undrawn(document))
     result = read(document)
     (row,) = buckets.rows(metrics.sections(result)[0], result)
     assert [(share, plain(tip)) for share, tip in row.parts] == [
-        ("14.286", "bucket 1: 524 kB, 1 tensor"), ("85.714", "bucket 2: 3.15 MB, 3 tensors")]
+        ("14.286", "bucket 1: 512 KiB, 1 tensor"), ("85.714", "bucket 2: 3.00 MiB, 3 tensors")]
     made["workload"] |= {"batch": 1, "times_from": "profile p.json"}
     result = read(document)
     assert buckets.samples_per_s(result.cases[0], result) is None
-    assert "Versions, hardware" not in unfolded(document)
+    assert "versions, hardware" not in unfolded(document)

@@ -5,7 +5,7 @@ import sample_simulation
 from mergewise_report import fields, maps, simulation_words
 from mergewise_report.units import NBSP
 
-MARKS = {name: (name[0].upper(), i) for i, name in enumerate(("wfbp", "single", "mg_wfbp", "dear"))}
+MARKS = {name: i for i, name in enumerate(("wfbp", "single", "mg_wfbp", "dear"))}
 
 
 @pytest.fixture
@@ -150,13 +150,6 @@ def test_the_same_strategy_with_two_options_is_told_apart(read):
     assert list(one.strategies) == ["ddp (cap_bytes 1 MiB)", "ddp (cap_bytes 16 MiB)"]
 
 
-def test_letters_are_unique_and_stem_from_the_names():
-    names = ["wfbp", "mg_wfbp", "mergecomp", "dear", "ddp", *(f"w{i}" for i in range(40))]
-    found = fields.letters(names)
-    assert len(set(found.values())) == len(names)
-    assert [found[n] for n in names[:5]] == ["W", "M", "E", "D", "P"]
-
-
 def test_a_map_shows_who_leads_and_by_how_much(field_of):
     one = field_of({
         (1, 2): {"wfbp": 150, "single": 120, "mg_wfbp": 100},
@@ -165,9 +158,9 @@ def test_a_map_shows_who_leads_and_by_how_much(field_of):
     })  # fmt: skip
     found = squares(maps.winners(one, "none", MARKS))
     alone, shared, same = found["1", "2"], found["1", "4"], found["10", "2"]
-    assert (alone.text, alone.remark, alone.kind) == ("M", "20", "w2")
-    assert (shared.text, shared.kind) == ("SM", "w1 pale")
-    assert (same.text, same.kind) == ("=", "same")
+    assert (alone.text, alone.remark, alone.kind) == ("mg_wfbp", f"by 20{NBSP}%", "w2")
+    assert (shared.text, shared.remark, shared.kind) == ("single", "and 1 more", "w1 pale")
+    assert (same.text, same.kind) == ("all equal", "same")
     title = f"1{NBSP}Gbit/s, 2{NBSP}ranks: mg_wfbp 100{NBSP}ms, next single +20{NBSP}%"
     assert alone.title.startswith(title)
     assert ("10", "4") not in found
@@ -176,8 +169,8 @@ def test_a_map_shows_who_leads_and_by_how_much(field_of):
 def test_where_many_lead_the_map_counts_them(field_of):
     many = {name: 100 for name in ("wfbp", "single", "mg_wfbp", "ddp", "omgs")}
     one = field_of({(1, 2): {**many, "dear": 150}, (10, 2): many})
-    marks = {name: (letter, 0) for name, letter in zip([*many, "dear"], "WSMPOD")}
-    assert squares(maps.winners(one, "none", marks))["1", "2"].text == "5 tie"
+    marks = dict.fromkeys([*many, "dear"], 0)
+    assert squares(maps.winners(one, "none", marks))["1", "2"].remark == "and 4 more"
 
 
 def test_the_fastest_network_is_the_top_row(field_of):

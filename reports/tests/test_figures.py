@@ -192,7 +192,7 @@ def test_a_transfer_of_int8_is_drawn_as_its_rounds(read, document):
 
 def curve(name, times, colour=0, band=()):
     points = tuple((2 ** (i + 1), ns) for i, ns in enumerate(times))
-    return scaling.Curve(name, name[0].upper(), colour, points, band)
+    return scaling.Curve(name, colour, points, band)
 
 
 def chart(*curves, kind="time", bound=(), alone=None):
@@ -262,7 +262,7 @@ def test_ticks_of_a_linear_axis_enclose_the_values_and_are_few(low, high):
 
 
 def test_even_steps_of_efficiency_have_even_labels():
-    curve = scaling.Curve("wfbp", "W", 0, ((2, 100), (4, 112)), ())
+    curve = scaling.Curve("wfbp", 0, ((2, 100), (4, 112)), ())
     figure = scaling.draw(scaling.Chart("efficiency", (curve,), (), {2: 100, 4: 100}), canvas.HALF)
     said = [label.get_text().split()[0] for label in figure.axes[0].get_yticklabels()]
     assert said == ["87.5", "90", "92.5", "95", "97.5", "100"]

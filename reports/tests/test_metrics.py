@@ -54,13 +54,12 @@ def test_overlapping_intervals_share_a_place(ranked):
 def test_a_tie_is_told_as_no_difference(ranked):
     text = said(ranked((200, 198, 203), (202, 200, 204), (260, 259, 261)))
     assert text.startswith("wfbp and single tie for first place at 200 to 202 ms, with no measurable difference.")
-    assert "ddp takes 30 % longer." in text
     assert "fastest" not in text
 
 
 def test_a_clear_winner_is_called_fastest(ranked):
     text = said(ranked((412, 409, 415), (486, 480, 490)))
-    assert text.startswith("wfbp is fastest: 412 ms. single takes 18 % longer.")
+    assert text.startswith("wfbp is fastest, at 412 ms.")
 
 
 def test_when_all_overlap_nobody_leads(ranked):
@@ -78,19 +77,6 @@ def test_fewer_than_five_samples_decide_nothing(ranked):
 
 def test_one_case_is_compared_with_nothing(ranked):
     assert "there is nothing to compare it with" in said(ranked((200, 199, 201)))
-
-
-def test_many_slower_cases_are_told_as_a_range(read, document):
-    case = document["cases"][0]
-    document["cases"] = []
-    for index in range(7):
-        other = {**case, "strategy": f"s{index}", "summary": dict(case["summary"]), "plan": None}
-        set_times(
-            other, 1e6 * (200 + 20 * index), 1e6 * (199 + 20 * index), 1e6 * (201 + 20 * index)
-        )
-        document["cases"].append(other)
-    text = said(metrics.sections(read(document))[0])
-    assert "The other 6 take 10 % (s1) to 60 % (s6) longer." in text
 
 
 @pytest.mark.parametrize("change", [{"status": "failed"}, {"verified": False}, {"summary": None}])
@@ -200,14 +186,14 @@ def test_a_simulated_result_ranks_by_prediction(read, document):
     document = predicted(document, wfbp=300, single=250, ddp=200)
     section = metrics.sections(read(document))[0]
     assert [r.name for r in section.timed] == ["ddp", "single", "wfbp"]
-    assert said(section).startswith("ddp is predicted to be fastest: 200 ms.")
+    assert said(section).startswith("ddp is predicted to be fastest, at 200 ms.")
 
 
 def test_predictions_within_one_per_cent_are_no_different(read, document):
     document = predicted(document, wfbp=202.1, single=201.9, ddp=200)
     section = metrics.sections(read(document))[0]
     assert [r.standing for r in section.timed] == ["fastest", "tied", "slower"]
-    assert "ddp and single are predicted to be fastest: 200 to 202 ms" in said(section)
+    assert "ddp and single are predicted to be fastest, at 200 to 202 ms" in said(section)
 
 
 def test_the_optimum_of_a_simulation_is_a_bound_and_no_contestant(read, document):
@@ -216,7 +202,7 @@ def test_the_optimum_of_a_simulation_is_a_bound_and_no_contestant(read, document
     assert [(r.name, r.standing) for r in section.rows] == [
         ("optimal", "bound"), ("ddp", "fastest"), ("wfbp", "slower")]  # fmt: skip
     assert said(section).startswith(
-        "ddp is predicted to be fastest, apart from optimal: 200 ms. The plan of optimal takes 190 ms, 5.0 % less.")
+        "ddp is predicted to be fastest, apart from optimal, at 200 ms. The plan of optimal takes 190 ms, 5.0 % less.")
 
 
 def test_the_optimum_alone_is_a_strategy_like_any_other(read, document):

@@ -12,7 +12,7 @@ def plain(text):
 def test_the_best_total_is_named_with_its_ties(read):
     result = read(sample_results.nccl_sweep())
     (sweep,) = overlap.sweeps(result)
-    assert plain(sweep.lead) == "Best total: max_ctas=4, 105 ms per iteration, 5.4 % shorter than unchanged."
+    assert plain(sweep.lead) == "Best total: max_ctas=4, 105 ms per step, 5.4 % shorter than unchanged."
     assert sweep.ties == "There is no measurable difference from max_ctas=8."
     assert "max_ctas=4: transfer 18.0 ms, compute slowdown +2.0 %" in plain(overlap_slowdown.describe(sweep))
     assert len(overlap.unswept(result).cases) == 1

@@ -172,9 +172,9 @@ def test_a_real_network_is_not_called_emulated(page_of):
         "1 case failed verification.",
         "This run is not complete.",
         "More threads than CPUs (all cases).",
-        "Machine-bound (1 of 4 cases).",
-        "Warm-up never settled (1 of 4 cases).",
-        "Few samples (1 of 4 cases).",
+        "Machine-bound (1 of 5 cases).",
+        "Warm-up never settled (1 of 5 cases).",
+        "Few samples (1 of 5 cases).",
         "single failed verification and has no timing.",
         "Stopped early: mg_wfbp.",
         "stopped early after 7 samples",
@@ -311,7 +311,7 @@ def test_without_any_timing_the_predicted_iteration_is_shown(page_of, document):
         case.update(status="partial", summary=None, samples_ns=[], spans=[])
     document["cases"][0]["status"] = "failed"
     page = page_of(document)
-    assert "One iteration, predicted" in words_of(page)
+    assert "One step of every strategy, predicted" in words_of(page)
     (label,) = set(re.findall(r'aria-label="(Timelines[^"]*)"', page))
     assert "optimal measured –, predicted" in label.replace(NBSP, " ") and " wfbp" not in label
 

@@ -51,7 +51,7 @@ def test_few_settings_have_a_ranking_each(small_page):
     assert "resnet50 on v100, ethernet_10g, 16 ranks" in text
     assert "not verified, so no timing" not in text
     (ranking, *_) = re.findall(r'<table class="ranking.*?</table>', small_page, re.S)
-    assert "median" not in ranking and "lapped" not in ranking and "predicted" in ranking
+    assert "median" not in ranking and "hidden" not in ranking and "predicted" in ranking
 
 
 def test_many_settings_have_maps_instead_of_rankings(swept_page):
@@ -83,8 +83,8 @@ def test_every_square_of_a_map_is_said_in_words(swept_page):
 
 
 def test_the_optimum_is_no_contestant_of_a_map(swept_page):
-    legend = re.search(r'<ul class="legend">(.*?)</ul>', swept_page, re.S)[1]
-    assert "wfbp" in legend and "optimal" not in legend
+    winners = re.search(r'Who wins where.*?</table>', swept_page, re.S)[0]
+    assert "dear" in winners and "optimal" not in winners
 
 
 def test_without_measured_results_no_band_is_drawn_and_that_is_said(small_page):

@@ -12,6 +12,7 @@ from mergewise_report import cli, page
 from mergewise_report.export.figure_export import render_file
 from mergewise_report.export.standalone_figures import standalone_figures
 from mergewise_report.figures import canvas
+from sample_advice import advised
 
 
 @pytest.fixture
@@ -69,16 +70,16 @@ def test_a_figure_stands_alone_within_the_folder(export, one_figure, capsys):
 @pytest.mark.parametrize("make", [sample_results.compressed, sample_results.nccl_sweep, sample_simulation.compressed])
 def test_every_figure_of_the_page_has_a_file(read, monkeypatch, make):
     monkeypatch.setattr(canvas, "renditions", lambda *_: [])  # Figures need not be drawn to be counted.
-    result = read(make())
+    result = read(advised(make()))
     idents = {standalone.drawing.ident for standalone in standalone_figures(page.run_view(result, "r1"))}
     assert len(idents) == page.build([result]).count("<figure>")
 
 
-def test_a_map_has_its_legend_and_the_same_bytes_each_time(read):
+def test_a_map_has_names_and_the_same_bytes_each_time(read):
     found = standalone_figures(page.run_view(read(sample_simulation.small()), "r1"))
     winners = next(standalone for standalone in found if standalone.drawing.ident.endswith("winners"))
     content, _ = render_file(winners, "svg")
-    assert b"W: wfbp" in content and b"Simulated." in content and content == render_file(winners, "svg")[0]
+    assert b">dear by " in content and b"Simulated." in content and content == render_file(winners, "svg")[0]
 
 
 @pytest.mark.parametrize("out", [".", "samples.csv"])

@@ -22,7 +22,7 @@ def test_sizes_and_clocks_of_the_environment_get_units():
         {"total_bytes": 25276059648, "page_bytes": 4096, "max_frequency_hz": 3.1e9}
     )
     assert [(k, v.replace(NBSP, " ")) for k, v in pairs] == [
-        ("total", "25.3 GB"), ("page", "4 KiB"), ("max_frequency", "3.10 GHz"),
+        ("total", "23.5 GiB"), ("page", "4.00 KiB"), ("max_frequency", "3.10 GHz"),
     ]  # fmt: skip
 
 

@@ -5,6 +5,7 @@ MERGEWISE_SCREENSHOTS=DIR keeps the pictures. Without a browser the tests are sk
 (the variable CI is set) they fail, so that nobody believes they ran.
 """
 
+import json
 import os
 import subprocess
 import sys
@@ -13,6 +14,7 @@ from pathlib import Path
 import pytest
 from chromium import Browser, find
 from needs import skip_or_fail
+from sample_advice import CODE, advised
 
 ROOT = Path(__file__).parents[2]
 SAMPLES = {
@@ -20,6 +22,8 @@ SAMPLES = {
     "small": "sample_simulation.py", "compressed": "sample_simulation.py",
     "suite": "sample_simulation.py",
 }  # fmt: skip
+BOTTOM = "document.querySelector('{}').getBoundingClientRect().bottom"
+ADVICE_AND_TIMELINE = (".lead", ".action", ".candidates", ".answer .wide svg")
 WIDTHS = (1280, 400)
 SCHEMES = ("light", "dark")
 PAGE_COLOURS = {"light": "rgb(246, 245, 242)", "dark": "rgb(18, 21, 25)"}
@@ -44,6 +48,7 @@ def pages(tmp_path_factory):
         result, page = folder / f"{name}.json", folder / f"{name}.html"
         maker = ROOT / "reports/tests" / program
         subprocess.run([sys.executable, maker, name, "-o", result], check=True)
+        result.write_text(json.dumps(advised(json.loads(result.read_text()))))
         command = [sys.executable, "-m", "mergewise_report", "html", result, "-o", page]
         subprocess.run(command, env=environment, check=True)
         made[name] = page
@@ -59,7 +64,7 @@ def opened(request, browser, pages):
     browser.open(pages[sample], width, scheme=scheme)
     # The checks apply to every setting, and not only to the one that is shown first.
     browser.evaluate("document.querySelectorAll('.unchosen').forEach(e => e.classList.remove('unchosen'))")
-    browser.evaluate("document.querySelectorAll('.timelines').forEach(e => { e.open = true; })")
+    browser.evaluate("document.querySelectorAll('details').forEach(e => { e.open = true; })")
     keep = os.environ.get("MERGEWISE_SCREENSHOTS")
     if keep:
         Path(keep).mkdir(parents=True, exist_ok=True)
@@ -87,17 +92,69 @@ def test_nothing_overflows_sideways(opened):
     assert outside == []
 
 
-def test_the_first_screen_has_the_time_the_gain_and_what_to_do(opened):
-    browser, page, *_ = opened
-    lead, time, gain, action = browser.evaluate(
-        """['.lead', '.tiles .value', '.tiles .change', '.action'].map(name => document.querySelector('.answer ' + name))
-          .map(e => e && e.getBoundingClientRect().bottom <= 800 ? e.textContent : '')"""
-    )
-    assert lead and time.endswith("s") and action.startswith("What to do")
-    if page.stem == "troubled":  # Its ddp was skipped.
-        assert "DDP's default, which has no time" in action and not gain
-    else:
-        assert "DDP's default" in lead and gain.endswith("%")
+def test_the_first_screen_has_the_gain_and_what_to_do(browser, pages):
+    for page in pages.values():
+        browser.open(page, 400)
+        assert max(browser.evaluate(BOTTOM.format(part)) for part in (".lead", ".action", ".paste")) <= 800, page.stem
+
+
+def check_first_screen_and_height(browser: Browser, page: Path, parts: tuple[str, ...], most: int) -> None:
+    browser.open(page, 1280, 900)
+    for part in parts:
+        assert 0 < browser.evaluate(BOTTOM.format(part)) <= 900, part
+    assert browser.evaluate("document.scrollingElement.scrollHeight") <= most
+
+
+@pytest.mark.parametrize("sample", ["quickstart", "troubled", "compressors", "small"])
+def test_advice_and_timeline_are_on_the_first_screen_of_a_short_page(browser, pages, sample):
+    check_first_screen_and_height(browser, pages[sample], ADVICE_AND_TIMELINE, 3500)
+
+
+@pytest.mark.parametrize(("words", "parts", "most"), [
+    ("simulate --model bert_base --cluster ethernet_10g --ranks 8", ADVICE_AND_TIMELINE, 3500),
+    pytest.param("run demo", ADVICE_AND_TIMELINE, 3500, marks=pytest.mark.nightly),
+    pytest.param("simulate suite", ADVICE_AND_TIMELINE, 6000, marks=pytest.mark.nightly),
+    pytest.param("simulate break_even", (".overall", ".map"), 6000, marks=pytest.mark.nightly)])
+def test_so_they_are_for_the_results_of_the_binary(browser, tmp_path, words, parts, most):
+    program = os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise")
+    subprocess.run([program, *words.split(), "--no-report", "-o", tmp_path], check=True, timeout=600)
+    subprocess.run([sys.executable, "-m", "mergewise_report", tmp_path], cwd=ROOT / "reports", check=True)
+    check_first_screen_and_height(browser, tmp_path / "report.html", parts, most)
+
+
+@pytest.mark.parametrize("has_clipboard", [True, False])
+def test_the_button_copies_the_lines_to_paste(browser, pages, has_clipboard):
+    browser.open(pages["quickstart"], 1280)
+    browser.call("Emulation.setFocusEmulationEnabled", enabled=True)
+    browser.call("Browser.grantPermissions", permissions=["clipboardReadWrite", "clipboardSanitizedWrite"])
+    browser.evaluate("(window.board = navigator.clipboard).writeText('before')")
+    if not has_clipboard:  # A page that is served over plain HTTP has none.
+        browser.evaluate("delete Navigator.prototype.clipboard")
+    assert browser.evaluate(BOTTOM.format(".paste button")) > 0
+    said = browser.call("Runtime.evaluate", userGesture=True, awaitPromise=True, expression="""new Promise(done => {
+      const button = document.querySelector('.paste button');
+      new MutationObserver(() => done(button.textContent)).observe(button, {childList: true});
+      button.click();
+    })""")
+    assert (said["result"]["value"], browser.evaluate("board.readText()")) == ("Copied", CODE)
+
+
+def test_a_chart_has_six_lines_until_the_reader_adds_one(browser, pages):
+    lines = """[...document.querySelector('[data-extras] .wide svg').querySelectorAll('path')]
+      .filter(e => parseFloat(e.style.strokeWidth) >= 1.5 && e.getBoundingClientRect().width > 100).length"""
+    browser.open(pages["small"], 1280)
+    for expected in (6, 7, 6):
+        assert browser.evaluate(lines) == expected
+        browser.evaluate("document.querySelector('.extras input').click()")
+
+
+def test_the_list_of_settings_and_the_map_choose_the_same_advice(browser, pages):
+    shown = "[document.querySelector('select').value, document.querySelector('.setting:not(.unchosen)').id]"
+    browser.open(pages["small"], 1280)
+    browser.evaluate("Object.assign(document.querySelector('select'), {value: 'r1g3'}).dispatchEvent(new Event('change'))")
+    assert browser.evaluate(shown) == ["r1g3", "r1g3"]
+    browser.evaluate("document.querySelector('.map [data-show=r1g5]').click()")
+    assert browser.evaluate(shown) == ["r1g5", "r1g5"] and browser.complaints() == []
 
 
 def test_the_console_stays_silent(opened):
@@ -196,6 +253,7 @@ def test_text_has_enough_contrast(opened):
 @pytest.mark.parametrize("sample", ["troubled", "compressed"])
 def test_no_width_in_between_overflows(browser, pages, sample, width):
     browser.open(pages[sample], width)
+    browser.evaluate("document.querySelectorAll('details').forEach(e => { e.open = true; })")
     assert browser.evaluate("document.scrollingElement.scrollWidth") <= width
 
 
@@ -234,12 +292,10 @@ def test_a_click_in_the_heat_map_shows_one_setting(browser: Browser, pages: dict
     )
     assert places == sorted(places, reverse=True) != sorted(places)
     browser.open(pages["suite"], width, media="print")
-    assert len(browser.evaluate(shown)) == browser.evaluate("document.querySelectorAll('.choices a').length") > 1
+    assert len(browser.evaluate(shown)) == browser.evaluate("document.querySelectorAll('.chooser option').length") > 1
 
 
 def test_markup_in_a_name_does_nothing(browser, tmp_path):
-    import json
-
     result, page = tmp_path / "result.json", tmp_path / "page.html"
     maker = ROOT / "reports/tests/sample_results.py"
     subprocess.run([sys.executable, maker, "quickstart", "-o", result], check=True)
@@ -267,6 +323,7 @@ def test_a_diagnosis_can_be_read_at_both_widths(browser: Browser, tmp_path: Path
     subprocess.run([sys.executable, "-m", "mergewise_report", "html", document, "-o", page], cwd=ROOT / "reports", check=True)
     for width in WIDTHS:
         browser.open(page, width)
+        browser.evaluate("document.querySelectorAll('details').forEach(e => { e.open = true; })")
         for check in (test_nothing_overflows_sideways, test_text_in_figures_is_large_enough_to_read,
                       test_text_in_figures_stays_inside_and_apart, test_the_console_stays_silent):
             check((browser, page, width, "light"))

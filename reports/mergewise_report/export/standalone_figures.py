@@ -14,20 +14,22 @@ Legend = Sequence[tuple[str, str]]
 
 # The keys are the last word of a drawing's id.
 _CAPTIONS = {
-    "bars": "Iteration time; whiskers: the confidence interval of a measured median, with 5 or more samples.",
-    "timeline": "One iteration; shades alternate from bucket to bucket.",
+    "bars": "Step time; whiskers: the confidence interval of a measured median, with 5 or more samples.",
+    "timeline": "One step; shades alternate from bucket to bucket.",
+    "step": "One step; communication below compute is hidden, and the rest is exposed.",
+    "advice": "The advice, and the change of the step time that it brings.",
     "prediction": "Predicted / median − 1; shaded: within 10 %.",
-    "labels": "Where the time of an iteration goes.",
+    "labels": "Where the time of a step goes.",
     "samples": "Deviation from the median; grey: warm-up; shaded: its interval; triangles: beyond the axis.",
-    "time": "Iteration time; dotted black: the optimum.",
+    "time": "Step time; dotted black: the optimum.",
     "efficiency": "Scaling efficiency; dotted black: the optimum.",
-    "winners": "The fastest strategy and its lead in percent; pale or '5 tie': several within 1 %; =: all of them.",
-    "default": "Percent of the time of DDP's default that the best strategy saves; =: less than 1 %.",
-    "overview": "Change of the iteration time in percent; 2.5×: that many times as long; =: same plan; –: no time.",
-    "merging": "Percent that one collective per tensor takes longer than the best bucketing; =: less than 1 %.",
-    "gaps": "Percent that the winner is above the optimum; =: less than 1 %.",
-    "behind": "Percent that it takes longer than the fastest; =: less than 1 %.",
-    "compressing": "Percent that the best uncompressed case takes longer than the best compressed; =: less than 1 %.",
+    "winners": "The fastest strategy and its lead over the second.",
+    "default": "Percent of the time of DDP's default that the best strategy saves.",
+    "overview": "Change of the step time in percent; 2.5×: that many times as long; =: same plan; –: no time.",
+    "merging": "Percent that one collective per tensor takes longer than the best bucketing.",
+    "gaps": "Percent that the winner is above the optimum.",
+    "behind": "Percent that it takes longer than the fastest.",
+    "compressing": "Percent that the best uncompressed case takes longer than the best compressed.",
 }
 
 
@@ -41,14 +43,14 @@ class StandaloneFigure:
     @property
     def caption(self) -> str:
         reading = _CAPTIONS.get(self.drawing.ident.rpartition("-")[2], "")
-        if self.drawing.module is heatmap:
-            reading += " 12×: 12 times as long."
+        if isinstance(self.drawing.data, Map):
+            reading += " " + self.drawing.data.signs
         return " ".join(f"{self.title}. {reading} {self.remark}".split())
 
 
 def standalone_figures(run: RunView) -> list[StandaloneFigure]:
     """Returns all figures of a run. Their captions repeat the page's warnings, such as that times are simulated."""
-    cautions = " ".join(banner.title.replace("times:", "times.") for banner in run.banners)
+    cautions = " ".join(banner.title.rstrip(":.") + "." for banner in run.banners)
     return [replace(standalone, remark=f"{standalone.remark} {cautions}") for standalone in _of_run(run)]
 
 
@@ -56,6 +58,10 @@ def _of_run(run: RunView) -> Iterator[StandaloneFigure]:
     if run.overview and isinstance(chart := run.overview.renditions.data, overview.Overview):
         remark = f"{chart.left_out} more settings are left out." if chart.left_out else ""
         yield _of_figure(run.overview, f"Every strategy against {chart.against}", remark)
+    for group in run.groups.values():
+        yield from (_of_figure(figure, group.title) for _, figure in group.answers if figure)
+    for one in run.maps:
+        yield from _map(one.map, f"{one.ident}-advice", one.title, one.legend)
     for view in run.sections:
         yield from _of_section(view)
     for view in run.compression:
@@ -91,6 +97,8 @@ def _of_calibration(calibration: Calibration, drawing: canvas.Drawing, profiles:
 def _curves(view: FieldView) -> Iterator[StandaloneFigure]:
     for chart in view.charts:
         remark = "Shaded: the prediction errors of measured cases." if chart.banded else ""
+        if chart.has_crosses:
+            remark += " Red crosses: it does not fit into the GPU's memory."
         if chart.left_out:
             remark += f" {chart.left_out} more strategies are left out."
         for _, drawing in chart.figures:
@@ -101,9 +109,8 @@ def _maps(view: FieldView) -> Iterator[StandaloneFigure]:
     where = _joined(view.field.title, view.field.where)
     for index, maps in enumerate(view.maps, 1):
         ident, title = f"{view.ident}m{index}", _joined(where, maps.title)
-        legend = [(heatmap.colour_of(kind), f"{letter}: {name}") for letter, kind, name in maps.legend]
         yield from _map(maps.default, f"{ident}-default", title)
-        yield from _map(maps.winners, f"{ident}-winners", title, legend)
+        yield from _map(maps.winners, f"{ident}-winners", title)
         yield from _map(maps.merging, f"{ident}-merging", title)
         yield from _map(maps.gaps, f"{ident}-gaps", title)
         for number, (name, one) in enumerate(maps.behind, 1):

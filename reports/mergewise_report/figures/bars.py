@@ -31,8 +31,9 @@ def _time(row):
 
 
 def legend(rows):
-    splits = [metrics.parts(r.case, r.simulated) for r in rows]
-    return [(colour, text) for colour, text, shown in _LEGEND if any(map(shown, splits))]
+    splits = [metrics.parts(r.case, r.simulated) for r in rows if r.case.fits]
+    too_large = [("grid", "does not fit into the GPU's memory")] * (len(splits) < len(rows))
+    return [(colour, text) for colour, text, shown in _LEGEND if any(map(shown, splits))] + too_large
 
 
 def unit_of(rows):
@@ -54,6 +55,8 @@ def draw(rows, size):
         behind = "" if row.standing == "fastest" else percent(row.longer, signed=True)
         if row.same_plan_as:
             behind = "same plan"
+        if not row.case.fits:
+            behind = "too large"
         if size.narrow:
             above = step * index + 13
             canvas.within(ax, 0, above, names[index], weight="bold")
@@ -89,7 +92,7 @@ def _bar(ax, row, middle, thick, unit):
         if value > 0 and begin / unit[1] < limit:
             end = min(limit, (begin + value) / unit[1])
             box = (begin / unit[1], end, middle - thick / 2, middle + thick / 2)
-            canvas.boxes(ax, [box], colour, "panel")
+            canvas.boxes(ax, [box], *((colour, "panel") if case.fits else ("grid", "idle")))
         begin += value
     if begin / unit[1] > limit:
         canvas.cut_mark(ax, middle, thick)
@@ -122,4 +125,4 @@ def describe(rows):
         if split.known:
             text += f", of which {duration(split.exposed_ns)} exposed communication"
         said.append(text)
-    return f"Bars of the {'predicted' if rows[0].simulated else 'median'} iteration time by strategy: " + "; ".join(said) + "."
+    return f"Bars of the {'predicted' if rows[0].simulated else 'median'} step time by strategy: " + "; ".join(said) + "."

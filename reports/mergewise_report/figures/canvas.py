@@ -45,6 +45,7 @@ _SETTINGS = {
     "axes.unicode_minus": True,
 }
 _CHOOSER = "show:"
+_EXTRA = "extra:"
 _SVG = "{http://www.w3.org/2000/svg}"
 _LINK = "{http://www.w3.org/1999/xlink}href"
 
@@ -195,9 +196,22 @@ def boxes(ax, rectangles, colour, outline=None, width=1.0):
     ax.add_patch(patch)
 
 
+def is_for_a_page() -> bool:
+    return _PALETTE.get() is None
+
+
+@contextmanager
+def optional(ax, number: int, is_optional: bool) -> Iterator[None]:
+    """A page hides what is drawn within it, until the reader ticks the box with this number. An export shows it."""
+    before = set(ax.get_children())
+    yield
+    for artist in set(ax.get_children()) - before if is_optional and is_for_a_page() else ():
+        artist.set_gid(f"{_EXTRA}{number}")
+
+
 def chooser(ax, box, section):
     """Lays an invisible (x0, x1, y0, y1) over a page's figure. A click on it shows the element with the id `section`."""
-    if _PALETTE.get() is None:
+    if is_for_a_page():
         x0, x1, y0, y1 = box
         ax.add_patch(Rectangle((x0, y0), x1 - x0, y1 - y0, fill=False, linewidth=0, clip_on=False, zorder=9,
                                gid=_CHOOSER + section))
@@ -315,6 +329,8 @@ def _strip(element, ident, names):
     """Drops what a page does not need; makes the ids that are used unique to this figure."""
     if element.get("id", "").startswith(_CHOOSER):
         element.set("data-show", element.get("id").removeprefix(_CHOOSER))
+    if element.get("id", "").startswith(_EXTRA):
+        element.set("data-extra", element.get("id").removeprefix(_EXTRA))
     if element.get("id") in names:
         element.set("id", f"{ident}-{element.get('id')}")
     else:

@@ -18,13 +18,13 @@ def legend(field):
 
 
 def colour_of(strategy, field):
-    return f"s{strategy_styles.of(field.strategies)[strategy][1] % canvas.SERIES}"
+    return f"s{strategy_styles.of(field.strategies)[strategy] % canvas.SERIES}"
 
 
 def _tag(name: str, field: compression.Field) -> str:
-    """Variants of a strategy share its colour, so their bars carry their letters."""
-    letter = strategy_styles.of(field.strategies)[name][0]
-    return f"{letter}: " if len(letter) > 1 else ""
+    """Variants of a strategy share its colour, so their bars are numbered."""
+    alike = [other for other in field.strategies if colour_of(other, field) == colour_of(name, field)]
+    return f"[{alike.index(name) + 1}] " if len(alike) > 1 else ""
 
 
 def _label(name):
@@ -100,4 +100,4 @@ def describe(field):
     for cluster in field.clusters:
         times = ", ".join(f"{bar.strategy} {duration(_time(bar))}" for bar in cluster.bars)
         said.append(f"{cluster.compressor}: {times}")
-    return "Bars of the median iteration time by compressor and strategy: " + "; ".join(said) + "."
+    return "Bars of the median step time by compressor and strategy: " + "; ".join(said) + "."

@@ -37,6 +37,8 @@ def draw(one: Map, size: canvas.Size) -> Figure:
 
 def colour_of(kind: str) -> str:
     """Returns the name of the colour variable in report.css that fills a cell of this CSS class."""
+    if kind.endswith(" unfit"):
+        return "idle"
     if kind.startswith("w"):
         number, _, pale = kind[1:].partition(" ")
         return ("p" if pale else "f") + number

@@ -75,4 +75,4 @@ def describe(rows):
         values = row.case.breakdown.labels_ns.items()
         parts = [f"{ACTIVITIES.get(k, k)} {duration(v)}" for k, v in values if v and v > 0]
         said.append(f"{row.name}: " + ", ".join(parts))
-    return "Time of an iteration by activity: " + "; ".join(said) + "."
+    return "Time of a step by activity: " + "; ".join(said) + "."

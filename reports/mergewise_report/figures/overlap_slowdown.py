@@ -33,7 +33,7 @@ def _panels(sweep: Sweep) -> list[_Panel]:
     if sweep.sends:
         transfers, totals = [one.transfer_ns for one in rows], [one.total_ns for one in rows]
         panels.insert(0, _Panel("transfer", "transfer", transfers, [duration(value) for value in transfers]))
-        panels.append(_Panel("iteration", "compute", totals, [duration(value, 4) for value in totals], is_total=True))
+        panels.append(_Panel("step", "compute", totals, [duration(value, 4) for value in totals], is_total=True))
     return [panel for panel in panels if any(value is not None for value in panel.values)]
 
 

@@ -20,7 +20,7 @@ _SHADES = (0.03, 0.10, 0.30)  # The shade changes at these differences in time.
 _SIGNS = {
     "compression_modelled": ("*", "* The compression costs are modeled, not measured."),
     "costs_scaled": ("†", "† Some collective costs are scaled from the nearest measurement."),
-    "exceeds_memory": ("§", "§ Some of these cases do not fit into the GPU's memory."),
+    "exceeds_memory": ("§", "§ marks the cases that do not fit into the GPU's memory."),
     "distrusted": ("‡", "‡ Some of these times are not to be trusted."),
 }
 _ALL_SIGNS = "".join(sign for sign, _ in _SIGNS.values())
@@ -45,6 +45,11 @@ class Overview:
     strategies: list[str]
     blocks: list[Block]
     left_out: int  # This counts settings.
+
+    @property
+    def cells(self) -> list[tuple[str, str]]:
+        return [row.get(name, (DASH, "panel"))
+                for block in self.blocks for row in block.rows.values() for name in self.strategies]
 
 
 def overview(found: Sequence[Scenario], sections: Mapping[Hashable, str] | None = None) -> Overview | None:
@@ -96,6 +101,8 @@ def _tag(one: Scenario, compressor: str) -> str:
 
 def _cell(one: Scenario, other: Candidate, base: Candidate) -> tuple[str, str]:
     verdict, change = one.verdict(other, base), longer_by(other.time_ns, base.time_ns)
+    if not any(case.fits for case in other.cases):
+        return _SIGNS["exceeds_memory"][0], "panel"
     if verdict == "same_plan":
         return "=", "page"
     if change is None:
@@ -110,7 +117,9 @@ def _cell(one: Scenario, other: Candidate, base: Candidate) -> tuple[str, str]:
 
 def legend(chart: Overview, simulated: bool) -> list[tuple[str, str]]:
     same = "within 1\u00a0%" if simulated else "within 1\u00a0%, or no measurable difference"
-    return [("gain2", f"faster than {chart.against}"), ("loss2", "slower"), ("page", same)]
+    shown = {colour[:4] for _, colour in chart.cells}
+    entries = [("gain2", f"faster than {chart.against}"), ("loss2", "slower"), ("page", same)]
+    return [entry for entry in entries if entry[0][:4] in shown]
 
 
 def draw(chart: Overview, size: canvas.Size) -> Figure:
@@ -222,4 +231,4 @@ def describe(chart: Overview) -> str:
         + ", ".join(f"{name} {text}" for name, (text, _) in row.items())
         for block in chart.blocks for compressor, row in block.rows.items()
     ]
-    return f"Change of the iteration time against {chart.against}, in percent: " + "; ".join(said) + "."
+    return f"Change of the step time against {chart.against}, in percent: " + "; ".join(said) + "."

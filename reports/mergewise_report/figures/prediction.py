@@ -87,4 +87,4 @@ def _dot(ax, row, name, y, limit):
 
 def describe(rows):
     said = [f"{r.name} {percent(error_of(r.case), signed=True)}" for r in drawable(rows)]
-    return "Error of the predicted iteration time by strategy: " + "; ".join(said) + "."
+    return "Error of the predicted step time by strategy: " + "; ".join(said) + "."

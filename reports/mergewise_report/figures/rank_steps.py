@@ -12,7 +12,7 @@ from matplotlib.figure import Figure
 from mergewise_report.causes import Mark
 from mergewise_report.diagnosis import RankStep
 from mergewise_report.figures import canvas, cause_marks, timeline
-from mergewise_report.results import Span
+from mergewise_report.spans import Span
 from mergewise_report.units import duration, time_unit
 
 _TITLE, _LANE, _READY, _SPACE = 20, 12, 13, 10

@@ -8,12 +8,13 @@ from dataclasses import dataclass
 
 from matplotlib.figure import Figure
 
-from mergewise_report.diagnosis import StepParts
+from mergewise_report.diagnosis import PARTS, StepParts
 from mergewise_report.figures import canvas
 from mergewise_report.units import duration
 
 COLOURS = ("compute", "pack", "s9", "bad")  # These are in the order of diagnosis.PARTS.
-REST = "grid"
+REST = "transfer"
+_VISIBLE = 0.002
 _GAP, _BELOW, _WIDEST, _DIGIT = 6, 26, 64, 7.5
 
 
@@ -25,6 +26,13 @@ class Grid:
     @property
     def longest_ns(self) -> float:
         return max(max(step.ns, *(sum(step.parts[rank]) for _, rank in self.rows)) for step in self.steps)
+
+
+def legend(grid: Grid) -> list[tuple[str, str]]:
+    """Returns the colour and the name of each part that is tall enough to be seen."""
+    bars = [(*step.parts[rank], step.ns - sum(step.parts[rank])) for step in grid.steps for _, rank in grid.rows]
+    entries = zip((*COLOURS, REST), (*PARTS, "exposed transfers"), zip(*bars, strict=True), strict=True)
+    return [(colour, name) for colour, name, times in entries if max(times) > _VISIBLE * grid.longest_ns]
 
 
 def draw(grid: Grid, size: canvas.Size) -> Figure:
@@ -42,11 +50,11 @@ def draw(grid: Grid, size: canvas.Size) -> Figure:
         canvas.beside(ax, floor - 8, title, size=11)
         for place, step in enumerate(grid.steps):
             sides, top = (column * (place + 0.08), column * (place + 0.92)), float(floor)
-            boxes[REST].append((*sides, floor, floor - scale * step.ns))
             for colour, ns in zip(COLOURS, step.parts[rank], strict=True):
                 if ns > 0:
                     boxes[colour].append((*sides, top, top - scale * ns))
                 top -= scale * ns
+            boxes[REST].append((*sides, top, min(top, floor - scale * step.ns)))
     for colour, found in boxes.items():
         canvas.boxes(ax, found, colour)
     labels = [str(step.number) for step in grid.steps]

@@ -25,10 +25,11 @@ class Curve:
     """A strategy's predicted times; `colour` counts through canvas.SERIES."""
 
     name: str
-    letter: str
     colour: int
     points: tuple  # (ranks, ns), fewest ranks first
     band: tuple  # (ranks, least ns, largest ns); empty where the error is not known
+    too_large: tuple = ()  # On these numbers of ranks, it does not fit into the GPU's memory.
+    is_extra: bool = False  # A page shows it only when the reader adds it.
 
 
 @dataclass(frozen=True)
@@ -67,13 +68,16 @@ def draw(chart, size):
     _ranks_axis(ax, chart, size)
     _value_axis(ax, chart)
     ax.grid(axis="y", color=canvas.ink("grid"), linewidth=1)
-    for curve in chart.curves:
-        _band(ax, chart, curve)
-    for curve in chart.curves:
-        _line(ax, points(chart, curve.points), canvas.series(curve.colour), _dash(curve.colour))
+    for index, curve in enumerate(chart.curves):
+        with canvas.optional(ax, index, curve.is_extra):
+            found = points(chart, curve.points)
+            _band(ax, chart, curve)
+            _line(ax, found, canvas.series(curve.colour), _dash(curve.colour))
+            if crosses := [point for point in found if point[0] in curve.too_large]:
+                ax.plot(*zip(*crosses), "x", color=canvas.ink("bad"), markersize=8, clip_on=False, zorder=4)
     bound = points(chart, chart.bound)
     _line(ax, bound, canvas.ink("ink"), (1.2, 2.2), 1.5, "")
-    names = fitted([c.name for c in chart.curves], 8 if size.narrow else 14)
+    names = fitted([c.name for c in chart.curves], 13 if size.narrow else 16)
     _names(ax, chart, bound, plot, names)
     footer.explain(figure, [c.name for c in chart.curves], names)
     return figure
@@ -181,9 +185,8 @@ def _names(ax, chart, bound, plot, names):
     ends = []
     for curve, name in zip(chart.curves, names):
         found = points(chart, curve.points)
-        if found:
-            text = f"{curve.letter}  {name}" if curve.letter else name
-            ends.append((found[-1][1], text, canvas.series(curve.colour)))
+        if found and not (curve.is_extra and canvas.is_for_a_page()):
+            ends.append((found[-1][1], name, canvas.series(curve.colour)))
     if bound:
         ends.append((bound[-1][1], "optimal", canvas.ink("ink")))
     figure_of = ax.transData.transform
@@ -249,5 +252,5 @@ def describe(chart):
             say = duration if chart.kind == "time" else percent
             (first, low), (last, high) = found[0], found[-1]
             said.append(f"{curve.name} {say(low)} at {first} ranks, {say(high)} at {last}")
-    what = "Iteration time" if chart.kind == "time" else "Scaling efficiency"
+    what = "Step time" if chart.kind == "time" else "Scaling efficiency"
     return f"{what} over the number of ranks by strategy: " + "; ".join(said) + "."

@@ -7,7 +7,8 @@ from mergewise_report.causes import Mark
 from mergewise_report.figures import canvas, cause_marks, footer
 from mergewise_report.figures.names import fitted
 from mergewise_report.metrics import is_timed
-from mergewise_report.results import Case, Span
+from mergewise_report.results import Case
+from mergewise_report.spans import Span
 from mergewise_report.units import duration, time_unit
 
 _LEGEND = (
@@ -71,19 +72,22 @@ def is_cut(rows):
 
 def legend(rows):
     """(colour, label) of what takes enough time in some iteration to be seen."""
-    found = set()
-    for row in rows:
-        times = {}
-        for span in _in_stages(spans_of(row.case) + row.case.predicted_spans):
-            colour = _look(span, _MEASURED)[0].removesuffix("-2")
-            times[colour] = times.get(colour, 0.0) + span.end_ns - span.begin_ns
-        least = _VISIBLE * min(end_of(row.case), axis_end(rows))
-        found |= {colour for colour, time in times.items() if time > least}
+    found = activities((spans_of(r.case) + r.case.predicted_spans, min(end_of(r.case), axis_end(rows))) for r in rows)
     marks = [mark for row in rows for mark in marks_of(row.case)]
     causes = cause_marks.visible(marks, _VISIBLE * axis_end(rows))
-    return [(colour, text) for colour, text in _LEGEND if colour in found] + [
-        (cause.colour, f"exposed: {cause.words}") for cause in causes
-    ]
+    return found + [(cause.colour, f"exposed: {cause.words}") for cause in causes]
+
+
+def activities(steps: Iterable[tuple[Iterable[Span], float]]) -> list[tuple[str, str]]:
+    """Returns the legend of what can be seen in these steps, each of which has its spans and its length."""
+    found = set()
+    for spans, length in steps:
+        times = {}
+        for span in in_stages(spans):
+            colour = _look(span, _MEASURED)[0].removesuffix("-2")
+            times[colour] = times.get(colour, 0.0) + span.end_ns - span.begin_ns
+        found |= {colour for colour, time in times.items() if time > _VISIBLE * length}
+    return [(colour, text) for colour, text in _LEGEND if colour in found]
 
 
 def marks_of(case: Case) -> tuple[Mark, ...]:
@@ -97,7 +101,7 @@ def spans_of(case):
     return case.spans if is_timed(case) else ()
 
 
-def _in_stages(spans: Iterable[Span]) -> list[Span]:
+def in_stages(spans: Iterable[Span]) -> list[Span]:
     return [part for span in spans for part in span.stages or (span,)]
 
 
@@ -117,7 +121,7 @@ def _strategy(ax, case, y, bands, unit, pixel):
             if name:
                 colour = "muted" if spans else "grid"
                 canvas.beside(ax, middle, name, colour=colour, size=10.5, offset=7)
-            draw_lane(ax, _in_stages(s for s in spans if s.lane == lane), y, thick, unit, pixel)
+            draw_lane(ax, in_stages(s for s in spans if s.lane == lane), y, thick, unit, pixel)
             y += thick + 2
         end = max((s.end_ns for s in spans), default=0.0) / unit[1]
         if 0 < end <= ax.get_xlim()[1] * 1.0001:
@@ -133,10 +137,12 @@ def _ends(case, narrow):
     measured = max((s.end_ns for s in spans_of(case)), default=None)
     predicted = max((s.end_ns for s in case.predicted_spans), default=None)
     missing = "no timeline recorded" if case.samples_ns else "not measured"
+    if not case.fits:
+        return "does not fit into memory"
     if narrow:
         return f"{duration(measured)}, pred. {duration(predicted)}"
     return (
-        f"this iteration {duration(measured)}, predicted {duration(predicted)}"
+        f"this step {duration(measured)}, predicted {duration(predicted)}"
         if measured is not None
         else f"{missing}, predicted {duration(predicted)}"
     )
@@ -195,6 +201,6 @@ def describe(rows):
         for r in rows
     ]
     return (
-        "Timelines of one iteration by strategy, a compute and a communication stream, measured "
+        "Timelines of one step by strategy, a compute and a communication stream, measured "
         "above predicted: " + "; ".join(said) + "."
     )

@@ -4,6 +4,26 @@
 "use strict";
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
 
+all("[data-scripted]").forEach(control => { control.hidden = false; });
+
+// A <button data-copy> copies the element before it. Over plain HTTP there is no clipboard, so it copies a selection.
+for (const button of all("button[data-copy]")) button.addEventListener("click", async () => {
+  const code = button.previousElementSibling;
+  try {
+    await navigator.clipboard.writeText(code.textContent);
+    button.textContent = "Copied";
+  } catch {
+    getSelection().selectAllChildren(code);
+    button.textContent = document.execCommand("copy") ? "Copied" : "Press Ctrl+C";
+  }
+  setTimeout(() => { button.textContent = "Copy"; }, 3000);
+});
+
+// Inside an element with data-extras, a checkbox adds the lines whose data-extra is its value.
+for (const box of all("[data-extras]")) box.addEventListener("change", ({target}) => {
+  all(`[data-extra="${target.value}"]`, box).forEach(line => line.classList.toggle("added", target.checked));
+});
+
 // A <table data-sort> is sorted by a click on a heading. A cell sorts by its data-value, or else by its text.
 const UNITS = {
   ns: 1e-9, us: 1e-6, "\u00b5s": 1e-6, ms: 1e-3, min: 60, h: 3600, k: 1e3, M: 1e6, G: 1e9,
@@ -72,8 +92,15 @@ function showSection(id) {
     const chosen = document.getElementById(chooser.dataset.show ?? chooser.getAttribute("href").slice(1));
     if (group.includes(chosen)) chooser.setAttribute("aria-current", chosen === section);
   }
+  for (const option of all("select[data-choose] option")) if (option.value === section.id) option.selected = true;
   return target;
 }
+
+// A <select data-choose> has ids as its values. It stands above its sections, so it does not scroll.
+for (const select of all("select[data-choose]")) select.addEventListener("change", () => {
+  showSection(select.value);
+  history.replaceState(null, "", `#${select.value}`);
+});
 
 const followHash = () => showSection(location.hash.slice(1))?.scrollIntoView();
 for (const name of new Set(all("[data-section]").map(one => one.dataset.section))) {

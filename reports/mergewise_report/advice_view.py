@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lays out the stored advice: the timelines that go with it, and its maps over networks and ranks."""
+
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from mergewise_report import fields, gains, maps, metrics, untimed
+from mergewise_report.advice import Candidate, SettingAdvice
+from mergewise_report.figures import timeline
+from mergewise_report.figures.advised_step import Step
+from mergewise_report.older_results import with_advice
+from mergewise_report.rendering import render
+from mergewise_report.results import Case, Result, load
+from mergewise_report.units import percent, ratio
+
+# Maps an outcome to its word in a map, its kind of square, and its entry in the legend.
+_OUTCOMES = {
+    "keep": ("keep", "same", "keep what you have"),
+    "buckets": ("buckets", "gain", "change the buckets"),
+    "compress": ("", "far", "compress, which is lossy"),
+    "too_large": ("too large", "same unfit", ""),
+    "unknown": ("no advice", "same", ""),
+}
+
+
+@dataclass(frozen=True)
+class AdviceMap:
+    ident: str
+    title: str
+    map: maps.Map
+    legend: list[tuple[str, str]]
+    assumptions: list[str]
+
+
+def advice_html(path: str | Path) -> str:
+    """Returns the advice for every setting of a result file as its page has it, without drawing anything."""
+    found = by_setting(with_advice(load(path)))
+    return "".join(render("advice.html.j2", advice=one) for own in found.values() for one in own)
+
+
+def by_setting(result: Result) -> dict[Hashable, list[SettingAdvice]]:
+    """Returns the advice by gains.key_of() of its cases. Times that say nothing about speed have none."""
+    found: dict[Hashable, list[SettingAdvice]] = {}
+    for one in result.advice.settings if result.advice else ():
+        if timed := [result.cases[index] for index in one.cases if not untimed.is_untimed(result.cases[index])]:
+            found.setdefault(gains.key_of(timed[0]), []).append(one)
+    return found
+
+
+def steps(result: Result, advice: SettingAdvice | None, setting: gains.Scenario | None) -> list[Step]:
+    """Returns the user's step and the advised one. Without advice, they are the default's and the shortest."""
+    found = []
+    if advice and advice.advised:
+        if advice.baseline and advice.baseline is not advice.advised:
+            found.append(_of_candidate(result, advice.baseline, ""))
+        found.append(_of_candidate(result, advice.advised, "" if advice.outcome == "keep" else "advised: "))
+    elif setting:
+        shortest = setting.plain[0].cases[0] if setting.plain else None
+        default = max(setting.default.cases, key=gains.is_default) if setting.default else None
+        cases = {case.index: case for case in (default, shortest) if case}
+        found = [_of_case(case, case.full_name) for case in cases.values()]
+    return [step for step in found if step.end_ns > 0]
+
+
+def _of_candidate(result: Result, candidate: Candidate, prefix: str) -> Step:
+    name = prefix + candidate.label
+    if candidate.case is not None and (step := _of_case(result.cases[candidate.case], name)).spans:
+        return step
+    return Step(name, _predicted(candidate.fits), candidate.predicted_spans)
+
+
+def _of_case(case: Case, name: str) -> Step:
+    if spans := timeline.spans_of(case):
+        hidden = metrics.hidden_share(case)
+        remark = "measured" + ", in doubt" * bool(case.distrust)
+        return Step(name, remark + ("" if hidden is None else f"; communication {percent(hidden)} hidden"), spans)
+    return Step(name, _predicted(case.fits), case.predicted_spans)
+
+
+def _predicted(fits: bool) -> str:
+    return "predicted" if fits else "predicted, but it does not fit into memory"
+
+
+def advice_maps(found: Sequence[fields.Field], advice: Mapping[Hashable, list[SettingAdvice]],
+                links: Mapping[Hashable, str], ident: str) -> list[AdviceMap]:
+    """Returns a map for each field with advice. `links` has the id of each setting that is on the page."""
+    advised = [one for one in found if any(key in advice for key in one.settings.values())]
+    return [_map(one, advice, links, f"{ident}m{index}") for index, one in enumerate(advised, 1)]
+
+
+def _map(one: fields.Field, advice: Mapping[Hashable, list[SettingAdvice]], links: Mapping[Hashable, str],
+         ident: str) -> AdviceMap:
+    def square(network: fields.Network, ranks: int) -> maps.Square | None:
+        key = one.settings.get((network, ranks))
+        return _square(advice[key][0], links.get(key, "")) if key in advice else None
+
+    own = [advice[key][0] for key in one.settings.values() if key in advice]
+    outcomes = {setting.outcome for setting in own}
+    legend = [("page" if kind == "same" else f"{kind}2", text)
+              for outcome, (_, kind, text) in _OUTCOMES.items() if text and outcome in outcomes]
+    assumptions = [text for text in dict.fromkeys(setting.assumptions for setting in own) if text]
+    return AdviceMap(ident, one.full_title, maps.make(one, square), legend, assumptions)
+
+
+def _square(advice: SettingAdvice, link: str) -> maps.Square:
+    word, kind, _ = _OUTCOMES.get(advice.outcome, (advice.outcome.replace("_", " "), "below", ""))
+    advised, baseline, change = advice.advised, advice.baseline, ""
+    if kind in ("gain", "far"):
+        share = ratio(advised.step_ns, baseline.step_ns) if advised and baseline else None
+        kind, change = f"{kind}{maps.shade_of(1 - (share or 1))}", advice.cell(advised, "against")
+    word = word or (advised.compressor.partition(" ")[0] if advised else advice.outcome)
+    said = (advice.title, advice.headline, advice.doubt, advice.action, advice.code)
+    return maps.Square(word, change, kind, "\n".join(filter(None, said)), link)

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Asks the mergewise binary for the advice of a result that was written without one."""
+
+import os
+import shutil
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+from mergewise_report.advice import MISSING, Advice, advice_from
+from mergewise_report.document import ResultError, parse
+from mergewise_report.results import Result
+
+TIMEOUT_S = 60.0
+
+
+def with_advice(result: Result) -> Result:
+    """Returns the result with advice. If the binary gives none, the advice is a headline that says why."""
+    return result if result.advice or not result.cases else replace(result, advice=_asked(result))
+
+
+def _asked(result: Result) -> Advice:
+    binary, file = _find_binary(), Path(result.file).resolve()
+    if binary is None:
+        return Advice(f"{MISSING} To get it, make the page again where the `mergewise` binary is installed.")
+    if not file.is_file():
+        return Advice(f"{MISSING} To get it, make the page from a file instead of a pipe.")
+    try:
+        done = subprocess.run([binary, "diagnose", file, "--advice", "--json"], stdin=subprocess.DEVNULL,
+                              capture_output=True, timeout=TIMEOUT_S, check=True)
+        return advice_from(parse(done.stdout.decode(errors="replace"), binary), len(result.cases))
+    except subprocess.TimeoutExpired:
+        return Advice(f"{MISSING} `mergewise diagnose RESULT --advice` gave none within {TIMEOUT_S:g} s.")
+    except (OSError, subprocess.CalledProcessError, ResultError):
+        return Advice(f"{MISSING} `mergewise diagnose RESULT --advice` gave none either. Run it to see why.")
+
+
+def _find_binary() -> str | None:
+    """It looks where mergewise_torch does, which cannot be imported without PyTorch."""
+    if named := os.environ.get("MERGEWISE_PROGRAM"):
+        return shutil.which(named)
+    modules = Path(__file__).resolve().parents[1]
+    places = (modules / "mergewise/bin/mergewise", modules.parent / "build/release/bin/mergewise",
+              Path(sys.executable).with_name("mergewise"), "mergewise")
+    return next(filter(None, (shutil.which(str(place)) for place in places)), None)

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the spans of a timeline, which both the cases and the advice of a result have."""
+
+from dataclasses import dataclass
+
+from mergewise_report.document import Node
+
+LANES = ("compute", "communication")
+
+
+@dataclass(frozen=True)
+class Span:
+    lane: str
+    activity: str
+    group: int
+    begin_ns: float
+    end_ns: float
+    stages: tuple["Span", ...] = ()  # They are the parts of a transfer of int8 or int4.
+
+
+def spans_from(node: Node) -> tuple[Span, ...]:
+    """Returns the spans in the order of the file. One without a beginning or an end is left out."""
+    spans = []
+    for n in node.items():
+        lane, begin, end = n["lane"], n["begin_ns"].number(), n["end_ns"].number()
+        if lane.value not in LANES:
+            lane.fail(f"is {lane.value!r}, which is none of {', '.join(LANES)}")
+        if begin is not None and end is not None:
+            group = n["group"].whole() or 0
+            stages = _stages(n["stages"], lane.value, group) if "stages" in n.value else ()
+            spans.append(Span(lane.value, n["activity"].text(), group, begin, end, stages))
+    return tuple(spans)
+
+
+def _stages(node: Node, lane: str, group: int) -> tuple[Span, ...]:
+    found = ((n["name"].text(), n["begin_ns"].number(), n["end_ns"].number()) for n in node.items())
+    return tuple(Span(lane, name, group, begin, end) for name, begin, end in found if None not in (begin, end))

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a page presents the stored advice as it is, decides nothing, and asks the binary for an older result."""
+
+import json
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+import sample_simulation
+from mergewise_report import advice_view, older_results, page, simulation
+from mergewise_report.document import ResultError
+from mergewise_report.figures import advised_step, canvas
+from mergewise_report.results import Result, load
+from sample_advice import Document, advised
+from test_page import without_our_script, words_of
+
+Read = Callable[[Document], Result]
+Page = Callable[[Document], str]
+
+
+def steps_of(result: Result) -> list[advised_step.Step]:
+    (group,) = page.run_view(result, "r1").groups.values()
+    return list(group.answers[0][1].renditions.data)
+
+
+def test_every_sentence_and_cell_is_shown_once_as_stored(undrawn: Page, document: Document, tmp_path: Path) -> None:
+    document = advised(document, doubt="The default's time is in doubt.")
+    (one,) = document["advice"]["settings"]
+    made = undrawn(document)
+    texts = [one[key] for key in ("title", "assumptions", "headline", "doubt", "action", "code")]
+    for text in (*texts, *one["notes"], *(" ".join(row["cells"]) for row in one["rows"])):
+        assert words_of(made).count(" ".join(text.replace("`", "").split())) == 1, text
+    assert re.findall(r'<tr class="advised">\s*<th scope="row">(.*?)<', made) == ["int8"]
+    assert "trace.json in Perfetto" in words_of(made)
+    (tmp_path / "result.json").write_text(json.dumps(document))
+    assert one["headline"] in advice_view.advice_html(tmp_path / "result.json") in made
+
+
+def test_a_page_has_no_advice_of_its_own(undrawn: Page, document: Document) -> None:
+    text = words_of(undrawn(document))
+    assert "written without advice" in text and "Timeline of one step" in text and "Ranking" in text
+    assert not re.search("bucket_cap_mb|compress_gradients|over DDP's default|leave it", text)
+
+
+def test_times_of_emulated_gpus_get_no_advice(undrawn: Page, document: Document) -> None:
+    for case in document["cases"]:
+        case["flags"] = ["pretended"]
+    assert "201.3" not in undrawn(advised(document))
+
+
+def test_the_texts_of_the_advice_stay_text(page_of: Page) -> None:
+    markup = '"><script>a`b</script>'
+    document = sample_simulation.break_even(("resnet50",), 2, 2)
+    document["cases"] = document["cases"][::10]
+    texts = dict.fromkeys(("title", "assumptions", "outcome", "headline", "doubt", "action", "code"), markup)
+    document = advised(document, **texts, notes=[markup], header=[markup], rows=[{"candidate": 3, "cells": [markup]}])
+    document["advice"]["headline"] = document["advice"]["settings"][0]["candidates"][3]["label"] = markup
+    made = without_our_script(page_of(document))
+    assert "<script" not in made and words_of(made).count("<script>") == words_of(made).count(markup) > 0
+
+
+@pytest.mark.parametrize(("key", "value"), [("advised", 5), ("baseline", 0.5), ("cases", [5]), ("notes", [1])])
+def test_broken_advice_is_rejected_at_its_place(read: Read, document: Document, key: str, value: object) -> None:
+    with pytest.raises(ResultError, match=rf"result.json: advice\.settings\[0\]\.{key}"):
+        read(advised(document, **{key: value}))
+
+
+def test_the_timeline_has_the_default_and_the_advised_step_whole(read: Read, document: Document) -> None:
+    document = advised(document)
+    result = read(document)
+    assert [(step.name, step.spans) for step in steps_of(result)] == [
+        ("DDP's default", result.cases[0].spans), ("advised: int8", result.cases[-1].spans)]
+    short = {"lane": "compute", "activity": "forward", "group": 0, "begin_ns": 0, "end_ns": 1e6}
+    document["advice"]["settings"][0]["candidates"][3] |= {"case": None, "predicted_spans": [short]}
+    default, other = steps = steps_of(read(document))
+    assert default.remark.startswith("measured") and (other.remark, other.end_ns) == ("predicted", 1e6)
+    assert advised_step.draw(steps, canvas.WIDE).axes[0].get_xlim()[1] == pytest.approx(default.end_ns / 1e6)
+    assert [step.name for step in steps_of(read(advised(document, outcome="keep", advised=0)))] == ["DDP's default"]
+
+
+@pytest.mark.parametrize("most", [3, 4])
+def test_a_map_has_each_advice_in_words_at_its_place(read: Read, monkeypatch: pytest.MonkeyPatch, most: int) -> None:
+    monkeypatch.setattr(simulation, "MOST_SETTINGS", most)
+    document = advised(sample_simulation.break_even(("resnet50",), 2, 2))
+    _, large, kept, resized = document["advice"]["settings"]
+    large.update(outcome="too_large", advised=None, baseline=None)
+    kept.update(outcome="keep", advised=0)
+    resized.update(outcome="buckets", advised=1)
+    (one,) = page.run_view(read(document), "r1").maps
+    assert [(name, [(square.text, square.remark) for square in row]) for name, row in one.map.rows] == [
+        ("400", [("keep", ""), ("buckets", "-2.4 %")]), ("1", [("int8", "-69.4 %"), ("too large", "")])]
+    assert one.map.squares[0].link == ("r1g3" if most == 4 else "") and resized["code"] in one.map.squares[1].title
+
+
+@pytest.mark.parametrize(("script", "said"), [
+    ('test "$1 $3 $4" = "diagnose --advice --json" && cat "$2.advice"', "Compression helps"),
+    ("exit 2", "gave none either"), ("echo {}", "gave none either"), ("exec sleep 60", "gave none within"),
+    (None, "binary is installed")])
+def test_an_older_result_gets_its_advice_from_the_binary_or_says_why_not(
+        document: Document, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, script: str | None, said: str) -> None:
+    binary, file = tmp_path / "mergewise", tmp_path / "old.json"
+    file.write_text(json.dumps(document))
+    Path(f"{file}.advice").write_text(json.dumps(advised(document)["advice"]))
+    if script:
+        binary.write_text(f"#!/bin/sh\n{script}\n")
+        binary.chmod(0o755)
+    monkeypatch.setenv("MERGEWISE_PROGRAM", str(binary))
+    monkeypatch.setattr(older_results, "TIMEOUT_S", 0.05 if "within" in said else 60)
+    advice = older_results.with_advice(load(file)).advice
+    assert advice and said in advice.headline
