@@ -41,6 +41,12 @@ class SettingAdvice:
     action: str
     code: str
 
+    @property
+    def saving(self) -> float:
+        """The fraction of the step that is saved. It orders and shades, and is never printed."""
+        before, after = (one.step_ns if one else None for one in (self.baseline, self.advised))
+        return 1 - after / before if before and after else 0.0
+
     def cell(self, candidate: Candidate | None, column: str) -> str:
         """Returns the candidate's text in the column whose heading begins with `column`, or ""."""
         cells = next((row.cells for row in self.rows if candidate and row.candidate is candidate), ())

@@ -12,7 +12,7 @@ from mergewise_report.figures.advised_step import Step
 from mergewise_report.older_results import with_advice
 from mergewise_report.rendering import render
 from mergewise_report.results import Case, Result, load
-from mergewise_report.units import percent, ratio
+from mergewise_report.units import percent
 
 # Maps an outcome to its word in a map, its kind of square, and its entry in the legend.
 _OUTCOMES = {
@@ -73,7 +73,7 @@ def _of_candidate(result: Result, candidate: Candidate, prefix: str) -> Step:
 def _of_case(case: Case, name: str) -> Step:
     if spans := timeline.spans_of(case):
         hidden = metrics.hidden_share(case)
-        remark = "measured" + ", in doubt" * bool(case.distrust)
+        remark = "measured" + ", unsure" * bool(case.distrust)
         return Step(name, remark + ("" if hidden is None else f"; communication {percent(hidden)} hidden"), spans)
     return Step(name, _predicted(case.fits), case.predicted_spans)
 
@@ -105,10 +105,9 @@ def _map(one: fields.Field, advice: Mapping[Hashable, list[SettingAdvice]], link
 
 def _square(advice: SettingAdvice, link: str) -> maps.Square:
     word, kind, _ = _OUTCOMES.get(advice.outcome, (advice.outcome.replace("_", " "), "below", ""))
-    advised, baseline, change = advice.advised, advice.baseline, ""
+    advised, change = advice.advised, ""
     if kind in ("gain", "far"):
-        share = ratio(advised.step_ns, baseline.step_ns) if advised and baseline else None
-        kind, change = f"{kind}{maps.shade_of(1 - (share or 1))}", advice.cell(advised, "against")
+        kind, change = f"{kind}{maps.shade_of(advice.saving)}", advice.cell(advised, "against")
     word = word or (advised.compressor.partition(" ")[0] if advised else advice.outcome)
     said = (advice.title, advice.headline, advice.doubt, advice.action, advice.code)
     return maps.Square(word, change, kind, "\n".join(filter(None, said)), link)

@@ -89,11 +89,8 @@ class Bandwidth:
 class TraceDiagnosis:
     summary: str
     step_ns: float
-    cost_ns: float | None
     late_ranks: tuple[int, ...]
-    mean_step_ns: float | None  # This is set only if the causes are means, because slow steps hold much of the time.
     reference_rank: int | None
-    predicted_step_ns: float | None
     findings: tuple[Finding, ...]  # the most important first
     advice: tuple[str, ...]
     unsure: tuple[str, ...]
@@ -120,11 +117,8 @@ def diagnosis_from(root: Node) -> TraceDiagnosis:
     return TraceDiagnosis(
         summary=root["summary"].text(),
         step_ns=time_of(root, "step_ns"),
-        cost_ns=root["cost_ns"].number(),
         late_ranks=tuple(dict.fromkeys(rank for rank in late if rank is not None)),
-        mean_step_ns=None if root.get("slow_steps").is_null() else root["mean_step_ns"].number(),
         reference_rank=root["reference_rank"].whole(),
-        predicted_step_ns=root["predicted_step_ns"].number(),
         findings=tuple(Finding(n["cause"].text(), time_of(n, "ns"), n["text"].text()) for n in root["causes"].items()),
         advice=tuple(n.text() for n in root["advice"].items()),
         unsure=tuple(n["text"].text() for n in root["unsure"].items()),

@@ -3,6 +3,7 @@
 
 import os
 import re
+from collections import defaultdict
 
 from mergewise_report import causes, units
 from mergewise_report.diagnosis import TraceDiagnosis
@@ -20,6 +21,7 @@ def build(found: TraceDiagnosis) -> str:
     """Returns the HTML of the whole page."""
     whole = _whole_step(found)
     tail = _tail(whole) if whole else None
+    seen = {name for window in (whole, tail) if window for name in _seen_in(window)}
     grid = _grid(found)
     filters = {"duration": units.duration, "size": units.size, "plural": units.plural}
     lead, period, rest = (found.findings[0].text if found.findings else found.summary).partition(". ")
@@ -29,13 +31,13 @@ def build(found: TraceDiagnosis) -> str:
         found=found,
         lead=lead + period.strip(),
         rest=rest,
-        tiles=_tiles(found),
         source=_source(found.files),
         grid=grid and canvas.Drawing(ranks_by_steps, grid, "steps", canvas.WIDE),
         parts=ranks_by_steps.legend(grid) if grid else [],
         whole=whole and canvas.Drawing(rank_steps, whole, "step", canvas.WIDE),
         tail=tail and canvas.Drawing(rank_steps, tail, "tail", canvas.WIDE),
-        marked=causes.in_order(mark.cause for step in found.steps for mark in step.marks),
+        marked=causes.in_order(sorted(seen - {"wait", "other"})),
+        seen=seen,
         max_open=MAX_OPEN_BUCKETS,
         DASH=units.DASH,
     )
@@ -57,28 +59,16 @@ def _rate(gb_per_s: float | None) -> str:
     return str(units.DASH) if gb_per_s is None else f"{float(f'{gb_per_s:.3g}'):g}{units.NBSP}GB/s"
 
 
-def _tiles(found: TraceDiagnosis) -> list[tuple[str, str, str]]:
-    """Returns the key figures as (value, label, remark)."""
-
-    def share(ns: float) -> str:
-        if found.mean_step_ns:
-            return f"{units.percent(units.ratio(ns, found.mean_step_ns))} of the mean step"
-        return f"{units.percent(units.ratio(ns, found.step_ns))} of the step"
-
-    mean = f"; the mean is {units.duration(found.mean_step_ns)}" if found.mean_step_ns else " of the steps"
-    tiles = [(units.duration(found.step_ns), "step time", "the median" + mean)]
-    largest = found.findings[0] if found.findings else None
-    if largest:
-        tiles.append(
-            (units.duration(largest.ns), f"largest cause: {causes.cause(largest.cause).words}", share(largest.ns))
-        )
-    if found.predicted_step_ns is not None:
-        change = units.percent(units.longer_by(found.predicted_step_ns, found.step_ns), signed=True)
-        tiles.append((units.duration(found.predicted_step_ns), "with the proposed buckets", f"{change}, predicted"))
-    elif found.cost_ns is not None and not (largest and largest.cause == "buckets"):
-        remark = share(found.cost_ns) + (", unsure" if found.unsure else "")
-        tiles.append((units.duration(found.cost_ns), "waiting for buckets", remark))
-    return tiles
+def _seen_in(window: rank_steps.Window) -> set[str]:
+    """Returns the causes, and "wait" and "other", as far as they fill a pixel of some rank's row."""
+    times: defaultdict[tuple[str, str], float] = defaultdict(float)
+    for title, step in window.steps:
+        stretches = [(mark.cause, mark.begin_ns, mark.end_ns) for mark in step.marks]
+        stretches += [("wait", bucket.start_ns, bucket.transfer_start_ns) for bucket in step.buckets]
+        stretches += [("other", *stretch) for stretch in step.other]
+        for name, begin, end in stretches:
+            times[title, name] += max(min(end, window.end_ns) - max(begin, window.begin_ns), 0.0)
+    return {name for (_, name), ns in times.items() if ns > (window.end_ns - window.begin_ns) / canvas.WIDE.width}
 
 
 def _title(rank: int | None, found: TraceDiagnosis) -> str:

@@ -100,6 +100,7 @@ class RunView:
     sweeps: list = field(default_factory=list)  # (id, overlap.Sweep, renditions)
     verdicts: list = field(default_factory=list)  # of the cases whose times are not shown
     headline: str = ""  # It is "" where the only setting has it.
+    gains_most: advice.SettingAdvice | None = None  # The page opens with it, as the terminal ends with it.
     overview: Figure | None = None
     phrases: list = field(default_factory=list)  # (strategy, phrase); without them the rankings have the phrases
     maps: list = field(default_factory=list)  # advice_view.AdviceMap
@@ -169,6 +170,7 @@ def _run(whole, ident, left, errors):
         simulation=simulation.view(result, ident, errors, settings) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
         headline=_headline(whole, advised) if result.cases else "",
+        gains_most=max((one for own in advised.values() for one in own), key=lambda one: one.saving, default=None),
         overview=chart,
         phrases=strategy_descriptions.explained(result.cases) if chart or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),

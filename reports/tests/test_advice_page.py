@@ -93,6 +93,12 @@ def test_a_map_has_each_advice_in_words_at_its_place(read: Read, monkeypatch: py
     assert one.map.squares[0].link == ("r1g3" if most == 4 else "") and resized["code"] in one.map.squares[1].title
 
 
+def test_of_several_settings_the_page_opens_with_the_one_that_gains_most(undrawn: Page) -> None:
+    document = advised(sample_simulation.make_simulation(ranks=(2, 4, 8), strategies=("ddp",)))
+    document["advice"]["settings"][1]["advised"] = 4
+    assert re.findall(r'id="(\w+)"[^>]* data-first', undrawn(document)) == ["r1g2"]
+
+
 @pytest.mark.parametrize(("script", "said"), [
     ('test "$1 $3 $4" = "diagnose --advice --json" && cat "$2.advice"', "Compression helps"),
     ("exit 2", "gave none either"), ("echo {}", "gave none either"), ("exec sleep 60", "gave none within"),

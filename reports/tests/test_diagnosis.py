@@ -25,14 +25,15 @@ def page(tmp_path: Path, document: dict[str, Any]) -> str:
 def test_the_answer_comes_first_and_every_mark_is_explained(tmp_path: Path) -> None:
     document = sample_diagnosis.traces()
     document["ranks"] = [rank | {"file": f"job7/{rank['rank']}.json"} for rank in document["ranks"]]
+    document["timeline"]["ranks"][0]["causes"].append({"cause": "line_busy", "start_ns": 35e6, "end_ns": 35e6 + 9})
     text = page(tmp_path, document)
     assert re.search(r"<h1>Diagnosis</h1>\s*.*>job7<.*written \d{4}-", text)
     assert '--transfer)"></i>exposed transfers' in text
     places = [
         text.index(part)
         for part in (
+            "A step takes 45.0 ms",
             "Rank 3 is late",
-            ">45.0 ms<",
             "Buckets will not help",
             "rank 3 (late): the last bucket",
             ">rank 3 (late)<",
@@ -56,7 +57,6 @@ def test_the_answer_comes_first_and_every_mark_is_explained(tmp_path: Path) -> N
 def test_a_proposal_can_be_pasted_and_texts_stay_text(tmp_path: Path) -> None:
     changes = {
         "bucket_cap_mb_list": [0.000123456, 25],
-        "predicted_step_ns": 36e6,
         "timeline": None,
         "by_step": None,
         "cluster": MARKUP,
@@ -66,7 +66,7 @@ def test_a_proposal_can_be_pasted_and_texts_stay_text(tmp_path: Path) -> None:
         "summary": MARKUP,
     }
     text = page(tmp_path, sample_diagnosis.traces() | changes)
-    assert "bucket_cap_mb_list=[0.000123456, 25]" in text and "−20 %, predicted" in text
+    assert "bucket_cap_mb_list=[0.000123456, 25]" in text
     assert "data-copy" in without_our_script(text)
     assert "<script" not in without_our_script(text) and "<svg" not in text
 
@@ -80,14 +80,14 @@ def test_the_late_one_of_many_ranks_is_drawn(tmp_path: Path) -> None:
     assert "16 of 17 ranks are drawn" in text
 
 
-def test_a_stall_among_many_ranks_and_steps_is_drawn_and_is_a_share_of_the_mean_step(tmp_path: Path) -> None:
-    document = sample_diagnosis.traces(40) | {"timeline": None, "slow_steps": {}, "mean_step_ns": 60e6}
+def test_a_stall_among_many_ranks_and_steps_is_drawn(tmp_path: Path) -> None:
+    document = sample_diagnosis.traces(40) | {"timeline": None}
     waits = [0 if rank == 30 else 855e6 for rank in range(40)]
     document["by_step"] = 5 * document["by_step"] + [
         document["by_step"][0] | {"step": 7, "ns": 900e6, "late_wait_ns": waits}
     ]
     text = page(tmp_path, document)
-    for part in (">rank 30<", "The longest is step 7", "16 of 40 ranks", "the 100 steps", "% of the mean step"):
+    for part in (">rank 30<", "The longest is step 7", "16 of 40 ranks", "the 100 steps"):
         assert part in text
 
 

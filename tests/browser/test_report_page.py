@@ -328,7 +328,7 @@ def test_a_diagnosis_can_be_read_at_both_widths(browser: Browser, tmp_path: Path
                       test_text_in_figures_stays_inside_and_apart, test_the_console_stays_silent):
             check((browser, page, width, "light"))
         first_screen = browser.evaluate(
-            """[...document.querySelectorAll('.lead, .tiles .value, .action')]
+            """[...document.querySelectorAll('.facts, .lead, .action')]
               .filter(e => e.getBoundingClientRect().bottom <= 800).map(e => e.textContent).join(' ')"""
         )
         if kind == "traces":

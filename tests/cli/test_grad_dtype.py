@@ -117,7 +117,7 @@ def test_the_report_names_the_type_and_compare_tells_types_apart(program: Any, t
         run(program, tmp_path / dtype, workloads=files(tmp_path, "fp32"), grad_dtype=dtype)
     page = tmp_path / "report.html"
     assert python("mergewise_report", "html", tmp_path / "bf16/result.json", "-o", page).returncode == 0
-    assert "5 gradient tensors of 12.0 kB in bf16" in page.read_text().replace("\u00a0", " ")
+    assert "5 gradient tensors of 11.7 KiB in bf16" in page.read_text().replace("\u00a0", " ")
     sides = ("compare", tmp_path / "fp32", tmp_path / "bf16")
     apart = program.run(*sides)
     assert apart.returncode == 1 and "2 missing" in apart.stdout and "batch 1, bf16 gradients" in apart.stdout
