@@ -58,7 +58,7 @@ def steps(result: Result, advice: SettingAdvice | None, setting: gains.Scenario 
     elif setting:
         shortest = setting.plain[0].cases[0] if setting.plain else None
         default = max(setting.default.cases, key=gains.is_default) if setting.default else None
-        cases = {case.index: case for case in (default, shortest) if case}
+        cases = {case.index: case for case in (default, shortest) if case and (case.fits or case is default)}
         found = [_of_case(case, case.full_name) for case in cases.values()]
     return [step for step in found if step.end_ns > 0]
 

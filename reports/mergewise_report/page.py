@@ -170,11 +170,15 @@ def _run(whole, ident, left, errors):
         simulation=simulation.view(result, ident, errors, settings) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
         headline=_headline(whole, advised) if result.cases else "",
-        gains_most=max((one for own in advised.values() for one in own), key=lambda one: one.saving, default=None),
+        gains_most=next(iter(_by_saving(advised)), None),
         overview=chart,
         phrases=strategy_descriptions.explained(result.cases) if chart or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
     )
+
+
+def _by_saving(advised: dict) -> list[advice.SettingAdvice]:
+    return sorted((one for own in advised.values() for one in own), key=lambda one: -one.saving)
 
 
 def _headline(result: Result, advised: dict) -> str:
@@ -189,12 +193,13 @@ def _groups(whole, advised, views, compressions, settings, ident):
     sections = {}
     for view in views:
         sections.setdefault(gains.key_of(view.section.rows[0].case), []).append(view)
-    groups = {}
+    groups, drawn = {}, set(map(id, _by_saving(advised)[:MOST_SETTINGS_WITH_TIMELINES]))
     for number, key in enumerate({**advised, **sections}, 1):
         named = scenarios.get(key) or (advised[key][0] if key in advised else sections[key][0].section)
         group = groups[key] = SettingView(f"{ident}g{number}", named.title, sections.get(key, []))
         for index, one in enumerate(advised.get(key, [None]), 1):
-            steps = advice_view.steps(whole, one, scenarios.get(key)) if number <= MOST_SETTINGS_WITH_TIMELINES else []
+            is_drawn = id(one) in drawn if one else number <= MOST_SETTINGS_WITH_TIMELINES
+            steps = advice_view.steps(whole, one, scenarios.get(key)) if is_drawn else []
             drawing = canvas.Drawing(advised_step, steps, f"{group.ident}a{index}-step", canvas.WIDE)
             group.answers.append((one, Figure(drawing, advised_step.legend(steps), False) if steps else None))
     for view in compressions:

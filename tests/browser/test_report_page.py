@@ -22,7 +22,7 @@ SAMPLES = {
     "small": "sample_simulation.py", "compressed": "sample_simulation.py",
     "suite": "sample_simulation.py",
 }  # fmt: skip
-BOTTOM = "document.querySelector('{}').getBoundingClientRect().bottom"
+BOTTOM = "document.querySelector('{}:not(.unchosen *)').getBoundingClientRect().bottom"
 ADVICE_AND_TIMELINE = (".lead", ".action", ".candidates", ".answer .wide svg")
 WIDTHS = (1280, 400)
 SCHEMES = ("light", "dark")

@@ -44,8 +44,9 @@ def slow_link(program, tmp_path_factory):
 def test_the_page_has_the_advice_of_the_terminal(slow_link):
     verdict, folder = slow_link
     assert result_of(folder)["recommendation"] == verdict
-    (caps,) = re.findall(r"bucket_cap_mb_list=(\[.*?\])", page_of(folder / "result.json"))
-    assert json.loads(caps) == verdict["bucket_cap_mb_list"]
+    (advice,) = result_of(folder)["advice"]["settings"]
+    text = page_of(folder / "result.json").replace(" ", "")
+    assert all(re.sub(r"[`\s]", "", advice[key]) in text for key in ("headline", "action", "code"))
 
 
 def test_the_schema_describes_every_key(slow_link):

@@ -50,8 +50,9 @@ def draw(steps: Sequence[Step], size: canvas.Size) -> Figure:
 
 
 def legend(steps: Sequence[Step]) -> list[tuple[str, str]]:
+    """Leaves out what adds up to less than three pixels, since that is spread over many buckets."""
     largest = max(step.end_ns for step in steps)
-    return timeline.activities((step.spans, largest) for step in steps)
+    return timeline.activities((step.spans, 3 * largest) for step in steps)
 
 
 def describe(steps: Sequence[Step]) -> str:
