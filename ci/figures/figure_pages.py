@@ -2,23 +2,18 @@
 """The writing step of ci/figures.sh. No sentence here depends on which way a measurement falls."""
 
 import json
-import sys
 from pathlib import Path
 from statistics import median
 
 import cluster_tables
-from figure_runs import Json, RunRejected, check_undisturbed, output_of
+from figure_runs import Json, RunRejected, check_undisturbed
 from markdown_text import table, wrapped
 from mergewise_report import units
-from PIL import Image, PngImagePlugin
-from tutorial_page import ROOT, with_outputs
+from tutorial_page import with_outputs
 
 MEASURING_STEPS = ("demo", "tutorial", "compressors", "ddp", "step_times", "time_to_loss", "predictions")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
-PICTURE_HEIGHT = 1150
-# The picture has the summary and the first bars, but not the index and the section on compression between them.
-PICTURE_HIDES = "nav, #r1c1"
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
 
@@ -54,10 +49,9 @@ def write(out: Path, root: Path) -> None:
         pages["docs/tutorial.md"] = with_outputs((root / "docs/tutorial.md").read_text(), outputs)
     except KeyError as error:
         raise RunRejected(f"the tutorial's command {error} was not run: repeat the step `tutorial`") from error
-    _picture(out, _ms(_medians(result)["optimal"]), root / "docs/report.png")
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
-    print(f"figures: wrote {', '.join(pages)} and docs/report.png")
+    print(f"figures: wrote {', '.join(pages)}")
 
 
 def _read(out: Path, step: str) -> Json:
@@ -76,16 +70,6 @@ def _filled(page: Path, blocks: dict[str, str]) -> str:
         # No-break spaces have kept each number on the line of its unit.
         text = f"{before}{begin}\n{block.replace(units.NBSP, ' ')}\n\n{end}{after}"
     return text
-
-
-def _picture(out: Path, optimal: str, target: Path) -> None:
-    """The picture notes the time of `optimal`, so that a test can compare it with the text."""
-    output_of(sys.executable, ROOT / "tests/browser/screenshot.py", out / "report.html", out / "report.png",
-              "--height", PICTURE_HEIGHT, "--hide", PICTURE_HIDES)
-    notes = PngImagePlugin.PngInfo()
-    notes.add_text("optimal", optimal.replace(units.NBSP, " "))
-    with Image.open(out / "report.png") as picture:
-        picture.save(target, pnginfo=notes, optimize=True)
 
 
 def _ms(nanoseconds: float) -> str:

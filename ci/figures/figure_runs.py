@@ -120,7 +120,6 @@ def demo(out: Path, existing: Path | None) -> None:
         for host in {host for case in record["result"]["cases"] for host in case["hosts"]}:
             printed = re.sub(rf"(?<= on ){re.escape(host)}$", "localhost", printed, flags=re.MULTILINE)
         record["outputs"] = {DEMO: printed}
-        shutil.copy(results / "report.html", out / "report.html")
         record["simulated"] = json.loads(output_of(PROGRAM, "simulate", "configs/simulate.yaml", "--no-report",
                                                    "--format", "json", "--out", directory / "simulate"))
 

@@ -10,9 +10,10 @@ from pathlib import Path
 import cluster_runs
 import figure_pages
 import figure_runs
+import picture
 from tutorial_page import ROOT, StepFailed
 
-STEPS = (*figure_pages.MEASURING_STEPS, "write")
+STEPS = (*figure_pages.MEASURING_STEPS, "write", "picture")
 
 
 def main() -> int:
@@ -34,17 +35,18 @@ def main() -> int:
         "time_to_loss": partial(cluster_runs.time_to_loss, out),
         "predictions": partial(cluster_runs.predictions, out),
         "write": partial(figure_pages.write, out, ROOT),
+        "picture": partial(picture.draw, ROOT / "docs/report.png"),
     }
     steps = [step for step in STEPS if step in (options.steps or STEPS)]
     for index, step in enumerate(steps):
         try:
-            if index == 0 and step != "write":
+            if index == 0 and step in figure_pages.MEASURING_STEPS:
                 figure_runs.prepare(out)
             print(f"figures: {step}", flush=True)
             actions[step]()
         except (figure_runs.RunRejected, StepFailed, OSError, subprocess.SubprocessError) as error:
             print(f"figures: {error}", file=sys.stderr)
-            print(f"figures: no page was changed; the steps still to do: {' '.join(steps[index:])}", file=sys.stderr)
+            print(f"figures: this step changed no page; still to do: {' '.join(steps[index:])}", file=sys.stderr)
             return 3
     return 0
 

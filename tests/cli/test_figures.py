@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The README, its picture, the tutorial and docs/results.md show the same run. ci/figures.sh rejects noisy runs."""
+"""The README, the tutorial and docs/results.md show the same run. ci/figures.sh rejects noisy runs."""
 
 import re
 import sys
@@ -11,6 +11,7 @@ from processes import ROOT
 sys.path.insert(0, str(ROOT / "ci/figures"))
 
 import figure_runs  # noqa: E402
+import picture  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
 
 FIGURES = (ROOT / "docs/results.md").read_text(encoding="utf-8")
@@ -57,9 +58,13 @@ def test_the_readme_has_the_figures_of_compression():
         assert (f"by {changes[0]} to {changes[-1]} with `{name}`" in README) == (name in ("int8", "int4"))
 
 
-def test_the_picture_and_the_tutorial_show_the_same_run():
-    with Image.open(ROOT / "docs/report.png") as picture:
-        assert f"takes {picture.info['optimal']} with the optimal buckets" in README
+def test_the_picture_is_todays(program, tmp_path):
+    result = program.json(*picture.COMMAND.split(), "--out", tmp_path, "--format", "json")
+    with Image.open(ROOT / "docs/report.png") as shown:
+        assert shown.info["advised"] == picture.advised_step(result), "run ci/figures.sh picture"
+
+
+def test_the_tutorial_shows_the_same_run():
     uncompressed = (ROOT / "docs/tutorial.md").read_text().partition("compressor none")[2].partition("\n\n")[0]
     shown = dict(re.findall(r"^(\w+) +\d+ +([\d.]+) \[", uncompressed, re.MULTILINE))
     for row in table("strategy"):
