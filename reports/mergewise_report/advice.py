@@ -13,6 +13,7 @@ class Candidate:
     compressor: str
     step_ns: float | None
     fits: bool
+    caps: tuple[float, ...]  # It is the bucket_cap_mb_list, if the candidate needs one.
     case: int | None  # It is the index of a case with the same plan and compressor.
     predicted_spans: tuple[Span, ...]
 
@@ -96,6 +97,7 @@ def _candidate(node: Node, cases: int) -> Candidate:
         compressor=node["compressor"].text(),
         step_ns=node["step_ns"].number(),
         fits=node["fits"].flag(),
+        caps=tuple(cap.number() or 0 for cap in node.get("bucket_cap_mb_list").items()),
         case=None if node["case"].is_null() else node["case"].index(cases, "cases"),
         predicted_spans=spans_from(node.get("predicted_spans")),
     )

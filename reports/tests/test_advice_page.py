@@ -27,12 +27,13 @@ def steps_of(result: Result) -> list[advised_step.Step]:
 def test_every_sentence_and_cell_is_shown_once_as_stored(undrawn: Page, document: Document, tmp_path: Path) -> None:
     document = advised(document, doubt="The default's time is in doubt.")
     (one,) = document["advice"]["settings"]
+    one["candidates"][1]["bucket_cap_mb_list"] = [0.8836, 12]
     made = undrawn(document)
     texts = [one[key] for key in ("title", "assumptions", "headline", "doubt", "action", "code")]
     for text in (*texts, *one["notes"], *(" ".join(row["cells"]) for row in one["rows"])):
         assert words_of(made).count(" ".join(text.replace("`", "").split())) == 1, text
     assert re.findall(r'<tr class="advised">\s*<th scope="row">(.*?)<', made) == ["int8"]
-    assert "trace.json in Perfetto" in words_of(made)
+    assert "trace.json in Perfetto" in words_of(made) and "bucket_cap_mb_list=[0.8836, 12]" in made
     (tmp_path / "result.json").write_text(json.dumps(document))
     assert one["headline"] in advice_view.advice_html(tmp_path / "result.json") in made
 
@@ -40,7 +41,7 @@ def test_every_sentence_and_cell_is_shown_once_as_stored(undrawn: Page, document
 def test_a_page_has_no_advice_of_its_own(undrawn: Page, document: Document) -> None:
     text = words_of(undrawn(document))
     assert "written without advice" in text and "Timeline of one step" in text and "Ranking" in text
-    assert not re.search("bucket_cap_mb|compress_gradients|over DDP's default|leave it", text)
+    assert not re.search("bucket_cap_mb(_list)?=|compress_gradients|over DDP's default|leave it", text)
 
 
 def test_times_of_emulated_gpus_get_no_advice(undrawn: Page, document: Document) -> None:
