@@ -49,7 +49,7 @@ def test_one_machine_needs_no_network_and_is_not_headed_with_one(program):
 
 @pytest.mark.parametrize("command", ["simulate", "plan"])
 def test_the_printed_assumptions_are_flags_that_change_nothing(program, command):
-    flags = "--model bert_base --nodes 2 --gpus-per-node 4 --network-gbps 25 --strategy ddp --compressor none".split()
+    flags = ["--model=bert_base", "--nodes=2", "--gpus-per-node=4", "--network-gbps=25", "--strategy=ddp"]
     done = program.run(command, *flags, COLUMNS="400")
     assumed = (done.stdout + done.stderr).split("Assumed: ")[1].splitlines()[0].split("`")[1::2]
     assert {"--batch 1", "--gpu v100", "--arithmetic fp32", "--network-latency-us 30.3"} < set(assumed)

@@ -149,11 +149,11 @@ TEST_F(MeasuredAdvice, RarelyFollowsNoiseAndFindsAPlantedGain) {
 }
 
 TEST_F(MeasuredAdvice, ANoisySimpleSettingDoesNotDisplaceAProvenOne) {
-  add({1, 4}, 100);
+  add({1, 4}, 100, 0);
   add({4}, 95, 0.9);
-  add({1, 2, 4}, 90);
+  add({1, 2, 4}, 90, 0);
   EXPECT_THAT(advice().code, HasSubstr("bucket_cap_mb_list=[1, 1, 3]"));
-  EXPECT_THAT(advice().headline, HasSubstr(" saves 10.0 % of the step (9."));
+  EXPECT_THAT(advice().headline, HasSubstr(" saves 10.0 % of the step (10.0 to 10.0 %)."));
 }
 
 TEST_F(MeasuredAdvice, OffersNoPlanThatDdpCannotRun) {
