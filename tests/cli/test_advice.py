@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The advice of `simulate` is what the terminal and the page show, and following it gives the promised step."""
+
+import ast
+import html
+import json
+import random
+import re
+from pathlib import Path
+
+import pytest
+from mergewise_report.advice_view import advice_html
+from processes import ROOT, result_of
+
+GPUS = ["t4", "l4", "a10", "l40s", "rtx3090", "rtx4090", "rtx5090", "v100", "a100", "h100", "h200", "b200"]
+SETTABLE = "wfbp,single,ddp,mg_wfbp,tuned,optimal"
+BERT = "--model bert_base --batch 8 --cluster ethernet_10g --ranks 8"
+RESNET = "--model resnet50 --batch 64 --cluster ethernet_10g --ranks 2"
+
+
+@pytest.fixture(autouse=True)
+def empty_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def ask(program, flags):
+    """Returns the output at 80 columns, and the stored advice."""
+    done = program.run("simulate", *flags.split(), "-o", "out", COLUMNS="80")
+    assert done.returncode == 0, done.stderr
+    return done.stdout, result_of(Path("out"))["advice"]["settings"][0]
+
+
+def words(text):
+    return "".join(text.replace("`", "").split())
+
+
+def write_model(sizes, backward_us):
+    tensors = [{"name": f"t{i}", "bytes": size, "backward_us": time}
+               for i, (size, time) in enumerate(zip(sizes, backward_us, strict=True))]
+    Path("model.json").write_text(json.dumps(
+        {"schema": "mergewise/model/1", "name": "<own>", "forward_us": sum(backward_us) / 2, "tensors": tensors}))
+
+
+def draw_setting(seed):
+    draw = random.Random(seed)
+    if draw.random() < 0.4:
+        count = draw.randint(1, 60)
+        write_model([4 * int(10 ** draw.uniform(0, 7)) for _ in range(count)],
+                    [draw.randint(1, 3000) for _ in range(count)])
+        model = "model.json"
+    else:
+        model = draw.choice(["resnet18", "resnet50", "vgg11", "gpt2 --sequence-length 128", "bert_base"])
+        model += f" --batch {draw.choice([1, 8, 32])} --arithmetic {draw.choice(['fp32', 'fp16'])}"
+    return (f"--model {model} --gpu {draw.choice(GPUS)} --nodes {draw.choice([1, 2, 3, 16])} "
+            f"--gpus-per-node {draw.choice([1, 2, 8])} --network-gbps {draw.choice([1, 10, 25, 100, 400])} "
+            f"--accumulation {draw.choice([1, 1, 4])}")
+
+
+def flags_of_code(code):
+    """Reads the pasted lines as Python does, and returns the flags of `plan` for that setting."""
+    flags = ["--strategy", "ddp"]
+    for call in (node for node in ast.walk(ast.parse(code)) if isinstance(node, ast.Call)):
+        name = ast.unparse(call.func)
+        given = {keyword.arg: ast.literal_eval(keyword.value) for keyword in call.keywords}
+        if name == "DistributedDataParallel":
+            flags += [f"--option={key}={value}" for key, value in given.items()]
+        elif name == "mergewise.tune":
+            caps = json.loads(Path("out/bucket_caps.json").read_text())[0]["bucket_cap_mb_list"]
+            assert len(caps) > 12
+            flags += [f"--option=bucket_cap_mb_list={caps}", "--compressor", given.get("compress", "none")]
+        elif name == "mergewise.compress_gradients":
+            flags += ["--compressor", ast.literal_eval(call.args[1])]
+        else:
+            assert ast.unparse(call) == "model.register_comm_hook(None, default_hooks.fp16_compress_hook)"
+            flags += ["--compressor", "fp16"]
+    return flags
+
+
+def check_setting(program, flags):
+    text, advice = ask(program, flags)
+    page = html.unescape(re.sub("<[^>]*>", "", advice_html(Path("out/result.json"))))
+    sentences = [advice[key] for key in ("title", "assumptions", "headline", "action", "code")] + advice["notes"]
+    for said in sentences + ["".join(row["cells"]) for row in advice["rows"]]:
+        assert words(said) in words(page)
+    for said in sentences + [cell for row in advice["rows"] for cell in row["cells"][1:]]:
+        assert words(said) in words(text)
+    # The page adds two lines, and the code has an empty one on each side.
+    assert len(re.sub(r"\n\n(    .*\n)+\n", "\n", text).splitlines()) + 2 <= 24, text
+
+    lossless, advised = (advice["candidates"][advice[key]] for key in ("lossless", "advised"))
+    followed = program.json("plan", *flags.split(), *flags_of_code(advice["code"]), "--json")
+    assert followed["iteration_ns"] == pytest.approx(advised["step_ns"], rel=1e-9)
+    assert advised["compressor"] != "int4" and advised["lossy"] == ("lossy" in advice["action"])
+    assert not advised["lossy"] or advised["step_ns"] <= 0.9 * lossless["step_ns"]
+
+    shown = [advice["candidates"][row["candidate"]] for row in advice["rows"] if row["candidate"] is not None]
+    rivals = program.json("simulate", *flags.split(), "--strategy", SETTABLE, "--compressor", "none,fp16,int8,int4",
+                          "--json")["cases"]
+    for case in (case for case in rivals if case["predicted_ns"]):
+        mentioned = [one["step_ns"] for one in shown if one["compressor"] == case["compressor"]]
+        assert min([*mentioned, lossless["step_ns"]]) <= 1.01 * case["predicted_ns"] * (1 + 1e-9)
+    return advice
+
+
+@pytest.mark.parametrize("seed", [
+    pytest.param(seed, marks=[] if seed < 4 else pytest.mark.extended if seed < 20 else pytest.mark.nightly)
+    for seed in range(300)])
+def test_a_drawn_setting_gets_one_advice_that_holds(program, seed):
+    check_setting(program, draw_setting(seed))
+
+
+def test_a_slow_network_gets_int8_and_no_more_cases(program):
+    text, advice = ask(program, BERT)
+    assert advice["code"].endswith('mergewise.compress_gradients(model, "int8")')
+    assert re.match(r"int8.* is predicted to save (69|70)\.\d % of the step", advice["headline"])
+    assert {case["compressor"] for case in result_of(Path("out"))["cases"]} == {"none"}
+    assert "dear" not in text and "dear" in ask(program, BERT + " --all")[0]
+
+
+def test_one_cap_is_preferred_to_a_list(program):
+    assert re.fullmatch(r"model = DistributedDataParallel\(model, bucket_cap_mb=\d\)", ask(program, RESNET)[1]["code"])
+
+
+@pytest.mark.parametrize(("given", "tried"), [
+    ("--compressor none", {"none"}), ("--compressor int4", {"none", "int4"}),
+    ("--compressor topk,density=0.01,fp16", {"none", "topk density=0.01", "fp16"}),
+    ("--grad-dtype bf16", {"none", "int8", "int4"})])
+def test_the_compressors_can_be_limited_and_the_baseline_stays_uncompressed(program, given, tried):
+    advice = ask(program, f"{BERT} --strategy single {given}")[1]
+    assert {one["compressor"] for one in advice["candidates"]} == tried
+    assert advice["candidates"][advice["baseline"]]["label"] == "DDP's default"
+
+
+def test_the_users_own_setting_is_the_baseline(program):
+    assert ask(program, RESNET + " --option bucket_cap_mb=5")[1]["action"].startswith("Keep your setting: ")
+    advice = ask(program, RESNET + " --option bucket_cap_mb=500 find_unused_parameters=True")[1]
+    assert advice["rows"][0]["cells"][0] == "bucket_cap_mb=500" and "find_unused_parameters=True" in advice["code"]
+
+
+def test_a_result_without_advice_gets_the_same_from_its_cases(program):
+    stored = ask(program, RESNET + " --compressor none")[1]
+    result = result_of(Path("out"))
+    del result["advice"]
+    Path("older.json").write_text(json.dumps(result))
+    assert program.json("diagnose", "older.json", "--advice", "--json")["settings"] == [stored | {"assumptions": ""}]
+    first = program.json("diagnose", ROOT / "tests/golden/d3b4bf1/result.json", "--advice", "--json")["settings"][0]
+    assert first["baseline"] is not None and not any(one["predicted"] for one in first["candidates"])
+
+
+def test_a_setting_that_cannot_be_simulated_is_named(program):
+    text, _ = ask(program, "--model vgg11 --cluster a100_nvlink --ranks 8,12")
+    assert "12 ranks would leave" in " ".join(text.split())
