@@ -20,7 +20,7 @@ LAYERS = [
     ["tuning_result", "plan", "plan_errors"],
     ["naming"],
     ["internals"],
-    ["reducer_internals", "fsdp_internals"],
+    ["reducer_internals", "fsdp_internals", "global_hooks"],
     ["ranks", "kernels"],
     ["quantized"],
     ["compressing"],

@@ -127,8 +127,8 @@ def find_buckets(model: torch.nn.Module, step: Callable[[torch.nn.Module], objec
         ImportError: PyTorch is not installed.
     """
     require_torch("find_buckets")
-    from mergewise_torch.attachment.global_hooks import REGISTRATIONS
     from mergewise_torch.buckets.find import search_before_training
+    from mergewise_torch.global_hooks import REGISTRATIONS
 
     with REGISTRATIONS.paused():  # Its own DDPs train nothing.
         return search_before_training(model, step, budget, ddp_arguments)

@@ -6,7 +6,7 @@
     calls.py         lets all ranks make the same calls, and keeps the objects that they returned up to date
     setup.py         describes what is asked for, and what is attached
     checkpoint.py    reads and writes the state of a call
-    finder.py        finds the wrappers of a model, with the hooks of global_hooks.py
+    finder.py        finds the wrappers of a model, with PyTorch's global hooks
     spawning.py      takes a call into the ranks that multiprocessing starts
     support.py       names the wrappers and settings that are not supported
     confirmation.py  lets the ranks confirm a new setup in its first step

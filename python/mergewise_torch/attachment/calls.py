@@ -22,11 +22,11 @@ from torch.nn.parallel import DistributedDataParallel
 from mergewise_torch import output
 from mergewise_torch.attachment import checkpoint, support
 from mergewise_torch.attachment.checkpoint import Saved, Source
-from mergewise_torch.attachment.global_hooks import OPTIMIZER_STEPS
 from mergewise_torch.attachment.policy import Policy
 from mergewise_torch.attachment.setup import Request
 from mergewise_torch.attachment.traffic import Counters
 from mergewise_torch.errors import BucketError, MergewiseError
+from mergewise_torch.global_hooks import OPTIMIZER_STEPS
 from mergewise_torch.ranks import agreement
 from mergewise_torch.tuning_result import Tuning
 

@@ -18,7 +18,7 @@ from torch.nn.parallel import DistributedDataParallel
 
 from mergewise_torch import internals, reducer_internals
 from mergewise_torch.attachment import support
-from mergewise_torch.attachment.global_hooks import FORWARD_PASSES, REGISTRATIONS
+from mergewise_torch.global_hooks import FORWARD_PASSES, REGISTRATIONS
 from mergewise_torch.heap import live_objects
 
 if TYPE_CHECKING:

@@ -19,7 +19,6 @@ from mergewise_torch.compressing.residuals import Residuals, on_device_of
 from mergewise_torch.compressing.settings import Settings
 from mergewise_torch.compressing.state import CompressionState
 from mergewise_torch.compressing.updates import Updates
-from mergewise_torch.compressing.weights import LoadedWeights
 from mergewise_torch.compressing.wrappers import Wrappers
 from mergewise_torch.ranks.agreement import Facts
 
@@ -78,8 +77,7 @@ class FeedbackState(CompressionState):
         super().__init__(parameters, settings, wrappers, start)
         # The limit of dgc's clipping is a constant of the kernel, and meant for unscaled gradients.
         self._residuals = Residuals(parameters, floats, scaler, unscaled=float(settings.option("clip", "0")) > 0)
-        self._updates = Updates(parameters, settings, scaler)
-        self._updates.loaded_weights = LoadedWeights(model)
+        self._updates = Updates(model, parameters, settings, scaler)
         self._expects_unused = False
         parameters.watch()
 

@@ -35,7 +35,7 @@ class Residuals:
                  unscaled: bool) -> None:
         self.floats = floats
         self.unscaled = unscaled and scaler is not None
-        self.rolls_back = floats > 0 and scaler is not None
+        self.rolls_back = scaler is not None
         self.scale: torch.Tensor | None = None  # the loss scale of the latest step, as a tensor
         self.views: dict[str, torch.Tensor] = {}
         self._parameters, self._scaler = parameters, scaler
@@ -45,8 +45,6 @@ class Residuals:
 
     def gather(self, names: Names, flat: torch.Tensor) -> None:
         """Moves the state of these parameters into `flat`, which must hold zeros and stores that state from now on."""
-        if self.floats == 0:
-            return
         # If this allocation fails, nothing has moved yet.
         block = Block(flat, torch.empty_like(flat) if self.rolls_back else None)
         pieces = flat.split([self.floats * size for size in self._parameters.sizes(names)])

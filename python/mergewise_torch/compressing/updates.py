@@ -16,13 +16,13 @@ import weakref
 from collections.abc import Iterable
 
 import torch
-from torch.utils.hooks import RemovableHandle
 
 from mergewise_torch import internals, output
 from mergewise_torch.compressing.outliers import Outliers, norm_of
 from mergewise_torch.compressing.parameters import Names, Parameters
 from mergewise_torch.compressing.settings import Settings
 from mergewise_torch.compressing.weights import LoadedWeights
+from mergewise_torch.global_hooks import GlobalHook
 from mergewise_torch.heap import live_objects
 
 CLIPPED = 0.9  # A gradient with less than this share of the mean's norm was clipped.
@@ -33,24 +33,27 @@ LOADED_TEXT = ("other weights were loaded into the model, but the compressor's e
                "the steps before and adds them to later steps: load the compression state that was saved with the "
                "weights, or call its take_residuals()")
 
+_OPTIMIZER_STEPS = GlobalHook(internals.hook_first_after_steps)
+_watchers: weakref.WeakSet[Updates] = weakref.WeakSet()
+
 
 class Updates:
     """Follows each parameter's mean from the end of a backward pass until it is applied or discarded."""
 
-    def __init__(self, parameters: Parameters, settings: Settings, scaler: torch.amp.GradScaler | None) -> None:
+    def __init__(self, model: torch.nn.Module, parameters: Parameters, settings: Settings,
+                 scaler: torch.amp.GradScaler | None) -> None:
         self._parameters, self._settings, self._scaler = parameters, settings, scaler
         self._warned: set[str] = set()
         self._trained: set[str] = set()  # The parameters that have had an update.
         self._passes = self._optimizer_steps = self._updates_in_place = 0
         self._clips = False
-        self.loaded_weights: LoadedWeights | None = None
+        self._loaded_weights = LoadedWeights(model)
         self.forget()
         parameters.before_gradient.append(weakref.WeakMethod(self._before_gradient))
 
     def forget(self) -> None:
         """Call it when the residuals are replaced."""
-        if self.loaded_weights is not None:
-            self.loaded_weights.forget()
+        self._loaded_weights.forget()
         # The versions of each parameter and of its gradient at the end of the pass, while the mean is not applied.
         self._waiting: dict[str, tuple[int, int]] = {}
         self._fresh: set[str] = set()  # Those of them to which this rank's backward pass has added something.
@@ -66,13 +69,15 @@ class Updates:
         self._measures = False
 
     def begin_pass(self) -> None:
-        if self.loaded_weights is not None and self.loaded_weights.begin_pass():
+        if self._loaded_weights.begin_pass():
             self._warn("loaded", LOADED_TEXT)
         self._passes += 1
         self._buckets = []
         self._measures = "outlier" not in self._warned and (
             self._clips or self._outliers.wants_every_step or self._passes % STEPS_BETWEEN_NORMS == 0)
-        _OPTIMIZERS.add(self)
+        if internals.has_optimizer_hooks():
+            _watchers.add(self)
+            _OPTIMIZER_STEPS.add(_after_optimizer)
 
     def add_bucket(self, names: Names, buffer: torch.Tensor) -> None:
         """Call it before a bucket is compressed."""
@@ -233,25 +238,8 @@ def _outlier_text(settings: Settings) -> str:
             "without error feedback, such as qsgd")
 
 
-class _Optimizers:
-    """One hook for all optimizers of the process, which tells the living watchers about each step."""
-
-    def __init__(self) -> None:
-        self._watchers: weakref.WeakSet[Updates] = weakref.WeakSet()
-        self._handle: RemovableHandle | None = None
-
-    def add(self, watcher: Updates) -> None:
-        self._watchers.add(watcher)
-        if self._handle is None and internals.has_optimizer_hooks():
-            self._handle = internals.hook_first_after_steps(self._after_step)
-
-    def _after_step(self, optimizer: torch.optim.Optimizer, *_: object) -> None:
-        for watcher in list(self._watchers):
-            watcher.after_optimizer(optimizer)
-        # PyTorch's loop over its hooks raises if any but the last is removed during the loop.
-        if not self._watchers and self._handle is not None and internals.is_last_hook(self._handle):
-            self._handle.remove()
-            self._handle = None
-
-
-_OPTIMIZERS = _Optimizers()
+def _after_optimizer(optimizer: torch.optim.Optimizer, *_: object) -> None:
+    for watcher in list(_watchers):
+        watcher.after_optimizer(optimizer)
+    if not _watchers:
+        _OPTIMIZER_STEPS.remove(_after_optimizer)
