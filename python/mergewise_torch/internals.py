@@ -292,18 +292,19 @@ def bypasses_buckets(ddp: DistributedDataParallel) -> str:
 
 def reduced_parameters(ddp: DistributedDataParallel) -> list[nn.Parameter] | None:
     """Returns the parameters of the DDP's reducer, or None if any were frozen or unfrozen after DDP's construction."""
-    parameters = list(ddp._build_params_for_reducer()[0])
+    parameters = parameters_to_reduce(ddp)
     logged = ddp._get_ddp_logging_data()
-    size = sum(parameter.numel() * parameter.element_size() for parameter in parameters)
+    size = sum(map(bytes_of, parameters))
     same = (len(parameters), size) == (logged["num_parameter_tensors"], logged["total_parameter_size_bytes"])
     return parameters if same else None
 
 
 def live_caps(ddp: DistributedDataParallel) -> dict[str, Any]:
     """Returns the DDP arguments that reproduce this DDP's bucket sizes. They are empty for the default."""
-    if ddp.bucket_bytes_cap_list:
+    if getattr(ddp, "bucket_bytes_cap_list", None):
         return {"bucket_cap_mb_list": [cap / 2**20 for cap in ddp.bucket_bytes_cap_list]}
-    return {} if ddp.bucket_bytes_cap_default else {"bucket_cap_mb": ddp.bucket_bytes_cap / 2**20}
+    is_default = getattr(ddp, "bucket_bytes_cap_default", ddp.bucket_bytes_cap == 25 * 2**20)
+    return {} if is_default else {"bucket_cap_mb": ddp.bucket_bytes_cap / 2**20}
 
 
 def is_learning_graph(ddp: DistributedDataParallel) -> bool:

@@ -25,6 +25,7 @@ from mergewise_torch.attachment.checkpoint import Saved, Source
 from mergewise_torch.attachment.policy import Policy
 from mergewise_torch.attachment.setup import Request
 from mergewise_torch.attachment.traffic import Counters
+from mergewise_torch.compressing.state_dict import write
 from mergewise_torch.errors import BucketError, MergewiseError
 from mergewise_torch.global_hooks import OPTIMIZER_STEPS
 from mergewise_torch.ranks import agreement
@@ -253,7 +254,7 @@ class Calls:
         self._attachment.compressor.drop_residuals()
 
     def save(self, directory: Path) -> None:
-        checkpoint.write(checkpoint.file_in(directory, own_rank()), self._state()[0])
+        write(checkpoint.file_in(directory, own_rank()), self._state()[0])
 
     def state_dict(self, tuning: Tuning) -> checkpoint.State:
         state, request = self._state()

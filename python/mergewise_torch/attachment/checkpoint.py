@@ -14,10 +14,9 @@ import torch
 from torch import nn
 
 from mergewise_torch import internals
-from mergewise_torch.atomic_file import atomic_write
 from mergewise_torch.attachment.setup import Outcome, Request
 from mergewise_torch.attachment.traffic import Counters
-from mergewise_torch.compressing import callers
+from mergewise_torch.compressing import callers, state_dict
 from mergewise_torch.errors import BucketError
 
 SCHEMA = "mergewise/tuning/1"
@@ -106,7 +105,7 @@ def as_state_dict(state: State, rank: int, tuning: object, is_portable: bool) ->
     if is_portable:
         return {"schema": SCHEMA, ANY_RANK: (state,)}
     if file := callers.accelerate_file(tuning, "tuning"):
-        write(file, state)
+        state_dict.write(file, state)
         return {"schema": SCHEMA}
     # torch.distributed.checkpoint keeps one rank's value of each key, and stores a tuple whole.
     return {"schema": SCHEMA, f"rank{rank}": (state,)}
@@ -119,12 +118,6 @@ def in_state_dict(saved: object, tuning: object) -> Source:
     if ANY_RANK not in saved and (file := callers.accelerate_file(tuning, "tuning")):
         return Source(str(file.parent), file, is_file=True)
     return Source("a loaded state", dict(saved))
-
-
-def write(file: Path, state: State) -> None:
-    """Writes the state. If the job dies during the write, the previous file stays intact."""
-    with atomic_write(file, fsync=True) as stream:
-        torch.save(state, stream)
 
 
 def _counters_in(state: State) -> Counters:

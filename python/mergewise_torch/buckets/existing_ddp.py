@@ -19,9 +19,6 @@ from mergewise_torch.ranks.group import Ranks
 from mergewise_torch.search.candidate import Arguments
 from mergewise_torch.search.model_info import CAPS, SIGNATURE
 
-MIB = 1 << 20
-DEFAULT_CAP = 25 * MIB
-
 
 def ddps_around(module: torch.nn.Module) -> list[DistributedDataParallel]:
     """Returns all live DDPs that hold a parameter of this module. It scans the heap, since nothing links to them."""
@@ -40,11 +37,7 @@ def arguments_of(ddp: DistributedDataParallel) -> Arguments:
         arguments["forward_sync_buffers" if "forward_sync_buffers" in SIGNATURE else "broadcast_buffers"] = False
     if ddp.process_group is not dist.group.WORLD:
         arguments["process_group"] = ddp.process_group
-    if getattr(ddp, "bucket_bytes_cap_list", None):
-        arguments["bucket_cap_mb_list"] = [cap / MIB for cap in ddp.bucket_bytes_cap_list]
-    elif not getattr(ddp, "bucket_bytes_cap_default", ddp.bucket_bytes_cap == DEFAULT_CAP):
-        arguments["bucket_cap_mb"] = ddp.bucket_bytes_cap / MIB
-    return arguments
+    return {**arguments, **internals.live_caps(ddp)}
 
 
 def buffer_arguments(module: torch.nn.Module, arguments: Arguments, passed: Arguments, ranks: Ranks) -> Arguments:

@@ -22,15 +22,7 @@ from mergewise_torch.buckets.validation import check_call, check_model
 from mergewise_torch.errors import BucketError
 from mergewise_torch.moved import public_names
 from mergewise_torch.ranks.group import Ranks
-from mergewise_torch.search.cache import (
-    CacheKey,
-    cache_file,
-    cache_key,
-    is_same_step,
-    load_result,
-    load_step_ns,
-    save_result,
-)
+from mergewise_torch.search.cache import CacheKey, cache_file, cache_key, is_same_step, load_result, save_result
 from mergewise_torch.search.candidate import Arguments
 from mergewise_torch.search.costs import all_reduce_costs
 from mergewise_torch.search.model_info import TAKES_LIST
@@ -57,8 +49,7 @@ def search_before_training(model: torch.nn.Module, step: Callable[[torch.nn.Modu
     if ranks.size == 1:
         output.info("a single rank reduces nothing, so its buckets stay as they are.")
         return job.arguments
-    # NCCL sends Python objects from the current device, which not every training sets.
-    with torch.cuda.device(job.gpus[0]) if job.gpus else contextlib.nullcontext(), ranks.raise_on_all_ranks():
+    with job.on_device(), ranks.raise_on_all_ranks():
         ranks.run_and_gather(lambda: check_model(job))
         if job.given is not None:
             job.arguments = buffer_arguments(job.module, job.arguments, ddp_arguments, ranks)
@@ -86,11 +77,11 @@ def search_before_training(model: torch.nn.Module, step: Callable[[torch.nn.Modu
 def _search(job: Job, ranks: Ranks, key: CacheKey, snapshot: Snapshot, budget: float,
             end: float) -> tuple[Arguments, str]:
     """Returns the chosen bucket arguments and the summary that rank 0 prints."""
-    result, recorded_ns = ranks.run_on_rank0(lambda: (load_result(key, budget), load_step_ns(key)))
+    result, recorded_ns = ranks.run_on_rank0(lambda: load_result(key, budget)) or (None, 0.0)
     # torch.compile would trace the write detection together with the model.
     sparse = dry_run(job, ranks, contextlib.nullcontext if job.compiled else snapshot.tensors.watching_writes)
     job.notes += differences(job)
-    if result is not None and recorded_ns is not None:
+    if result is not None:
         step_ns = probe(job, ranks, sparse, 0).end
         if is_same_step(recorded_ns, step_ns):
             return _with_notes(job, result, f"Measured earlier; to measure again, delete {cache_file(key)}.")

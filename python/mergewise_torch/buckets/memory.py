@@ -10,7 +10,6 @@ import torch
 
 from mergewise_torch.buckets.job import Job
 from mergewise_torch.ranks.group import Ranks
-from mergewise_torch.search.costs import bytes_of
 from mergewise_torch.search.host_memory import USABLE, free_on_host
 
 
@@ -27,7 +26,7 @@ def candidates_that_fit(job: Job, ranks: Ranks, wanted: int) -> int:
     memory in a step that communicates.
     """
     neighbours = ranks.gather(socket.gethostname()).count(socket.gethostname())
-    copy = sum(map(bytes_of, job.parameters.values()))
+    copy = job.gradient_bytes
     # The baseline alone needs one DDP's buckets, plus the gradients unless they are views of the buckets.
     own = 1 if job.arguments.get("gradient_as_bucket_view") else 2
     spare = min(ranks.run_and_gather(

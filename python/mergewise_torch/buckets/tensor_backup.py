@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 import torch
 
 from mergewise_torch.errors import BucketError
-from mergewise_torch.search.costs import bytes_of
+from mergewise_torch.internals import bytes_of
 
 # Constant tensors are copied until they take as many bytes as the written tensors, plus this allowance.
 ALLOWANCE = 1 << 20

@@ -44,7 +44,8 @@ def own_part(saved: Any, global_rank: int) -> Any:
 
 
 def write(file: Path, saved: dict[str, Any]) -> None:
-    with atomic_write(file) as stream:
+    """If the job dies during the write, the previous file stays intact."""
+    with atomic_write(file, fsync=True) as stream:
         torch.save(saved, stream)
 
 

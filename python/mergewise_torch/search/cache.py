@@ -55,22 +55,14 @@ def cache_file(key: CacheKey) -> Path:
     return Path(os.path.expanduser(directory)) / f"buckets-{_digest(key)}.json"
 
 
-def load_result(key: CacheKey, budget: float) -> SearchResult | None:
-    """Returns the cached result. Returns None if it is missing, damaged, or inconclusive with a smaller budget."""
+def load_result(key: CacheKey, budget: float) -> tuple[SearchResult, float] | None:
+    """Returns the result and its step time, unless it is missing, damaged, or inconclusive with a smaller budget."""
     try:
         document = json.loads(cache_file(key).read_text(encoding="utf-8-sig"))
-        result = SearchResult(**document["answer"])
+        result, step_ns = SearchResult(**document["answer"]), float(document["step_ns"])
         usable = document["schema"] == SCHEMA and document["key"] == key and _are_caps(result.caps)
-        return result if usable and (result.settled or budget <= document["budget"]) else None
+        return (result, step_ns) if usable and (result.settled or budget <= document["budget"]) else None
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
-        return None
-
-
-def load_step_ns(key: CacheKey) -> float | None:
-    """Returns the step time that was saved with the result, or None."""
-    try:
-        return float(json.loads(cache_file(key).read_text(encoding="utf-8-sig"))["step_ns"])
-    except (OSError, ValueError, KeyError, TypeError):
         return None
 
 
@@ -78,8 +70,7 @@ def is_same_step(recorded_ns: float, measured_ns: float) -> bool:
     return 1 - TOLERANCE <= measured_ns / recorded_ns <= 1 + TOLERANCE if recorded_ns > 0 else False
 
 
-def save_result(key: CacheKey, budget: float, result: SearchResult, profile: Profile,
-                step_ns: float | None = None) -> str:
+def save_result(key: CacheKey, budget: float, result: SearchResult, profile: Profile, step_ns: float) -> str:
     """Saves the result and the profile, and returns a sentence with the path. A write error only changes that text."""
     file = cache_file(key)
     document = {"schema": SCHEMA, "key": key, "budget": budget, "step_ns": step_ns, "answer": asdict(result)}

@@ -9,7 +9,7 @@ from collections.abc import Callable
 import torch
 import torch.distributed as dist
 
-from mergewise_torch.internals import delay_stream
+from mergewise_torch.internals import bytes_of, delay_stream
 from mergewise_torch.ranks.group import Ranks
 from mergewise_torch.search.model_info import DdpModelInfo
 
@@ -21,10 +21,6 @@ MIN_BYTES = 4 << 10
 MAX_BYTES = 256 << 20  # For larger messages, the planner extrapolates from the last two sizes.
 MAX_PASSES = 9
 IN_FLIGHT = 4  # The back-to-back measurement starts this many collectives at once.
-
-
-def bytes_of(tensor: torch.Tensor) -> int:
-    return tensor.numel() * tensor.element_size()
 
 
 def main_type(info: DdpModelInfo) -> torch.dtype:
@@ -46,7 +42,7 @@ def all_reduce_costs(info: DdpModelInfo, ranks: Ranks, seconds: float, parts: in
     dtype = sent_as or own_type
     shrinks = torch.finfo(own_type).bits / torch.finfo(dtype).bits
     # Four messages in flight, each a quarter of the gradients, move as many bytes as one step does.
-    sizes = sizes_up_to(int(sum(map(bytes_of, info.parameters.values())) / shrinks) // parts)
+    sizes = sizes_up_to(int(info.gradient_bytes / shrinks) // parts)
     buffer = zeros(ranks, IN_FLIGHT * sizes[-1])
 
     def all_reduce(size: int, part: int) -> StartCollective:

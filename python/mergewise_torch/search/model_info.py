@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Collects what the bucket search needs to know about a model and about the arguments of its DDP."""
 
+import contextlib
 import inspect
 from typing import Any, NamedTuple
 
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
+from mergewise_torch.internals import bytes_of
 from mergewise_torch.search.candidate import Arguments
 from mergewise_torch.search.clocks import CudaClock, HostClock
 
@@ -47,3 +49,11 @@ class DdpModelInfo:
     @property
     def options(self) -> DdpOptions:
         return DdpOptions(self.arguments, self.finds_unused)
+
+    @property
+    def gradient_bytes(self) -> int:
+        return sum(map(bytes_of, self.parameters.values()))
+
+    def on_device(self) -> contextlib.AbstractContextManager[object]:
+        """Selects the model's GPU. CUDA events and NCCL use the current device, which not every script sets."""
+        return torch.cuda.device(self.gpus[0]) if self.gpus else contextlib.nullcontext()

@@ -14,8 +14,9 @@ from typing import Any
 import torch
 
 from mergewise_torch.errors import BucketError
+from mergewise_torch.internals import bytes_of
 from mergewise_torch.search.candidate import Arguments, Buckets
-from mergewise_torch.search.costs import Points, bytes_of
+from mergewise_torch.search.costs import Points
 from mergewise_torch.search.model_info import SIGNATURE, TAKES_LIST, DdpModelInfo, DdpOptions
 from mergewise_torch.search.readiness import Readiness
 

@@ -23,7 +23,7 @@ from mergewise_torch.quantized import Topology, nccl_memory, topology
 from mergewise_torch.ranks.failure import backends_of
 from mergewise_torch.ranks.group import StatusExchange
 from mergewise_torch.search.candidate import Buckets, Candidate
-from mergewise_torch.search.costs import bytes_of, main_type
+from mergewise_torch.search.costs import main_type
 from mergewise_torch.search.free_exchange import free_and_dense_ns
 from mergewise_torch.search.model_info import DdpModelInfo, DdpOptions
 from mergewise_torch.search.planner import DTYPES, Profile, candidates, compressed_candidates, find_binary
@@ -111,8 +111,7 @@ class CompressedSearch(Search):
     def _reason_of_memory(self, hosts: list[str]) -> str:
         info, ranks = self._info, self._ranks
         of_nccl = nccl_memory.connection_bytes(hosts, ranks.rank, info.gpus[0])
-        size = (of_nccl + sum(map(bytes_of, info.parameters.values()))
-                + hook_peak_bytes(info, self._compress, ranks.size, [], self._topology))
+        size = of_nccl + info.gradient_bytes + hook_peak_bytes(info, self._compress, ranks.size, [], self._topology)
         fits = self._headroom.fits(size, ranks)
         return next(filter(None, ranks.gather("" if fits else messages.no_memory(ranks.rank, size, of_nccl))), "")
 

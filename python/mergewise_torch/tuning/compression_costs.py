@@ -81,8 +81,7 @@ def with_compression(profile: Profile, info: DdpModelInfo, ranks: Ranks, compres
 def _all_gather_costs(info: DdpModelInfo, ranks: Ranks, seconds: float, all_messages: int) -> dict[str, Points]:
     """Measures the all-gather as a function of the bytes of one rank's message."""
     # The receive buffers of the collectives in flight take at most half as much memory as the gradients.
-    gradients = sum(parameter.nbytes for parameter in info.parameters.values())
-    sizes = sizes_up_to(min(all_messages // 2, min(gradients // (2 * IN_FLIGHT), MAX_BYTES) // ranks.size))
+    sizes = sizes_up_to(min(all_messages // 2, min(info.gradient_bytes // (2 * IN_FLIGHT), MAX_BYTES) // ranks.size))
     sent, received = zeros(ranks, sizes[-1]), zeros(ranks, IN_FLIGHT * ranks.size * sizes[-1])
 
     def all_gather(size: int, part: int) -> StartCollective:

@@ -20,9 +20,9 @@ from mergewise_torch.attachment.support import FROZEN, STATELESS_HOOKS
 from mergewise_torch.errors import BucketError
 from mergewise_torch.ranks.group import StatusExchange
 from mergewise_torch.reducer_internals import SpareReducer
-from mergewise_torch.search.cache import cache_file, cache_key, is_same_step, load_result, load_step_ns, save_result
+from mergewise_torch.search.cache import cache_file, cache_key, is_same_step, load_result, save_result
 from mergewise_torch.search.candidate import Buckets, Candidate
-from mergewise_torch.search.costs import all_reduce_costs, bytes_of
+from mergewise_torch.search.costs import all_reduce_costs
 from mergewise_torch.search.model_info import DdpModelInfo
 from mergewise_torch.search.planner import Profile, candidates, find_binary, profile_of
 from mergewise_torch.search.readiness import Readiness, gradient_stamps, readiness_of, ready_order, ready_times
@@ -113,8 +113,8 @@ class Search:
         if info.static:
             yield [False]  # With a static graph, DDP rebuilds its buckets one step later.
         readiness, step_ns = yield from self._probe()
-        result, recorded_ns = ranks.run_on_rank0(lambda: (load_result(key, request.steps), load_step_ns(key)))
-        if result is not None and is_same_step(recorded_ns or 0, step_ns):
+        result, recorded_ns = ranks.run_on_rank0(lambda: load_result(key, request.steps)) or (None, 0.0)
+        if result is not None and is_same_step(recorded_ns, step_ns):
             if result.caps:
                 yield from self.install_candidate(Buckets(result.caps, [], 0))
             where = ranks.run_on_rank0(lambda: f"Measured earlier; to measure again, delete {cache_file(key)}.")
@@ -232,7 +232,7 @@ class Search:
         ddp = self._ddp()
         if [id(parameter) for parameter in internals.reduced_parameters(ddp) or ()] != self._reduced:
             raise BucketError(FROZEN)
-        size = sum(map(bytes_of, self._info.parameters.values())) + hook_bytes
+        size = self._info.gradient_bytes + hook_bytes
         if not self._headroom.fits(size, self._ranks):
             raise BucketError(f"rank {self._ranks.rank} has no memory to spare for a second set of buckets "
                               f"{'and the compressor ' if hook_for else ''}({size / 2**20:.0f} MiB)")

@@ -6,7 +6,6 @@ are reduced, and the spare reducer is in the DDP only for that pass and its forw
 unchanged, so checkpoints and join() work as usual.
 """
 
-import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
@@ -58,11 +57,6 @@ class _GuardedClock:
             return None
 
 
-def on_device(info: DdpModelInfo) -> contextlib.AbstractContextManager[object]:
-    """Selects the model's GPU. CUDA events and NCCL use the current device, which not every script sets."""
-    return torch.cuda.device(info.gpus[0]) if info.gpus else contextlib.nullcontext()
-
-
 class StepHooks(BackwardHooks):
     def __init__(self, ddp: DistributedDataParallel, info: DdpModelInfo, listener: Listener) -> None:
         super().__init__(ddp)
@@ -104,7 +98,7 @@ class StepHooks(BackwardHooks):
             self._used.clear()
         self._arm(ddp)
         self._compilations = internals.compilations()
-        with on_device(self._info):
+        with self._info.on_device():
             self._start = self._info.clock.stamp()
 
     def _on_error(self, error: Exception) -> None:
@@ -141,7 +135,7 @@ class StepHooks(BackwardHooks):
         # Reentrant checkpointing, or a backward pass for each of several losses, makes the gradients in parts.
         if self._is_armed and self._is_unfinished(ddp):
             return
-        with on_device(self._info):
+        with self._info.on_device():
             if self._start is not None and (self._is_armed or len(self._step.passes) < MAX_PASSES):
                 self._end_pass()
             if not self._is_armed:
