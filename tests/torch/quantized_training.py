@@ -25,7 +25,7 @@ from mergewise_torch import CompressionError, compression, tune
 from mergewise_torch.compressing import footprint
 from mergewise_torch.kernels import library
 from mergewise_torch.quantized import PortableKernels, Topology, checksum_of, nccl_memory
-from mergewise_torch.tuning import compressed, quantized_costs, search
+from mergewise_torch.tuning import compressed, compression_costs, search
 from quantized_support import on_hosts, reference
 from torch.nn.parallel import DistributedDataParallel
 
@@ -202,7 +202,8 @@ def the_hook_holds_the_bytes_that_it_states():
 def _tuned(spec, rounds_ns_per_byte, steps=40, dense_ns_per_byte=1e6):
     """The real measurements are made, and then replaced. A dense byte takes 1 ms, and a compressed step half the time.
     """
-    advance, all_reduce, collective = search.Search.advance, search.all_reduce_costs, quantized_costs.collective_costs
+    advance, all_reduce = search.Search.advance, search.all_reduce_costs
+    collective = compression_costs.collective_costs
 
     def noting(self, steps):
         self.asked = advance(self, steps)
@@ -216,7 +217,7 @@ def _tuned(spec, rounds_ns_per_byte, steps=40, dense_ns_per_byte=1e6):
     with mock.patch.multiple(search.Search, advance=noting, timings=lambda self: [
             search.Timing(5e5 if candidate else 1e6, 1e5) for candidate in self.asked]), \
             mock.patch.multiple(search, PLANNER_WAIT=100, all_reduce_costs=dictated(all_reduce, dense_ns_per_byte)), \
-            mock.patch.object(quantized_costs, "collective_costs", dictated(collective, rounds_ns_per_byte)), \
+            mock.patch.object(compression_costs, "collective_costs", dictated(collective, rounds_ns_per_byte)), \
             contextlib.redirect_stdout(said):
         tuning, ddp = tune(model, compress=spec, steps=steps), DistributedDataParallel(model)
         with torch.autocast("cpu", torch.float16):
@@ -253,7 +254,7 @@ def tune_searches_dense_buckets_if_the_topology_is_impossible():
 
 @on_ranks(2)
 def tune_opens_no_connection_if_even_a_free_exchange_would_not_gain():
-    with mock.patch.object(quantized_costs, "Peers") as connected:
+    with mock.patch.object(compression_costs, "Peers") as connected:
         tuning, _, _ = _tuned("int8", 1e-9, steps=24, dense_ns_per_byte=1e-4)
     assert not connected.called and tuning.lossy_steps == 0
     assert dist.get_rank() > 0 or "even with an exchange that costs nothing" in tuning.text, tuning.text

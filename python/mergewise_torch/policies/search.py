@@ -23,7 +23,7 @@ from mergewise_torch.compressing import call, settings_of
 from mergewise_torch.errors import CompressionError, MergewiseError
 from mergewise_torch.policies import arguments
 from mergewise_torch.search.result import without_caps
-from mergewise_torch.tuning import messages
+from mergewise_torch.tuning.compressed import lossy_steps_text
 from mergewise_torch.tuning.driver import Driver
 from mergewise_torch.tuning.search import min_steps
 from mergewise_torch.tuning_result import Tuning
@@ -33,6 +33,8 @@ from mergewise_torch.tuning_result import Tuning
 STRATEGIES = ("wfbp", "single", "ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal",
               "megatron", "deepspeed", "xla", "saturation")
 OPTIMIZERS = ("dgc", "signsgd", "signum")
+NO_LIST_TO_PIN = ("Under torch.compile there is no list to pin, since DDP would also split the graph by it: keep the "
+                  "call of tune.")
 TUNE_DECIDES = "tune replaces the call of compress_gradients, so the training is compressed only if tune decides so."
 
 
@@ -147,8 +149,10 @@ class Search(Policy):
 
     def began(self, request: Request, should_log: bool) -> None:
         if should_log and not self._has_announced:
-            compressor = request.compress.settings.text if request.compress else ""
-            output.info(messages.search_begins(request.steps, request.steps_to_wait, compressor))
+            steps, wait = request.steps, request.steps_to_wait
+            when = f"up to {steps} steps, after {wait} dense ones" if wait else f"the next steps, at most {steps}"
+            compressor = f", and may try {request.compress.settings.text}" if request.compress else ""
+            output.info(f"tune searches for the fastest buckets in {when}{compressor}.")
         self._has_announced = True
 
     def found(self, ddp: DistributedDataParallel, outcome: Outcome, guard: Guard | None, should_log: bool) -> None:
@@ -159,7 +163,7 @@ class Search(Policy):
     def _conclude(self, outcome: Outcome, source: str = "") -> None:
         self.outcome, text = outcome, outcome.text
         if (self._attachment.is_compiled or outcome.compiled) and outcome.buckets:
-            text = f"{without_caps(text)} {messages.NO_LIST_TO_PIN}"
+            text = f"{without_caps(text)} {NO_LIST_TO_PIN}"
         self.end(text + source)
 
     def stepped_without_wrapper(self, parameters: list[nn.Parameter], should_log: bool) -> None:
@@ -184,4 +188,4 @@ class Search(Policy):
 
     def _lossy_steps(self, continues: bool) -> str:
         lossy, compress = self._attachment.traffic.counters.lossy_steps, self.request.compress
-        return f" {messages.lossy_steps(lossy, continues and compress.has_residuals)}" if compress and lossy else ""
+        return f" {lossy_steps_text(lossy, continues and compress.has_residuals)}" if compress and lossy else ""

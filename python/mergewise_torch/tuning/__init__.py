@@ -7,9 +7,7 @@
     memory_headroom.py    checks that a second set of buckets fits into memory
     trial.py              interleaves baseline and candidate steps, and decides when to stop
     compressed.py         extends the search with a compressor
-    compression_costs.py  measures the compressor and its all-gather
-    quantized_costs.py    does that for int8 and int4
-    messages.py           writes the sentences for the user
+    compression_costs.py  measures the compressor and its exchange
 
 The parts that find_buckets() also uses are in mergewise_torch.search.
 """

@@ -18,18 +18,20 @@ from mergewise_torch.attachment.attachment import Attachment
 from mergewise_torch.attachment.guard import Guard
 from mergewise_torch.attachment.setup import Outcome, Request
 from mergewise_torch.compressing.feedback import FeedbackState
+from mergewise_torch.errors import CompressionError
 from mergewise_torch.heap import live_objects
+from mergewise_torch.kernels import library
 from mergewise_torch.quantized import Topology, nccl_memory, topology
 from mergewise_torch.ranks.failure import backends_of
 from mergewise_torch.ranks.group import StatusExchange
-from mergewise_torch.search.candidate import Buckets, Candidate
+from mergewise_torch.search.candidate import Buckets
 from mergewise_torch.search.costs import main_type
 from mergewise_torch.search.free_exchange import free_and_dense_ns
 from mergewise_torch.search.model_info import DdpModelInfo, DdpOptions
 from mergewise_torch.search.planner import DTYPES, Profile, candidates, compressed_candidates, find_binary
+from mergewise_torch.search.result import compared, format_bucket_count, format_caps, format_ms
 from mergewise_torch.search.speedup import MIN_ROUNDS, MIN_SPEEDUP, paired_speedup
-from mergewise_torch.tuning import messages
-from mergewise_torch.tuning.compression_costs import device_problem, hook_peak_bytes, with_compression
+from mergewise_torch.tuning.compression_costs import hook_peak_bytes, with_compression
 from mergewise_torch.tuning.search import COSTS_SHARE, Search
 from mergewise_torch.tuning.step_hooks import StepHooks
 from mergewise_torch.tuning.trial import Steps, Timed, Timing, at_equal_work
@@ -40,6 +42,14 @@ MIN_PREDICTED_SPEEDUP = 0.05
 ALWAYS_COMPRESS = ("omgs", "mergecomp")
 MAX_PLANS = 4
 STEPS_BETWEEN_SYNCS = 100
+MUST_GAIN = f"a lossy step has to gain {100 * MIN_PREDICTED_SPEEDUP:.0f} %"
+CAVEAT = ("A faster step is not yet a faster training: compression is lossy, so compare the time to the same loss "
+          "with a dense run.")
+
+
+def lossy_steps_text(steps: int, has_residuals: bool) -> str:
+    text = "1 step was lossy" if steps == 1 else f"{steps} steps were lossy"
+    return text + (", and the residuals go into the next dense step." if has_residuals else ".")
 
 
 def _candidates(options: DdpOptions, profile: Profile, compressed: Profile | None, compressor: str,
@@ -56,6 +66,7 @@ class CompressedSearch(Search):
         assert request.compress is not None
         self._compress, self._compressor, self._traffic = request.compress, attachment.compressor, attachment.traffic
         self._topology: Topology | None = None
+        self._baseline = "your buckets" if info.own_caps else "DDP's default"
 
     def _run(self) -> Steps[Outcome]:
         info, strategy = self._info, self._request.strategy
@@ -79,11 +90,10 @@ class CompressedSearch(Search):
                     return self._with_footer(outcome)
                 why_not = outcome.text
                 if self.steps_left < self.steps_to_install + 2 * MIN_ROUNDS:
-                    text = f"{why_not} {messages.buckets_unchanged(info.own_caps)}"
-                    return self._with_footer(replace(outcome, text=text))
+                    return self._with_footer(replace(outcome, text=f"{why_not} It continues with {self._baseline}."))
             else:
-                why_not = messages.not_promising(self._compress.settings.text, plans[0].predicted_ns, best_ns,
-                                                 MIN_PREDICTED_SPEEDUP)
+                why_not = (f"No step is compressed: the measured costs predict {format_ms(plans[0].predicted_ns)} with "
+                           f"{compressor} and {format_ms(best_ns)} without, and {MUST_GAIN}.")
         result = yield from self._decide(dense, profile, step_ns)
         return self._with_footer(Outcome(result.caps, f"{why_not} {result.text}"))
 
@@ -91,21 +101,26 @@ class CompressedSearch(Search):
         """All ranks must call it, and get the same answer. int8 and int4 need neither a scaler nor our kernels."""
         info, ranks, compress = self._info, self._ranks, self._compress
         if not compress.has_two_rounds and any(ranks.gather(scales_loss)) and compress.scaler is None:
-            return messages.NO_SCALER
+            return ("No step is compressed, since the training runs under fp16 autocast, where an overflow would spoil "
+                    "the error feedback: pass its GradScaler as scaler=.")
         if main_type(info) not in DTYPES:
-            return messages.other_type(main_type(info))
+            return f"No step is compressed, since most gradients are {main_type(info)}, expected fp32, bf16 or fp16."
         if not compress.has_two_rounds:
-            problem = next(filter(None, ranks.gather(device_problem(info, ranks.rank))), "")
-            return problem and messages.rejected_device(problem)
+            try:
+                library.check_device(info.devices[0])
+            except CompressionError as error:
+                return self._first_reason(f"on rank {ranks.rank}, {error}")
+            return self._first_reason("")
         hosts = ranks.gather(topology.this_host())
         try:
             self._topology = Topology.of(hosts, compress.settings.option("topology"))
         except ValueError as error:
-            return messages.rejected_device(str(error))
+            return f"No step is compressed: {error}."
         # Measuring the exchange opens connections, whose buffers NCCL never frees.
         free_ns, dense_ns = free_and_dense_ns(profile)
         if self._request.strategy not in ALWAYS_COMPRESS and free_ns > (1 - MIN_PREDICTED_SPEEDUP) * dense_ns:
-            return messages.nothing_to_gain(free_ns, dense_ns, MIN_PREDICTED_SPEEDUP)
+            return (f"No step is compressed: the measured costs predict {format_ms(free_ns)} even with an exchange "
+                    f"that costs nothing and at most {format_ms(dense_ns)} without compression, and {MUST_GAIN}.")
         return self._reason_of_memory(hosts) if info.gpus and "nccl" in backends_of(ranks.group) else ""
 
     def _reason_of_memory(self, hosts: list[str]) -> str:
@@ -113,7 +128,13 @@ class CompressedSearch(Search):
         of_nccl = nccl_memory.connection_bytes(hosts, ranks.rank, info.gpus[0])
         size = of_nccl + info.gradient_bytes + hook_peak_bytes(info, self._compress, ranks.size, [], self._topology)
         fits = self._headroom.fits(size, ranks)
-        return next(filter(None, ranks.gather("" if fits else messages.no_memory(ranks.rank, size, of_nccl))), "")
+        return self._first_reason("" if fits else (
+            f"rank {ranks.rank} has no memory to spare for the {size / 2**20:.0f} MiB that this needs, of which up to "
+            f"{of_nccl / 2**20:.0f} MiB are NCCL's own buffers: set NCCL_MAX_P2P_NCHANNELS=2 to make those smaller"))
+
+    def _first_reason(self, own: str) -> str:
+        reason = next(filter(None, self._ranks.gather(own)), "")
+        return reason and f"No step is compressed: {reason.rstrip('.')}."
 
     def _wait_for_start(self) -> Steps[None]:
         for done in range(0, self._request.steps_to_wait, STEPS_BETWEEN_SYNCS):
@@ -126,8 +147,7 @@ class CompressedSearch(Search):
         name, strategy = self._compress.settings.text, self._request.strategy
         if self.steps_left < self.steps_to_install - 1 + 2 * MIN_ROUNDS:  # Only a forced strategy allows so few steps.
             yield from self._install_final(plans[0])
-            untimed = Candidate(plans[0], [], self.actual_bucket_sizes(True))
-            return self._compressed_outcome(plans[0], messages.untimed(name, strategy, untimed))
+            return self._kept(plans[0], self.actual_bucket_sizes(True), "There were too few steps to time it.")
         yield Timed([False] * MIN_ROUNDS)
         dense = self.timings()
         has_time_for = (self.steps_left - self.steps_to_install) // (self.steps_to_install + 1 + MIN_ROUNDS)
@@ -141,16 +161,17 @@ class CompressedSearch(Search):
         over_last = [paired_speedup(times[-1], other).fraction for other in times]
         best = over_last.index(max(over_last)) if max(over_last) >= MIN_SPEEDUP else len(tried) - 1
         gain = paired_speedup(before, times[best], len(tried))
-        candidate = Candidate(tried[best], times[best], built[best])
+        against = f"{format_ms(gain.after)} against {format_ms(gain.before)} for the dense steps before"
         if strategy not in ALWAYS_COMPRESS and not (gain.low > 0 and gain.fraction >= MIN_SPEEDUP):
             self._step_hooks.drop_spare()
             self._compressor.use(None)
-            return Outcome({}, messages.compression_reverted(name, gain, self._traffic.counters.lossy_steps,
-                                                             self._compress.has_residuals))
+            lossy = lossy_steps_text(self._traffic.counters.lossy_steps, self._compress.has_residuals)
+            return Outcome({}, f"The training is dense again: with {name} a step took {against} ({compared(gain)}). "
+                               f"{lossy}")
         if best != len(tried) - 1:
-            yield from self._install_final(candidate.buckets)
-        text = messages.compression_kept(name, strategy, candidate, gain, self._info.own_caps)
-        return self._compressed_outcome(candidate.buckets, text)
+            yield from self._install_final(tried[best])
+        times_text = f"A step takes {against}, with {self._baseline} ({compared(gain)})."
+        return self._kept(tried[best], built[best], times_text)
 
     def _time(self, plan: Buckets) -> Steps[list[Timing]]:
         yield from self._install_compressed(plan)
@@ -179,10 +200,13 @@ class CompressedSearch(Search):
         if isinstance(state := self._compressor.state, FeedbackState):
             state.expect_unused(is_expected)
 
-    def _compressed_outcome(self, plan: Buckets, text: str) -> Outcome:
+    def _kept(self, plan: Buckets, built: list[int], times_text: str) -> Outcome:
         self._expect_unused(False)
-        caveats = map(messages.sentence, self._compressor.hook.caveats if self._compressor.hook else [])
-        return Outcome(plan.caps, " ".join([text, *caveats]), compressed=True)
+        hook, whose = self._compressor.hook, f"the plan of {self._request.strategy}, " if self._request.strategy else ""
+        caveats = [f"{caveat[:1].upper()}{caveat[1:]}." for caveat in (hook.caveats if hook else [])]
+        text = (f"Training with {self._compress.settings.text} and {whose}{format_bucket_count(built)}"
+                f"{format_caps(plan.caps)}.")
+        return Outcome(plan.caps, " ".join([text, times_text, CAVEAT, *caveats]), compressed=True)
 
     def _with_footer(self, outcome: Outcome) -> Outcome:
         return replace(outcome, text=" ".join(filter(None, [outcome.text, self._method(), self._advice()])))

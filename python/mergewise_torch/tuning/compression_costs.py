@@ -1,21 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the time of compression, decompression and the all-gather of compressed messages, for several sizes."""
+"""Measures the time of compression, decompression and the exchange of compressed messages, for several sizes."""
 
+import itertools
 import statistics
+from collections.abc import Callable
+from typing import Any
 
 import torch
 
 from mergewise_torch import compressing
 from mergewise_torch.attachment.setup import Compress
-from mergewise_torch.compressing import footprint
+from mergewise_torch.compressing import Settings, footprint
 from mergewise_torch.compressing.codec import carry_over
-from mergewise_torch.errors import CompressionError
-from mergewise_torch.kernels import library
-from mergewise_torch.quantized import Topology
+from mergewise_torch.quantized import Peers, QuantizedAllReduce, Topology
 from mergewise_torch.ranks.group import Ranks, start_all_gather
 from mergewise_torch.search.costs import (
     IN_FLIGHT,
     MAX_BYTES,
+    SMALLEST_BYTES,
     Points,
     StartCollective,
     collective_costs,
@@ -26,16 +28,8 @@ from mergewise_torch.search.costs import (
 )
 from mergewise_torch.search.model_info import DdpModelInfo
 from mergewise_torch.search.planner import DTYPES, Profile, as_variants
-from mergewise_torch.tuning.quantized_costs import REPEATS, quantized_costs
 
-
-def device_problem(info: DdpModelInfo, rank: int) -> str:
-    """Returns why the compression kernels cannot run on this rank's device, or ""."""
-    try:
-        library.check_device(info.devices[0])
-    except CompressionError as error:
-        return f"on rank {rank}, {error}"
-    return ""
+REPEATS = 3
 
 
 def hook_peak_bytes(info: DdpModelInfo, compress: Compress, ranks: int, sizes: list[int],
@@ -113,20 +107,57 @@ def _codec_times(info: DdpModelInfo, ranks: Ranks, compress: Compress, size: int
     # With a scaler, the hook also rescales the residuals and copies them for a rollback, in one pass.
     backup = torch.zeros_like(memory) if compress.scaler is not None and codec.state_floats else None
     finite, ratio = torch.ones((), dtype=torch.bool, device=device), torch.ones((), dtype=torch.float32, device=device)
-    stamps = []
-    for iteration in range(1 + REPEATS):
-        start = info.clock.stamp()
+    iterations = itertools.count()
+
+    def encode() -> None:
         if backup is not None:
             carry_over(memory, backup, finite, ratio)
         codec.compress(values if dtype == torch.float32 else values.copy_(bucket), memory, message, rank=ranks.rank,
-                       iteration=iteration)
-        compressed = info.clock.stamp()
-        received.copy_(message)
-        arrived = info.clock.stamp()
-        codec.decompress(received, mean, iteration=iteration)
+                       iteration=next(iterations))
+
+    def decode() -> None:
+        codec.decompress(received, mean, iteration=next(iterations))
         if dtype != torch.float32:
-            # This copy costs as much as converting the mean, which would overwrite the next input.
-            values.copy_(bucket)
-        stamps.append(((start, compressed), (arrived, info.clock.stamp())))
+            bucket.copy_(mean)
+
+    encode_ns = _time_of(info, encode)
+    received.copy_(message)
+    return [encode_ns, _time_of(info, decode)]
+
+
+def quantized_costs(info: DdpModelInfo, ranks: Ranks, settings: Settings, seconds: float) -> dict[str, dict[str, Any]]:
+    """Returns the entry of int8 or int4 in a profile. Each cost is a function of a bucket's uncompressed bytes."""
+    dtype, device = main_type(info), info.devices[0]
+    peers = Peers(ranks.group, device, settings.option("topology"))
+    # The buffers of all sizes and of all buckets in flight take at most as much memory as the hook will.
+    sizes = sizes_up_to(sum(parameter.numel() for parameter in info.parameters.values()) * dtype.itemsize // 8)
+    rehearsals: dict[int, list[tuple[Callable[[], Any], ...]]] = {}
+
+    def allocate() -> None:
+        # A private generator leaves the training run's random state unchanged.
+        bucket = torch.randn(sizes[-1] // dtype.itemsize, generator=torch.Generator(device).manual_seed(0), dtype=dtype,
+                             device=device)
+        for size in (SMALLEST_BYTES, *sizes):
+            part = bucket[:size // dtype.itemsize]
+            rehearsals[size] = [QuantizedAllReduce(peers, settings.bits, [len(part)], dtype=dtype).in_parts(part)
+                                for _ in range(IN_FLIGHT)]
+            for compress, _, _ in rehearsals[size]:
+                compress()
+
+    ranks.run_and_gather(allocate)
+    rounds = collective_costs(info, ranks, seconds, sizes, lambda size, part: rehearsals[size][part][1])
+    costs = {"rounds": as_variants(rounds)}
+    for name, index in (("compress", 0), ("decompress", 2)):
+        times = ranks.largest([_time_of(info, rehearsals[size][0][index]) for size in sizes])
+        costs[name] = {"model": "measured", "points": rising(sizes, times)}
+    return costs
+
+
+def _time_of(info: DdpModelInfo, kernel: Callable[[], object]) -> float:
+    stamps = []
+    for _ in range(1 + REPEATS):
+        start = info.clock.stamp()
+        kernel()
+        stamps.append((start, info.clock.stamp()))
     info.clock.settle()
-    return [statistics.median(info.clock.between(*pair) for pair in step) for step in zip(*stamps[1:], strict=True)]
+    return float(statistics.median(info.clock.between(*pair) for pair in stamps[1:]))
