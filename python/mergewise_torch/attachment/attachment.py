@@ -272,7 +272,7 @@ class Attachment:
         try:
             confirmed = change.is_confirmed = change.confirmation.count(self._device)
         except agreement.Disagreement as error:
-            self._reject(change, str(error), error.reporter == dist.get_rank())
+            self._reject(change, str(error), error.should_log)
             return False
         if confirmed and change.policy is not None:
             change.policy.confirmed(change.confirmation.is_first)
@@ -297,10 +297,9 @@ class Attachment:
         except Exception as error:
             problem = agreement.problem_of(error)
         try:
-            vote = agreement.Vote(problem=problem)
-            agreement.unanimous(agreement.gather(vote, ddp.process_group, self._device))
+            agreement.agree(agreement.Vote(problem=problem), ddp.process_group, self._device)
         except agreement.Disagreement as error:
-            return self._reject(change, str(error), error.reporter == dist.get_rank())
+            return self._reject(change, str(error), error.should_log)
         self.phase = Phase.SWAPPING
 
     def _swap(self, ddp: DistributedDataParallel) -> None:

@@ -163,8 +163,7 @@ class Calls:
                 saved = self._agree(call, members, deadline, ddp, has_earlier)
                 self._start(policy, saved, ddp, is_first)
             except agreement.Disagreement as error:
-                policy.rejected(_reason_of(error, "make the same call on all of them"),
-                                error.reporter == dist.get_rank(), has_earlier)
+                policy.rejected(_reason_of(error, "make the same call on all of them"), error.should_log, has_earlier)
             except support.Unsupported as error:
                 policy.rejected(str(error), is_first, True) if has_earlier else policy.declined(str(error), is_first)
             else:

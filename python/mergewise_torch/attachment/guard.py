@@ -110,7 +110,7 @@ class Guard:
             state.allocate(*buckets)
         except Exception as error:
             problem = f"rank {state.rank} could not allocate memory for the compressor ({type(error).__name__})"
-        agreement.unanimous(agreement.gather(agreement.Vote(problem=problem), self._group, buckets[0].buffer().device))
+        agreement.agree(agreement.Vote(problem=problem), self._group, buckets[0].buffer().device)
 
     def _send(self, bucket: dist.GradBucket, state: CompressionState | None) -> Future[torch.Tensor]:
         ddp, divisor = self._ddp(), self._group.size()

@@ -141,7 +141,7 @@ class CompressionState:
             if gather is not None:
                 votes = agreement.unanimous(list(map(agreement.decoded, gather(vote.encoded()))))
             elif not self._name or self.ranks == 1:
-                votes = agreement.unanimous(agreement.gather(vote, self._group, self._device))
+                votes = agreement.agree(vote, self._group, self._device)
             else:  # A rank that loaded nothing is already sending gradients, and a collective would abort the process.
                 votes = agreement.Ballot(self._name, vote).count(internals.members_of(self._group),
                                                                  internals.timeout_of(self._group, self._device) / 2)

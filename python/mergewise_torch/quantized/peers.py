@@ -57,7 +57,7 @@ class Peers:
 
     def _agree(self, group: dist.ProcessGroup, vote: agreement.Vote) -> list[agreement.Vote]:
         try:
-            return agreement.unanimous(agreement.gather(vote, group, self.device))
+            return agreement.agree(vote, group, self.device)
         except agreement.RankFailed as error:
             raise CompressionError(str(error)) from None
         except agreement.RanksDiffer as error:

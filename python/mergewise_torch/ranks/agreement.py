@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lets ranks agree. Each casts a Vote, all get the same votes, and unanimous() draws the same conclusion on each.
 
-The votes travel in one of two ways. gather() is a collective, for a point at which all ranks are known to be. A Ballot
+The votes travel in one of two ways. agree() is a collective, for a point at which all ranks are known to be. A Ballot
 goes through the job's store, for ranks that may be somewhere else, such as in the all-reduce of a training step.
 """
 
@@ -47,7 +47,7 @@ class Disagreement(MergewiseError):
 
     def __init__(self, reason: str, reporter: int) -> None:
         super().__init__(reason)
-        self.reporter = reporter
+        self.reporter, self.should_log = reporter, reporter == dist.get_rank()
 
 
 class RankFailed(Disagreement):
@@ -82,17 +82,17 @@ def unanimous(votes: list[Vote]) -> list[Vote]:
     return votes
 
 
-def gather(vote: Vote, group: dist.ProcessGroup, device: torch.device) -> list[Vote]:
-    """Returns the votes of the group's ranks. It is a collective, and makes the host wait."""
+def agree(vote: Vote, group: dist.ProcessGroup, device: torch.device) -> list[Vote]:
+    """Returns the votes of the group's ranks, or raises a Disagreement. It is a collective, so the host waits."""
     if group.size() == 1:
-        return [vote]
+        return unanimous([vote])
     padded = bytearray(vote.encoded().encode(errors="replace").ljust(VOTE_BYTES))
     own = torch.frombuffer(padded, dtype=torch.uint8).to(device, copy=True)
     received = own.new_empty((group.size(), VOTE_BYTES))
     group.allgather([list(received)], [own]).wait()
     texts = [bytes(row.tolist()) for row in received.cpu()]
     # PyTorch's fake backend gathers nothing but the caller's own tensor, or nothing at all.
-    return [vote] * group.size() if dist.get_backend(group) == "fake" else [decoded(text) for text in texts]
+    return unanimous([vote] * group.size() if dist.get_backend(group) == "fake" else list(map(decoded, texts)))
 
 
 def decoded(text: str | bytes) -> Vote:

@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 import uuid
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NoReturn, TypeVar, cast
+from typing import NoReturn, TypeVar, cast
 
 import torch
 import torch.distributed as dist
@@ -55,8 +55,7 @@ class Ranks:
 
         The action may communicate only inside raise_on_all_ranks().
         """
-        values: list[Any] = self.try_and_gather(action, lambda _: False)
-        return values
+        return cast(list[T], self.try_and_gather(action, lambda _: False))
 
     def try_and_gather(self, action: Callable[[], T], is_tolerated: Callable[[Exception], bool]) -> list[T | None]:
         """Works like run_and_gather(), but a tolerated error gives None unless it leaves another rank blocked."""
@@ -81,9 +80,7 @@ class Ranks:
 
     def run_on_rank0(self, action: Callable[[], T]) -> T:
         """Runs the action on rank 0 and returns its result on all ranks. If it fails, all raise BucketError."""
-        values: list[Any] = self.run_and_gather(lambda: action() if self.rank == 0 else None)
-        value: T = values[0]
-        return value
+        return cast(T, self.run_and_gather(lambda: action() if self.rank == 0 else None)[0])
 
     @contextlib.contextmanager
     def raise_on_all_ranks(self) -> Iterator[None]:

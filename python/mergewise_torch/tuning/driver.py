@@ -148,7 +148,7 @@ class Driver:
         try:
             self._ballot.count(self._members, 0)
         except agreement.Disagreement as error:
-            self._should_log = error.reporter == dist.get_rank()
+            self._should_log = error.should_log
             if isinstance(error, agreement.RankAbsent):
                 raise SearchFailed(f"rank {error.rank} does not take part: call tune() on all ranks, before the same "
                                    "step") from None
