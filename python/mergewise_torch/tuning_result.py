@@ -76,7 +76,7 @@ class Tuning:
 
         Call it after a backward pass or between steps. It is no collective.
         """
-        self._original("drop_residuals").drop_residuals()
+        self._original("drop_residuals").attachment.compressor.drop_residuals()
 
     def _original(self, method: str) -> Calls:
         calls: Calls | None = getattr(self, "_calls", None)
@@ -86,7 +86,7 @@ class Tuning:
 
     def _count(self, name: str) -> int:
         calls = getattr(self, "_calls", None)
-        return int(vars(self).get(name, 0) if calls is None else getattr(calls.counters(), name))
+        return int(vars(self).get(name, 0) if calls is None else getattr(calls.attachment.traffic.counters, name))
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), **{name: self._count(name) for name in _COUNTERS}}

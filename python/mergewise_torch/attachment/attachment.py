@@ -89,7 +89,7 @@ class Attachment:
         self.running = Setup()  # The current DDP has this, or is getting it.
         self.calls, self.finder, self.traffic = Calls(self), WrapperFinder(self), Traffic()
         self.compressor = Compressor(self._on_hook_failure)
-        self.replicas = Replicas(self, self.traffic)
+        self.replicas = Replicas(self)
         self.model, self.kind = weakref.ref(model), type(model).__name__
         self.module: Callable[[], nn.Module | None] = lambda: None  # what the current DDP wraps
         self.ranks = 0  # of the current DDP

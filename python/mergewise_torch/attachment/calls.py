@@ -24,7 +24,6 @@ from mergewise_torch.attachment import checkpoint, support
 from mergewise_torch.attachment.checkpoint import Saved, Source
 from mergewise_torch.attachment.policy import Policy
 from mergewise_torch.attachment.setup import Request
-from mergewise_torch.attachment.traffic import Counters
 from mergewise_torch.compressing.state_dict import write
 from mergewise_torch.errors import BucketError, MergewiseError
 from mergewise_torch.global_hooks import OPTIMIZER_STEPS
@@ -66,7 +65,7 @@ class Calls:
     def __init__(self, attachment: Attachment) -> None:
         self.current: Policy | None = None  # the call that is in effect
         self.pending: list[_Pending] = []
-        self._attachment = attachment
+        self.attachment = attachment
         self._latest: Policy | None = None
         self._results: list[Tuning] = []
         self._warned: set[str] = set()
@@ -96,7 +95,7 @@ class Calls:
         else:
             self._results.append(tuning := tuning or Tuning())
             tuning._calls = self  # type: ignore[attr-defined]
-        self._latest = policy = kind(self._attachment, tuning, request, source)
+        self._latest = policy = kind(self.attachment, tuning, request, source)
         self.pending.append(_Pending(policy, source, problem, bool(latest or source or not request.searches)))
         self.refresh()
         try:
@@ -110,10 +109,10 @@ class Calls:
         old, new = policy.request.compress, request.compress
         if old and new and (new.scaler is not old.scaler or new.group is not old.group):
             policy.request = replace(policy.request, compress=new)
-            self._attachment.renew(new)
+            self.attachment.renew(new)
 
     def _wait_for_a_step(self, policy: Policy, problem: str) -> None:
-        model = self._attachment.model()
+        model = self.attachment.model()
         assert model is not None
         support.check_torch()
         self.sign_in()
@@ -124,9 +123,9 @@ class Calls:
         self._has_scanned_again, self._logs_at_exit, self._forks = False, own_rank() == 0, _forks
         atexit.unregister(self._at_exit)
         atexit.register(self._at_exit)
-        if not (policy.request.searches and self._attachment.finder.has_ddp):
+        if not (policy.request.searches and self.attachment.finder.has_ddp):
             OPTIMIZER_STEPS.add(self._on_optimizer_step)
-        self._attachment.watch(policy.takes_fsdp2)
+        self.attachment.watch(policy.takes_fsdp2)
 
     def depart(self) -> list[Arguments]:
         """Returns the pending calls for a new process, which then tells what has become of them."""
@@ -146,7 +145,7 @@ class Calls:
                     except Exception as error:
                         offer["unreadable"] = agreement.problem_of(error)
                 vote = agreement.Vote({"call": f"{call.policy.request}, {call.source is None}"}, call.problem, offer)
-                call.ballot = agreement.Ballot(("call", self._attachment.kind), vote)
+                call.ballot = agreement.Ballot(("call", self.attachment.kind), vote)
 
     def take_effect(self, members: list[int], deadline: float, ddp: DistributedDataParallel | None) -> None:
         """Applies the pending calls in their order, as a rank does that has made a forward pass between them."""
@@ -156,7 +155,7 @@ class Calls:
         self._logs_at_exit = own_rank() == 0
         for call in calls:
             policy, earlier = call.policy, self.current
-            has_earlier = earlier is not None and (self._attachment.is_in_use or not earlier.done)
+            has_earlier = earlier is not None and (self.attachment.is_in_use or not earlier.done)
             try:
                 if policy.done:
                     continue
@@ -208,7 +207,7 @@ class Calls:
 
     def _on_optimizer_step(self, optimizer: torch.optim.Optimizer, *_: object) -> None:
         """Detects a model that is trained without DDP. It is called only until a DDP has been found, or has run."""
-        attachment, model, latest = self._attachment, self._attachment.model(), self.latest
+        attachment, model, latest = self.attachment, self.attachment.model(), self.latest
         assert latest is not None
         if model is None:
             return latest.end("The model was deleted before it was trained.")
@@ -230,7 +229,7 @@ class Calls:
 
     def refresh(self) -> None:
         """Writes what runs into every object that a call has returned."""
-        attachment, current, latest = self._attachment, self.current, self.latest
+        attachment, current, latest = self.attachment, self.current, self.latest
         for policy in filter(None, (current, latest)):
             policy.tuning.done, policy.tuning.text = policy.done, policy.text
         in_trial = current is not None and not current.done and attachment.compressor.hook is not None
@@ -246,12 +245,6 @@ class Calls:
             atexit.unregister(self._at_exit)
             attachment.finder.stop_if_idle()
 
-    def counters(self) -> Counters:
-        return self._attachment.traffic.counters
-
-    def drop_residuals(self) -> None:
-        self._attachment.compressor.drop_residuals()
-
     def save(self, directory: Path) -> None:
         write(checkpoint.file_in(directory, own_rank()), self._state()[0])
 
@@ -265,7 +258,7 @@ class Calls:
         self.call(type(latest), replace(latest.request, steps_before=0), checkpoint.in_state_dict(state, tuning))
 
     def _state(self) -> tuple[checkpoint.State, Request]:
-        attachment, latest = self._attachment, self.latest
+        attachment, latest = self.attachment, self.latest
         assert latest is not None
         request = latest.request
         resuming = next((call for call in reversed(self.pending) if call.policy.source is not None), None)

@@ -10,6 +10,7 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 from mergewise_torch import output
+from mergewise_torch.attachment import support
 from mergewise_torch.attachment.checkpoint import Saved, Source
 from mergewise_torch.attachment.setup import Outcome, Request
 from mergewise_torch.errors import MergewiseError
@@ -40,9 +41,9 @@ class Policy(abc.ABC):
     def take_effect(self, ddp: DistributedDataParallel, saved: Saved | MergewiseError | None, should_log: bool) -> None:
         """Replaces what earlier calls have attached. `saved` is the checkpoint, or why the ranks cannot resume."""
 
-    @abc.abstractmethod
     def take_effect_in_fsdp(self, saved: Saved | MergewiseError | None, should_log: bool) -> None:
         """Does the same for FSDP2, whose units are attachment.replicas. It may raise Unsupported or a Disagreement."""
+        raise support.Unsupported(support.FSDP2)
 
     @abc.abstractmethod
     def confirmed(self, should_log: bool) -> None:
@@ -75,12 +76,13 @@ class Policy(abc.ABC):
         """Returns what to say if the process ends before this call is done, or ""."""
 
     def rejected(self, reason: str, should_log: bool, has_earlier: bool) -> None:
-        self.end(f"This call of {self.name} has no effect{', and the earlier one stays' * has_earlier}: {reason}.")
-        if should_log:
-            output.warn(self.text)
+        earlier = ", and the earlier one stays" if has_earlier else ""
+        self.end(f"This call of {self.name} has no effect{earlier}: {reason}.", warns=should_log)
 
-    def end(self, text: str) -> None:
+    def end(self, text: str, warns: bool = False) -> None:
         self.done, self.text, self.source = True, text, None
         self.tuning.done, self.tuning.text = True, text
         self.leave_wrapper()
         self._attachment.calls.refresh()
+        if warns:
+            output.warn(text)

@@ -22,7 +22,6 @@ from mergewise_torch import fsdp_internals, internals, output, quantized
 from mergewise_torch.attachment import support
 from mergewise_torch.attachment.checkpoint import Saved
 from mergewise_torch.attachment.setup import Compress
-from mergewise_torch.attachment.traffic import Traffic
 from mergewise_torch.errors import CompressionError
 from mergewise_torch.fsdp_internals import Layout, Unit
 from mergewise_torch.kernels.arguments import COMPRESSED_TYPES
@@ -89,12 +88,12 @@ class _Sender:
 class Replicas:
     """The units of a model under FSDP2. It keeps none of them alive."""
 
-    def __init__(self, attachment: Attachment, traffic: Traffic) -> None:
+    def __init__(self, attachment: Attachment) -> None:
         self.compress: Compress | None = None
         self.progress: Progress | None = None  # It is None until use() is called.
         self.is_lossy = False  # whether the latest step is
         self.is_watching = self._has_replicas = False
-        self._attachment, self._traffic = attachment, traffic
+        self._attachment, self._traffic = attachment, attachment.traffic
         self._units: list[Callable[[], Unit | None]] = []
         self._seen: dict[int, int] = {}  # the units that were all-reduced in this step, with their weights' version
         self._sender: _Sender | None = None

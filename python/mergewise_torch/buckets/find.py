@@ -11,15 +11,15 @@ import torch.distributed as dist
 
 from mergewise_torch import output
 from mergewise_torch.buckets.errors import TrialSkipped
-from mergewise_torch.buckets.existing_ddp import buffer_arguments, suspend_existing_ddp
+from mergewise_torch.buckets.existing_ddp import arguments_of, buffer_arguments, suspend_existing_ddp
 from mergewise_torch.buckets.job import Job
 from mergewise_torch.buckets.memory import is_out_of_memory
-from mergewise_torch.buckets.notes import differences
 from mergewise_torch.buckets.probe import dry_run, probe
 from mergewise_torch.buckets.snapshot import Snapshot, preserve_random_state
 from mergewise_torch.buckets.trial import trial
 from mergewise_torch.buckets.validation import check_call, check_model
 from mergewise_torch.errors import BucketError
+from mergewise_torch.internals import comm_hook_name
 from mergewise_torch.moved import public_names
 from mergewise_torch.ranks.group import Ranks
 from mergewise_torch.search.cache import CacheKey, cache_file, cache_key, is_same_step, load_result, save_result
@@ -80,7 +80,7 @@ def _search(job: Job, ranks: Ranks, key: CacheKey, snapshot: Snapshot, budget: f
     result, recorded_ns = ranks.run_on_rank0(lambda: load_result(key, budget)) or (None, 0.0)
     # torch.compile would trace the write detection together with the model.
     sparse = dry_run(job, ranks, contextlib.nullcontext if job.compiled else snapshot.tensors.watching_writes)
-    job.notes += differences(job)
+    job.notes += _differences(job)
     if result is not None:
         step_ns = probe(job, ranks, sparse, 0).end
         if is_same_step(recorded_ns, step_ns):
@@ -98,3 +98,23 @@ def _search(job: Job, ranks: Ranks, key: CacheKey, snapshot: Snapshot, budget: f
 
 def _with_notes(job: Job, result: SearchResult, where: str) -> tuple[Arguments, str]:
     return result.caps, " ".join([result.text, *job.notes, where])
+
+
+def _differences(job: Job) -> list[str]:
+    """Returns notes on how the measured steps differ from the training. Call it after a step, which may set modes."""
+    notes = []
+    modules = list(job.module.modules())
+    if count := sum(not module.training for module in modules):
+        what = "The model was" if count == len(modules) else f"{count} of the model's {len(modules)} modules were"
+        notes.append(f"{what} measured in eval mode; if the training differs, call model.train() first.")
+    for ddp in job.others:
+        if hook := comm_hook_name(ddp):
+            notes.append(f"Your DDP's communication hook ({hook}) was left out, so these times are without it, and a "
+                         "new DDP needs it registered again.")
+        missing = [name for name in arguments_of(ddp) if name not in job.arguments]
+        if missing and ddp is not job.given:
+            notes.append(f"The model is inside a DDP whose {', '.join(missing)} was left out; to measure with it, "
+                         "pass that DDP.")
+    if job.acts_in_backward:
+        notes.append("The hooks that act on finished gradients, such as an optimizer's, were left out.")
+    return notes

@@ -10,7 +10,7 @@ import torch
 
 from mergewise_torch.buckets.job import Job
 from mergewise_torch.ranks.group import Ranks
-from mergewise_torch.search.host_memory import USABLE, free_on_host
+from mergewise_torch.search.memory import USABLE, free_on_host
 
 
 def is_out_of_memory(error: Exception) -> bool:

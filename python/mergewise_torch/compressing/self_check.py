@@ -6,7 +6,7 @@ the middle of a backward pass.
 """
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 import torch
 
@@ -20,23 +20,8 @@ BUCKETS = ([(61, 67), (67,)], [(2039, 2053), (2053,), (13, 7)])
 RANKS = 2
 
 
-class SelfCheck:
-    def __init__(self, settings: Settings) -> None:
-        self._settings = settings
-        self._failures: dict[torch.device, str] = {}
-
-    def failure(self, devices: Iterable[torch.device]) -> str:
-        """Returns why one of the GPUs among `devices` cannot be trusted, or "". It is no collective.
-
-        Each GPU is checked once, and then the host waits for it.
-        """
-        for device in devices:
-            if device.type == "cuda" and device not in self._failures:
-                self._failures[device] = _failure_on(device, self._settings)
-        return next(filter(None, self._failures.values()), "")
-
-
-def _failure_on(device: torch.device, settings: Settings) -> str:
+def failure_on(settings: Settings, device: torch.device) -> str:
+    """Returns why the kernels of a GPU cannot be trusted, or "". It is no collective, and the host waits."""
     if settings.bits:
         return quantized.self_check(settings.bits, device)
 

@@ -115,9 +115,6 @@ class Search(Policy):
                 self._conclude(saved.outcome, f" Resumed from {saved.source}.")
         self._attachment.install(ddp, self.outcome.setup(self.request) if self.outcome else Setup(), self, saved)
 
-    def take_effect_in_fsdp(self, saved: Saved | MergewiseError | None, should_log: bool) -> None:
-        raise support.Unsupported(support.FSDP2)
-
     def confirmed(self, should_log: bool) -> None:
         if self.outcome is not None and should_log:
             output.info(self.text)
@@ -126,9 +123,8 @@ class Search(Policy):
         outcome, self.outcome = self.outcome, None
         if outcome is None or not outcome.compressed:
             return self.failed(reason, should_log)
-        self.end(f"tune cannot resume, so no step is compressed and the saved residuals are not used: {reason}.")
-        if should_log:
-            output.warn(self.text)
+        self.end(f"tune cannot resume, so no step is compressed and the saved residuals are not used: {reason}.",
+                 warns=should_log)
 
     def before_forward(self, ddp: DistributedDataParallel) -> None:
         if self.done:
@@ -177,9 +173,8 @@ class Search(Policy):
             output.info(self.text)
 
     def failed(self, reason: str, should_log: bool) -> None:
-        self.end(f"tune gave up, and training continues with its own buckets: {reason}.{self._lossy_steps(True)}")
-        if should_log:
-            output.warn(self.text)
+        self.end(f"tune gave up, and training continues with its own buckets: {reason}.{self._lossy_steps(True)}",
+                 warns=should_log)
 
     def unfinished_text(self) -> str:
         return (f"tune left the buckets as they were: the process ended after {self._steps_made} steps of this model "

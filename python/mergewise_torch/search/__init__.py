@@ -12,5 +12,5 @@ A search has these stages:
     cache.py       saves the result for later jobs
 
 The baseline is the user's current bucket setting. A cap is the size limit of a bucket, like DDP's bucket_cap_mb.
-host_memory.py reads how much memory is free.
+memory.py estimates how much memory is free.
 """

@@ -4,7 +4,6 @@
     driver.py             runs the search between steps, and ends it in the same way on all ranks
     step_hooks.py         times each step, and gives it the user's reducer or the spare one
     search.py             measures, plans and tries candidates, in this order
-    memory_headroom.py    checks that a second set of buckets fits into memory
     trial.py              interleaves baseline and candidate steps, and decides when to stop
     compressed.py         extends the search with a compressor
     compression_costs.py  measures the compressor and its exchange

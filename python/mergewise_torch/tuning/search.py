@@ -23,12 +23,12 @@ from mergewise_torch.reducer_internals import SpareReducer
 from mergewise_torch.search.cache import cache_file, cache_key, is_same_step, load_result, save_result
 from mergewise_torch.search.candidate import Buckets, Candidate
 from mergewise_torch.search.costs import all_reduce_costs
+from mergewise_torch.search.memory import MemoryHeadroom
 from mergewise_torch.search.model_info import DdpModelInfo
 from mergewise_torch.search.planner import Profile, candidates, find_binary, profile_of
 from mergewise_torch.search.readiness import Readiness, gradient_stamps, readiness_of, ready_order, ready_times
 from mergewise_torch.search.result import MessageOptions, SearchResult, choose_result, forced_result
 from mergewise_torch.search.speedup import MIN_ROUNDS
-from mergewise_torch.tuning.memory_headroom import MemoryHeadroom
 from mergewise_torch.tuning.step_hooks import Step, StepHooks
 from mergewise_torch.tuning.trial import Steps, T, Timed, Timing, trial
 
