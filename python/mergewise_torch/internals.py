@@ -316,6 +316,11 @@ def tensors_in(output: object) -> list[torch.Tensor]:
     return [leaf for leaf in torch.utils._pytree.tree_flatten(output)[0] if isinstance(leaf, torch.Tensor)]
 
 
+def graph_roots_in(output: object) -> list[torch.Tensor]:
+    """Returns the tensors from which DDP looks for unused parameters. Unlike tensors_in(), it opens dataclasses."""
+    return list(torch.nn.parallel.distributed._find_tensors(output))
+
+
 def hides_tensors(output: object) -> str:
     """Returns why a static graph with this output of the model is never reduced, or ""."""
     if any(tensor.requires_grad for tensor in tensors_in(output)):

@@ -38,6 +38,10 @@ def test_the_users_collectives_in_the_backward_pass_keep_working(scenario):
     sound(scenario, steps=[4, 3])
 
 
+def test_a_rank_votes_before_its_first_gradient_if_the_model_returns_a_dataclass():
+    sound("second group, dataclass", steps=[1, 1])
+
+
 @pytest.mark.parametrize("scenario", ["no batch", "no batch, unused", "no batch, divisor"])
 def test_all_send_dense_until_each_rank_under_join_has_had_a_batch(scenario):
     first = sound(scenario, steps=[5, 2])

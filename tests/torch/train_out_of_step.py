@@ -6,6 +6,7 @@ The ranks are late, idle or unlike each other in ways that plain PyTorch accepts
 
 import contextlib
 import copy
+import dataclasses
 import gc
 import io
 import os
@@ -136,6 +137,26 @@ def own_collective(_, spec, second_group=True):
     ddp = DistributedDataParallel(Net(), **UNUSED if second_group else {"bucket_cap_mb": 0.001})
     return trained(compress_gradients(ddp, spec, start=1), ddp, 4, uses_expert=RANK == 1 or not second_group,
                    action=lambda: dist.all_reduce(torch.ones(7), group=group))
+
+
+@dataclasses.dataclass
+class Output:
+    loss: torch.Tensor
+
+
+class Routed(Net):
+    def forward(self, x, action):
+        before, after = (self.expert, nn.Identity()) if RANK else (nn.Identity(), self.head)
+        return Output(after(Between.apply(before(x.requires_grad_()), action)).square().sum())
+
+
+def collective_before_any_gradient(_):
+    """The first rank has all its gradients before the collective, and the second has none."""
+    group, ddp = dist.new_group(), DistributedDataParallel(Routed(), **UNUSED)
+    tuning = compress_gradients(ddp, "int8")
+    ddp(torch.ones(4, 64), lambda: dist.all_reduce(torch.ones(7), group=group)).loss.backward()
+    is_equal = all([torch.equal(*on_all_ranks(parameter.grad)) for parameter in ddp.parameters()])
+    return {**trained(tuning, ddp, 0), "replicas_equal": is_equal}
 
 
 def joins(_, batches, spec="int8", divides_by_all=True, by_hand=False, **arguments):
@@ -283,6 +304,7 @@ SCENARIOS = {
     "never waits in a search": partial(never_waits, call=partial(tune, **TOPK), steps=12),
     "second group": partial(own_collective, spec="int8"), "second group, topk": partial(own_collective, spec="topk"),
     "same group": partial(own_collective, spec="topk", second_group=False),
+    "second group, dataclass": collective_before_any_gradient,
     "no batch": partial(joins, batches=(3, 0)), "no batch, unused": partial(joins, batches=(3, 0), **UNUSED),
     "no batch, divisor": partial(joins, batches=(3, 0), divides_by_all=False),
     "one batch": partial(joins, batches=(4, 1), bucket_cap_mb=0.001),

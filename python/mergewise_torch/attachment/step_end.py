@@ -56,9 +56,9 @@ class BackwardHooks(abc.ABC):
         uncompiled: Callable[..., None] = torch.compiler.disable(guarded)
         return uncompiled
 
-    def _after_forward(self, _ddp: DistributedDataParallel, _inputs: object, output: object) -> None:
+    def _after_forward(self, ddp: DistributedDataParallel, _inputs: object, output: object) -> None:
         if self._is_armed:
-            for tensor in internals.tensors_in(output):
+            for tensor in internals.tensors_in(output) if ddp.static_graph else internals.graph_roots_in(output):
                 if tensor.grad_fn is not None:
                     tensor.grad_fn.register_prehook(self._guarded(self._on_output))
 

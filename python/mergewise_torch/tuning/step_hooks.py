@@ -104,11 +104,11 @@ class StepHooks(BackwardHooks):
     def _on_error(self, error: Exception) -> None:
         self._listener.note(error)
 
-    def _after_forward(self, _ddp: DistributedDataParallel, _inputs: object, output: object) -> None:
+    def _after_forward(self, ddp: DistributedDataParallel, _inputs: object, output: object) -> None:
         if self._is_learning and self._is_armed:
             if reason := internals.hides_tensors(output):
                 return self._listener.decline(reason)
-            super()._after_forward(_ddp, _inputs, output)
+            super()._after_forward(ddp, _inputs, output)
 
     def _on_gradient(self, index: int, _results: object, gradients: tuple[torch.Tensor | None, ...]) -> None:
         if self._is_armed:
