@@ -17,7 +17,7 @@ import tempfile
 from pathlib import Path
 
 from needs import NEW_TORCH_PYTHON, skip_or_fail
-from torch_ranks import ROOT, rank_environment
+from torch_ranks import ROOT, free_port, rank_environment
 
 SECONDS = 240
 
@@ -72,8 +72,8 @@ def _run(python, script, ranks, seconds, *arguments):
         _servers[python, script] = ForkServer(python, script)
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         try:
-            failure = _servers[python, script].ask(
-                {"directory": directory, "ranks": ranks, "seconds": seconds, "arguments": arguments})
+            failure = _servers[python, script].ask({"directory": directory, "ranks": ranks, "seconds": seconds,
+                                                    "arguments": arguments, "port": free_port()})
         except BaseException:
             _close_servers()  # The next scenario would get this one's answer.
             raise

@@ -24,15 +24,18 @@ def rank_environment():
             "CUDA_VISIBLE_DEVICES": ""}
 
 
+def free_port():
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return str(probe.getsockname()[1])
+
+
 def run_ranks(python, size, directory, script, *arguments, timeout=900):
     """Each rank writes DIRECTORY/RANK.json. Returns the contents of these files."""
     if not Path(python).exists():
         skip_or_fail(f"there is no {python} with PyTorch: run ci/setup.sh --tests")
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
     shared = {**rank_environment(), "MERGEWISE_CACHE": str(directory / "cache"), "MASTER_ADDR": "127.0.0.1",
-              "MASTER_PORT": str(port), "WORLD_SIZE": str(size), "LOCAL_WORLD_SIZE": str(size)}
+              "MASTER_PORT": free_port(), "WORLD_SIZE": str(size), "LOCAL_WORLD_SIZE": str(size)}
     started = []
     for rank in range(size):
         with open(directory / f"{rank}.log", "w") as log:

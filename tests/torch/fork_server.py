@@ -58,7 +58,7 @@ def become_rank(script, rank, request):
     faulthandler.register(signal.SIGALRM, chain=True)
     signal.alarm(request["seconds"] + 30)  # This ends a hanging rank whose server was killed.
     os.chdir(directory)
-    os.environ["MERGEWISE_CACHE"] = str(directory / "cache")
+    os.environ.update(MERGEWISE_CACHE=str(directory / "cache"), MASTER_ADDR="127.0.0.1", MASTER_PORT=request["port"])
     set_identity(script, rank, request["ranks"], [str(directory), *request["arguments"]])
     # Ranks that were started separately have different random numbers.
     torch.seed()

@@ -4,22 +4,19 @@
 A pickle names the module, the class and the attributes of each object, so a rename can break it.
 """
 
-import functools
 import json
 
 import pytest
-from needs import NEW_TORCH_PYTHON
-from torch_ranks import ROOT, run_ranks
+from scenarios import scenarios_of
+from torch_ranks import ROOT
 
 
-@pytest.fixture(scope="module")
-def loaded(tmp_path_factory):
-    return functools.cache(lambda release: run_ranks(NEW_TORCH_PYTHON, 2, tmp_path_factory.mktemp("saved_objects"),
-                                                     "saved_objects.py", "load", ROOT / "tests/golden" / release))
+def loaded(release):
+    return scenarios_of("saved_objects.py")("load", ROOT / "tests/golden" / release)
 
 
 @pytest.fixture(params=["7c0bb17", "9577c54"])
-def ranks(request, loaded):
+def ranks(request):
     return loaded(request.param)
 
 
@@ -51,7 +48,7 @@ def test_a_saved_tuning_resumes_without_a_search(ranks, search):
 
 
 @pytest.mark.parametrize("name", ["int8", "int4", "fixed_int8", "fixed_int4", "fixed_topk", "tuned_int8", "hsdp_int8"])
-def test_a_checkpoint_with_the_evenly_spaced_levels_resumes_with_its_counters(loaded, name):
+def test_a_checkpoint_with_the_evenly_spaced_levels_resumes_with_its_counters(name):
     saved = json.loads((ROOT / "tests/golden/9577c54/counters.json").read_text())
     steps, lossy_steps, bytes_sent = saved[name]
     for rank in loaded("9577c54"):

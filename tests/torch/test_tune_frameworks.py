@@ -2,16 +2,15 @@
 """The scripts of examples/ on two real ranks, with and without tune()."""
 
 import pytest
-from needs import NEW_TORCH_PYTHON
-from torch_ranks import run_ranks
+from scenarios import scenarios_of
 
 QUICK = {"trainer": "gpt2-lora", "accelerate": "t5", "lightning": "vit"}
 CASES = [pytest.param(framework, model, marks=[] if model == quick else [pytest.mark.nightly])
          for framework, quick in QUICK.items() for model in QUICK.values()]
 
 
-def run(directory, framework, model, strategy):
-    ranks = run_ranks(NEW_TORCH_PYTHON, 2, directory, "train_example.py", f"with_{framework}.py", model, strategy)
+def run(framework, model, strategy):
+    ranks = scenarios_of("train_example.py", seconds=900)(f"with_{framework}.py", model, strategy)
     tuning = ranks[0]["tuned"]["tuning"]
     for rank in ranks:
         assert rank["tuned"]["weights"] == ranks[0]["plain"]["weights"] != rank["tuned"]["first_weights"]
@@ -23,8 +22,8 @@ def run(directory, framework, model, strategy):
 
 
 @pytest.mark.parametrize(("framework", "model"), CASES)
-def test_a_forced_plan_arrives_and_the_weights_keep_their_bits(tmp_path, framework, model):
-    for rank in run(tmp_path, framework, model, "wfbp"):
+def test_a_forced_plan_arrives_and_the_weights_keep_their_bits(framework, model):
+    for rank in run(framework, model, "wfbp"):
         plain, tuned = rank["plain"], rank["tuned"]
         assert sorted(tuned["built"]) == sorted(tuned["gradients"]) != sorted(plain["built"])
         if (framework, model) == ("trainer", "gpt2-lora"):
@@ -33,8 +32,8 @@ def test_a_forced_plan_arrives_and_the_weights_keep_their_bits(tmp_path, framewo
 
 @pytest.mark.nightly
 @pytest.mark.parametrize(("framework", "model"), QUICK.items())
-def test_the_search_keeps_the_weights_bits(tmp_path, framework, model):
-    for rank in run(tmp_path, framework, model, ""):
+def test_the_search_keeps_the_weights_bits(framework, model):
+    for rank in run(framework, model, ""):
         assert (rank["tuned"]["built"] != rank["plain"]["built"]) == bool(rank["tuned"]["tuning"]["buckets"])
 
 
@@ -43,8 +42,8 @@ def test_the_search_keeps_the_weights_bits(tmp_path, framework, model):
 @pytest.mark.parametrize("cases", [
     ["trainer", "sigterm", "rollback", "accelerate", "fixed trainer", "fixed accelerate", "compiled", "fixed compiled"],
     ["lightning", "lr finder", "second fit", "fixed lightning"]], ids=["transformers", "lightning"])
-def test_a_compressed_training_resumes_to_the_bit_from_the_frameworks_checkpoint(tmp_path, cases):
-    ranks = run_ranks(NEW_TORCH_PYTHON, 2, tmp_path, "train_with_callback.py", *cases)
+def test_a_compressed_training_resumes_to_the_bit_from_the_frameworks_checkpoint(cases):
+    ranks = scenarios_of("train_with_callback.py", seconds=900)(*cases)
     for case in cases:
         for whole, resumed in (rank[case] for rank in ranks):
             assert whole["compressed"] and resumed["compressed"] and "Resumed from" in resumed["text"], case

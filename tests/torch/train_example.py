@@ -19,9 +19,6 @@ import torch
 from torch.nn.parallel import DistributedDataParallel
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
-directory, script, model, strategy = sys.argv[1:]
-sys.path.insert(0, str(EXAMPLES))
-sys.argv = [script, "--model", model, "--steps", "30"]
 ddps, first_weights = [], []
 construct = DistributedDataParallel.__init__
 
@@ -47,9 +44,19 @@ def run(tune):
             "gradients": [4 * p.numel() for p in ddps[-1].parameters() if p.requires_grad]}
 
 
-DistributedDataParallel.__init__ = noting
-real = functools.partial(mergewise_torch.tune, steps=24, strategy=strategy or None)
-found = {"plain": run(lambda _: None), "tuned": run(real)}
-Path(directory, f"{os.environ['RANK']}.json").write_text(json.dumps(found))
-torch.distributed.barrier()
-torch.distributed.destroy_process_group()
+def warm_up():
+    import lightning  # noqa: F401
+    import peft  # noqa: F401
+    from transformers import Trainer  # noqa: F401
+
+
+if __name__ == "__main__":
+    directory, script, model, strategy = sys.argv[1:]
+    sys.path.insert(0, str(EXAMPLES))
+    sys.argv = [script, "--model", model, "--steps", "30"]
+    DistributedDataParallel.__init__ = noting
+    real = functools.partial(mergewise_torch.tune, steps=24, strategy=strategy or None)
+    found = {"plain": run(lambda _: None), "tuned": run(real)}
+    Path(directory, f"{os.environ['RANK']}.json").write_text(json.dumps(found))
+    torch.distributed.barrier()
+    torch.distributed.destroy_process_group()

@@ -160,11 +160,19 @@ CASES = {"trainer": with_trainer, "sigterm": preempted, "rollback": rolled_back,
          "fixed trainer": partial(with_trainer, fixed=TUNE["compress"]),
          "fixed accelerate": partial(with_accelerate, fixed="int8"), "fixed compiled": partial(compiled, fixed="int8"),
          "fixed lightning": partial(with_lightning, fits_again=True, fixed="int4")}
-# Some cases search twice, and a plan from real times could differ between the two.
-with mock.patch.object(compressed, "compressed_candidates",
-                       lambda *_: [Buckets({"bucket_cap_mb_list": [0.001, 1.0]}, [], 1.0)]):
-    found = {case: [result(CASES[case], Path(sys.argv[1], case), resumes) for resumes in (False, True)]
-             for case in sys.argv[2:]}
-Path(sys.argv[1], f"{os.environ['RANK']}.json").write_text(json.dumps(found))
-torch.distributed.barrier()
-torch.distributed.destroy_process_group()
+
+
+def warm_up():
+    import lightning  # noqa: F401
+    from transformers import Trainer  # noqa: F401
+
+
+if __name__ == "__main__":
+    # Some cases search twice, and a plan from real times could differ between the two.
+    with mock.patch.object(compressed, "compressed_candidates",
+                           lambda *_: [Buckets({"bucket_cap_mb_list": [0.001, 1.0]}, [], 1.0)]):
+        found = {case: [result(CASES[case], Path(sys.argv[1], case), resumes) for resumes in (False, True)]
+                 for case in sys.argv[2:]}
+    Path(sys.argv[1], f"{os.environ['RANK']}.json").write_text(json.dumps(found))
+    torch.distributed.barrier()
+    torch.distributed.destroy_process_group()
