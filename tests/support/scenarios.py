@@ -23,12 +23,12 @@ SECONDS = 240
 
 
 class ForkServer:
-    """The process that has imported one script's libraries in one interpreter."""
+    """The process that has imported PyTorch in one interpreter."""
 
-    def __init__(self, python, script):
+    def __init__(self, python):
         self.log = tempfile.TemporaryFile("w+")  # noqa: SIM115
         self.process = subprocess.Popen(
-            [python, ROOT / "tests/torch/fork_server.py", ROOT / "tests/torch" / script], stdin=subprocess.PIPE,
+            [python, ROOT / "tests/torch/fork_server.py"], stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=self.log, text=True, start_new_session=True,
             env={**rank_environment(), "GLOO_SOCKET_IFNAME": "lo"})
 
@@ -36,8 +36,9 @@ class ForkServer:
         """Returns None, or why the scenario failed."""
         with contextlib.suppress(BrokenPipeError):
             os.write(self.process.stdin.fileno(), f"{json.dumps(request)}\n".encode())
-        if answer := self.process.stdout.readline():
-            return json.loads(answer)
+        answer = json.loads(self.process.stdout.readline() or '"broken"')
+        if answer != "broken":
+            return self.ask(request) if answer == "again" else answer
         self.log.seek(0)
         return f"the fork server has ended:\n{self.log.read()[-6000:]}"
 
@@ -52,10 +53,9 @@ _servers = {}
 
 
 @atexit.register
-def _close_servers(but_of_script=None):
-    for python, script in list(_servers):
-        if script != but_of_script:
-            _servers.pop((python, script)).close()
+def _close_servers():
+    while _servers:
+        _servers.popitem()[1].close()
 
 
 @functools.cache
@@ -67,13 +67,13 @@ def _has_torch(python):
 @functools.cache
 def _run(python, script, ranks, seconds, *arguments):
     """Returns why the scenario failed or None, and for each rank its output and its findings as JSON."""
-    _close_servers(but_of_script=script)  # The tests go from script to script, and each server holds 300 MB.
-    if (python, script) not in _servers:
-        _servers[python, script] = ForkServer(python, script)
+    if python not in _servers:
+        _servers[python] = ForkServer(python)
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         try:
-            failure = _servers[python, script].ask({"directory": directory, "ranks": ranks, "seconds": seconds,
-                                                    "arguments": arguments, "port": free_port()})
+            failure = _servers[python].ask({"script": str(ROOT / "tests/torch" / script), "directory": directory,
+                                            "ranks": ranks, "seconds": seconds, "arguments": arguments,
+                                            "port": free_port()})
         except BaseException:
             _close_servers()  # The next scenario would get this one's answer.
             raise

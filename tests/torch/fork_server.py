@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Imports what a script needs once, and forks fresh ranks for each scenario: fork_server.py SCRIPT
+"""Imports PyTorch once, forks a server for each script, and from that fresh ranks for each scenario.
 
 Importing PyTorch takes much longer than most scenarios. tests/support/scenarios.py writes one request on each line of
-the standard input, and reads one answer: null, or why the scenario failed. A rank runs the script as __main__.
+the standard input, and reads one answer: null, why the scenario failed, "broken" if the script's server failed, or
+"again" if the request has only ended the server of another script. A rank runs the script as __main__.
 """
 
 import contextlib
 import faulthandler
 import gc
 import importlib
+import itertools
 import json
 import os
 import pkgutil
@@ -30,8 +32,7 @@ def set_identity(script, rank, ranks, arguments):
     sys.argv = [script, *arguments]
 
 
-def preload(script):
-    """Imports the script's libraries, and calls its `warm_up` if it has one."""
+def preload_package():
     with contextlib.suppress(ImportError):
         importlib.import_module("torch._dynamo")  # DDP imports it, which takes seconds.
     # The package imports most of its modules at the first call. No scenario needs the callbacks or the experiment.
@@ -39,6 +40,12 @@ def preload(script):
         if "callback" not in module.name and "convergence" not in module.name:
             with contextlib.suppress(ImportError):  # A scenario that needs the module shows the error.
                 importlib.import_module(module.name)
+    gc.collect()
+    gc.freeze()
+
+
+def preload(script):
+    """Imports the script's libraries, and calls its `warm_up` if it has one."""
     set_identity(script, 0, 1, [os.devnull])
     runpy.run_path(script).get("warm_up", lambda: None)()
     # The tests' own modules have constants such as RANK, so each rank imports them anew.
@@ -91,26 +98,36 @@ def supervise(pids, seconds):
     return failure or f"it did not end within {seconds} s"
 
 
-def serve(script):
-    """Returns True in a new rank, and False in the server once its input has ended."""
+def serve_script(first, requests, answers):
+    """Returns only in a new rank. The server ends at a request for another script, so none sees another's imports."""
+    script = first["script"]
+    preload(script)
+    sys.stdout.flush()
+    for request in itertools.chain([first], itertools.takewhile(lambda later: later["script"] == script, requests)):
+        pids = []
+        for rank in range(request["ranks"]):
+            if (pid := os.fork()) == 0:
+                return become_rank(script, rank, request)
+            pids.append(pid)
+        print(json.dumps(supervise(pids, request["seconds"])), file=answers, flush=True)
+    os._exit(0)
+
+
+def serve():
+    """Returns only in a new rank, with its script."""
     with os.fdopen(os.dup(1), "w") as answers:
         os.dup2(2, 1)
-        preload(script)
+        preload_package()
         sys.stdout.flush()
-        for line in sys.stdin:
-            request, pids = json.loads(line), []
-            for rank in range(request["ranks"]):
-                if (pid := os.fork()) == 0:
-                    become_rank(script, rank, request)
-                    return True
-                pids.append(pid)
-            print(json.dumps(supervise(pids, request["seconds"])), file=answers, flush=True)
-    return False
+        requests = map(json.loads, sys.stdin)
+        for request in requests:
+            if (pid := os.fork()) == 0:
+                serve_script(request, requests, answers)
+                return request["script"]
+            print(json.dumps("broken" if os.waitpid(pid, 0)[1] else "again"), file=answers, flush=True)
+    os._exit(0)
 
 
 if __name__ == "__main__":
-    SCRIPT = sys.argv[1]
-    if not serve(SCRIPT):
-        os._exit(0)
     # As in a user's script, its globals live until the interpreter shuts down.
-    GLOBALS = runpy.run_path(SCRIPT, run_name="__main__")
+    GLOBALS = runpy.run_path(serve(), run_name="__main__")

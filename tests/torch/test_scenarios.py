@@ -21,6 +21,13 @@ def test_a_scenario_that_ends_badly_says_where_and_fails_only_itself(fault, seco
     assert [(rank["rank"], rank["is_fresh"]) for rank in of(f"after it {fault}")] == [(0, True), (1, True)]
 
 
+def test_a_script_that_cannot_be_loaded_fails_only_its_own_scenarios():
+    of("sound")
+    with pytest.raises(AssertionError, match="FileNotFoundError"):
+        scenarios.scenarios_of("train_missing.py")("any")
+    assert [rank["is_fresh"] for rank in of("after it is missing")] == [True, True]
+
+
 def test_a_scenario_runs_once_and_its_ranks_draw_different_numbers():
     first, second = of("sound")
     assert first["drawn"] != second["drawn"] and of("sound") == [first, second]
