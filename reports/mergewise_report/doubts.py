@@ -59,9 +59,10 @@ def cautions(result: Result) -> list[tuple[str, str]]:
     found = []
     if result.low_power:
         found.append(("Too noisy to rank all plans:", result.low_power.partition(":")[2].strip()))
-    if short := [case for case in result.cases if not case.fits]:
+    ran = [case for case in result.cases if case.status != "skipped"]
+    if short := [case for case in ran if not case.fits]:
         first = short[0]
-        found.append((f"{len(short):,} of {plural(len(result.cases), 'case')} cannot fit into the GPU's memory.",
+        found.append((f"{len(short):,} of {plural(len(ran), 'case')} cannot fit into the GPU's memory.",
                       f"{first.workload.name} with {first.name} {needs(first)}."))
     return found
 

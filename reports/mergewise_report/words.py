@@ -362,6 +362,6 @@ def _flag_banners(result):
     for flag, (title, text) in texts.items():
         count = sum(flag in c.flags for c in ran)
         if count:
-            concerned = "all cases" if count == len(ran) else f"{count} of {plural(len(result.cases), 'case')}"
+            concerned = "all cases" if count == len(ran) else f"{count} of {plural(len(ran), 'case')}"
             found.append(Banner("caution", f"{title} ({concerned}).", text))
     return found
