@@ -57,6 +57,7 @@ nav:
   - Concepts:
       - models.md
       - simulation.md
+      - sharding.md
       - strategies.md
       - compressors.md
       - performance-model.md

@@ -2,6 +2,7 @@
 mergewise_library(workloads
   SOURCES
     accelerator.cpp
+    activations.cpp
     backward_layers.cpp
     layer_work.cpp
     measured_model.cpp
@@ -12,6 +13,7 @@ mergewise_library(workloads
     models/densenet.cpp
     models/googlenet.cpp
     models/gpt2.cpp
+    models/hugging_face.cpp
     models/inception_v3.cpp
     models/inception_v4.cpp
     models/llama.cpp

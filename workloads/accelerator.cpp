@@ -228,16 +228,4 @@ std::optional<Bytes> accelerator_memory(const std::string& id,
   return memory_from(parse_file(yaml_file(id, directory, "accelerator"), kConfigLimits));
 }
 
-double saved_activation_bytes(const Model& model, std::int64_t batch, const Accelerator& device,
-                              const std::string& arithmetic) {
-  const bool in_half = in_arithmetic(device, model, arithmetic).has_16_bits();
-  double elements = 0;
-  for (const Layer& layer : model.layers) {
-    if (layer.kind == LayerKind::kConv || layer.kind == LayerKind::kLinear) {
-      elements += static_cast<double>(layer.inputs);
-    }
-  }
-  return elements * static_cast<double>(batch) * (in_half ? 2 : 4);
-}
-
 }  // namespace mergewise

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads a GPU's memory size, and estimates what a model's activations need of it.
+// Reads a GPU's memory size.
 #pragma once
 
 #include "bench/core/units.hpp"
-#include "workloads/workload.hpp"
 
-#include <cstdint>
 #include <filesystem>
 #include <optional>
 #include <string>
@@ -16,12 +14,5 @@ namespace mergewise {
 /// throws as load_accelerator() does.
 [[nodiscard]] std::optional<Bytes> accelerator_memory(const std::string& id,
                                                       const std::filesystem::path& directory);
-
-/// Returns the bytes of the inputs of the convolutions and linear layers, which the forward pass
-/// keeps for the weights' gradients. A framework keeps other activations too. The arguments are
-/// those of make_workload().
-[[nodiscard]] double saved_activation_bytes(const Model& model, std::int64_t batch,
-                                            const Accelerator& device,
-                                            const std::string& arithmetic);
 
 }  // namespace mergewise

@@ -44,6 +44,13 @@ struct Gemm {
   [[nodiscard]] std::int64_t macs() const { return m * n * k * count; }
 };
 
+/// What autograd saves of one sample for the backward pass.
+struct SavedTensors {
+  std::int64_t elements = 0;        ///< in the type of the arithmetic
+  std::int64_t fp32_elements = 0;   ///< in fp32, whatever the arithmetic is
+  std::int64_t autocast_bytes = 0;  ///< what torch.autocast adds, whose residual stream is fp32
+};
+
 /// One module in forward order.
 struct Layer {
   std::string name;  ///< the module's, e.g. "layer4.2.conv1"
@@ -60,7 +67,9 @@ struct Layer {
   /// The memory traffic of the forward pass for one sample, in elements. An element that is read
   /// twice counts twice.
   std::int64_t activations = 0;
-  bool first = false;                          ///< reads the model's input, which needs no gradient
+  bool first = false;  ///< reads the model's input, which needs no gradient
+  /// In a language model, what was saved since the previous layer that has a value here.
+  SavedTensors saved{};
   [[nodiscard]] std::int64_t outputs() const;  ///< elements of `output`
 };
 
@@ -74,6 +83,10 @@ struct Model {
   /// weight comes first.
   std::vector<std::size_t> ready_order;
   bool trains_in_bf16 = false;  ///< the default on an accelerator that has bf16
+  bool from_config = false;     ///< whether it was built from a Hugging Face config
+  /// The logits of one sample. Only the language models of Transformers have any.
+  std::int64_t logits = 0;
+  bool fp32_loss = false;  ///< whether the loss converts the logits to fp32
   [[nodiscard]] std::int64_t parameters(const Layer& layer) const;  ///< elements it owns
   [[nodiscard]] std::int64_t total_parameters() const;
   [[nodiscard]] std::int64_t total_macs() const;
@@ -87,8 +100,9 @@ struct ModelArguments {
 
 /// The ids of all built-in models.
 [[nodiscard]] std::vector<std::string> model_ids();
-/// Throws InputError for an unknown id (with the nearest match) or an argument the model cannot
-/// take (naming the layer that no longer fits).
+/// `id` may also be the path of a Hugging Face config or of its directory. Throws InputError for an
+/// unknown id (with the nearest match), an unsupported config, or an argument the model cannot take
+/// (naming the layer that no longer fits).
 [[nodiscard]] Model build_model(const std::string& id, const ModelArguments& arguments = {});
 
 }  // namespace mergewise

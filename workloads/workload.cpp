@@ -2,6 +2,7 @@
 // Makes a workload from a model and an accelerator, with times from the roofline model.
 #include "workloads/workload.hpp"
 
+#include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
 #include "workloads/backward_layers.hpp"
 #include "workloads/roofline.hpp"
@@ -43,7 +44,7 @@ Scale scale_to_published(const Model& model, std::int64_t batch, const Accelerat
   Model reference;
   std::pair<bool, double> distance;  // another input?, ratio of the batches
   for (const PublishedThroughput& candidate : accelerator.throughput) {
-    if (candidate.model != model.name || candidate.compare_only) {
+    if (candidate.model != model.name || candidate.compare_only || model.from_config) {
       continue;
     }
     Model built = build_model(candidate.model, candidate.arguments);
@@ -70,6 +71,10 @@ Scale scale_to_published(const Model& model, std::int64_t batch, const Accelerat
 
 const Accelerator& in_arithmetic(const Accelerator& device, const Model& model,
                                  const std::string& arithmetic) {
+  if (arithmetic.empty() && model.from_config && !device.has_16_bits() && !device.bf16 &&
+      device.fp16) {
+    return *device.fp16;
+  }
   if (arithmetic.empty()) return model.trains_in_bf16 && device.bf16 ? *device.bf16 : device;
   std::vector<std::string> offered;
   for (const Accelerator* variant :
@@ -119,6 +124,8 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
   Workload workload;
   workload.name = model.name;
   workload.batch = batch;
+  workload.compute_dtype =
+      accelerator.arithmetic == "tf32" ? DType::kFloat32 : grad_dtypes().at(accelerator.arithmetic);
   workload.layers = layer_work(model, batch);
   workload.backward_layers = assign_backward_layers(model);
   const LayerTimes times = roofline(model, workload.layers, accelerator);

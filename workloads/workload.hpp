@@ -109,6 +109,7 @@ struct Workload {
   /// becomes ready, in backward order.
   std::vector<std::vector<std::size_t>> backward_layers;
   DType grad_dtype = DType::kFloat32;             ///< does not affect `layers`
+  std::optional<DType> compute_dtype{};           ///< the tensors' type, where times are modeled
   [[nodiscard]] Nanoseconds backward_ns() const;  ///< of the whole backward pass
 };
 

@@ -6,6 +6,7 @@
 #include "bench/cli/measure_layers.hpp"
 #include "bench/cli/model_options.hpp"
 #include "bench/config/choices.hpp"
+#include "bench/config/file_kind.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
@@ -35,6 +36,7 @@ struct DescribeArguments {
 bool is_file(const std::string& model) {
   const std::vector<std::string> ids = model_ids();
   if (std::find(ids.begin(), ids.end(), as_id(model)) != ids.end()) return false;
+  if (hugging_face_config(model)) return false;
   std::error_code ignored;
   return names_a_file(model) || std::filesystem::is_regular_file(model, ignored);
 }

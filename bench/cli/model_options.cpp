@@ -2,6 +2,7 @@
 #include "bench/cli/model_options.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/config/file_kind.hpp"
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
@@ -48,7 +49,7 @@ std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
   WorkloadConfig workload;
   if (!arguments.file.empty()) {
     workload.file = std::filesystem::absolute(arguments.file);
-  } else if (names_a_file(arguments.model)) {
+  } else if (names_a_file(arguments.model) && !hugging_face_config(arguments.model)) {
     if (arguments.batch > 0 || !arguments.accelerator.empty()) {
       throw InputError("the model file " + arguments.model +
                        " has its own batch size and layer times: leave out --batch and --gpu");

@@ -2,6 +2,7 @@
 #include "bench/config/config_readers.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/config/file_kind.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -13,6 +14,21 @@ namespace {
 
 constexpr std::int64_t kMaxBatch = 1 << 20;
 constexpr std::int64_t kMaxSize = 1 << 16;  // of an image's side or a sequence
+
+// Returns the id of a built-in model, or the path of a Hugging Face config.
+std::string read_model(const Node& model, const std::filesystem::path& directory,
+                       const std::vector<std::string>& ids) {
+  if (!model.text().empty() && std::ranges::count(ids, as_id(model.text())) == 0) {
+    if (const auto config = hugging_face_config(directory / model.text())) {
+      return config->lexically_normal().string();
+    }
+  }
+  if (!names_a_file(model.text())) return one_of(model, "model", ids);
+  if (!model.text().ends_with(".yaml")) static_cast<void>(existing_file(model, directory));
+  model.fail(fmt::format(
+      "'{0}' is a file, expected a model's id or a Hugging Face config: write {{file: {0}}}",
+      excerpt(model.text())));
+}
 
 WorkloadConfig read_workload(const Node& node, const std::filesystem::path& directory,
                              const ConfigVocabulary& vocabulary) {
@@ -26,11 +42,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
     node.fail("expected exactly one of the keys model, profile, file in a workload");
   }
   if (model) {
-    if (names_a_file(model->text())) {
-      model->fail(fmt::format("'{0}' is a file, expected a model's id: write {{file: {0}}}",
-                              excerpt(model->text())));
-    }
-    workload.model = one_of(*model, "model", vocabulary.models);
+    workload.model = read_model(*model, directory, vocabulary.models);
     workload.batch = node.at("batch").as_integer(1, kMaxBatch);
     if (auto size = node.find("image_size")) workload.image_size = size->as_integer(1, kMaxSize);
     if (auto length = node.find("sequence_length")) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/config/file_kind.hpp"
 
+#include "bench/core/text.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -27,6 +29,9 @@ const std::map<std::string_view, FileKind>& file_kinds() {
        {"a model file",
         "name it in `workloads: [{file: FILE}]`, or make a profile of it with `mergewise calibrate "
         "--file`"}},
+      {"hugging_face",
+       {"a Hugging Face config",
+        "give it to --model, or name it in `workloads: [{model: FILE, batch: 1}]`"}},
       {"plan", {"a plan", "name it in `strategies: [{plan: FILE}]`"}},
       {"result", {"a result", "give it to `mergewise-report html`"}},
       {"calibration", {"the record of a calibration", "its profile is in the same directory"}},
@@ -48,6 +53,7 @@ std::string kind_of_file(const Node& root) {
     return std::any_of(keys.begin(), keys.end(),
                        [&](const char* key) { return root.find(key).has_value(); });
   };
+  if (has({"model_type", "architectures"}) && !has({"tensors", "workloads"})) return "hugging_face";
   const bool simulates = has({"clusters", "accelerators", "bandwidths_gbps", "compressor_costs"});
   const bool runs = has({"device", "collective", "compute", "link", "iterations", "budget"});
   if (!root.find("workloads") || simulates == runs) return "";
@@ -67,6 +73,28 @@ void reject_other_kind(const Node& root, std::string_view expected) {
   }
   root.fail(fmt::format("this is {}, expected {}: {}{}", found->second.what,
                         file_kinds().at(expected).what, found->second.use, both));
+}
+
+std::optional<std::filesystem::path> hugging_face_config(const std::filesystem::path& path) {
+  std::error_code unreadable;
+  if (std::filesystem::is_directory(path, unreadable)) {
+    if (std::filesystem::exists(path / "config.json", unreadable)) return path / "config.json";
+    throw InputError(
+        fmt::format("the directory '{}' has no config.json, expected that of a Hugging Face model: "
+                    "name the model's own directory, or a file",
+                    excerpt(path.string(), path.string().size())));
+  }
+  // A pipe can be read only once, and a larger file is a model file.
+  if (!std::filesystem::is_regular_file(path, unreadable) ||
+      as_id(path.extension().string()) != ".json" ||
+      std::filesystem::file_size(path, unreadable) > kConfigLimits.max_bytes) {
+    return std::nullopt;
+  }
+  const Node root = parse_file(path, kConfigLimits);
+  const std::string kind = kind_of_file(root);
+  const bool by_name =
+      kind.empty() && path.filename() == "config.json" && !(root.is_map() && root.find("tensors"));
+  return kind == "hugging_face" || by_name ? std::optional(path) : std::nullopt;
 }
 
 }  // namespace mergewise

@@ -5,6 +5,8 @@
 
 #include "bench/config/node.hpp"
 
+#include <filesystem>
+#include <optional>
 #include <string_view>
 
 namespace mergewise {
@@ -13,5 +15,11 @@ namespace mergewise {
 /// command that reads the file. A kind is "run", "simulate", or the middle word of a schema, such
 /// as "profile" in "mergewise/profile/1".
 void reject_other_kind(const Node& root, std::string_view expected);
+
+/// Returns the Hugging Face config that `path` is, or that the directory `path` holds. Returns
+/// nothing for any other file, and for a path that does not exist. Throws InputError for a
+/// directory without a config.json, and for a .json file that is no JSON.
+[[nodiscard]] std::optional<std::filesystem::path> hugging_face_config(
+    const std::filesystem::path& path);
 
 }  // namespace mergewise

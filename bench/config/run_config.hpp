@@ -49,7 +49,7 @@ struct ConfigVocabulary {
 /// `{file: MODEL.yaml}`. Exactly one of `model`, `profile` and `file` is set. The config's paths
 /// are relative to its directory, and are stored here as absolute paths.
 struct WorkloadConfig {
-  std::string model;            ///< The id of a built-in model.
+  std::string model;            ///< The id of a built-in model, or a Hugging Face config.
   std::int64_t batch = 0;       ///< The batch size. It is at least 1 with `model`, and otherwise 0.
   std::int64_t image_size = 0;  ///< The side of an image in pixels. 0 selects the model's default.
   std::int64_t sequence_length = 0;  ///< In tokens. 0 selects the model's default.

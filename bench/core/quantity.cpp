@@ -115,4 +115,9 @@ std::optional<double> parse_quantity(std::string_view text, KeyUnit unit) {
                                advice_on(number, suffix, unit)));
 }
 
+std::string gib_text(double bytes) {
+  const double gib = bytes / (1 << 30);
+  return gib < 0.1 ? fixed(1024 * gib, 1) + " MiB" : fixed(gib, 1) + " GiB";
+}
+
 }  // namespace mergewise

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Parses numbers with units, as users type them in files, options and flags: 25MiB, 10us, 100gbps.
+// It also formats sizes of memory.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace mergewise {
@@ -22,5 +24,8 @@ enum class KeyUnit : std::uint8_t { kNone, kBytes, kNs, kUs, kMs, kGbps, kBytesP
 
 /// Returns whether the text ends in a letter, which a number without a unit never does.
 [[nodiscard]] bool may_have_unit(std::string_view text);
+
+/// Formats bytes of GPU memory, as in "29.8 GiB". Less than 0.1 GiB are given in MiB.
+[[nodiscard]] std::string gib_text(double bytes);
 
 }  // namespace mergewise

@@ -48,17 +48,16 @@ Lines all_reduces(const LinkCosts& link, const std::optional<Algorithm>& only, i
   return lines;
 }
 
-Lines all_gathers(const LinkCosts& link, const std::optional<Algorithm>& only, int ranks) {
-  if (only == Algorithm::kRing) return {all_gather_line(Algorithm::kRing, link, ranks)};
-  return {all_gather_line(Algorithm::kRecursiveDoubling, link, ranks)};
-}
-
+// NCCL runs all-gather and reduce-scatter with the same algorithms (its tuning.cc). They are rings,
+// unless each node has one GPU. Then PAT sends the same bytes in a logarithmic number of steps.
 CollectiveCosts costs_of_links(const LinkCosts& link, const std::optional<Algorithm>& only,
-                               int ranks) {
-  return {lower_envelope(all_reduces(link, only, ranks)),
-          lower_envelope(all_gathers(link, only, ranks)),
-          lower_envelope({reduce_scatter_line(link, ranks)}),
-          lower_envelope({all_to_all_line(link, ranks)})};
+                               int ranks, bool between_nodes) {
+  const bool logarithmic = between_nodes && only != Algorithm::kRing;
+  const LinearCost gather =
+      all_gather_line(logarithmic ? Algorithm::kRecursiveDoubling : Algorithm::kRing, link, ranks);
+  const LinearCost scatter{gather.a_ns, reduce_scatter_line(link, ranks).b_ns_per_byte};
+  return {lower_envelope(all_reduces(link, only, ranks)), lower_envelope({gather}),
+          lower_envelope({scatter}), lower_envelope({all_to_all_line(link, ranks)})};
 }
 
 // Takes the worse of each parameter, since a ring through both links waits for the slower in every
@@ -99,8 +98,7 @@ CollectiveCosts hierarchical(const Cluster& cluster, int ranks) {
   last.b_ns_per_byte *= part;
   const LinearCost first = reduce_scatter_line(inside, gpus);
   for (LinearCost& line : reduces) line = first + line + last;
-  Lines gathers = all_gathers(between_gathers, cluster.algorithm, nodes);
-  for (LinearCost& line : gathers) line = line + gather_inside;
+  Lines gathers{all_gather_line(Algorithm::kRing, between_gathers, nodes) + gather_inside};
   Lines scatters{first + reduce_scatter_line(between, nodes)};
 
   if (!cluster.algorithm || *cluster.algorithm == Algorithm::kRing) {
@@ -163,9 +161,9 @@ CollectiveCosts by_formulas(const Cluster& cluster, int ranks) {
         "--network-gbps",
         cluster.name, gpus, ranks));
   }
-  if (gpus == 1) return costs_of_links(cluster.network, cluster.algorithm, ranks);
+  if (gpus == 1) return costs_of_links(cluster.network, cluster.algorithm, ranks, true);
   MERGEWISE_CHECK(gpus > 1 && cluster.node, "a node of several GPUs has links inside");
-  if (ranks <= gpus) return costs_of_links(*cluster.node, std::nullopt, ranks);
+  if (ranks <= gpus) return costs_of_links(*cluster.node, std::nullopt, ranks, false);
   if (ranks % gpus != 0) {
     throw InputError(
         fmt::format("cluster '{}' has {} GPUs per node, so {} ranks would leave a node partly "
@@ -204,6 +202,7 @@ void set_costs(Profile& profile, int ranks, const CollectiveCosts& costs) {
   profile.all_gather = costs.all_gather;
   profile.reduce_scatter = costs.reduce_scatter;
   profile.all_to_all = costs.all_to_all;
+  profile.meshes.clear();
 }
 
 Cluster with_bandwidth(Cluster cluster, double gbps) {

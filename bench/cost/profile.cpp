@@ -45,6 +45,19 @@ void add_collectives(json& out, const Profile& profile) {
   if (profile.all_to_all) out["all_to_all"] = collective_json(*profile.all_to_all);
 }
 
+void add_sharding(json& out, const Profile& profile) {
+  if (profile.param_dtype) out["param_dtype"] = name_of(*profile.param_dtype);
+  for (const auto& [shard_ranks, costs] : profile.meshes) {
+    json mesh{{"shard_ranks", shard_ranks},
+              {"all_gather", to_json(costs.all_gather)},
+              {"reduce_scatter", to_json(costs.reduce_scatter)},
+              {"all_reduce", to_json(costs.all_reduce)},
+              {"shared_link", costs.shared_link}};
+    for (const auto& [id, cost] : costs.quantized) mesh[id] = to_json(cost);
+    out["meshes"].push_back(std::move(mesh));
+  }
+}
+
 void add_compressors(json& out, const Profile& profile) {
   if (!profile.compressors.empty()) {
     json& costs = out["compressors"] = json::object();
@@ -103,7 +116,7 @@ bool operator==(const Profile& a, const Profile& b) {
     return std::tie(p.name, p.forward_ns, p.tensors, p.all_reduce, p.all_gather, p.reduce_scatter,
                     p.compressors, p.compressor, p.density, p.compressor_options, p.ranks, p.batch,
                     p.grad_dtype, p.accumulation, p.options, p.pack, p.unpack, p.update,
-                    p.all_to_all);
+                    p.all_to_all, p.param_dtype, p.meshes);
   };
   return fields(a) == fields(b);
 }
@@ -142,6 +155,7 @@ json to_json(const Profile& profile) {
   json& tensors = out["tensors"] = json::array();
   for (const ProfileTensor& tensor : profile.tensors) tensors.push_back(tensor_json(tensor));
   add_collectives(out, profile);
+  add_sharding(out, profile);
   add_compressors(out, profile);
   if (!profile.options.values().empty()) out["options"] = to_json(profile.options);
   if (!profile.pack.is_zero()) out["pack"] = to_json(profile.pack);

@@ -75,6 +75,20 @@ struct CompressorCost {
   friend bool operator==(const CompressorCost&, const CompressorCost&) = default;
 };
 
+/// The costs of hybrid sharding (HSDP), in which groups of consecutive ranks each shard a replica
+/// of the model. All groups communicate at the same time.
+struct MeshCosts {
+  CostModel all_gather;      ///< Within a replica, as a function of one rank's shard in bytes.
+  CostModel reduce_scatter;  ///< Within a replica, as a function of the unsharded bytes.
+  CostModel all_reduce;      ///< Between the replicas, as a function of one rank's shard in bytes.
+  /// What replaces that all-reduce under "int8" or "int4", with all kernels. It is a function of
+  /// the shard's bytes in the profile's grad_dtype.
+  std::map<std::string, CostModel> quantized{};
+  /// The fraction of an all-reduce, from 0 to 1, for which it occupies the link within a replica.
+  double shared_link = 0;
+  friend bool operator==(const MeshCosts&, const MeshCosts&) = default;
+};
+
 /// All inputs of the performance model. It is a plain value that owns its data.
 struct Profile {
   std::string name;
@@ -105,6 +119,9 @@ struct Profile {
   std::vector<std::string> notes;
   /// A function of the bytes that one rank sends to all ranks together, itself included.
   std::optional<CollectiveCost> all_to_all{};
+  /// The type in which the layers compute, if it is known. `fsdp` gathers the parameters in it.
+  std::optional<DType> param_dtype{};
+  std::map<int, MeshCosts> meshes{};  ///< By the number of ranks that shard a replica.
   friend bool operator==(const Profile& a, const Profile& b);
 };
 

@@ -255,12 +255,32 @@ void read_compression(const Node& root, Profile& profile) {
   if (options) read_compressor_options(*options, profile);
 }
 
+std::map<int, MeshCosts> read_meshes(const Node& list) {
+  std::map<int, MeshCosts> meshes;
+  for (const Node& node : list.as_list()) {
+    node.allow_keys({"shard_ranks", "all_gather", "reduce_scatter", "all_reduce", "int8", "int4",
+                     "shared_link"});
+    MeshCosts mesh{read_model(node.at("all_gather")), read_model(node.at("reduce_scatter")),
+                   read_model(node.at("all_reduce"))};
+    for (const char* id : {"int8", "int4"}) {
+      if (const auto cost = node.find(id)) mesh.quantized[id] = read_model(*cost);
+    }
+    if (const auto shared = node.find("shared_link")) mesh.shared_link = shared->as_number(0, 1);
+    const Node ranks = node.at("shard_ranks");
+    if (!meshes.emplace(static_cast<int>(ranks.as_integer(1, kMaxProfileRanks)), mesh).second) {
+      ranks.fail("an earlier mesh has the same shard_ranks, expected each once: leave one out");
+    }
+  }
+  return meshes;
+}
+
 void note_unknown_keys(const Node& root, Profile& profile) {
   static const Words kKeys{"schema",      "name",       "forward_ns",     "tensors",
                            "all_reduce",  "all_gather", "reduce_scatter", "all_to_all",
                            "compressors", "compressor", "density",        "compressor_options",
                            "ranks",       "batch",      "grad_dtype",     "accumulation",
-                           "options",     "pack",       "unpack",         "update"};
+                           "options",     "pack",       "unpack",         "update",
+                           "param_dtype", "meshes"};
   for (const auto& [key, value] : root.as_map()) {
     const std::string& name = key.text();
     if (std::find(kKeys.begin(), kKeys.end(), name) != kKeys.end()) continue;
@@ -324,6 +344,10 @@ Profile profile_from(const Node& root) {
   if (const auto node = root.find("pack")) profile.pack = read_model(*node);
   if (const auto node = root.find("unpack")) profile.unpack = read_model(*node);
   if (const auto node = root.find("update")) profile.update = read_model(*node);
+  if (const auto node = root.find("param_dtype")) {
+    profile.param_dtype = grad_dtypes().at(one_of(*node, "param_dtype", {"fp32", "bf16", "fp16"}));
+  }
+  if (const auto node = root.find("meshes")) profile.meshes = read_meshes(*node);
   check_elements(root, profile);
   note_unknown_keys(root, profile);
   return profile;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <string_view>
+#include <unordered_map>
 
 namespace mergewise {
 namespace {
@@ -22,12 +23,15 @@ std::string_view block_of(std::string_view name, bool numbered) {
   return {};
 }
 
+bool has_numbered_blocks(const std::vector<ProfileTensor>& tensors) {
+  return std::any_of(tensors.begin(), tensors.end(),
+                     [](const ProfileTensor& one) { return !block_of(one.name, true).empty(); });
+}
+
 }  // namespace
 
 std::vector<std::size_t> find_block_ends(const std::vector<ProfileTensor>& tensors) {
-  const bool numbered = std::any_of(tensors.begin(), tensors.end(), [](const ProfileTensor& one) {
-    return !block_of(one.name, true).empty();
-  });
+  const bool numbered = has_numbered_blocks(tensors);
   std::vector<std::size_t> ends;
   std::string_view previous;
   for (std::size_t i = 0; i < tensors.size(); ++i) {
@@ -37,6 +41,19 @@ std::vector<std::size_t> find_block_ends(const std::vector<ProfileTensor>& tenso
   }
   ends.push_back(tensors.size());
   return ends;
+}
+
+std::vector<std::string> find_block_names(const std::vector<ProfileTensor>& tensors,
+                                          const std::vector<std::size_t>& ends) {
+  const bool numbered = has_numbered_blocks(tensors);
+  std::unordered_map<std::string_view, int> runs(ends.size());
+  for (const std::size_t end : ends) ++runs[block_of(tensors[end - 1].name, numbered)];
+  std::vector<std::string> names;
+  for (const std::size_t end : ends) {
+    const std::string_view block = block_of(tensors[end - 1].name, numbered);
+    names.emplace_back(runs[block] == 1 ? block : std::string_view());
+  }
+  return names;
 }
 
 }  // namespace mergewise

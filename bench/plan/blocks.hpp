@@ -6,6 +6,7 @@
 #include "bench/cost/profile.hpp"
 
 #include <cstddef>
+#include <string>
 #include <vector>
 
 namespace mergewise {
@@ -16,5 +17,10 @@ namespace mergewise {
 /// "Mixed_5b". A run of tensors outside all blocks is a block too, such as the embeddings or the
 /// head. The time is linear in the length of the names.
 [[nodiscard]] std::vector<std::size_t> find_block_ends(const std::vector<ProfileTensor>& tensors);
+
+/// Returns the module's name for each of those runs. It is "" for a run that FSDP leaves to its
+/// root unit: one outside all blocks, or one of a block whose tensors are not ready in a row.
+[[nodiscard]] std::vector<std::string> find_block_names(const std::vector<ProfileTensor>& tensors,
+                                                        const std::vector<std::size_t>& ends);
 
 }  // namespace mergewise

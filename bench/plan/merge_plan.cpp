@@ -193,6 +193,23 @@ void check_sharding(const MergePlan& plan) {
 
 }  // namespace
 
+const char* name_of(GradientSync sync) {
+  if (sync == GradientSync::kAlways) return "always";
+  return sync == GradientSync::kLast ? "last" : "all_reduce_last";
+}
+
+nlohmann::json to_json(const Sharding& sharding) {
+  return {{"param_dtype", name_of(sharding.param_dtype)},
+          {"reduce_dtype", name_of(sharding.reduce_dtype)},
+          {"shard_ranks", sharding.shard_ranks},
+          {"replicas", sharding.replicas},
+          {"reshard_after_forward", sharding.reshard_after_forward},
+          {"reshard_after_backward", sharding.reshard_after_backward},
+          {"gradient_sync", name_of(sharding.gradient_sync)},
+          {"checkpointing", sharding.checkpointing},
+          {"compressor", sharding.compressor}};
+}
+
 std::vector<std::size_t> MergePlan::ends() const {
   std::vector<std::size_t> ends;
   ends.reserve(groups.size());
@@ -242,7 +259,7 @@ void check(const MergePlan& plan, std::size_t tensor_count) {
   }
   check_forward_phase(plan);
   if (plan.chunking) check_chunking(plan);
-  if (plan.sharded) check_sharding(plan);
+  if (plan.sharded || plan.sharding) check_sharding(plan);
 }
 
 std::uint64_t hash(const MergePlan& plan, const std::vector<Bytes>& tensor_bytes,
@@ -259,6 +276,8 @@ std::uint64_t hash(const MergePlan& plan, const std::vector<Bytes>& tensor_bytes
     if (group.again_in_backward) digest.add(std::string_view("again"));
   }
   if (plan.sharded) digest.add(std::string_view("sharded"));
+  if (plan.gather_dtype) digest.add(std::string_view(name_of(*plan.gather_dtype)));
+  if (plan.sharding) digest.add(std::string_view(to_json(*plan.sharding).dump()));
   digest.add(std::uint64_t{tensor_bytes.size()});
   for (const Bytes bytes : tensor_bytes) digest.add(static_cast<std::uint64_t>(bytes));
   digest.add(std::string_view(wire.compressor()));
@@ -291,6 +310,8 @@ nlohmann::json to_json(const MergePlan& plan) {
     return document;
   }
   if (plan.sharded) document["sharded"] = true;
+  if (plan.gather_dtype) document["gather_dtype"] = name_of(*plan.gather_dtype);
+  if (plan.sharding) document["sharding"] = to_json(*plan.sharding);
   nlohmann::json& sends = document["sends"];
   for (const Group& group : plan.groups) {
     sends.push_back({{"begin", group.begin},
@@ -299,6 +320,7 @@ nlohmann::json to_json(const MergePlan& plan) {
                      {"release", to_json(group.release)}});
     if (group.padding > 0) sends.back()["padding_bytes"] = group.padding;
     if (group.again_in_backward) sends.back()["again_in_backward"] = true;
+    if (group.in_root) sends.back()["in_root"] = true;
   }
   return document;
 }

@@ -5,6 +5,7 @@
 // completes them. Forward order is the reverse.
 #pragma once
 
+#include "bench/core/dtype.hpp"
 #include "bench/core/units.hpp"
 #include "bench/cost/wire.hpp"
 
@@ -56,6 +57,9 @@ struct Group {
   /// Whether this all-gather of a sharded plan is repeated before the bucket's backward work,
   /// because the parameters are freed after the forward pass.
   bool again_in_backward = false;
+  /// Whether the tensors are outside all blocks of a plan with a Sharding. FSDP's root unit sends
+  /// all such buckets in one collective.
+  bool in_root = false;
   friend bool operator==(const Group&, const Group&) = default;
 };
 
@@ -72,6 +76,32 @@ struct Chunking {
   friend bool operator==(const Chunking&, const Chunking&) = default;
 };
 
+/// Says in which micro-batches FSDP reduces the gradients.
+enum class GradientSync {
+  kAlways,
+  kAllReduceLast,  ///< The replicas all-reduce only in the last: set_requires_all_reduce().
+  kLast            ///< Nothing is reduced before the last: set_requires_gradient_sync().
+};
+/// Returns "always", "all_reduce_last" or "last", as a static string.
+[[nodiscard]] const char* name_of(GradientSync sync);
+
+/// Describes a job under PyTorch's fully_shard (FSDP2), with a unit for each block and a root unit.
+/// Its time, its memory and the code that sets it up all follow from this.
+struct Sharding {
+  DType param_dtype = DType::kBfloat16;  ///< The type of the gathered parameters.
+  DType reduce_dtype = DType::kFloat32;
+  int shard_ranks = 1;                 ///< The ranks that shard one replica.
+  int replicas = 1;                    ///< More than one means HSDP.
+  bool reshard_after_forward = true;   ///< It concerns the blocks. The root stays gathered.
+  bool reshard_after_backward = true;  ///< If false, parameters stay until the next micro-batch.
+  GradientSync gradient_sync = GradientSync::kAlways;
+  bool checkpointing = false;       ///< Whether each block repeats its forward pass.
+  std::string compressor = "none";  ///< "none", "int8" or "int4", between the replicas.
+  friend bool operator==(const Sharding&, const Sharding&) = default;
+};
+/// Serializes the description, with the members' names as keys.
+[[nodiscard]] nlohmann::json to_json(const Sharding& sharding);
+
 /// The buckets of one iteration, in the order in which the communication stream sends them. The
 /// buckets that use the same collective form a phase. All buckets of a phase finish before the next
 /// phase starts. A plan is a plain value. Validate one that you built yourself with check() before
@@ -85,6 +115,10 @@ struct MergePlan {
   /// sends all buckets: first as reduce-scatters, and then as all-gathers. Such plans can only be
   /// simulated.
   bool sharded = false;
+  /// If a sharded plan has this, it follows FSDP2's schedule with these settings.
+  std::optional<Sharding> sharding{};
+  /// The type that the all-gathers of a plan without a Sharding carry, if it is not the gradients'.
+  std::optional<DType> gather_dtype{};
 
   /// Returns the bucket boundaries: the number of tensors covered at the end of each bucket of the
   /// first phase. For example, {3, 7} describes the buckets [0, 3) and [3, 7).

@@ -189,9 +189,12 @@ class NextForward {
   /// bucket.
   [[nodiscard]] Nanoseconds transfer_time(std::size_t index) const {
     const Group& group = plan_.groups[index];
-    const Bytes bytes = model_.bytes(group.begin, group.end) + group.padding;
+    Bytes bytes = model_.bytes(group.begin, group.end) + group.padding;
     if (group.collective != Collective::kAllGather) {
       return model_.collective_time(group.collective, bytes);
+    }
+    if (plan_.gather_dtype) {
+      bytes = bytes / model_.wire().element_bytes() * size_of(*plan_.gather_dtype);
     }
     return model_.collective_time(group.collective, (bytes + ranks_ - 1) / ranks_);
   }

@@ -78,6 +78,16 @@ Bytes padding_of(const ProfileTensor& tensor, Bytes element, int ranks) {
   return (ranks - rows % ranks) % ranks * (tensor.bytes / rows);
 }
 
+std::vector<Bytes> padding_sums(const Profile& profile, int ranks) {
+  const Bytes element = size_of(profile.grad_dtype);
+  std::vector<Bytes> sums{0};
+  sums.reserve(profile.tensors.size() + 1);
+  for (const ProfileTensor& tensor : profile.tensors) {
+    sums.push_back(sums.back() + padding_of(tensor, element, ranks));
+  }
+  return sums;
+}
+
 }  // namespace
 
 TimeModel::TimeModel(const Profile& profile)
@@ -91,7 +101,10 @@ TimeModel::TimeModel(const Profile& profile)
       accumulation_(profile.accumulation),
       tensor_forward_(forward_times(profile)),
       layer_ends_(layer_runs(profile.tensors)),
-      block_ends_(find_block_ends(profile.tensors)) {
+      block_ends_(find_block_ends(profile.tensors)),
+      meshes_(profile.meshes),
+      grad_dtype_(profile.grad_dtype),
+      param_dtype_(profile.param_dtype) {
   select_costs(profile);
   const std::size_t count = profile.tensors.size();
   backward_.reserve(count);
@@ -103,8 +116,6 @@ TimeModel::TimeModel(const Profile& profile)
   offset_.push_back(0);
   counted_.push_back(0);
   vectors_.push_back(0);
-  shard_padding_.reserve(count + 1);
-  shard_padding_.push_back(0);
   Nanoseconds ready = 0;
   for (const ProfileTensor& tensor : profile.tensors) {
     ready += tensor.backward_ns;
@@ -114,9 +125,19 @@ TimeModel::TimeModel(const Profile& profile)
     offset_.push_back(offset_.back() + tensor.bytes);
     counted_.push_back(counted_.back() + (tensor.bytes > 0 ? 1 : 0));
     vectors_.push_back(vectors_.back() + (tensor.shape.size() == 1 ? tensor.bytes : 0));
-    shard_padding_.push_back(shard_padding_.back() +
-                             padding_of(tensor, wire_.element_bytes(), ranks_.value_or(1)));
   }
+  shard_padding_[ranks_.value_or(1)] = padding_sums(profile, ranks_.value_or(1));
+  for (const auto& [shard_ranks, costs] : meshes_) {
+    shard_padding_[shard_ranks] = padding_sums(profile, shard_ranks);
+  }
+  for (const std::string& block : find_block_names(profile.tensors, block_ends_)) {
+    in_root_.push_back(block.empty());
+  }
+}
+
+const MeshCosts* TimeModel::mesh(int shard_ranks) const {
+  const auto found = meshes_.find(shard_ranks);
+  return found == meshes_.end() ? nullptr : &found->second;
 }
 
 void TimeModel::select_costs(const Profile& profile) {
@@ -155,7 +176,8 @@ TimeModel TimeModel::merged(const std::vector<std::size_t>& ends) const {
   coarse.offset_ = {0};
   coarse.counted_ = {0};
   coarse.vectors_ = {0};
-  coarse.shard_padding_ = {0};
+  for (auto& [ranks, sums] : coarse.shard_padding_) sums = {0};
+  coarse.in_root_.clear();
   coarse.layer_ends_.clear();
   coarse.block_ends_.clear();
   std::size_t begin = 0;
@@ -171,8 +193,9 @@ TimeModel TimeModel::merged(const std::vector<std::size_t>& ends) const {
     coarse.offset_.push_back(offset_[end]);
     coarse.counted_.push_back(counted_[end]);
     coarse.vectors_.push_back(vectors_[end]);
-    coarse.shard_padding_.push_back(shard_padding_[end]);
-    if (std::binary_search(block_ends_.begin(), block_ends_.end(), end)) {
+    for (auto& [ranks, sums] : coarse.shard_padding_) sums.push_back(shard_padding_.at(ranks)[end]);
+    if (const auto block = std::ranges::lower_bound(block_ends_, end); *block == end) {
+      coarse.in_root_.push_back(in_root_[static_cast<std::size_t>(block - block_ends_.begin())]);
       coarse.block_ends_.push_back(coarse.bytes_.size());
     }
     // A layer ends with the run that holds the end of its last tensor.

@@ -9,6 +9,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -78,8 +79,21 @@ class TimeModel {
   /// Returns the bytes that a bucket gains if the first dimension of each tensor is padded to a
   /// multiple of the number of ranks. A tensor of unknown shape counts as one-dimensional.
   [[nodiscard]] Bytes shard_padding(std::size_t begin, std::size_t end) const {
-    return shard_padding_[end] - shard_padding_[begin];
+    return shard_padding(begin, end, ranks_.value_or(1));
   }
+  /// Returns the same for the shard ranks of a mesh. Throws std::out_of_range for any other number
+  /// than these and the world size.
+  [[nodiscard]] Bytes shard_padding(std::size_t begin, std::size_t end, int shard_ranks) const {
+    const std::vector<Bytes>& sums = shard_padding_.at(shard_ranks);
+    return sums[end] - sums[begin];
+  }
+  /// Returns whether the run that ends at block_ends()[block] belongs to FSDP's root unit.
+  [[nodiscard]] bool in_root(std::size_t block) const { return in_root_[block]; }
+  /// Returns the costs of HSDP with this many ranks in a replica, or nullptr if there are none.
+  [[nodiscard]] const MeshCosts* mesh(int shard_ranks) const;
+  /// These two functions return the profile's members of the same names.
+  [[nodiscard]] DType grad_dtype() const { return grad_dtype_; }
+  [[nodiscard]] std::optional<DType> param_dtype() const { return param_dtype_; }
   /// Returns whether all bytes of the bucket are in tensors that are known to be one-dimensional.
   [[nodiscard]] bool only_vectors(std::size_t begin, std::size_t end) const {
     return vectors_[end] - vectors_[begin] == bytes(begin, end);
@@ -138,6 +152,14 @@ class TimeModel {
     return decompress_(dense) + unpack_(dense) + update_(dense);
   }
 
+  /// These two functions return before_send() and after_send() without the compressor's work.
+  [[nodiscard]] Nanoseconds pack(std::size_t begin, std::size_t end) const {
+    return pack_(bytes(begin, end));
+  }
+  [[nodiscard]] Nanoseconds unpack_and_update(std::size_t begin, std::size_t end) const {
+    return unpack_(bytes(begin, end)) + update_(bytes(begin, end));
+  }
+
   /// Overwrites `costs` with before_send(), transfer() and after_send() of the buckets from `begin`
   /// to each of `ends`, which must be in increasing order. The values are bit-identical to those of
   /// the single calls, and are computed several times faster.
@@ -177,12 +199,16 @@ class TimeModel {
   std::vector<Nanoseconds> ready_;
   std::vector<Bytes> bytes_;
   // The next four are prefix sums with tensor_count() + 1 elements. Element i covers [0, i).
-  std::vector<Bytes> offset_;          // Bytes.
-  std::vector<std::int64_t> counted_;  // Nonempty tensors.
-  std::vector<Bytes> vectors_;         // Bytes in one-dimensional tensors.
-  std::vector<Bytes> shard_padding_;   // Bytes of padding.
+  std::vector<Bytes> offset_;                        // Bytes.
+  std::vector<std::int64_t> counted_;                // Nonempty tensors.
+  std::vector<Bytes> vectors_;                       // Bytes in one-dimensional tensors.
+  std::map<int, std::vector<Bytes>> shard_padding_;  // Bytes of padding, by shard ranks.
   std::vector<std::size_t> layer_ends_;
   std::vector<std::size_t> block_ends_;
+  std::vector<bool> in_root_;  // By block.
+  std::map<int, MeshCosts> meshes_;
+  DType grad_dtype_;
+  std::optional<DType> param_dtype_;
 };
 
 }  // namespace mergewise

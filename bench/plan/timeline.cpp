@@ -5,6 +5,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/plan/backward_schedule.hpp"
+#include "bench/plan/fsdp_schedule.hpp"
 #include "bench/plan/next_forward.hpp"
 #include "bench/plan/timeline_limits.hpp"
 
@@ -126,6 +127,7 @@ const char* name_of(Activity activity) {
 }
 
 Timeline predict(const TimeModel& model, const MergePlan& plan) {
+  if (plan.sharding) return predict_fsdp(model, plan, true).timeline;
   Timeline timeline;
   const bool next_forward = reaches_next_forward(plan);
   std::vector<Span> unpacking;  // on the compute stream, after all other work
@@ -161,6 +163,7 @@ Nanoseconds predict_iteration(const TimeModel& model, const std::vector<std::siz
 }
 
 Nanoseconds predict_iteration(const TimeModel& model, const MergePlan& plan) {
+  if (plan.sharding) return predict_fsdp(model, plan, false).timeline.iteration_ns;
   const auto ignore = [](Activity, std::size_t, Nanoseconds, Nanoseconds, Nanoseconds) {};
   return reaches_next_forward(plan) ? walk_next_forward(model, plan, ignore)
                                     : walk(model, plan, ignore);

@@ -13,8 +13,9 @@
 
 namespace mergewise {
 
-/// A stream of the device. Work on one stream is sequential, and the two streams overlap.
-enum class Lane { kCompute, kCommunication };
+/// A stream of the device. Work on one stream is sequential, and the streams overlap. Only
+/// HSDP has kReplicas, for the all-reduces between its replicas.
+enum class Lane { kCompute, kCommunication, kReplicas };
 
 /// The kind of work in a span. kPack is packing and compression. kUnpack is decompression,
 /// unpacking and the optimizer's update.
@@ -37,7 +38,8 @@ struct Span {
 /// The prediction for one iteration: the forward pass, the backward pass and all communication. If
 /// the plan overlaps with the next forward pass, the timeline is one steady-state period. It then
 /// runs from the start of one backward pass to the start of the next, so the forward pass comes
-/// last. Micro-batches that send nothing come first.
+/// last. Micro-batches that send nothing come first. A plan with a Sharding begins with its forward
+/// pass.
 struct Timeline {
   std::vector<Span> spans;       ///< In time order within each stream. Empty spans are omitted.
   Nanoseconds iteration_ns = 0;  ///< The end of the last activity.

@@ -1,16 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// The strategy `fsdp` reproduces PyTorch's fully_shard as TorchTitan applies it, with one bucket
-// for each block of the model.
+// The strategy `fsdp` reproduces PyTorch's fully_shard, with one bucket for each block of the
+// model.
 #pragma once
 
 #include "bench/strategies/strategy.hpp"
 
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace mergewise {
 
-/// Follows Zhao et al., VLDB 2023 (arXiv 2304.11277). Gradients must be uncompressed. The plan can
+/// Returns the option `shard_ranks`, or nothing if all ranks shard the model. Throws InputError for
+/// invalid options.
+[[nodiscard]] std::optional<int> shard_ranks_of(const Options& given);
+
+/// Returns the plan of this job. Throws UnsupportedError if the model lacks one of its costs.
+[[nodiscard]] MergePlan fsdp_plan(const TimeModel& model, const Sharding& sharding);
+
+/// Follows Zhao et al., VLDB 2023 (arXiv 2304.11277). Only replicas can compress. The plan can
 /// only be simulated, because a replay has no parameters to gather in its backward pass. Planning
 /// takes linear time.
 class Fsdp final : public Strategy {
@@ -21,7 +29,15 @@ class Fsdp final : public Strategy {
   }
   [[nodiscard]] std::vector<OptionSpec> do_options() const override;
   [[nodiscard]] bool do_replayable() const override { return false; }
-  [[nodiscard]] bool do_sends_halves(const Options& /*given*/) const override { return true; }
+  [[nodiscard]] Options do_recorded(const Options& given) const override;
+  [[nodiscard]] bool do_within_optimal() const override { return false; }
+  // With replicas, the costs are those of a mesh, which fsdp_plan() asks for.
+  [[nodiscard]] bool do_sends_halves(const Options& given) const override {
+    return !shard_ranks_of(given);
+  }
+  [[nodiscard]] std::vector<Collective> do_collectives(const TimeModel& /*model*/) const override {
+    return {};
+  }
   [[nodiscard]] MergePlan do_plan(const Task& task) const override;
 };
 

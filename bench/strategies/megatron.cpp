@@ -70,7 +70,9 @@ MergePlan Megatron::do_plan(const Task& task) const {
     const std::size_t begin = i == 0 ? 0 : filled.ends[i - 1];
     padding.push_back(padded_to(filled.sizes[i], multiple) - model.bytes(begin, filled.ends[i]));
   }
-  return reduce_scatter_all_gather_plan(id(), filled.ends, padding);
+  MergePlan plan = reduce_scatter_all_gather_plan(id(), filled.ends, padding);
+  if (model.param_dtype() != model.grad_dtype()) plan.gather_dtype = model.param_dtype();
+  return plan;
 }
 
 }  // namespace mergewise

@@ -12,10 +12,14 @@ class Candidate:
     label: str
     compressor: str
     step_ns: float | None
-    fits: bool
+    fits: bool  # It is false only if the candidate is known to need too much memory.
     caps: tuple[float, ...]  # It is the bucket_cap_mb_list, if the candidate needs one.
     case: int | None  # It is the index of a case with the same plan and compressor.
     predicted_spans: tuple[Span, ...]
+    sharded: bool
+    needed_bytes: float | None
+    available_bytes: float | None
+    lower_bound: bool  # It is true if needed_bytes leaves out the activations.
 
 
 @dataclass(frozen=True)
@@ -32,6 +36,7 @@ class SettingAdvice:
     cases: tuple[int, ...]
     assumptions: str
     outcome: str
+    candidates: tuple[Candidate, ...]
     baseline: Candidate | None
     advised: Candidate | None
     header: tuple[str, ...]
@@ -79,6 +84,7 @@ def _setting(node: Node, cases: int) -> SettingAdvice:
         cases=tuple(one.index(cases, "cases") for one in node["cases"].items()),
         assumptions=node["assumptions"].text(),
         outcome=node["outcome"].text(),
+        candidates=tuple(candidates),
         baseline=chosen(node["baseline"]),
         advised=chosen(node["advised"]),
         header=_texts(node["header"]),
@@ -92,14 +98,20 @@ def _setting(node: Node, cases: int) -> SettingAdvice:
 
 
 def _candidate(node: Node, cases: int) -> Candidate:
+    memory = node.get("memory")
+    known = not memory.is_null()
     return Candidate(
         label=node["label"].text(),
         compressor=node["compressor"].text(),
         step_ns=node["step_ns"].number(),
-        fits=node["fits"].flag(),
+        fits=node["fits"].is_null() or node["fits"].flag(),
         caps=tuple(cap.number() or 0 for cap in node.get("bucket_cap_mb_list").items()),
         case=None if node["case"].is_null() else node["case"].index(cases, "cases"),
         predicted_spans=spans_from(node.get("predicted_spans")),
+        sharded=not node.get("sharding").is_null(),
+        needed_bytes=memory["needed_bytes"].number() if known else None,
+        available_bytes=memory["available_bytes"].number() if known else None,
+        lower_bound=known and memory.get("lower_bound").flag(),
     )
 
 

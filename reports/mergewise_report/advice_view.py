@@ -19,6 +19,7 @@ _OUTCOMES = {
     "keep": ("keep", "same", "keep what you have"),
     "buckets": ("buckets", "gain", "change the buckets"),
     "compress": ("", "far", "compress, which is lossy"),
+    "shard": ("FSDP", "gain", "shard with FSDP"),
     "too_large": ("too large", "same unfit", ""),
     "unknown": ("no advice", "same", ""),
 }
@@ -106,6 +107,8 @@ def _map(one: fields.Field, advice: Mapping[Hashable, list[SettingAdvice]], link
 def _square(advice: SettingAdvice, link: str) -> maps.Square:
     word, kind, _ = _OUTCOMES.get(advice.outcome, (advice.outcome.replace("_", " "), "below", ""))
     advised, change = advice.advised, ""
+    if advice.outcome == "shard" and advised and advised.compressor != "none":
+        word = f"FSDP, {advised.compressor}"
     if kind in ("gain", "far"):
         kind, change = f"{kind}{maps.shade_of(advice.saving)}", advice.cell(advised, "against")
     word = word or (advised.compressor.partition(" ")[0] if advised else advice.outcome)

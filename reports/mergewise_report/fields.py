@@ -82,7 +82,7 @@ def fields(result):
     """The fields of a simulated result, in the order of the file."""
     found = {}
     for case in result.cases:
-        if case.status not in ("ok", "partial") or case.predicted_ns is None or not case.ranks:
+        if case.status not in ("ok", "partial") or case.predicted_ns is None or not case.ranks or not case.is_ranked:
             continue
         work = case.workload
         key = (work.name, work.batch, work.times, work.times_from, case.accelerator)

@@ -64,7 +64,7 @@ def is_timed(case):
 def time_of(case, simulated=False):
     """What a case is ranked by: its median, or without ranks its prediction."""
     if simulated:
-        return case.predicted_ns if case.status in ("ok", "partial") else None
+        return case.predicted_ns if case.status in ("ok", "partial") and case.is_ranked else None
     return case.summary.median_ns if is_timed(case) else None
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from mergewise_report import advice, advice_view, buckets, compression, doubts, exposure, fields, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
 from mergewise_report.exposure import Table
-from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, overlap_slowdown, overview, prediction, samples, timeline
+from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, overlap_slowdown, overview, prediction, samples, time_against_memory, timeline
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
@@ -81,6 +81,7 @@ class SettingView:
     sections: list = field(default_factory=list)
     compression: list = field(default_factory=list)
     answers: list = field(default_factory=list)  # (advice.SettingAdvice or None, its timeline or None)
+    memory: Figure | None = None  # time against memory, if sharded settings were compared
 
 
 @dataclass
@@ -202,6 +203,9 @@ def _groups(whole, advised, views, compressions, settings, ident):
             steps = advice_view.steps(whole, one, scenarios.get(key)) if is_drawn else []
             drawing = canvas.Drawing(advised_step, steps, f"{group.ident}a{index}-step", canvas.WIDE)
             group.answers.append((one, Figure(drawing, advised_step.legend(steps), False) if steps else None))
+            if one and number <= MOST_SETTINGS_WITH_TIMELINES and time_against_memory.is_drawable(one):
+                drawing = canvas.Drawing(time_against_memory, one, f"{group.ident}-memory", canvas.WIDE)
+                group.memory = Figure(drawing, time_against_memory.legend(one), False)
     for view in compressions:
         groups[gains.key_of(next(iter(view.field.cases.values()))[0])].compression.append(view)
     return groups

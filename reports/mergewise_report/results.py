@@ -145,6 +145,11 @@ class Case:
     def fits(self) -> bool:
         return "exceeds_memory" not in self.flags
 
+    @property
+    def is_ranked(self) -> bool:
+        """It is false if the time leaves out communication that the case's memory depends on."""
+        return "gather_not_counted" not in self.flags
+
 
 @dataclass(frozen=True)
 class Point:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from mergewise_report.document import Node
 
-LANES = ("compute", "communication")
+LANES = ("compute", "communication", "replicas")  # Only HSDP has the last one.
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,7 @@ FLAGS = {
     "costs_scaled": "collective costs are scaled, not measured",
     "search_cut_short": "the budget ended its search",
     "plan_sensitive": "plan depends on uncertain costs",
+    "gather_not_counted": "not ranked, because its time leaves out the all-gather",
     "exceeds_memory": "does not fit into the GPU's memory",
 }
 ACTIVITIES = {

@@ -76,6 +76,17 @@ def flags_of_code(code):
     return flags
 
 
+def flags_of_fsdp_code(code):
+    sync = "last" if "gradient_sync(" in code else "all_reduce_last" if "all_reduce(" in code else "always"
+    options = {"shard_ranks": re.search(r"init_device_mesh\(.*?(\d+),?\)", code)[1], "sync": sync,
+               "reshard_after_forward": "forward=True" in code, "reshard_after_backward": "after_backward" not in code,
+               "checkpointing": "checkpointing" in code,
+               **{key: {"float32": "fp32", "float16": "fp16", "bfloat16": "bf16"}[name]
+                  for key, name in re.findall(r"(\w+_dtype)=torch\.(\w+)", code)}}
+    return ["--strategy", "fsdp", "--compressor", "int8" if '"int8"' in code else "none",
+            *(f"--option={key}={value}".lower() for key, value in options.items())]
+
+
 def check_setting(program, flags):
     text, advice = ask(program, flags)
     page = html.unescape(re.sub("<[^>]*>", "", advice_html(Path("out/result.json"))))
@@ -85,10 +96,11 @@ def check_setting(program, flags):
     for said in sentences + [cell for row in advice["rows"] for cell in row["cells"][1:]]:
         assert words(said) in words(text)
     # The page adds two lines, and the code has an empty one on each side.
-    assert len(re.sub(r"\n\n(    .*\n)+\n", "\n", text).splitlines()) + 2 <= 24, text
+    assert len(re.sub(r"\n\n(    .*\n+)+", "\n", text).splitlines()) + 2 <= 24, text
 
     lossless, advised = (advice["candidates"][advice[key]] for key in ("lossless", "advised"))
-    followed = program.json("plan", *flags.split(), *flags_of_code(advice["code"]), "--json")
+    read_back = flags_of_fsdp_code if advice["outcome"] == "shard" else flags_of_code
+    followed = program.json("plan", *flags.split(), *read_back(advice["code"]), "--json")
     assert followed["iteration_ns"] == pytest.approx(advised["step_ns"], rel=1e-9)
     assert advised["compressor"] != "int4" and advised["lossy"] == ("lossy" in advice["action"])
     assert not advised["lossy"] or advised["step_ns"] <= 0.9 * lossless["step_ns"]

@@ -39,12 +39,13 @@ def test_distrust_reaches_the_file_and_the_page_but_not_the_exit_code(program: A
 
 
 def test_llama_fits_only_when_it_is_sharded(program: Any, tmp_path: Path) -> None:
-    said, cases = simulated(program, tmp_path, workloads=[{"model": "llama_3_8b", "batch": 1}],
+    llama = {"model": "llama_3_8b", "batch": 1, "sequence_length": 512}
+    said, cases = simulated(program, tmp_path, workloads=[llama],
                             strategies=["ddp", "deepspeed", "fsdp"], clusters=["h100_nvlink"], ranks=[8])
     assert ["exceeds_memory" in case["flags"] for case in cases] == [True, False, False]
     assert cases[0]["predicted_ns"] > 0 and cases[0]["memory"]["available_bytes"] == 80 * 2**30
-    assert 16 * 8.03e9 < cases[0]["memory"]["needed_bytes"] < 160e9
-    assert said.startswith("1 of 3 cases cannot fit into the GPU's memory: llama_3_8b with ddp")
+    assert 20 * 8.03e9 < cases[0]["memory"]["needed_bytes"] < 161e9
+    assert said.startswith("1 of 3 cases cannot fit into the GPU's memory: llama_3_8b at length 512 with ddp")
 
 
 def test_activations_count_and_an_accelerator_need_not_state_its_memory(program: Any, tmp_path: Path) -> None:
@@ -52,7 +53,9 @@ def test_activations_count_and_an_accelerator_need_not_state_its_memory(program:
     (tmp_path / "mine.yaml").write_text("".join(line for line in lines if not line.startswith("memory_bytes:")))
     _, cases = simulated(program, tmp_path, workloads=[{"model": "resnet50", "batch": batch} for batch in (256, 2048)],
                          accelerators=["v100", "mine.yaml"], strategies=["ddp"], clusters=["ethernet_10g"], ranks=[8])
-    assert [(case["workload"]["batch"], case["accelerator"]) for case in cases if "memory" in case] == [(2048, "v100")]
+    too_large = [case for case in cases if "exceeds_memory" in case["flags"]]
+    assert [(case["workload"]["batch"], case["accelerator"]) for case in too_large] == [(2048, "v100")]
+    assert [case["memory"]["available_bytes"] for case in cases] == [32 * 2**30, None] * 2
 
 
 def test_the_demos_profile_is_its_model_and_promises_clear_gains(program: Any, tmp_path: Path) -> None:

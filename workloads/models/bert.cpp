@@ -6,21 +6,20 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <string>
 
 namespace mergewise {
 namespace {
 
-constexpr std::int64_t kVocabulary = 30522;
-constexpr std::int64_t kPositions = 512;
-constexpr std::int64_t kSegments = 2;
 constexpr std::int64_t kDefaultLength = 128;
 
-Value embeddings(Builder& net, std::int64_t hidden) {
+Value embeddings(Builder& net, const TransformerSize& size, std::int64_t segment_count) {
+  const std::int64_t hidden = size.hidden;
   const auto scope = net.scope("bert.embeddings");
-  const Value words = net.embedding("word_embeddings", net.input(), kVocabulary, hidden);
-  const Value segments = net.embedding("token_type_embeddings", net.input(), kSegments, hidden);
-  const Value positions = net.embedding("position_embeddings", net.input(), kPositions, hidden);
+  const Value words = net.embedding("word_embeddings", net.input(), size.vocabulary, hidden);
+  const Value segments = net.embedding("token_type_embeddings", net.input(), segment_count, hidden);
+  const Value positions = net.embedding("position_embeddings", net.input(), size.positions, hidden);
   net.define_before("bert.embeddings.position_embeddings", "bert.embeddings.token_type_embeddings");
   const Value sum = net.add("add", {words, segments, positions});
   return net.activation("dropout", net.layer_norm("LayerNorm", sum));
@@ -33,7 +32,7 @@ Value output_block(Builder& net, const Value& x, const Value& residual) {
   return net.layer_norm("LayerNorm", net.add("add", {projected, residual}));
 }
 
-Value attention_half(Builder& net, const Value& x, const BertSize& size) {
+Value attention_half(Builder& net, const Value& x, const TransformerSize& size) {
   const auto scope = net.scope("attention");
   const Value query = net.linear("self.query", x, size.hidden);
   const Value key = net.linear("self.key", x, size.hidden);
@@ -41,44 +40,61 @@ Value attention_half(Builder& net, const Value& x, const BertSize& size) {
   return output_block(net, net.attention("self", query, key, value, size.heads), x);
 }
 
-Value encoder_layer(Builder& net, const Value& x, const BertSize& size) {
+Value encoder_layer(Builder& net, const Value& x, const TransformerSize& size) {
   const Value attended = attention_half(net, x, size);
   const Value wide = net.linear("intermediate.dense", attended, size.intermediate);
   return output_block(net, net.activation("intermediate.intermediate_act_fn", wide), attended);
 }
 
-void pretraining_heads(Builder& net, const Value& sequence, const Value& pooled) {
+void prediction_head(Builder& net, const Value& sequence, const TransformerSize& size) {
   const auto scope = net.scope("cls");
   Value x = net.linear("predictions.transform.dense", sequence, sequence.shape.back());
   x = net.activation("predictions.transform.transform_act_fn", x);
   x = net.layer_norm("predictions.transform.LayerNorm", x);
-  net.linear("predictions.decoder", x, kVocabulary,
+  net.linear("predictions.decoder", x, size.vocabulary,
              {.tied_weight = "bert.embeddings.word_embeddings.weight",
               .bias_name = "cls.predictions.bias"});
   net.define_before("cls.predictions.bias", "cls.predictions.transform");
-  net.linear("seq_relationship", pooled, 2);
+  net.save_per_token({(size.activation_tensors + 2) * size.hidden, 0, 2 * size.hidden});
 }
 
 }  // namespace
 
-Model bert(const BertSize& size, const ModelArguments& arguments) {
-  const std::int64_t length = sequence_length_for(size.name, arguments, kDefaultLength);
-  if (length > kPositions) {
+Model bert(const TransformerSize& size, const ModelArguments& arguments,
+           const BertOptions& options) {
+  const std::string id(size.name);
+  const std::int64_t length =
+      sequence_length_for(id, arguments, std::min(size.positions, kDefaultLength));
+  if (length > size.positions) {
     throw InputError(
         fmt::format("model '{}': layer 'bert.embeddings.position_embeddings' has {} positions, a "
                     "sequence_length of {} does not fit",
-                    size.name, kPositions, length));
+                    id, size.positions, length));
   }
-  Builder net(size.name, {length});
-  Value x = embeddings(net, size.hidden);
-  for (int layer = 0; layer < size.layers; ++layer) {
+  Builder net(id, {length});
+  Value x = embeddings(net, size, options.segments);
+  const std::int64_t dropout_mask = size.dropout ? size.hidden : 0;
+  net.save_per_token({size.hidden + dropout_mask, 0, 2 * size.hidden});
+  for (std::int64_t layer = 0; layer < size.layers; ++layer) {
     const auto scope = net.scope(fmt::format("bert.encoder.layer.{}", layer));
     x = encoder_layer(net, x, size);
+    // Transformers fuses the attention, which saves four tensors and a mask but no probabilities.
+    const std::int64_t norms_and_attention = 8 * size.hidden + length;
+    net.save_per_token({.elements = norms_and_attention + 2 * dropout_mask +
+                                    size.activation_tensors * size.intermediate,
+                        .fp32_elements = size.heads,
+                        .autocast_bytes = 8 * size.hidden});
   }
-  const Value pooled = net.activation(
-      "bert.pooler.activation", net.linear("bert.pooler.dense", first_position(x), size.hidden));
-  pretraining_heads(net, x, pooled);
-  return net.build();
+  Value pooled = first_position(x);
+  if (options.next_sentence) {
+    pooled = net.activation("bert.pooler.activation",
+                            net.linear("bert.pooler.dense", pooled, size.hidden));
+  }
+  prediction_head(net, x, size);
+  if (options.next_sentence) net.linear("cls.seq_relationship", pooled, 2);
+  Model model = net.build();
+  model.logits = length * size.vocabulary;
+  return model;
 }
 
 }  // namespace mergewise

@@ -209,8 +209,8 @@ Value Builder::layer_norm(std::string_view name, const Value& x) {
   return normalise(name, x, x.shape.back(), 1);
 }
 
-Value Builder::rms_norm(std::string_view name, const Value& x) {
-  return normalise(name, x, x.shape.back(), 1, false);
+Value Builder::rms_norm(std::string_view name, const Value& x, std::int64_t heads) {
+  return normalise(name, x, x.shape.back() / heads, 1, false);
 }
 
 Value Builder::multiply(std::string_view name, const Value& left, const Value& right) {
@@ -306,6 +306,12 @@ Value Builder::fused_attention(std::string_view name, const Value& query, const 
       {.m = positions, .n = keys, .k = width, .count = options.heads, .batch_in_count = true},
       {.m = positions, .n = width, .k = keys, .count = options.heads, .batch_in_count = true}};
   return put_out(layer, query.elements() + key.elements() + value.elements(), {query.shape});
+}
+
+void Builder::save_per_token(const SavedTensors& saved) {
+  const std::int64_t tokens = model_.input_shape.front();
+  model_.layers.back().saved = {tokens * saved.elements, tokens * saved.fp32_elements,
+                                tokens * saved.autocast_bytes};
 }
 
 void Builder::define_before(std::string_view prefix, std::string_view anchor) {

@@ -88,8 +88,8 @@ class Builder {
                const LinearOptions& options = {});
   Value batch_norm(std::string_view name, const Value& x);
   Value layer_norm(std::string_view name, const Value& x);
-  /// A layer norm without a bias.
-  Value rms_norm(std::string_view name, const Value& x);
+  /// A layer norm without a bias. With several heads, it normalizes each by itself.
+  Value rms_norm(std::string_view name, const Value& x, std::int64_t heads = 1);
   /// Multiplies two values of the same shape, element by element.
   Value multiply(std::string_view name, const Value& left, const Value& right);
   /// Adds a layer that combines `x` with a parameter, as a sum or a concatenation does. The
@@ -115,6 +115,9 @@ class Builder {
   /// probabilities never reach memory, and the work that a causal mask hides is left out.
   Value fused_attention(std::string_view name, const Value& query, const Value& key,
                         const Value& value, const AttentionOptions& options);
+
+  /// Records what autograd has saved of each position of the input since the last such call.
+  void save_per_token(const SavedTensors& saved);
 
   /// Moves the tensors whose full names begin with `prefix` to directly before the first one that
   /// begins with `anchor`.

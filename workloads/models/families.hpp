@@ -5,6 +5,8 @@
 
 #include "workloads/model.hpp"
 
+#include <string_view>
+
 namespace mergewise {
 
 /// torchvision's ResNet (He et al., arXiv 1512.03385; stride in the 3x3 convolution of a
@@ -31,38 +33,51 @@ namespace mergewise {
 /// concatenations are kept, not computed again. Depths 121, 161, 169, 201.
 [[nodiscard]] Model densenet(int depth, const ModelArguments& arguments);
 
-/// A BERT's sizes (Devlin et al., arXiv 1810.04805); the vocabulary is the uncased one.
-struct BertSize {
-  const char* name;
-  int layers;
+/// The sizes that all language models have.
+struct TransformerSize {
+  std::string_view name;
+  std::int64_t layers;
   std::int64_t hidden;
   std::int64_t heads;
-  std::int64_t intermediate;
+  std::int64_t intermediate;  ///< the width of the feed-forward layer
+  std::int64_t vocabulary;
+  std::int64_t positions;
+  bool tied = true;  ///< the head's weight is the token embedding's
+  /// The tensors that the activation function leaves for the backward pass, with its output.
+  std::int64_t activation_tensors = 2;
+  bool dropout = true;  ///< whether BERT or GPT-2 drop out before their residual connections
 };
-inline constexpr BertSize kBertBase{"bert_base", 12, 768, 12, 3072};
-inline constexpr BertSize kBertLarge{"bert_large", 24, 1024, 16, 4096};
 
-/// Hugging Face's BertForPreTraining: the encoder and both pre-training heads; the decoder's weight
-/// is the word embedding's.
-[[nodiscard]] Model bert(const BertSize& size, const ModelArguments& arguments);
-
-/// Hugging Face's GPT2LMHeadModel with 124 million parameters (Radford et al., 2019); the head's
-/// weight is the token embedding's.
-[[nodiscard]] Model gpt2(const ModelArguments& arguments);
-
-/// A Llama's sizes (Grattafiori et al., arXiv 2407.21783).
-struct LlamaSize {
-  const char* name;
-  int layers;
-  std::int64_t hidden;
-  std::int64_t intermediate;
-  bool tied;  ///< the head's weight is the token embedding's
+inline constexpr TransformerSize kBertBase{"bert_base", 12, 768, 12, 3072, 30522, 512};
+inline constexpr TransformerSize kBertLarge{"bert_large", 24, 1024, 16, 4096, 30522, 512};
+struct BertOptions {
+  std::int64_t segments = 2;
+  bool next_sentence = true;  ///< whether it has the pooler and the second head
 };
-inline constexpr LlamaSize kLlama1B{"llama_3_2_1b", 16, 2048, 8192, true};
-inline constexpr LlamaSize kLlama8B{"llama_3_8b", 32, 4096, 14336, false};
+/// Hugging Face's BertForPreTraining (Devlin et al., arXiv 1810.04805), or BertForMaskedLM without
+/// `next_sentence`. The decoder's weight is always the word embedding's.
+[[nodiscard]] Model bert(const TransformerSize& size, const ModelArguments& arguments,
+                         const BertOptions& options = {});
 
-/// Hugging Face's LlamaForCausalLM.
-[[nodiscard]] Model llama(const LlamaSize& size, const ModelArguments& arguments);
+inline constexpr TransformerSize kGpt2{"gpt2", 12, 768, 12, 3072, 50257, 1024, true, 5};
+/// Hugging Face's GPT2LMHeadModel (Radford et al., 2019).
+[[nodiscard]] Model gpt2(const TransformerSize& size, const ModelArguments& arguments);
+
+inline constexpr TransformerSize kLlama1B{"llama_3_2_1b", 16, 2048, 32, 8192, 128256, 131072};
+inline constexpr TransformerSize kLlama8B{"llama_3_8b", 32, 4096, 32, 14336, 128256, 8192, false};
+inline constexpr TransformerSize kLlama70B{"llama_3_70b", 80, 8192, 64, 28672, 128256, 8192, false};
+struct LlamaOptions {
+  std::int64_t key_heads = 8;
+  std::int64_t head_width = 0;  ///< 0 means hidden / heads
+  bool qkv_bias = false;
+  bool output_bias = false;  ///< of the attention's last projection
+  bool mlp_bias = false;
+  bool qk_norm = false;  ///< whether each head's queries and keys are normalized, as in Qwen 3
+};
+/// Hugging Face's LlamaForCausalLM (Grattafiori et al., arXiv 2407.21783). Mistral, Qwen 2 and
+/// Qwen 3 differ from it only in the options.
+[[nodiscard]] Model llama(const TransformerSize& size, const ModelArguments& arguments,
+                          const LlamaOptions& options = {});
 
 /// Hugging Face's ViTForImageClassification, ViT-B/16 (Dosovitskiy et al., arXiv 2010.11929), 1000
 /// classes. It has a position embedding for each patch of the image that it is built for.

@@ -6,49 +6,63 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace mergewise {
 namespace {
 
-constexpr std::int64_t kGptVocabulary = 50257;
-constexpr std::int64_t kGptPositions = 1024;
-constexpr std::int64_t kGptWidth = 768;
-constexpr std::int64_t kGptHeads = 12;
-constexpr int kGptBlocks = 12;
-
-Value gpt2_block(Builder& net, const Value& input) {
+Value gpt2_block(Builder& net, const Value& input, const TransformerSize& size) {
   const LinearOptions conv1d{.transposed = true};
-  net.linear("attn.c_attn", net.layer_norm("ln_1", input), 3 * kGptWidth, conv1d);
+  net.linear("attn.c_attn", net.layer_norm("ln_1", input), 3 * size.hidden, conv1d);
   const Value third{input.shape};  // Queries, keys and values are views of that one output.
   Value y =
-      net.fused_attention("attn.sdpa", third, third, third, {.heads = kGptHeads, .causal = true});
-  y = net.activation("attn.resid_dropout", net.linear("attn.c_proj", y, kGptWidth, conv1d));
+      net.fused_attention("attn.sdpa", third, third, third, {.heads = size.heads, .causal = true});
+  y = net.activation("attn.resid_dropout", net.linear("attn.c_proj", y, size.hidden, conv1d));
   const Value x = net.add("add", {y, input});
-  y = net.linear("mlp.c_fc", net.layer_norm("ln_2", x), 4 * kGptWidth, conv1d);
-  y = net.linear("mlp.c_proj", net.activation("mlp.act", y), kGptWidth, conv1d);
+  y = net.linear("mlp.c_fc", net.layer_norm("ln_2", x), size.intermediate, conv1d);
+  y = net.linear("mlp.c_proj", net.activation("mlp.act", y), size.hidden, conv1d);
   return net.add("add", {net.activation("mlp.dropout", y), x});
 }
 
 }  // namespace
 
-Model gpt2(const ModelArguments& arguments) {
-  const std::int64_t length = sequence_length_for("gpt2", arguments, kGptPositions);
-  if (length > kGptPositions) {
+Model gpt2(const TransformerSize& size, const ModelArguments& arguments) {
+  const std::string id(size.name);
+  const std::int64_t length = sequence_length_for(id, arguments, size.positions);
+  if (length > size.positions) {
     throw InputError(
-        fmt::format("model 'gpt2': layer 'transformer.wpe' has {} positions, a sequence_length of "
+        fmt::format("model '{}': layer 'transformer.wpe' has {} positions, a sequence_length of "
                     "{} does not fit",
-                    kGptPositions, length));
+                    id, size.positions, length));
   }
-  Builder net("gpt2", {length});
-  const Value tokens = net.embedding("transformer.wte", net.input(), kGptVocabulary, kGptWidth);
-  const Value positions = net.embedding("transformer.wpe", net.input(), kGptPositions, kGptWidth);
+  Builder net(id, {length});
+  const Value tokens = net.embedding("transformer.wte", net.input(), size.vocabulary, size.hidden);
+  const Value positions =
+      net.embedding("transformer.wpe", net.input(), size.positions, size.hidden);
   Value x = net.activation("transformer.drop", net.add("transformer.add", {tokens, positions}));
-  for (int block = 0; block < kGptBlocks; ++block) {
+  const std::int64_t dropout_mask = size.dropout ? size.hidden : 0;
+  net.save_per_token({.elements = dropout_mask});
+  for (std::int64_t block = 0; block < size.layers; ++block) {
     const auto scope = net.scope(fmt::format("transformer.h.{}", block));
-    x = gpt2_block(net, x);
+    x = gpt2_block(net, x, size);
+    // These are the inputs and outputs of both norms, and the attention's four tensors and mask.
+    const std::int64_t norms_and_attention = 8 * size.hidden + length;
+    // Autocast computes an activation function of several operations in fp32.
+    net.save_per_token(
+        {.elements =
+             norms_and_attention + 2 * dropout_mask + size.activation_tensors * size.intermediate,
+         .fp32_elements = size.heads,
+         .autocast_bytes =
+             4 * size.hidden +
+             2 * std::max<std::int64_t>(size.activation_tensors - 2, 0) * size.intermediate});
   }
-  net.linear("lm_head", net.layer_norm("transformer.ln_f", x), kGptVocabulary,
-             {.tied_weight = "transformer.wte.weight", .bias = false});
-  return net.build();
+  net.linear("lm_head", net.layer_norm("transformer.ln_f", x), size.vocabulary,
+             {.tied_weight = size.tied ? "transformer.wte.weight" : "", .bias = false});
+  net.save_per_token({2 * size.hidden, 0, 2 * size.hidden});
+  Model model = net.build();
+  model.logits = length * size.vocabulary;
+  model.fp32_loss = true;
+  return model;
 }
 
 }  // namespace mergewise

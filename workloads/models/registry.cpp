@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // All built-in models by id.
+#include "bench/config/file_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "workloads/models/families.hpp"
+#include "workloads/models/hugging_face.hpp"
 
 #include <array>
 
@@ -14,7 +16,7 @@ struct Entry {
   Model (*build)(const ModelArguments& arguments);
 };
 
-constexpr std::array<Entry, 24> kModels{{
+constexpr std::array<Entry, 25> kModels{{
     {"resnet18", [](const ModelArguments& arguments) { return resnet(18, arguments); }},
     {"resnet34", [](const ModelArguments& arguments) { return resnet(34, arguments); }},
     {"resnet50", [](const ModelArguments& arguments) { return resnet(50, arguments); }},
@@ -37,9 +39,10 @@ constexpr std::array<Entry, 24> kModels{{
     {"densenet201", [](const ModelArguments& arguments) { return densenet(201, arguments); }},
     {"bert_base", [](const ModelArguments& arguments) { return bert(kBertBase, arguments); }},
     {"bert_large", [](const ModelArguments& arguments) { return bert(kBertLarge, arguments); }},
-    {"gpt2", gpt2},
+    {"gpt2", [](const ModelArguments& arguments) { return gpt2(kGpt2, arguments); }},
     {"llama_3_2_1b", [](const ModelArguments& arguments) { return llama(kLlama1B, arguments); }},
     {"llama_3_8b", [](const ModelArguments& arguments) { return llama(kLlama8B, arguments); }},
+    {"llama_3_70b", [](const ModelArguments& arguments) { return llama(kLlama70B, arguments); }},
     {"vit_b16", vit_b16},
 }};
 
@@ -59,6 +62,7 @@ Model build_model(const std::string& id, const ModelArguments& arguments) {
       return entry.build(arguments);
     }
   }
+  if (const auto config = hugging_face_config(id)) return hugging_face_model(*config, arguments);
   throw InputError(unknown_name("model", id, model_ids()));
 }
 

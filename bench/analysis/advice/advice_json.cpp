@@ -13,7 +13,7 @@
 namespace mergewise {
 namespace {
 
-nlohmann::json candidate_json(const Candidate& one) {
+nlohmann::json candidate_json(const Candidate& one, bool with_memory) {
   nlohmann::json out{{"label", one.label},
                      {"compressor", one.compressor},
                      {"lossy", one.lossy()},
@@ -31,6 +31,12 @@ nlohmann::json candidate_json(const Candidate& one) {
     for (const Bytes cap : one.caps) out["bucket_cap_mb_list"].push_back(cap_mebibytes(cap));
   }
   if (!one.cases.empty()) out["case"] = one.cases.front();
+  if (one.memory && with_memory) out["memory"] = to_json(*one.memory);
+  if (one.memory && one.memory->lower_bound && one.fits) out["fits"] = nullptr;
+  if (one.sharding) {
+    out["sharding"] = to_json(*one.sharding);
+    out["collectives"] = to_json(one.traffic);
+  }
   if (!one.timeline.spans.empty()) {
     out["groups"] = one.ends;
     out["predicted_spans"] = predicted_json(one.timeline);
@@ -55,7 +61,11 @@ nlohmann::json setting_json(const SettingAdvice& advice) {
                      {"doubt", advice.doubt},
                      {"action", advice.action},
                      {"code", advice.code}};
-  for (const Candidate& one : question.candidates) out["candidates"].push_back(candidate_json(one));
+  const bool shards = std::ranges::any_of(
+      question.candidates, [](const Candidate& one) { return one.sharding.has_value(); });
+  for (const Candidate& one : question.candidates) {
+    out["candidates"].push_back(candidate_json(one, shards));
+  }
   for (const AdviceRow& row : advice.rows) {
     out["rows"].push_back({{"candidate", or_null(row.candidate)}, {"cells", row.cells}});
   }

@@ -40,7 +40,10 @@ struct Chooser {
     const auto unjustified = [&](std::size_t i) { return !is_justified(i); };
     if (!std::ranges::all_of(kind, unjustified)) std::erase_if(kind, unjustified);
     std::ranges::sort(kind, {}, [&](std::size_t i) {
-      return std::tuple(i != baseline, all[i].lossy(), all[i].complexity, all[i].step_ns, i);
+      // Less than 1 % of the step is not worth the memory that a switch of FSDP costs.
+      const double memory = all[i].sharding ? all[i].memory.value_or(PeakMemory{}).needed() : 0;
+      return std::tuple(i != baseline, all[i].lossy(), all[i].complexity, memory, all[i].step_ns,
+                        i);
     });
     std::vector<std::size_t> unbeaten = kind;
     std::erase_if(unbeaten, [&](std::size_t one) {

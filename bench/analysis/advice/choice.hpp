@@ -3,10 +3,12 @@
 #pragma once
 
 #include "bench/core/units.hpp"
+#include "bench/measure/result/result.hpp"
 #include "bench/plan/timeline.hpp"
 
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -29,9 +31,12 @@ struct Candidate {
   std::vector<Bytes> caps{};        ///< DDP's bucket sizes; empty for its default
   std::vector<std::size_t> ends{};  ///< the bucket boundaries; may be dropped to save memory
   std::size_t buckets = 0;
-  std::vector<std::size_t> cases{};   ///< the result's cases that have this plan and compressor
-  std::vector<std::string> doubts{};  ///< the flags for which a measured time is distrusted
-  Timeline timeline{};                ///< only where no case has one, and the page draws it
+  std::vector<std::size_t> cases{};    ///< the result's cases that have this plan and compressor
+  std::vector<std::string> doubts{};   ///< the flags for which a measured time is distrusted
+  Timeline timeline{};                 ///< only where no case has one, and the page draws it
+  std::optional<Sharding> sharding{};  ///< It is empty under DDP.
+  std::optional<PeakMemory> memory{};  ///< only in a simulation that knows its GPU
+  std::map<Collective, Traffic> traffic{};  ///< only with `sharding`
 
   [[nodiscard]] bool lossy() const { return compressor != "none"; }
   [[nodiscard]] std::string_view compressor_id() const {

@@ -242,7 +242,7 @@ void add_timelines(SettingAdvice& advice,
        {advice.question.baseline, advice.choice.lossless, advice.choice.advised}) {
     if (!index) continue;
     Candidate& one = advice.question.candidates[*index];
-    if (!one.cases.empty() || !one.timeline.spans.empty()) continue;
+    if (one.sharding || !one.cases.empty() || !one.timeline.spans.empty()) continue;
     const TimeModel model(profile_with(one.compressor));
     one.ends = ends_of(model, {one.caps, advice.question.current.find_unused});
     one.timeline = predict(model, plan_from_ends(kDdpBaseline, one.ends, model.collective()));

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/describe/describe.hpp"
 
+#include "bench/core/quantity.hpp"
 #include "bench/core/table.hpp"
+#include "workloads/activations.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -141,6 +143,25 @@ nlohmann::json layer_json(const Model& model, const Layer& layer) {
           {"activation_bytes", activation_bytes(layer)}};
 }
 
+std::string activations_text(const Model& model, const Workload& workload) {
+  if (!workload.compute_dtype)
+    return "A model file does not say how much memory its activations need.\n";
+  const DType dtype = *workload.compute_dtype;
+  const Activations own = activations_of(model, workload.batch, dtype, false);
+  const double casting = activations_of(model, workload.batch, dtype, true).total_saved();
+  std::string text = fmt::format("Its activations: {} are saved in {}", gib_text(own.total_saved()),
+                                 name_of(dtype));
+  if (casting > own.total_saved()) text += fmt::format(", or {} under autocast", gib_text(casting));
+  if (own.logits > 0) text += fmt::format(". The logits need {}", gib_text(own.logits));
+  return wrapped_line(text + ".");
+}
+
+nlohmann::json memory_json(const Model& model, const Workload& workload) {
+  if (!workload.compute_dtype) return nullptr;
+  const Activations own = activations_of(model, workload.batch, *workload.compute_dtype, false);
+  return {{"activations_bytes", own.total_saved()}, {"logits_bytes", own.logits}};
+}
+
 }  // namespace
 
 std::string describe_table(const UserModel& user_model, bool all) {
@@ -166,10 +187,7 @@ std::string describe_table(const UserModel& user_model, bool all) {
                                           workload.batch, human_time(workload.forward_ns),
                                           human_time(workload.backward_ns()),
                                           name_of(workload.times), workload.times_from));
-  if (!model.layers.empty()) {
-    text += fmt::format("Its activations: {}.\n",
-                        human_bytes(workload.batch * total_activation_bytes(model)));
-  }
+  text += activations_text(model, workload);
   return text + wrapped_line(fmt::format(
                     "Gradients become ready from {} to {}; `--format json` has the order.",
                     workload.tensors.front().name, workload.tensors.back().name));
@@ -196,6 +214,7 @@ std::string describe_json(const UserModel& user_model) {
                                    {"total_parameters", model.total_parameters()},
                                    {"total_macs", model.total_macs()},
                                    {"total_activation_bytes", total_activation_bytes(model)},
+                                   {"memory", memory_json(model, workload)},
                                    {"tensors", tensors},
                                    {"ready_order", names_of(model, model.ready_order)},
                                    {"layers", layers}};

@@ -14,8 +14,9 @@ namespace mergewise {
 [[nodiscard]] std::string describe_table(const UserModel& user_model, bool all = false);
 
 /// Returns {name, input_shape, batch, grad_dtype, times, times_from, forward_ns, backward_ns,
-/// total_parameters, total_macs, total_activation_bytes, tensors (definition order), ready_order,
-/// layers (forward order)}. Shapes, MACs and bytes are per sample, and times are per batch.
+/// total_parameters, total_macs, total_activation_bytes, memory, tensors (definition order),
+/// ready_order, layers (forward order)}. Shapes, MACs and bytes are per sample, and times and
+/// `memory` are per batch.
 [[nodiscard]] std::string describe_json(const UserModel& user_model);
 
 }  // namespace mergewise

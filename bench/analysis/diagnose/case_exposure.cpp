@@ -31,6 +31,9 @@ class SpanClassifier {
       add_unpack(group, when);
     } else if (activity == "wait") {
       step_.known.push_back({Cause::kLateRank, when.first, when.second, bucket_of(group)});
+    } else if (activity == "replicas" || (activity == "transfer" && plan_.sharding &&
+                                          is_before_forward(plan_.groups[group]))) {
+      step_.known.push_back({Cause::kOtherCollectives, when.first, when.second, bucket_of(group)});
     } else if (activity == "transfer") {
       add_transfer(group, when);
     } else {
@@ -56,7 +59,7 @@ class SpanClassifier {
   // One span covers both packing and compression. A predicted span is divided by the profile's
   // costs. A measured span with a compressor counts entirely as compression.
   void add_overhead(std::size_t group, TimeRange when, Nanoseconds copy, Nanoseconds all) {
-    double copied = model_.wire().dense() ? 1 : 0;
+    double copied = model_.wire().dense() || plan_.sharding ? 1 : 0;
     if (simulated_ && copied == 0 && all > 0) copied = copy / all;
     const Nanoseconds middle =
         copied >= 1 ? when.second : when.first + copied * (when.second - when.first);
@@ -74,7 +77,9 @@ class SpanClassifier {
   void add_unpack(std::size_t group, TimeRange when) {
     const Group& planned = plan_.groups[group];
     const Nanoseconds update = profile_.update(bytes_of(group));
-    const Nanoseconds rest = model_.after_send(planned.begin, planned.end) - update;
+    const Nanoseconds rest = plan_.sharding
+                                 ? profile_.unpack(bytes_of(group))
+                                 : model_.after_send(planned.begin, planned.end) - update;
     if (simulated_ && update > 0) {
       work_.emplace_back(when.first + rest, when.second);
       when.second = std::min(when.second, when.first + rest);
@@ -125,7 +130,8 @@ CaseExposure exposure_of(const CaseRecord& record, bool simulated, const Profile
   SpanClassifier classifier(record.plan, profile, model, simulated);
   if (simulated) {
     for (const Span& span : record.predicted.spans) {
-      classifier.add(name_of(span.activity), span.index, {span.begin, span.end});
+      classifier.add(span.lane == Lane::kReplicas ? "replicas" : name_of(span.activity), span.index,
+                     {span.begin, span.end});
     }
   } else {
     for (const MeasuredSpan& span : record.spans) {

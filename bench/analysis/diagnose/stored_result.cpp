@@ -43,6 +43,7 @@ MergePlan stored_plan(const nlohmann::json& plan, const std::string& strategy) {
                           collective_from(plan.value("collective", "all_reduce")));
   }
   MergePlan read{strategy, {}, {}, plan.value("sharded", false)};
+  if (plan.contains("sharding")) read.sharding.emplace();
   for (const nlohmann::json& send : plan.at("sends")) {
     Group group{send.at("begin"), send.at("end"), collective_from(send.at("collective")), {}};
     const nlohmann::json& release = send.at("release");
@@ -60,7 +61,8 @@ MergePlan stored_plan(const nlohmann::json& plan, const std::string& strategy) {
 std::vector<MeasuredSpan> stored_spans(const nlohmann::json& spans, const MergePlan& plan) {
   std::vector<MeasuredSpan> read;
   for (const nlohmann::json& span : spans) {
-    const Lane lane = span.at("lane") == "compute" ? Lane::kCompute : Lane::kCommunication;
+    Lane lane = span.at("lane") == "compute" ? Lane::kCompute : Lane::kCommunication;
+    if (span.at("lane") == "replicas") lane = Lane::kReplicas;
     const MeasuredSpan one{span.at("rank"),     lane,
                            span.at("activity"), span.at("group"),
                            span.at("begin_ns"), span.at("end_ns")};

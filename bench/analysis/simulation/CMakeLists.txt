@@ -2,5 +2,6 @@
 mergewise_library(simulation
   SOURCES assumptions.cpp hardware.cpp kernel_costs.cpp memory_fit.cpp scenario.cpp simulated_advice.cpp
           simulation.cpp simulation_inputs.cpp simulation_query.cpp simulation_tables.cpp
-  DEPENDS mergewise::advice mergewise::loaders mergewise::result
+          memory_remedy.cpp sharded_candidates.cpp sharded_case.cpp
+  DEPENDS mergewise::advice mergewise::loaders mergewise::result mergewise::sharding
   PRIVATE fmt::fmt Threads::Threads)

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/simulation/memory_fit.hpp"
 
+#include "bench/analysis/sharding/peak_memory.hpp"
+#include "bench/core/quantity.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 
@@ -11,47 +13,74 @@
 namespace mergewise {
 namespace {
 
-// A weight, its gradient and Adam's two moments take 16 bytes, in fp32 and in mixed precision alike
-// (Rajbhandari et al., "ZeRO", 2020).
-constexpr double kStateBytes = 16;
-constexpr double kHalfWeightBytes = 2;
+constexpr const char* kExceedsMemory = "exceeds_memory";
+constexpr const char* kGatherNotCounted = "gather_not_counted";
 
-// Returns the bytes that a rank holds for each parameter of the model.
-double bytes_per_parameter(const CaseRecord& record, bool sharded) {
-  if (sharded) return kStateBytes / record.ranks;
+PeakMemory peak_of(const CaseRecord& record, const MergePlan& plan,
+                   const SimulatedWorkload& workload) {
+  const Profile& profile = workload.profile;
+  if (plan.sharded) {
+    const Sharding sharding = plan.sharding.value_or(Sharding{
+        .param_dtype = profile.grad_dtype,
+        .reduce_dtype = profile.grad_dtype,
+        .shard_ranks = record.ranks,
+        .reshard_after_forward = !record.options.is_word("reshard_after_forward", "false")});
+    return FsdpMemory(profile, activations_of(workload, false), sharding.shard_ranks)
+        .peak(sharding);
+  }
   // Megatron's plans are outside the optimum's search space only with its distributed optimizer.
-  const bool shards_optimizer =
-      record.strategy == "deepspeed" || (record.strategy == "megatron" && !record.within_optimal);
-  if (!shards_optimizer) return kStateBytes;
-  return kHalfWeightBytes + (kStateBytes - kHalfWeightBytes) / record.ranks;
+  if (record.strategy == "megatron" && !record.within_optimal) {
+    return zero_memory(profile, activations_of(workload, false), record.ranks, false);
+  }
+  return ddp_memory(profile, activations_of(workload, true));
 }
 
 }  // namespace
 
-void check_memory_fit(CaseRecord& record, bool sharded, const SimulatedWorkload& workload,
+std::optional<Activations> activations_of(const SimulatedWorkload& workload, bool autocast) {
+  if (!workload.model) return std::nullopt;
+  return activations_of(*workload.model, workload.batch, workload.profile.param_dtype.value(),
+                        autocast);
+}
+
+void check_memory_fit(CaseRecord& record, const MergePlan& plan, const SimulatedWorkload& workload,
                       const KernelDevice& device) {
-  if (!device.memory_bytes) return;
-  Bytes gradients = 0;
-  for (const ProfileTensor& tensor : workload.profile.tensors) gradients += tensor.bytes;
-  const Bytes parameters = gradients / size_of(workload.profile.grad_dtype);
-  const double needed = static_cast<double>(parameters) * bytes_per_parameter(record, sharded) +
-                        workload.activation_bytes;
-  const auto available = static_cast<double>(*device.memory_bytes);
-  if (needed <= available) return;
-  record.flags.emplace_back("exceeds_memory");
-  record.memory = MemoryShortfall{needed, available};
+  PeakMemory memory = peak_of(record, plan, workload);
+  memory.available = device.memory_bytes;
+  if (record.strategy == "deepspeed" && record.ranks > 1 && memory.exceeds_gpu()) {
+    memory = zero_memory(workload.profile, activations_of(workload, false), record.ranks, true);
+    memory.available = device.memory_bytes;
+    record.flags.emplace_back(kGatherNotCounted);
+  }
+  if (memory.exceeds_gpu()) record.flags.emplace_back(kExceedsMemory);
+  if (memory.exceeds_gpu() || !memory.lower_bound) record.memory = memory;
+}
+
+bool exceeds_memory(const CaseRecord& record) {
+  return std::ranges::count(record.flags, kExceedsMemory) > 0;
+}
+
+bool is_ranked(const CaseRecord& record) {
+  return std::ranges::count(record.flags, kGatherNotCounted) == 0;
 }
 
 std::string memory_warning(std::span<const CaseRecord> cases) {
-  const auto exceeds = [](const CaseRecord& record) { return record.memory.has_value(); };
-  const auto first = std::find_if(cases.begin(), cases.end(), exceeds);
-  if (first == cases.end()) return "";
-  return wrapped_line(fmt::format(
-      "{} of {} cannot fit into the GPU's memory: {} with {} needs at least {:.1f} GB with Adam, "
-      "and the GPU has {:.1f} GB, so shard the model over more GPUs (fsdp) or use a smaller batch.",
-      std::count_if(cases.begin(), cases.end(), exceeds), counted(std::ssize(cases), "case"),
-      first->workload, first->strategy, first->memory->needed_bytes / 1e9,
-      first->memory->available_bytes / 1e9));
+  std::string text;
+  if (const auto first = std::ranges::find_if(cases, exceeds_memory); first != cases.end()) {
+    const PeakMemory& memory = first->memory.value();
+    text += wrapped_line(fmt::format(
+        "{} of {} cannot fit into the GPU's memory: {} with {} needs {}{} with Adam, and the GPU "
+        "has {}.",
+        std::ranges::count_if(cases, exceeds_memory), counted(std::ssize(cases), "case"),
+        first->workload, first->strategy, memory.lower_bound ? "at least " : "",
+        gib_text(memory.needed()), gib_text(static_cast<double>(memory.available.value()))));
+  }
+  if (!std::ranges::all_of(cases, is_ranked)) {
+    text += wrapped_line(
+        "deepspeed is not ranked where it needs ZeRO's sharded memory, because its time leaves out "
+        "the all-gather of the parameters.");
+  }
+  return text;
 }
 
 }  // namespace mergewise

@@ -1,20 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-// Checks whether a simulated case fits into its GPU's memory. docs/simulation.md has the estimate.
+// Checks whether a simulated case fits into its GPU's memory. docs/sharding.md has the estimate.
 #pragma once
 
 #include "bench/analysis/simulation/simulation.hpp"
+#include "workloads/activations.hpp"
 
+#include <optional>
 #include <span>
 #include <string>
 
 namespace mergewise {
 
-/// Sets the flag exceeds_memory and the record's `memory` if a rank needs more than `device` has.
-/// `sharded` means that the case's plan shards the parameters.
-void check_memory_fit(CaseRecord& record, bool sharded, const SimulatedWorkload& workload,
+/// Returns the activations of one micro-batch, or nothing if the workload has no shapes.
+[[nodiscard]] std::optional<Activations> activations_of(const SimulatedWorkload& workload,
+                                                        bool autocast);
+
+/// Sets the record's `memory` if it is known, and the flag exceeds_memory if a rank needs more than
+/// `device` has. Where `deepspeed` needs ZeRO's sharding, it gets the flag gather_not_counted.
+void check_memory_fit(CaseRecord& record, const MergePlan& plan, const SimulatedWorkload& workload,
                       const KernelDevice& device);
 
-/// Returns a sentence on the cases that do not fit, or "" if there are none.
+[[nodiscard]] bool exceeds_memory(const CaseRecord& record);
+/// Returns false if the case's time leaves out communication that its memory depends on.
+[[nodiscard]] bool is_ranked(const CaseRecord& record);
+
+/// Returns sentences on the cases that do not fit or are not ranked, or "" if there are none.
 [[nodiscard]] std::string memory_warning(std::span<const CaseRecord> cases);
 
 }  // namespace mergewise

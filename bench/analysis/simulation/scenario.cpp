@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/simulation/scenario.hpp"
 
+#include "bench/analysis/simulation/sharded_case.hpp"
 #include "bench/core/error.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
@@ -45,7 +46,7 @@ bool has_compressor_costs(const Scenario& scenario) {
          gpu_of(scenario) != nullptr;
 }
 
-Profile profile_of(const Scenario& scenario) {
+Profile profile_of(const Scenario& scenario, std::set<int> meshes) {
   Profile profile = scenario.workload->profile;
   set_compressor(profile, scenario.compressor->id, scenario.compressor->options);
   if (const KernelDevice* device = modelled_on(scenario)) {
@@ -60,6 +61,15 @@ Profile profile_of(const Scenario& scenario) {
   }
   if (scenario.network == nullptr) return profile;
   place_on_cluster(profile, scenario.network->cluster, scenario.ranks);
+  profile.param_dtype = profile.param_dtype.value_or(profile.grad_dtype);
+  for (const ChoiceConfig& strategy : *scenario.strategies) {
+    const auto own = replica_size(strategy.id, strategy.options, scenario.ranks);
+    if (own) meshes.insert(*own);
+  }
+  for (const int shard_ranks : meshes) {
+    add_mesh(profile, *scenario.workload, scenario.network->cluster, shard_ranks,
+             modelled_on(scenario));
+  }
   return profile;
 }
 

@@ -5,6 +5,7 @@
 
 #include "bench/analysis/simulation/simulation.hpp"
 
+#include <set>
 #include <vector>
 
 namespace mergewise {
@@ -24,8 +25,9 @@ struct Scenario {
 /// Returns whether the compressor's costs are given, or can be modelled.
 [[nodiscard]] bool has_compressor_costs(const Scenario& scenario);
 
-/// Throws InputError if the cluster has no costs for these ranks.
-[[nodiscard]] Profile profile_of(const Scenario& scenario);
+/// The profile has the costs of HSDP for the shard ranks in `meshes` and for those of the
+/// strategies. Throws InputError if the cluster has no costs for these ranks.
+[[nodiscard]] Profile profile_of(const Scenario& scenario, std::set<int> meshes = {});
 
 /// Returns a case of the scenario. Its status is `skipped` until it has been planned.
 [[nodiscard]] CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy);

@@ -2,8 +2,10 @@
 #include "bench/analysis/simulation/simulated_advice.hpp"
 
 #include "bench/analysis/advice/result_advice.hpp"
+#include "bench/analysis/sharding/peak_memory.hpp"
 #include "bench/analysis/simulation/assumptions.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
+#include "bench/analysis/simulation/sharded_candidates.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/planning.hpp"
@@ -40,13 +42,14 @@ Bytes hook_bytes(const Scenario& scenario, const TimeModel& model) {
   return peers * kNvlinkBuffersPerPeer + (in_nodes ? gradients + 3 * message / 2 : 2 * message);
 }
 
-bool fits_under_ddp(const Scenario& scenario, const TimeModel& model) {
-  if (gpu_of(scenario) == nullptr) return true;
-  KernelDevice gpu = *gpu_of(scenario);
-  if (gpu.memory_bytes) *gpu.memory_bytes -= hook_bytes(scenario, model);
-  CaseRecord record = blank_record(scenario, {kDdpBaseline, {}});
-  check_memory_fit(record, false, *scenario.workload, gpu);
-  return std::ranges::count(record.flags, "exceeds_memory") == 0;
+std::optional<PeakMemory> memory_under_ddp(const Scenario& scenario, const TimeModel& model) {
+  const KernelDevice* gpu = gpu_of(scenario);
+  if (gpu == nullptr || !gpu->memory_bytes) return std::nullopt;
+  PeakMemory memory =
+      ddp_memory(scenario.workload->profile, activations_of(*scenario.workload, true));
+  memory.unsharded_gradients += static_cast<double>(hook_bytes(scenario, model));
+  memory.available = gpu->memory_bytes;
+  return memory;
 }
 
 void add_compressors(SimulatedSetting& setting, bool lossy, bool detailed) {
@@ -81,11 +84,15 @@ std::string why_untried(const Simulation& simulation, const Scenario& scenario) 
 std::vector<Candidate> candidates_of(const Scenario& scenario, const TimeModel& model,
                                      KnownPlans known) {
   if (!model.has_transfer_cost()) return {};
-  const bool fits = fits_under_ddp(scenario, model);
+  const std::optional<PeakMemory> memory = memory_under_ddp(scenario, model);
+  const bool fits = !memory || !memory->exceeds_gpu();
   known.search = known.search && fits;
   std::vector<Candidate> candidates = predicted_candidates(
       model, label_of(*scenario.compressor), setting_of_user(scenario), std::move(known));
-  for (Candidate& one : candidates) one.fits = fits;
+  for (Candidate& one : candidates) {
+    one.fits = fits;
+    one.memory = memory;
+  }
   return candidates;
 }
 
@@ -115,14 +122,14 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   question.sends = scenario.ranks > 1;
   question.untried = why_untried(simulation, scenario);
 
-  SettingAdvice advice = advise(std::move(question));
+  SettingAdvice advice = advise_with_sharding(std::move(question), setting.scenarios, detailed);
   const auto scaled = [&](std::size_t i) {
     return cases[i].within_optimal && std::ranges::count(cases[i].flags, "costs_scaled") > 0;
   };
   const bool measured =
       scenario.network != nullptr && !scenario.network->cluster.measurements.empty();
-  if (measured &&
-      (advice.outcome == "compress" || std::ranges::any_of(advice.question.cases, scaled))) {
+  if (measured && (advice.outcome == "compress" || advice.outcome == "shard" ||
+                   std::ranges::any_of(advice.question.cases, scaled))) {
     advice.notes.emplace_back(
         "Costs that the cluster's logs lack are scaled from the nearest ones.");
   }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/simulation/simulation.hpp"
 
+#include "bench/analysis/sharding/mesh_costs.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
+#include "bench/analysis/simulation/sharded_case.hpp"
 #include "bench/analysis/simulation/simulated_advice.hpp"
 #include "bench/core/error.hpp"
 #include "bench/cost/measured_cluster.hpp"
@@ -111,7 +113,7 @@ void require_published(const CaseRecord& record, const Scenario& scenario, const
 
 // Returns whether a rank sends more bytes than in an all-reduce of the uncompressed gradients.
 bool sends_more(const MergePlan& plan, const TimeModel& model, int ranks) {
-  if (model.wire().dense()) return false;
+  if (model.wire().dense() || plan.sharding) return false;
   Bytes messages = 0;
   for (const Group& group : plan.groups) {
     const Bytes message = model.wire_bytes(group.begin, group.end);
@@ -127,6 +129,7 @@ bool sends_more(const MergePlan& plan, const TimeModel& model, int ranks) {
 // Returns whether the cluster has measurements, but some message's time is extrapolated from them.
 bool sends_unmeasured(const MergePlan& plan, const TimeModel& model, const Scenario& scenario) {
   if (scenario.network == nullptr || scenario.network->cluster.measurements.empty()) return false;
+  if (plan.sharding) return sends_unmeasured_units(plan, model, scenario.network->cluster);
   const WireFormat& wire = model.wire();
   // nccl-tests has no test of the hierarchical exchange's rounds between nodes.
   if (is_hierarchical(wire.spec(), scenario.network->cluster, scenario.ranks)) return true;
@@ -158,7 +161,15 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
   try {
     require_published(record, scenario, model);
     if (record.strategy == "optimal") require_optimum(model, record.optimal_ns);
+    const auto shard_ranks = replica_size(record.strategy, given, scenario.ranks);
+    if (shard_ranks && scenario.network != nullptr) {
+      require_mesh(scenario.network->cluster, scenario.ranks, *shard_ranks);
+    }
     PlannedCase planned = plan_case(record.strategy, given, model, optima);
+    if (planned.plan.sharding) {
+      require_arithmetic(*planned.plan.sharding, *scenario.workload);
+      record.traffic = predict_fsdp(model, planned.plan, false).traffic;
+    }
     record.status = CaseStatus::kOk;
     record.options = std::move(planned.options);
     record.predicted = std::move(planned.timeline);
@@ -166,7 +177,7 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
     if (sends_more(planned.plan, model, scenario.ranks)) record.flags.emplace_back("sends_more");
     if (sends_unmeasured(planned.plan, model, scenario)) record.flags.emplace_back("costs_scaled");
     if (const KernelDevice* gpu = gpu_of(scenario)) {
-      check_memory_fit(record, planned.plan.sharded, *scenario.workload, *gpu);
+      check_memory_fit(record, planned.plan, *scenario.workload, *gpu);
     }
     if (compact) record.predicted.spans = std::vector<Span>();
     if (!compact) record.plan_hash = fmt::format("{:016x}", hash(planned.plan, model));
@@ -223,7 +234,9 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
   for (std::size_t i = 0; i < strategies.size(); ++i) {
     CaseRecord& record = simulated.records[i];
     plan(record, strategies[i].options, scenario, model, optima, compact);
-    if (record.status == CaseStatus::kOk) record.topology = topology_of(scenario, profile);
+    if (record.status == CaseStatus::kOk && record.traffic.empty()) {
+      record.topology = topology_of(scenario, profile);
+    }
   }
   if (advises) {
     std::vector<const CaseRecord*> records;

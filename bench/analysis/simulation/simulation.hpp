@@ -10,11 +10,13 @@
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/measure/result/result.hpp"
+#include "workloads/model.hpp"
 
 #include <nlohmann/json.hpp>
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -35,9 +37,15 @@ struct SimulatedWorkload {
   /// The indices of the `networks` whose cluster has this workload's accelerator. If it is empty,
   /// the workload is simulated on all of them.
   std::vector<std::size_t> networks{};
-  double activation_bytes = 0;       ///< what a forward pass keeps at least; 0 if it is not known
   std::string arithmetic{};          ///< of modeled layer times; "" for given ones
   std::int64_t sequence_length = 0;  ///< 0 unless a language model's layer times are modeled
+  /// The shapes of a built-in model or a Hugging Face config. Without them, activations are
+  /// unknown.
+  std::shared_ptr<const Model> model{};
+  std::string model_id{};  ///< what build_model() takes to build it with another input
+
+  /// Returns whether it is known as a language model of Transformers.
+  [[nodiscard]] bool is_language_model() const { return model && model->logits > 0; }
 };
 
 /// A cluster's interconnect at one bandwidth.

@@ -91,6 +91,7 @@ void change_dtype(Profile& profile, const Node& node) {
 SimulatedWorkload from_workload(const Workload& workload, std::string accelerator) {
   SimulatedWorkload simulated;
   simulated.profile = times_of(workload);
+  simulated.profile.param_dtype = workload.compute_dtype;
   simulated.batch = workload.batch;
   simulated.times = name_of(workload.times);
   simulated.times_from = workload.times_from;
@@ -179,7 +180,8 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
                                         const SimulateConfig& config,
                                         const Accelerators& accelerators) {
   if (workload.model.empty()) return {with_own_times(workload, config)};
-  const Model model = build_model(workload.model, {workload.image_size, workload.sequence_length});
+  const auto model = std::make_shared<const Model>(
+      build_model(workload.model, {workload.image_size, workload.sequence_length}));
   std::vector<SimulatedWorkload> on_each;
   for (const auto& [accelerator, networks] : accelerators) {
     const bool is_path = names_a_file(accelerator);
@@ -189,10 +191,10 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
     on_each.back().kernels = kernels_on(accelerator);
     on_each.back().networks = networks;
     const Accelerator device = load_accelerator(accelerator, accelerators_directory());
-    on_each.back().arithmetic = in_arithmetic(device, model, workload.arithmetic).arithmetic;
-    if (model.input_shape.size() == 1) on_each.back().sequence_length = model.input_shape[0];
-    on_each.back().activation_bytes =
-        saved_activation_bytes(model, workload.batch, device, workload.arithmetic);
+    on_each.back().arithmetic = in_arithmetic(device, *model, workload.arithmetic).arithmetic;
+    if (model->input_shape.size() == 1) on_each.back().sequence_length = model->input_shape[0];
+    on_each.back().model = model;
+    on_each.back().model_id = workload.model;
   }
   return on_each;
 }

@@ -2,12 +2,14 @@
 #include "bench/analysis/simulation/simulation_query.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/config/file_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/loaders/data_directory.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/vocabulary.hpp"
+#include "workloads/models/hugging_face.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -39,12 +41,17 @@ void check_flag(std::string_view flag, const std::vector<Value>& values, std::st
   }
 }
 
+std::string short_name_of(const std::string& id) {
+  std::error_code unreadable;
+  const bool is_directory = std::filesystem::is_directory(id, unreadable);
+  return hugging_face_name(is_directory ? id + "/config.json" : id);
+}
+
 // Returns a name for the result's directory, such as "resnet50-aws_p4d-64".
 std::string query_name(const SimulationQuery& query) {
   std::vector<std::string> parts;
   for (const auto* ids : {&query.models, &query.clusters}) {
-    for (const std::string& id : *ids)
-      parts.push_back(as_id(std::filesystem::path(id).stem().string()));
+    for (const std::string& id : *ids) parts.push_back(as_id(short_name_of(id)));
   }
   if (query.clusters.empty() && !query.accelerator.empty()) {
     parts.push_back(std::filesystem::path(query.accelerator).stem().string());
@@ -58,7 +65,7 @@ std::string query_name(const SimulationQuery& query) {
 }
 
 nlohmann::json query_workload(const std::string& model, const SimulationQuery& query) {
-  if (!names_a_file(model)) {
+  if (!names_a_file(model) || hugging_face_config(model)) {
     nlohmann::json workload{{"model", model}, {"batch", std::max<std::int64_t>(query.batch, 1)}};
     if (query.sequence_length > 0) workload["sequence_length"] = query.sequence_length;
     if (!query.arithmetic.empty()) workload["arithmetic"] = query.arithmetic;

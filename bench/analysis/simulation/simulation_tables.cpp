@@ -29,7 +29,8 @@ constexpr double kSame = 0.01;  // Times closer than this count as equal, as in 
 constexpr std::size_t kMaxListedScenarios = 50;
 
 Nanoseconds time_of(const CaseRecord& record) {
-  return record.predicted_ns.value_or(std::numeric_limits<double>::infinity());
+  constexpr double kLast = std::numeric_limits<double>::infinity();
+  return is_ranked(record) ? record.predicted_ns.value_or(kLast) : kLast;
 }
 
 std::string milliseconds(Nanoseconds time) { return fmt::format("{:.2f}", time / 1e6); }
@@ -53,7 +54,8 @@ bool has_scaled_costs(const CaseRecord& record) {
 
 std::string remark_of(const CaseRecord& record) {
   std::vector<std::string> remarks;
-  if (record.memory) remarks.emplace_back("exceeds memory");
+  if (exceeds_memory(record)) remarks.emplace_back("exceeds memory");
+  if (!is_ranked(record)) remarks.emplace_back("not ranked");
   if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
   if (is_wasteful(record)) remarks.emplace_back("sends more than none");
   return join(remarks);
@@ -138,7 +140,7 @@ std::vector<std::string> row_of(const CaseRecord& record, const std::string& lab
       sends ? fmt::format("{:.0f} %",
                           100 * std::max(0.0, 1 - timeline.exposed_ns / timeline.comm_busy_ns))
             : "-",
-      percent(time / least - 1),
+      percent(time_of(record) / least - 1),
       record.optimal_ns && *record.optimal_ns > 0 ? percent(time / *record.optimal_ns - 1) : "-",
       remark_of(record)};
 }
@@ -179,7 +181,7 @@ struct StrategyStats {
   std::vector<double> over_fastest;
 
   void count(const CaseRecord& record, Cases set, Nanoseconds least) {
-    if (!record.predicted_ns) return;
+    if (!record.predicted_ns || !is_ranked(record)) return;
     const auto compare = [&](const char* strategy, Tally& slower) {
       const CaseRecord* other = find(set, strategy);
       if (other != nullptr) slower.add(is_slower(record, time_of(*other)));
@@ -285,7 +287,7 @@ std::string gains_table(const std::vector<Cases>& scenarios) {
     std::string network = ddp->cluster.empty() ? "the profile's" : ddp->cluster;
     if (ddp->gbps > 0 && !ddp->one_node) network += fmt::format(" at {:.6g} Gbit/s", ddp->gbps);
     rows.push_back({workload_text(*ddp), ddp->compressor, network, fmt::format("{}", ddp->ranks),
-                    milliseconds(time_of(*ddp)) + (ddp->memory ? " (exceeds memory)" : ""),
+                    milliseconds(time_of(*ddp)) + (exceeds_memory(*ddp) ? " (exceeds memory)" : ""),
                     milliseconds(least), percent(times_as_long(time_of(*ddp), least) - 1)});
   }
   if (rows.empty()) return "";

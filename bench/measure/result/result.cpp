@@ -23,7 +23,10 @@ json numbers(const std::vector<double>& values) {
   return out;
 }
 
-const char* name_of(Lane lane) { return lane == Lane::kCompute ? "compute" : "communication"; }
+const char* name_of(Lane lane) {
+  if (lane == Lane::kReplicas) return "replicas";
+  return lane == Lane::kCompute ? "compute" : "communication";
+}
 
 json span_json(int rank, Lane lane, const std::string& activity, std::size_t group,
                Nanoseconds begin, Nanoseconds end) {
@@ -250,10 +253,8 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
     out["other_plan"] = {
         {"costs", other->costs}, {"groups", other->ends}, {"predicted_ns", other->predicted_ns}};
   }
-  if (const auto& memory = record.memory) {
-    out["memory"] = {{"needed_bytes", memory->needed_bytes},
-                     {"available_bytes", memory->available_bytes}};
-  }
+  if (record.memory) out["memory"] = to_json(*record.memory);
+  if (!record.traffic.empty()) out["collectives"] = to_json(record.traffic);
   add_times(out, record);
   return out;
 }
@@ -286,6 +287,25 @@ void add_verdicts(json& out, const std::vector<CaseRecord>& cases) {
 }
 
 }  // namespace
+
+json to_json(const PeakMemory& memory) {
+  return {{"needed_bytes", memory.needed()},
+          {"available_bytes", memory.available ? json(*memory.available) : json(nullptr)},
+          {"lower_bound", memory.lower_bound},
+          {"state_bytes", memory.state},
+          {"gathered_parameters_bytes", memory.gathered_parameters},
+          {"unsharded_gradients_bytes", memory.unsharded_gradients},
+          {"activations_bytes", memory.activations},
+          {"logits_bytes", memory.logits}};
+}
+
+json to_json(const std::map<Collective, Traffic>& traffic) {
+  json out = json::object();
+  for (const auto& [collective, sent] : traffic) {
+    out[name_of(collective)] = {{"calls", sent.calls}, {"bytes", sent.bytes}};
+  }
+  return out;
+}
 
 const char* name_of(CaseStatus status) {
   switch (status) {

@@ -8,6 +8,7 @@
 #include "bench/cost/fit.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/measure/result/host_records.hpp"
+#include "bench/plan/fsdp_schedule.hpp"
 #include "bench/plan/measurement.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/plan/timeline.hpp"
@@ -101,10 +102,21 @@ struct OtherPlan {
   Nanoseconds predicted_ns = 0;  ///< with the calibrated costs, like the case's own prediction
 };
 
-/// What a rank of a simulated case needs at least, and what its GPU has.
-struct MemoryShortfall {
-  double needed_bytes = 0;
-  double available_bytes = 0;
+/// The bytes that a rank of a simulated case holds at the peak of its step.
+struct PeakMemory {
+  double state = 0;  ///< the fp32 weights, Adam's moments, and gradients that are sharded
+  double gathered_parameters = 0;  ///< or the copies that autocast makes
+  double unsharded_gradients = 0;  ///< with the buffers in which they are sent
+  double activations = 0;
+  double logits = 0;
+  bool lower_bound = false;          ///< whether the activations are unknown
+  std::optional<Bytes> available{};  ///< the GPU's memory, if it is known
+  [[nodiscard]] double needed() const {
+    return state + gathered_parameters + unsharded_gradients + activations + logits;
+  }
+  [[nodiscard]] bool exceeds_gpu() const {
+    return available && needed() > static_cast<double>(*available);
+  }
 };
 
 struct CaseRecord {
@@ -131,7 +143,8 @@ struct CaseRecord {
   /// The stored `sends` of a case that was read back, whose `plan` has only bucket boundaries.
   nlohmann::json stored_sends;
   std::optional<OtherPlan> other_plan;
-  std::optional<MemoryShortfall> memory;  ///< only if a simulated case does not fit
+  std::optional<PeakMemory> memory;  ///< of a simulated case; a lower bound only if it is too much
+  std::map<Collective, Traffic> traffic;  ///< only for a plan with a Sharding
   std::string plan_hash;                  ///< 16 hex digits
   std::string profile;                    ///< key of Result::profiles
   std::vector<Nanoseconds> samples_ns;    ///< per iteration the maximum over ranks
@@ -191,6 +204,8 @@ struct Result {
 
 /// These convert to JSON. NaN and infinity become null.
 [[nodiscard]] nlohmann::json to_json(const Calibration& calibration);
+[[nodiscard]] nlohmann::json to_json(const PeakMemory& memory);
+[[nodiscard]] nlohmann::json to_json(const std::map<Collective, Traffic>& traffic);
 [[nodiscard]] nlohmann::json to_json(const Result& result);
 [[nodiscard]] nlohmann::json predicted_json(const Timeline& timeline);  ///< as `predicted_spans`
 /// Writes a file atomically, with a temporary file in the same directory, fsync and rename. It

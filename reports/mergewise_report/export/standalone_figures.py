@@ -60,6 +60,8 @@ def _of_run(run: RunView) -> Iterator[StandaloneFigure]:
         yield _of_figure(run.overview, f"Every strategy against {chart.against}", remark)
     for group in run.groups.values():
         yield from (_of_figure(figure, group.title) for _, figure in group.answers if figure)
+        if group.memory:
+            yield _of_figure(group.memory, group.title)
     for one in run.maps:
         yield from _map(one.map, f"{one.ident}-advice", one.title, one.legend)
     for view in run.sections:

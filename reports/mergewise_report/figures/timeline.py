@@ -121,7 +121,7 @@ def _strategy(ax, case, y, bands, unit, pixel):
             if name:
                 colour = "muted" if spans else "grid"
                 canvas.beside(ax, middle, name, colour=colour, size=10.5, offset=7)
-            draw_lane(ax, in_stages(s for s in spans if s.lane == lane), y, thick, unit, pixel)
+            draw_lane(ax, in_stages(s for s in spans if (s.lane == "compute") == (lane == "compute")), y, thick, unit, pixel)
             y += thick + 2
         end = max((s.end_ns for s in spans), default=0.0) / unit[1]
         if 0 < end <= ax.get_xlim()[1] * 1.0001:
@@ -174,7 +174,7 @@ def _look(span, thick):
         return _STAGE_COLOURS[span.activity], 0.0
     if span.activity == "forward":
         return "forward", 0.0
-    if span.lane == "communication":
+    if span.lane != "compute":
         return "transfer" + shade, 0.0
     if span.activity == "backward":
         return "compute" + shade, 0.0

@@ -83,7 +83,8 @@ TEST(CostsOf, OneRankIsNothing) {
 TEST(CostsOf, InsideOneNodeDoesNotTouchTheNetwork) {
   const LinkCosts inside{3, 0.01, 0};
   const Cluster cluster = boxes(8, {1e9, 1e3, 0}, inside);
-  EXPECT_EQ(costs_of(cluster, 8), costs_of(flat(inside), 8));
+  EXPECT_EQ(costs_of(cluster, 8), costs_of(boxes(8, inside, inside), 8));
+  EXPECT_EQ(costs_of(cluster, 8).all_reduce, costs_of(flat(inside), 8).all_reduce);
   EXPECT_EQ(costs_of(cluster, 3), costs_of(flat(inside), 3));
 }
 

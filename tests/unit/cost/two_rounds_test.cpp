@@ -56,7 +56,7 @@ TEST(TwoRounds, EveryGpuOfANodeSendsItsAllToAllOverTheNetwork) {
 TEST(TwoRounds, TheHierarchicalExchangeAddsItsStages) {
   const CompressorCost cost = placed("auto", nodes_of_four(), 8);
   constexpr double kShare = 1024 * 130;
-  const double inside = (3 * 10 + 0.01 * 0.75 * kBucket) + (2 * 10 + 0.01 * 3 * 2 * kShare);
+  const double inside = (3 * 10 + 0.01 * 0.75 * kBucket) + (3 * 10 + 0.01 * 3 * 2 * kShare);
   const double kernels = (5 + 0.001 * kBucket) + (3 + 0.002 * kBucket / 4);
   EXPECT_NEAR(cost.rounds.value()(kBucket), inside + kernels + 2 * (1000 + 4 * kShare), 1e-6);
   EXPECT_TRUE(cost.compress.is_zero());

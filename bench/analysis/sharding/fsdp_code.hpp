@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// Writes the Python code that sets up a sharded job.
+#pragma once
+
+#include "bench/cost/profile.hpp"
+#include "bench/plan/merge_plan.hpp"
+
+#include <string>
+
+namespace mergewise {
+
+/// Returns lines that shard `model` into the units that `fsdp` simulates for this profile, and
+/// train it on the micro-batches of `loader`. A model of Transformers computes its own loss, and
+/// any other needs `loss_of(model, batch)`.
+[[nodiscard]] std::string fsdp_code(const Profile& profile, const Sharding& sharding,
+                                    bool of_transformers);
+
+}  // namespace mergewise

@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/torch/test_sharded.py compares these estimates with PyTorch's FSDPMemTracker.
+#include "bench/analysis/sharding/peak_memory.hpp"
+
+#include "bench/plan/blocks.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+namespace mergewise {
+namespace {
+
+constexpr double kFp32Bytes = 4;
+constexpr double kWeightAndMomentsBytes = 3 * kFp32Bytes;
+
+double element_bytes(DType dtype) { return static_cast<double>(size_of(dtype)); }
+
+// FSDP pads the first dimension to a multiple of the ranks.
+double padded_elements(const Profile& profile, const ProfileTensor& tensor, int ranks) {
+  const double elements = static_cast<double>(tensor.bytes) / element_bytes(profile.grad_dtype);
+  const double rows = tensor.shape.empty() ? elements : static_cast<double>(tensor.shape.front());
+  return rows > 0 ? std::ceil(rows / ranks) * ranks * (elements / rows) : 0;
+}
+
+double parameter_count(const Profile& profile) {
+  double count = 0;
+  for (const ProfileTensor& tensor : profile.tensors) count += padded_elements(profile, tensor, 1);
+  return count;
+}
+
+// Adds what exists at the start of the backward pass. The loss is done before any layer begins.
+PeakMemory with_activations(PeakMemory memory, const std::optional<Activations>& activations) {
+  memory.lower_bound = !activations;
+  if (!activations) return memory;
+  memory.activations = activations->total_saved();
+  memory.logits = activations->logits;
+  memory.activations += std::max(0.0, activations->temporary - activations->logits);
+  return memory;
+}
+
+}  // namespace
+
+// Follows the allocations of one step in the order in which the host makes them.
+class FsdpMemory::Step {
+ public:
+  Step(const FsdpMemory& job, const Sharding& sharding)
+      : job_(job),
+        sharding_(sharding),
+        activations_(job.activations_),
+        param_bytes_(element_bytes(sharding.param_dtype)),
+        reduce_bytes_(element_bytes(sharding.reduce_dtype)),
+        buffer_bytes_(sharding.shard_ranks > 1 ? param_bytes_ : 0) {
+    for (const Run& run : job.runs_) {
+      live_.state += kWeightAndMomentsBytes * shard_of(run.elements);
+      if (run.in_root) root_ += run.elements;
+      largest_ = std::max(largest_, run.largest);
+    }
+  }
+
+  PeakMemory peak() && {
+    // All micro-batches between the first and the last allocate alike.
+    const int count = std::min(job_.micro_batches_, 3);
+    for (int index = 0; index < count; ++index) {
+      is_first_ = index == 0;
+      is_last_ = index + 1 == count;
+      forward();
+      backward();
+    }
+    // Unless it is fused, Adam has temporaries for one tensor's shard. In the first step, PyTorch's
+    // tracker also counts three unsharded operands with which DTensor infers shapes. They take no
+    // memory, but the estimate is raised to stay above the tracker.
+    const double updating = live_.state + kFp32Bytes * (3 * largest_ + 2 * shard_of(largest_));
+    if (!job_.lower_bound_) peak_.state += std::max(0.0, updating - peak_.needed());
+    peak_.lower_bound = job_.lower_bound_;
+    return peak_;
+  }
+
+ private:
+  void forward() {
+    double buffer = 0;  // An all-gather's output lives until the next one has been issued.
+    const auto unshard = [&](double elements) {
+      if (!is_first_ && !sharding_.reshard_after_backward) return;
+      observe({.gathered_parameters = buffer + buffer_bytes_ * (elements + shard_of(elements))});
+      buffer = buffer_bytes_ * elements;
+      live_.gathered_parameters += param_bytes_ * elements;
+    };
+    unshard(root_);
+    if (sharding_.checkpointing) live_.activations += activations_.mask;
+    for (auto run = job_.runs_.rbegin(); run != job_.runs_.rend(); ++run) {
+      if (!run->in_root) unshard(run->elements);
+      observe({.gathered_parameters = buffer, .activations = run->saved_bytes});
+      live_.activations += kept_bytes(*run);
+      if (is_gathered_again(*run)) live_.gathered_parameters -= param_bytes_ * run->elements;
+    }
+    observe({.gathered_parameters = buffer, .logits = activations_.logits});
+  }
+
+  void backward() {
+    prefetch_from(0);
+    observe({.logits = activations_.logits});
+    live_.unsharded_gradients += activations_.tied_gradient;
+    for (std::size_t index = 0; index < job_.runs_.size(); ++index) backward_of(index);
+    live_.unsharded_gradients -= activations_.tied_gradient;
+    live_.activations = 0;
+    finish_backward(root_);
+    live_.unsharded_gradients -= std::exchange(scatter_input_, 0);
+    live_.state -= std::exchange(all_reduce_inputs_, 0);
+  }
+
+  void backward_of(std::size_t index) {
+    const Run& run = job_.runs_[index];
+    if (is_gathered_again(run)) {
+      observe({.gathered_parameters = param_bytes_ * run.elements});
+      live_.gathered_parameters += (param_bytes_ - buffer_bytes_) * run.elements;
+      prefetch_from(index + 1);
+    }
+    const double gradients = accumulates_in_place() ? 0 : param_bytes_ * run.elements;
+    const double largest = param_bytes_ * run.largest;
+    const bool recomputes = sharding_.checkpointing && !run.in_root;
+    // The head's backward pass has one of the three tensors of the logits' peak.
+    observe({.unsharded_gradients = largest,
+             .activations = (recomputes ? run.saved_bytes : 0) +
+                            (run.in_root && activations_.logits > 0 ? 0 : activations_.temporary),
+             .logits = index == 0 ? activations_.logits / 3 : 0});
+    live_.activations -= kept_bytes(run);
+    live_.unsharded_gradients += gradients;
+    // Autograd adds the two gradients of a tied weight into a third tensor.
+    const double sum = index + 1 == job_.runs_.size() ? activations_.tied_gradient : 0;
+    // A block's last gradients are computed while up to half of its activations remain.
+    observe({.unsharded_gradients = sum + (accumulates_in_place() ? largest : 0),
+             .activations = run.in_root ? 0 : (run.saved_bytes + activations_.temporary) / 2});
+    if (!run.in_root) finish_backward(run.elements);
+  }
+
+  void prefetch_from(std::size_t index) {
+    for (; sharding_.reshard_after_forward && index < job_.runs_.size(); ++index) {
+      if (job_.runs_[index].in_root) continue;
+      live_.gathered_parameters += buffer_bytes_ * job_.runs_[index].elements;
+      return;
+    }
+  }
+
+  void finish_backward(double elements) {
+    if (is_last_ || sharding_.reshard_after_backward)
+      live_.gathered_parameters -= param_bytes_ * elements;
+    const bool accumulates =
+        sharding_.gradient_sync == GradientSync::kLast && !(is_first_ && is_last_);
+    if (accumulates && sharding_.param_dtype != sharding_.reduce_dtype) {
+      if (is_first_) live_.unsharded_gradients += reduce_bytes_ * elements;
+      live_.unsharded_gradients -= param_bytes_ * elements;
+    }
+    if (accumulates && !is_last_) return;
+    live_.unsharded_gradients -= std::exchange(scatter_input_, reduce_bytes_ * elements);
+    live_.unsharded_gradients += scatter_input_;
+    observe({});
+    live_.unsharded_gradients -= (accumulates ? reduce_bytes_ : param_bytes_) * elements;
+    store_gradient(shard_of(elements), is_first_ || accumulates);
+  }
+
+  // A reduce-scatter's output becomes the sharded fp32 gradient, or is added to it.
+  void store_gradient(double elements, bool is_first_reduction) {
+    const double output = reduce_bytes_ * elements;
+    const bool defers =
+        sharding_.replicas > 1 && sharding_.gradient_sync == GradientSync::kAllReduceLast;
+    const bool converts = sharding_.reduce_dtype != DType::kFloat32;
+    if (defers && !is_last_) {
+      observe({.state = output});
+      if (is_first_reduction) live_.state += output;
+      return;
+    }
+    // The messages of int8 are a byte for each element, in both directions.
+    const double messages = sharding_.compressor == "none" ? 0 : 2 * elements;
+    observe({.state = output + messages + (converts ? kFp32Bytes * elements : 0)});
+    if (defers && !is_first_reduction) live_.state -= output;
+    const bool is_new = is_first_reduction || defers;
+    if (is_new) live_.state += kFp32Bytes * elements;
+    if (sharding_.replicas == 1 || (is_new && !converts)) return;
+    // FSDP keeps the inputs of all all-reduces until the backward pass ends.
+    all_reduce_inputs_ += output;
+    live_.state += output;
+  }
+
+  void observe(PeakMemory moment) {
+    for (const auto part : {&PeakMemory::state, &PeakMemory::gathered_parameters,
+                            &PeakMemory::unsharded_gradients, &PeakMemory::activations}) {
+      moment.*part += live_.*part;
+    }
+    if (moment.needed() > peak_.needed()) peak_ = moment;
+  }
+
+  [[nodiscard]] bool accumulates_in_place() const {
+    return sharding_.gradient_sync == GradientSync::kLast && !is_first_ &&
+           sharding_.param_dtype == sharding_.reduce_dtype;
+  }
+  [[nodiscard]] bool is_gathered_again(const Run& run) const {
+    return sharding_.reshard_after_forward && !run.in_root;
+  }
+  // A checkpoint is a block's input, which is the output of the block before.
+  [[nodiscard]] double kept_bytes(const Run& run) const {
+    return sharding_.checkpointing && !run.in_root ? run.output_bytes : run.saved_bytes;
+  }
+  [[nodiscard]] double shard_of(double elements) const { return elements / sharding_.shard_ranks; }
+
+  const FsdpMemory& job_;
+  const Sharding& sharding_;
+  const Activations& activations_;
+  double param_bytes_;
+  double reduce_bytes_;
+  double buffer_bytes_;  // of an element in an all-gather's output
+  double root_ = 0;      // its elements
+  double largest_ = 0;   // the elements of the largest tensor
+  double scatter_input_ = 0;
+  double all_reduce_inputs_ = 0;
+  bool is_first_ = true;
+  bool is_last_ = true;
+  PeakMemory live_;
+  PeakMemory peak_;
+};
+
+FsdpMemory::FsdpMemory(const Profile& profile, const std::optional<Activations>& activations,
+                       int shard_ranks)
+    : activations_(activations.value_or(Activations{})),
+      lower_bound_(!activations),
+      micro_batches_(profile.accumulation) {
+  const std::vector<std::size_t> ends = find_block_ends(profile.tensors);
+  const std::vector<std::string> names = find_block_names(profile.tensors, ends);
+  std::size_t tensor = 0;
+  for (std::size_t index = 0; index < ends.size(); ++index) {
+    Run run{.in_root = names[index].empty(),
+            .output_bytes = activations ? activations->output.at(tensor) : 0};
+    for (; tensor < ends[index]; ++tensor) {
+      const double elements = padded_elements(profile, profile.tensors[tensor], shard_ranks);
+      run.elements += elements;
+      run.largest = std::max(run.largest, elements);
+      if (activations) run.saved_bytes += activations->saved.at(tensor);
+    }
+    runs_.push_back(run);
+  }
+}
+
+PeakMemory FsdpMemory::peak(const Sharding& sharding) const { return Step(*this, sharding).peak(); }
+
+PeakMemory ddp_memory(const Profile& profile, const std::optional<Activations>& activations) {
+  const double count = parameter_count(profile);
+  PeakMemory end{.state = kWeightAndMomentsBytes * count,
+                 .unsharded_gradients = kFp32Bytes * count,
+                 .lower_bound = !activations};
+  if (!activations) return end;
+  // By default, DDP's buckets are a second copy of the gradients.
+  end.unsharded_gradients += element_bytes(profile.grad_dtype) * count;
+  PeakMemory start = with_activations(end, activations);
+  if (profile.accumulation == 1) start.unsharded_gradients -= kFp32Bytes * count;
+  const DType dtype = profile.param_dtype.value_or(DType::kFloat32);
+  if (dtype != DType::kFloat32) start.gathered_parameters = element_bytes(dtype) * count;
+  // A tied weight has two more gradients until they are added.
+  end.unsharded_gradients += 2 * kFp32Bytes * activations->tied_gradient / element_bytes(dtype);
+  return start.needed() > end.needed() ? start : end;
+}
+
+// Rajbhandari et al., "ZeRO", 2020.
+PeakMemory zero_memory(const Profile& profile, const std::optional<Activations>& activations,
+                       int ranks, bool shards_gradients) {
+  const double count = parameter_count(profile);
+  const double gradients = element_bytes(profile.grad_dtype) * count;
+  return with_activations(
+      {.state = (kWeightAndMomentsBytes * count + (shards_gradients ? gradients : 0)) / ranks,
+       .gathered_parameters = element_bytes(profile.param_dtype.value_or(DType::kBfloat16)) * count,
+       .unsharded_gradients = shards_gradients ? 0 : gradients},
+      activations);
+}
+
+}  // namespace mergewise

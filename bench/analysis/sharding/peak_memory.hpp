@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// Estimates the peak of the tensors that one rank holds in a training step with fp32 weights and
+// Adam. It counts neither the allocator's waste nor NCCL's buffers.
+#pragma once
+
+#include "bench/cost/profile.hpp"
+#include "bench/measure/result/result.hpp"
+#include "bench/plan/merge_plan.hpp"
+#include "workloads/activations.hpp"
+
+#include <optional>
+#include <vector>
+
+namespace mergewise {
+
+/// The advice fills this fraction of a GPU at most. The rest is for what is not counted.
+inline constexpr double kUsableMemory = 0.9;
+/// Returns whether the peak stays within that fraction of `available`, which must be set.
+[[nodiscard]] inline bool leaves_headroom(const PeakMemory& memory) {
+  return memory.needed() <= kUsableMemory * static_cast<double>(memory.available.value());
+}
+
+/// Computes the peak under FSDP2. The units are the blocks of the profile's tensors. Here and
+/// below, the result is a lower bound without `activations`.
+class FsdpMemory {
+ public:
+  FsdpMemory(const Profile& profile, const std::optional<Activations>& activations,
+             int shard_ranks);
+  /// `sharding` must have the shard ranks that this object was made for.
+  [[nodiscard]] PeakMemory peak(const Sharding& sharding) const;
+
+ private:
+  class Step;
+  // Consecutive tensors of one unit.
+  struct Run {
+    bool in_root = false;
+    double elements = 0;  // with padding
+    double largest = 0;   // the elements of its largest tensor
+    double saved_bytes = 0;
+    double output_bytes = 0;
+  };
+  std::vector<Run> runs_;  // in ready order
+  Activations activations_;
+  bool lower_bound_;
+  int micro_batches_;
+};
+
+/// Returns the peak under DDP with autocast.
+[[nodiscard]] PeakMemory ddp_memory(const Profile& profile,
+                                    const std::optional<Activations>& activations);
+
+/// Returns the peak if `ranks` ranks shard the optimizer's state (ZeRO-1), and with
+/// `shards_gradients` the gradients too (ZeRO-2).
+[[nodiscard]] PeakMemory zero_memory(const Profile& profile,
+                                     const std::optional<Activations>& activations, int ranks,
+                                     bool shards_gradients);
+
+}  // namespace mergewise

@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+// The waits are those of torch/distributed/fsdp/_fully_shard. tests/torch/test_sharded.py compares
+// them with that code.
+#include "bench/plan/fsdp_schedule.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/plan/timeline_limits.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace mergewise {
+namespace {
+
+// The parameters that FSDP gathers and reduces together.
+struct FsdpUnit {
+  std::size_t bucket = 0;
+  std::int64_t elements = 0;  // with padding
+  Nanoseconds pack = 0;
+};
+
+struct BucketWork {
+  Nanoseconds forward = 0;
+  Nanoseconds backward = 0;
+  std::optional<FsdpUnit> block{};  // It is empty if the root has the bucket's parameters.
+};
+
+struct FsdpJob {
+  const TimeModel& model;
+  const Sharding& sharding;
+  const MeshCosts* mesh;              // It is null without replicas.
+  std::vector<BucketWork> buckets{};  // in ready order
+  FsdpUnit root{};
+};
+
+FsdpJob fsdp_job(const TimeModel& model, const MergePlan& plan) {
+  const Sharding& sharding = plan.sharding.value();
+  require_costs(model, sharding);
+  FsdpJob job{model, sharding, sharding.replicas > 1 ? model.mesh(sharding.shard_ranks) : nullptr};
+  for (std::size_t index = 0; index < plan.groups.size() / 2; ++index) {
+    const Group& group = plan.groups[index];
+    BucketWork& work = job.buckets.emplace_back();
+    for (std::size_t tensor = group.begin; tensor < group.end; ++tensor) {
+      work.forward += model.forward(tensor);
+      work.backward += model.backward(tensor);
+    }
+    FsdpUnit& unit = group.in_root ? job.root : work.block.emplace();
+    unit.bucket = index;
+    unit.elements +=
+        (model.bytes(group.begin, group.end) + group.padding) / model.wire().element_bytes();
+    unit.pack += model.pack(group.begin, group.end);
+  }
+  return job;
+}
+
+// All streams are idle between two micro-batches, because the end of a backward pass waits for
+// the reductions. So each micro-batch is simulated by itself, from time 0.
+class MicroBatch {
+ public:
+  MicroBatch(const FsdpJob& job, int index, bool with_spans)
+      : job_(job),
+        sharding_(job.sharding),
+        is_first_(index == 0),
+        is_last_(index + 1 == job.model.micro_batches()),
+        with_spans_(with_spans) {}
+
+  FsdpStep run() && {
+    forward();
+    backward();
+    step_.timeline.iteration_ns = std::max({now_, scattered_, all_reduced_});
+    return std::move(step_);
+  }
+
+ private:
+  // FSDP keeps two all-gather buffers, so a unit's all-gather may start once the unit before the
+  // previous one has been copied out of its buffer.
+  void forward() {
+    Nanoseconds copied_out = 0;
+    const auto unshard = [&](const FsdpUnit& unit) {
+      if (!is_first_ && !sharding_.reshard_after_backward) return;
+      now_ = std::max(now_, all_gather(unit));
+      may_gather_ = std::exchange(copied_out, now_);
+    };
+    unshard(job_.root);
+    for (std::size_t index = job_.buckets.size(); index-- > 0;) {
+      const BucketWork& work = job_.buckets[index];
+      if (work.block) unshard(*work.block);
+      compute(Activity::kForward, gather_index(index), work.forward);
+    }
+    may_gather_ = copied_out;
+  }
+
+  void backward() {
+    Nanoseconds gathered = prefetch_from(0);
+    for (std::size_t index = 0; index < job_.buckets.size(); ++index) {
+      const BucketWork& work = job_.buckets[index];
+      if (work.block) {
+        may_gather_ = now_ = std::max(now_, gathered);
+        gathered = prefetch_from(index + 1);
+        if (sharding_.checkpointing) compute(Activity::kForward, gather_index(index), work.forward);
+      }
+      compute(Activity::kBackward, index, work.backward);
+      // The first layer's input has no gradient, so only the root's final callback reduces it.
+      // That callback first reduces the root, and waits for it.
+      if (index + 1 == job_.buckets.size() && job_.root.elements > 0) {
+        reduce(job_.root);
+        now_ = std::max(now_, all_reduced_);
+      }
+      if (work.block) reduce(*work.block);
+    }
+  }
+
+  // Returns when the parameters of the next block have arrived for its backward pass.
+  Nanoseconds prefetch_from(std::size_t index) {
+    for (; sharding_.reshard_after_forward && index < job_.buckets.size(); ++index) {
+      if (const auto& block = job_.buckets[index].block) return all_gather(*block);
+    }
+    return 0;
+  }
+
+  Nanoseconds all_gather(const FsdpUnit& unit) {
+    return send(Collective::kAllGather, gather_index(unit.bucket),
+                unit.elements * size_of(sharding_.param_dtype), may_gather_);
+  }
+
+  void reduce(const FsdpUnit& unit) {
+    if (unit.elements == 0 || (!is_last_ && sharding_.gradient_sync == GradientSync::kLast)) return;
+    now_ = std::max(now_, scattered_);  // There is one buffer for the reduce-scatters' inputs.
+    compute(Activity::kPack, unit.bucket, unit.pack);
+    scattered_ = send(Collective::kReduceScatter, unit.bucket,
+                      unit.elements * size_of(sharding_.reduce_dtype), now_);
+    if (job_.mesh != nullptr && (is_last_ || sharding_.gradient_sync == GradientSync::kAlways)) {
+      all_reduce(unit);
+    }
+  }
+
+  // Runs a collective within the replica after all earlier ones, and returns its end.
+  Nanoseconds send(Collective collective, std::size_t index, Bytes bytes, Nanoseconds earliest) {
+    if (sharding_.shard_ranks == 1 || bytes == 0) return earliest;
+    const bool gathers = collective == Collective::kAllGather;
+    const Bytes input = gathers ? bytes / sharding_.shard_ranks : bytes;
+    const Nanoseconds duration =
+        job_.mesh == nullptr ? job_.model.collective_time(collective, input)
+                             : (gathers ? job_.mesh->all_gather : job_.mesh->reduce_scatter)(input);
+    count(collective, bytes, duration);
+    link_free_ = record(Lane::kCommunication, Activity::kTransfer, index,
+                        std::max(link_free_, earliest), duration);
+    return link_free_;
+  }
+
+  void all_reduce(const FsdpUnit& unit) {
+    const MeshCosts& mesh = *job_.mesh;
+    const std::int64_t shard = unit.elements / sharding_.shard_ranks;
+    const Bytes bytes = shard * size_of(sharding_.reduce_dtype);
+    const Nanoseconds duration =
+        sharding_.compressor == "none"
+            ? mesh.all_reduce(bytes)
+            : mesh.quantized.at(sharding_.compressor)(shard * job_.model.wire().element_bytes());
+    count(Collective::kAllReduce, bytes, duration);
+    all_reduced_ = record(Lane::kReplicas, Activity::kTransfer, unit.bucket,
+                          std::max(all_reduced_, scattered_), duration);
+    link_free_ += mesh.shared_link * duration;
+  }
+
+  void compute(Activity activity, std::size_t index, Nanoseconds duration) {
+    step_.timeline.compute_ns += duration;
+    now_ = record(Lane::kCompute, activity, index, now_, duration);
+  }
+
+  void count(Collective collective, Bytes bytes, Nanoseconds duration) {
+    Traffic& traffic = step_.traffic[collective];
+    ++traffic.calls;
+    traffic.bytes += static_cast<double>(bytes);
+    step_.timeline.comm_busy_ns += duration;
+  }
+
+  Nanoseconds record(Lane lane, Activity activity, std::size_t index, Nanoseconds begin,
+                     Nanoseconds duration) {
+    const Nanoseconds end = begin + duration;
+    if (with_spans_ && end > begin)
+      step_.timeline.spans.push_back({lane, activity, index, begin, end});
+    return end;
+  }
+
+  [[nodiscard]] std::size_t gather_index(std::size_t bucket) const {
+    return 2 * job_.buckets.size() - 1 - bucket;
+  }
+
+  const FsdpJob& job_;
+  const Sharding& sharding_;
+  bool is_first_;
+  bool is_last_;
+  bool with_spans_;
+  FsdpStep step_;
+  Nanoseconds now_ = 0;          // the end of the compute stream so far
+  Nanoseconds may_gather_ = 0;   // the earliest start of the next all-gather
+  Nanoseconds link_free_ = 0;    // of the link within the replica
+  Nanoseconds scattered_ = 0;    // the end of the latest reduce-scatter
+  Nanoseconds all_reduced_ = 0;  // the end of the latest all-reduce
+};
+
+// Micro-batches beyond the limit share one span of compute and one of exposed communication.
+void append_spans(Timeline& timeline, const Timeline& one, int times) {
+  const Nanoseconds end = timeline.iteration_ns + times * one.iteration_ns;
+  const int shown = std::min(times, kMaxShownMicroBatches);
+  const auto begin_of = [&](int index) { return timeline.iteration_ns + index * one.iteration_ns; };
+  for (int index = 0; index < shown; ++index) {
+    for (Span span : one.spans) {
+      span.begin += begin_of(index);
+      span.end = std::min(span.end + begin_of(index), begin_of(index + 1));
+      timeline.spans.push_back(span);
+    }
+  }
+  if (shown == times) return;
+  const Nanoseconds computed = std::min(end, begin_of(shown) + (times - shown) * one.compute_ns);
+  timeline.spans.push_back({Lane::kCompute, Activity::kBackward, 0, begin_of(shown), computed});
+  if (one.iteration_ns > one.compute_ns) {
+    timeline.spans.push_back({Lane::kCommunication, Activity::kTransfer, 0, computed, end});
+  }
+}
+
+void append_micro_batches(FsdpStep& step, const FsdpStep& one, int times) {
+  Timeline& timeline = step.timeline;
+  if (!one.timeline.spans.empty()) append_spans(timeline, one.timeline, times);
+  timeline.iteration_ns += times * one.timeline.iteration_ns;
+  timeline.compute_ns += times * one.timeline.compute_ns;
+  timeline.comm_busy_ns += times * one.timeline.comm_busy_ns;
+  for (const auto& [collective, traffic] : one.traffic) {
+    step.traffic[collective].calls += times * traffic.calls;
+    step.traffic[collective].bytes += times * traffic.bytes;
+  }
+}
+
+}  // namespace
+
+void require_costs(const TimeModel& model, const Sharding& sharding) {
+  if (sharding.replicas == 1) {
+    model.require_dense("strategy 'fsdp' without replicas");
+    model.require_cost(Collective::kReduceScatter, "strategy 'fsdp'");
+    model.require_cost(Collective::kAllGather, "strategy 'fsdp'");
+    return;
+  }
+  if (!model.wire().dense() && model.wire().spec().bits == 0) {
+    throw UnsupportedError(fmt::format(
+        "strategy 'fsdp' cannot compress with '{}' between its replicas: choose int8, int4 or none",
+        sharding.compressor));
+  }
+  const MeshCosts* mesh = model.mesh(sharding.shard_ranks);
+  if (mesh != nullptr &&
+      (sharding.compressor == "none" || mesh->quantized.contains(sharding.compressor)))
+    return;
+  throw UnsupportedError(
+      fmt::format("profile '{}' has no costs of replicas with shard_ranks={} and compressor '{}': "
+                  "simulate it on a cluster, or add them to its `meshes`",
+                  model.name(), sharding.shard_ranks, sharding.compressor));
+}
+
+FsdpStep predict_fsdp(const TimeModel& model, const MergePlan& plan, bool with_spans) {
+  const FsdpJob job = fsdp_job(model, plan);
+  const int count = model.micro_batches();
+  FsdpStep step;
+  append_micro_batches(step, MicroBatch(job, 0, with_spans).run(), 1);
+  if (count > 2) append_micro_batches(step, MicroBatch(job, 1, with_spans).run(), count - 2);
+  if (count > 1) append_micro_batches(step, MicroBatch(job, count - 1, with_spans).run(), 1);
+  Timeline& timeline = step.timeline;
+  timeline.exposed_ns = std::max(0.0, timeline.iteration_ns - timeline.compute_ns);
+  for (std::size_t index = 0; index < job.buckets.size(); ++index) {
+    const Nanoseconds begin = timeline.iteration_ns;
+    const Nanoseconds update =
+        model.unpack_and_update(plan.groups[index].begin, plan.groups[index].end);
+    timeline.iteration_ns += update;
+    timeline.compute_ns += update;
+    if (with_spans && update > 0) {
+      timeline.spans.push_back({Lane::kCompute, Activity::kUnpack, index, begin, begin + update});
+    }
+  }
+  return step;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// Predicts a step of PyTorch's fully_shard (FSDP2) in eager mode. It follows the waits between
+// FSDP's streams, and assumes that the host runs ahead of the GPU.
+#pragma once
+
+#include "bench/plan/merge_plan.hpp"
+#include "bench/plan/time_model.hpp"
+#include "bench/plan/timeline.hpp"
+
+#include <cstdint>
+#include <map>
+
+namespace mergewise {
+
+/// One rank's calls of a collective in a step.
+struct Traffic {
+  std::int64_t calls = 0;
+  double bytes = 0;  ///< The sum of each call's larger buffer, before any compression.
+};
+
+struct FsdpStep {
+  Timeline timeline;
+  std::map<Collective, Traffic> traffic;
+};
+
+/// Throws UnsupportedError unless the model has all costs that the job needs.
+void require_costs(const TimeModel& model, const Sharding& sharding);
+
+/// `plan` must have a Sharding, and must have passed check(). The root unit's spans have the
+/// indices of its last bucket in ready order. Without spans, the time is linear in the number of
+/// tensors, whatever the number of micro-batches is. Throws like require_costs().
+[[nodiscard]] FsdpStep predict_fsdp(const TimeModel& model, const MergePlan& plan, bool with_spans);
+
+}  // namespace mergewise

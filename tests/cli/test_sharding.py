@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The advice for a model that needs FSDP keeps its promises about time and memory."""
+
+import ast
+import itertools
+import json
+import re
+
+import pytest
+from hugging_face_configs import CONFIGS, write_config
+from page_text import page_of
+from processes import ROOT, result_of
+from schemas import validator
+
+GIB = 2**30
+LLAMA = {"model": "llama_3_8b", "batch": 1, "sequence_length": 2048}
+NODES = ("--gpu", "h100", "--nodes", 4, "--gpus-per-node", 8, "--network-gbps", 100)
+
+
+@pytest.fixture
+def simulate(program, tmp_path):
+    """Takes flags or the keys of a config, and returns the result with the terminal's `text`."""
+
+    def run(*flags, **config):
+        if config:
+            flags = (tmp_path / "s.yaml", *flags)
+            flags[0].write_text(json.dumps({"name": "s", "workloads": [LLAMA], "strategies": ["fsdp"], **config}))
+        done = program.run("simulate", *flags, "-o", tmp_path / "out", COLUMNS="200")
+        assert done.returncode == 0, done.stderr
+        return {**result_of(tmp_path / "out"), "text": " ".join(done.stdout.split())}
+
+    return run
+
+
+def advice_of(result):
+    """Returns the only advice, with candidates in place of their indices."""
+    (advice,) = result["advice"]["settings"]
+    return {**advice, **{key: advice["candidates"][advice[key]] for key in ("baseline", "lossless", "advised")
+                         if advice[key] is not None}}
+
+
+def has_headroom(case):
+    return case["memory"]["needed_bytes"] <= 0.9 * case["memory"]["available_bytes"]
+
+
+@pytest.mark.parametrize(("cluster", "gbps", "ranks"), [
+    pytest.param("h100_nvlink", 100, 16, marks=pytest.mark.extended),
+    pytest.param("ethernet_25g", 400, 8, marks=pytest.mark.nightly)])
+def test_no_combination_that_fits_beats_the_advice_and_its_figures_hold(simulate, cluster, gbps, ranks):
+    choices = {"shard_ranks": (ranks, ranks // 2, ranks // 4), "sync": ("always", "all_reduce_last", "last"),
+               **dict.fromkeys(("reshard_after_forward", "reshard_after_backward", "checkpointing"), (True, False))}
+    job = {"clusters": [cluster], "accelerators": ["h100"], "bandwidths_gbps": [gbps], "ranks": [ranks],
+           "accumulation": 2}
+    result = simulate(**job, strategies=[{"fsdp": dict(zip(choices, values, strict=True))}
+                                         for values in itertools.product(*choices.values())])
+    advice, least = advice_of(result), min(case["predicted_ns"] for case in result["cases"] if has_headroom(case))
+    assert advice["baseline"]["label"] == "FSDP's default" and least <= advice["lossless"]["step_ns"] <= 1.01 * least
+    for row in advice["rows"][1:-1]:
+        promised = advice["candidates"][row["candidate"]]
+        options = dict(promised["sharding"])
+        options["sync"] = options.pop("gradient_sync")
+        compressor, replicas = options.pop("compressor"), options.pop("replicas")
+        (case,) = simulate(**job, strategies=[{"fsdp": options}], compressors=[compressor])["cases"]
+        assert (case["predicted_ns"], case["memory"]) == (promised["step_ns"], promised["memory"])
+        assert has_headroom(case) and (replicas > 1 or compressor == "none")
+
+
+@pytest.mark.extended
+def test_the_manuals_example_is_what_the_terminal_and_the_page_show(simulate, tmp_path):
+    model = write_config(tmp_path / "Qwen2.5-7B", CONFIGS["Qwen2.5-7B"])
+    result = simulate("--model", model, "--sequence-length", 4096, "--accumulation", 8, *NODES)
+    shown = re.search(r"(?s)```text\n(.*?)```", (ROOT / "docs/sharding.md").read_text())[1]
+    assert " ".join(shown.split()) in result["text"]
+    page, advice = page_of(tmp_path / "out/result.json"), advice_of(result)
+    assert advice["headline"] in page and " ".join(advice["code"].split()) in page
+    assert "Time against memory" in page and "not ranked" in page
+
+
+def test_hsdp_is_stored_with_its_own_stream_and_can_be_planned_and_diagnosed_again(program, simulate, tmp_path):
+    result = simulate(workloads=[{"model": "gpt2", "batch": 1}], clusters=["h100_nvlink"], ranks=[16],
+                      compressors=["int8"], strategies=[{"fsdp": {"shard_ranks": count}} for count in (8, 16, 3)])
+    del result["text"]
+    validator("result").validate(result)
+    hybrid, flat, odd = result["cases"]
+    assert "without replicas" in flat["reason"] and "a divisor of the 16 ranks" in odd["reason"]
+    assert sum(span["lane"] == "replicas" for span in hybrid["predicted_spans"]) == 13
+    (tmp_path / "p.json").write_text(json.dumps(result["profiles"][hybrid["profile"]]))
+    assert program.run("diagnose", tmp_path / "out/result.json", "-o", tmp_path / "d").returncode == 0
+    again = simulate(workloads=[{"profile": "p.json"}], strategies=[{"fsdp": {"shard_ranks": 8}}])
+    assert again["cases"][0]["predicted_ns"] == hybrid["predicted_ns"]
+
+
+def test_memory_is_that_of_pytorchs_tracker_and_describe_agrees(program, simulate):
+    cases = simulate(clusters=["h100_nvlink"], ranks=[8], strategies=[
+        "fsdp", {"fsdp": {"reshard_after_forward": False}}, {"fsdp": {"checkpointing": True}}])["cases"]
+    assert [case["memory"]["needed_bytes"] / GIB for case in cases] == pytest.approx([29.8, 42.4, 20.3], rel=0.1)
+    described = program.json("describe", "llama_3_8b", "--sequence-length", 2048, "--gpu", "h100", "--json")["memory"]
+    assert described == {key: cases[0]["memory"][key] for key in ("activations_bytes", "logits_bytes")}
+
+
+def test_parameters_are_gathered_in_the_arithmetics_type(simulate):
+    fsdp, megatron, other = simulate(clusters=["ethernet_1g"], bandwidths_gbps=[1], accelerators=["h100"], ranks=[2],
+                                     strategies=[
+        {"fsdp": {"reshard_after_forward": False}}, {"megatron": {"distributed_optimizer": True}},
+        {"fsdp": {"param_dtype": "fp32"}}])["cases"]
+    # Each rank sends half of 2 + 4 bytes for each parameter, at 8 ns a byte.
+    assert [fsdp["predicted_ns"], megatron["predicted_ns"]] == pytest.approx([8.03e9 * 24] * 2, rel=0.01)
+    assert "set the workload's `arithmetic`" in other["reason"]
+
+
+def test_deepspeed_is_not_ranked_where_it_needs_sharded_memory(simulate):
+    result = simulate("--model", "llama_3_8b", "--sequence-length", 512, *NODES, "--strategy", "deepspeed,fsdp",
+                      "--accumulation", 2)
+    deepspeed, fsdp = result["cases"]
+    assert deepspeed["predicted_ns"] < fsdp["predicted_ns"] and deepspeed["flags"] == ["gather_not_counted"]
+    assert re.search(r"leaves out the all-gather.* fsdp \d.* \+0\.0 %.* deepspeed \d", result["text"])
+    assert simulate("--model", "gpt2", *NODES, "--strategy", "deepspeed")["cases"][0]["flags"] == []
+
+
+def test_no_memory_is_spent_for_less_than_one_percent(simulate):
+    advice = advice_of(simulate(clusters=["h100_nvlink"], bandwidths_gbps=[25], ranks=[32], accumulation=2))
+    rows = [advice["candidates"][row["candidate"]]["label"] for row in advice["rows"][:-1]]
+    assert "HSDP 4x8, all-reduce once, int8" in rows
+
+
+def test_ddp_stays_the_baseline_if_it_fits(simulate):
+    flags = ("--model", "llama_3_2_1b", "--strategy", "ddp", "--compressor", "none", *NODES)
+    advice = advice_of(simulate(*flags))
+    assert (advice["baseline"]["label"], advice["outcome"]) == ("DDP's default", "shard")
+    assert not any(one["lossy"] for one in advice["candidates"])
+    assert advice_of(simulate(*flags, "--accumulation", 1000))["outcome"] == "keep"
+
+
+@pytest.mark.extended
+def test_each_remedy_for_too_little_memory_works_and_a_smaller_step_does_not(simulate):
+    def advice(batch=4, length=8192, ranks=24):
+        return advice_of(simulate("--model", "llama_3_70b", "--gpu", "h200", "--cluster", "h100_nvlink",
+                                  "--ranks", ranks, "--batch", batch, "--sequence-length", length,
+                                  "--strategy", "fsdp", "--compressor", "none"))
+
+    said = re.search(r"checkpointing.*batch of (\d+).*length of (\d+).* (\d+) GPUs", advice()["action"])
+    batch, length, ranks = map(int, said.groups())
+    for changed in advice(batch=batch), advice(length=length), advice(ranks=ranks):
+        assert changed["advised"]["sharding"]["checkpointing"] and has_headroom(changed["advised"])
+    assert advice(batch=batch + 1)["outcome"] == advice(ranks=ranks - 8)["outcome"] == "too_large"
+    assert "batch" not in advice(batch=1, ranks=8)["action"]
+
+
+def test_a_model_file_is_never_said_to_fit_and_its_names_stay_text(simulate, tmp_path):
+    blocks = [f'a"); b\\.{index}' for index in range(16)]
+    (tmp_path / "m.json").write_text(json.dumps({
+        "schema": "mergewise/model/1", "name": "m", "forward_ms": 100,
+        "tensors": [{"name": f"{block}.weight", "bytes": 2 * GIB, "backward_ms": 10} for block in reversed(blocks)]}))
+    result = simulate("--model", tmp_path / "m.json", *NODES)
+    advice = advice_of(result)
+    assert advice["advised"] == advice["baseline"] and not any(one["fits"] for one in advice["candidates"])
+    assert "activations are unknown" in result["text"] and not re.search(r"\bfits?\b", result["text"])
+    assert all(("memory" in case) == ("exceeds_memory" in case["flags"]) for case in result["cases"])
+    lists = [ast.literal_eval(node) for node in ast.walk(ast.parse(advice["code"])) if isinstance(node, ast.List)]
+    assert lists == [blocks]

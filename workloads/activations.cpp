@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "workloads/activations.hpp"
+
+#include "workloads/backward_layers.hpp"
+
+#include <algorithm>
+#include <numeric>
+
+namespace mergewise {
+namespace {
+
+// Most layers of a vision model save their input. The ReLU after a convolution or a norm works in
+// place, so it shares its tensor with the next layer.
+SavedTensors saved_by(const Model& model, std::size_t index) {
+  const Layer& layer = model.layers[index];
+  if (model.logits > 0) return layer.saved;
+  const bool in_place = layer.kind == LayerKind::kActivation &&
+                        (index == 0 || model.layers[index - 1].kind != LayerKind::kLinear);
+  if (in_place || layer.kind == LayerKind::kAdd || layer.kind == LayerKind::kConcat) return {};
+  return {.elements = layer.inputs};
+}
+
+std::int64_t widest_hidden_output(const Model& model) {
+  std::int64_t widest = 0;
+  for (const Layer& layer : model.layers) {
+    const bool multiplies = layer.kind == LayerKind::kLinear || layer.kind == LayerKind::kConv;
+    if (multiplies && layer.outputs() != model.logits) widest = std::max(widest, layer.outputs());
+  }
+  return widest;
+}
+
+}  // namespace
+
+double Activations::total_saved() const { return std::accumulate(saved.begin(), saved.end(), 0.0); }
+
+Activations activations_of(const Model& model, std::int64_t batch, DType dtype, bool autocast) {
+  const Bytes element = size_of(dtype);
+  const bool casts = autocast && dtype != DType::kFloat32;
+  const auto of_batch = [&](Bytes sample) {
+    return static_cast<double>(batch) * static_cast<double>(sample);
+  };
+  Activations activations;
+  for (const std::vector<std::size_t>& layers : assign_backward_layers(model)) {
+    Bytes bytes = 0;
+    for (const std::size_t index : layers) {
+      const SavedTensors saved = saved_by(model, index);
+      bytes +=
+          element * saved.elements + 4 * saved.fp32_elements + (casts ? saved.autocast_bytes : 0);
+      for (const std::size_t tied : model.layers[index].shared) {
+        activations.tied_gradient += static_cast<double>(element * model.tensors[tied].elements());
+      }
+    }
+    activations.saved.push_back(of_batch(bytes));
+    activations.output.push_back(
+        layers.empty() ? 0 : of_batch(element * model.layers[layers.front()].outputs()));
+  }
+  // A product's backward pass turns one gradient into two.
+  activations.temporary = of_batch(3 * element * widest_hidden_output(model));
+  if (model.logits > 0) {
+    constexpr Bytes kSmallTensorsPerToken = 2048;  // ids, labels, rotary tables, norms' statistics
+    activations.saved.back() += of_batch(kSmallTensorsPerToken * model.input_shape[0]);
+    activations.mask = of_batch(model.input_shape[0] * model.input_shape[0]);
+  }
+  // The backward pass of the log-softmax has its output and two gradients.
+  activations.logits = of_batch(3 * (model.fp32_loss || casts ? 4 : element) * model.logits);
+  return activations;
+}
+
+}  // namespace mergewise
