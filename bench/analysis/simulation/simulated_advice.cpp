@@ -27,7 +27,7 @@ DdpSetting setting_of_user(const Scenario& scenario) {
 
 // Returns what a communication hook allocates next to DDP. docs/pytorch.md has these figures.
 Bytes hook_bytes(const Scenario& scenario, const TimeModel& model) {
-  constexpr Bytes kNvlinkBuffersPerPeer = Bytes{32 * 12} << 20;
+  constexpr Bytes kNvlinkBuffersPerPeer = 32 * (Bytes{12} << 20);
   const WireFormat& wire = model.wire();
   if (wire.dense()) return 0;
   const Bytes gradients = model.bytes(0, model.tensor_count());

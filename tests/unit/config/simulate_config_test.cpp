@@ -186,7 +186,7 @@ TEST(SimulateConfig, RefusesAcceleratorsThatNoWorkloadRunsOn) {
   try {
     (void)config_of(
         "name: own\nworkloads: [{profile: profile.json}]\nstrategies: [wfbp]\naccelerators: "
-        "[v100]\n",
+        "[v100, a100]\n",
         directory.path() / "own.yaml");
     FAIL();
   } catch (const InputError& error) {

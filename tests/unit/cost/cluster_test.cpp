@@ -237,6 +237,11 @@ TEST_F(ClusterFile, SaysItsLinks) {
   EXPECT_EQ(cluster.node, (LinkCosts{700, 0.01, 0.25}));
 }
 
+TEST_F(ClusterFile, NeedsOnlyTheRates) {
+  EXPECT_EQ(load("network: {gbps: 1}\n").network, (LinkCosts{30'300, 8, 0}));
+  EXPECT_FALSE(load("gpus_per_node: 2\nnode: {gbps: 96}\n").has_network);
+}
+
 TEST_F(ClusterFile, OrPublishedLines) {
   const Cluster cluster = load(
       "source: s\nall_reduce:\n  - {ranks: 4, a_us: 1.5, b_ns_per_byte: 2}\n"
@@ -248,11 +253,8 @@ TEST_F(ClusterFile, OrPublishedLines) {
 
 TEST_F(ClusterFile, EveryErrorNamesItsPlace) {
   const std::string network = "source: s\nnetwork: {alpha_us: 5, gbps: 100}\n";
-  expect_error("network: {alpha_us: 5, gbps: 100}\n", "1:1", "source");
   expect_error("source: ''\n", "4:9", "'source' is empty");
   expect_error("source: s\n", "1:1", "network");
-  expect_error("source: s\nnetwork: {gbps: 1}\n", "5:10",
-               "expected either 'alpha_us' or 'alpha_ns'");
   expect_error("source: s\nnetwork: {alpha_us: 1, alpha_ns: 1, gbps: 1}\n", "5:10",
                "expected either");
   expect_error("source: s\nnetwork: {alpha_us: 1, gbps: 0}\n", "5:30", "'0'");

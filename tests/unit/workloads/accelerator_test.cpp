@@ -70,7 +70,9 @@ TEST_F(AcceleratorFile, MayHaveBf16BesideItsOwnArithmetic) {
 }
 
 TEST(Accelerator, ListsTheShippedOnes) {
-  EXPECT_THAT(accelerator_ids(kShipped), ElementsAre("a100", "h100", "v100"));
+  EXPECT_THAT(accelerator_ids(kShipped),
+              ElementsAre("a10", "a100", "b200", "h100", "h200", "l4", "l40s", "rtx3090", "rtx4090",
+                          "rtx5090", "t4", "v100"));
 }
 
 TEST(Accelerator, LoadsEveryShippedOne) {

@@ -121,14 +121,16 @@ Model caffe_googlenet(Model model) {
 void compare(const Workload& measured, const Model& model, const std::string& note,
              std::optional<double> limit) {
   for (const std::string& id : accelerator_ids(kShippedAccelerators)) {
-    const Workload modelled =
-        make_workload(model, measured.batch, load_accelerator(id, kShippedAccelerators));
+    const Accelerator device = load_accelerator(id, kShippedAccelerators);
+    const Workload modelled = make_workload(model, measured.batch, device);
     const Deviation deviation = largest_deviation(ready_times(measured), ready_times(modelled));
     const std::string line =
         fmt::format("{:<19} {:<5} batch {:>3}  largest deviation of R_i/R_L {:>6.3f} at {}{}",
                     measured.name, id, measured.batch, deviation.value, deviation.where, note);
     fmt::print("{}\n", line);
-    if (limit) {
+    // Only these GPUs have fractions that were fitted to timings. The manual gives the others'
+    // error.
+    if (limit && !device.throughput.empty()) {
       EXPECT_LE(std::abs(deviation.value), *limit) << line;
     }
   }

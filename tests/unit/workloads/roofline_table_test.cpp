@@ -88,7 +88,13 @@ TEST_P(RooflineTable, IsTheOneOfTheDocumentation) {
   EXPECT_THAT(documentation(), testing::HasSubstr(row));
 }
 
-INSTANTIATE_TEST_SUITE_P(Devices, RooflineTable, testing::ValuesIn(accelerator_ids(kDescriptions)),
+TEST(PublishedTrainings, AreKnownOnlyForTheGpusOfTheTable) {
+  for (const std::string& id : accelerator_ids(kDescriptions)) {
+    EXPECT_NE(load_accelerator(id, kDescriptions).throughput.empty(), kHeld.contains(id)) << id;
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Devices, RooflineTable, testing::Values("a100", "h100", "v100"),
                          [](const auto& device) { return device.param; });
 
 }  // namespace

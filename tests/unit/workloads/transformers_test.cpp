@@ -82,8 +82,8 @@ TEST(Bf16, IsLlamasDefaultWhereTheGpuHasIt) {
       << "a training in tf32 is no measure for bf16";
   EXPECT_THAT([&] { from(llama, "v100", "bf16"); },
               testing::ThrowsMessage<InputError>(HasSubstr("'v100' has no bf16")));
-  EXPECT_THAT([&] { from(llama, "a100", "fp32"); },
-              testing::ThrowsMessage<InputError>(HasSubstr("expected tf32 or bf16")));
+  EXPECT_THAT([&] { from(llama, "v100", "tf32"); },
+              testing::ThrowsMessage<InputError>(HasSubstr("expected fp32 or fp16")));
 }
 
 TEST(Bf16, HalvesTheMemoryTrafficAndKeepsTheGradients) {
