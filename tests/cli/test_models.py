@@ -30,6 +30,8 @@ def test_every_network_describes_itself_in_every_format(program, tmp_path):
         assert again.pop("tensors") == [tensor for name in facts["ready_order"]
                                         for tensor in facts["tensors"] if tensor["name"] == name]
         facts.pop("tensors")
+        # A model file does not say what autograd saves.
+        assert again.pop("memory") is None and facts.pop("memory")["activations_bytes"] > 0
         assert again == facts
 
 

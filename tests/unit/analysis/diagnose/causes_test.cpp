@@ -3,7 +3,8 @@
 // of better buckets.
 #include "bench/analysis/diagnose/causes.hpp"
 
-#include "bench/analysis/diagnose/better_buckets.hpp"
+#include "bench/analysis/advice/predicted_candidates.hpp"
+#include "bench/analysis/diagnose/baseline_step.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/plan/timeline.hpp"
 
@@ -87,9 +88,8 @@ TEST(BetterBuckets, NoPlanNearTheBestHasFewerBuckets) {
   std::mt19937 random(11);
   for (int round = 0; round < 40; ++round) {
     const TimeModel model(random_profile(random));
-    const Nanoseconds single = predict_iteration(model, std::vector<std::size_t>{9});
     const auto best = optimal_ends(model).value();
-    const Nanoseconds near = (1 + kNearBest) * predict_iteration(model, best);
+    const Nanoseconds near = 1.005 * predict_iteration(model, best);
     std::size_t fewest = 9;
     for (unsigned cuts = 0; cuts < 256; ++cuts) {
       std::vector<std::size_t> ends;
@@ -98,22 +98,26 @@ TEST(BetterBuckets, NoPlanNearTheBestHasFewerBuckets) {
       }
       if (predict_iteration(model, ends) <= near) fewest = std::min(fewest, ends.size());
     }
-    const BetterBuckets better = better_buckets(model, best, {single, single}).value();
-    EXPECT_EQ(better.ends.size(), fewest) << round;
-    EXPECT_EQ(better.gain_ns, single - predict_iteration(model, better.ends)) << round;
-    EXPECT_LE(single - better.gain_ns, near) << round;
+    std::size_t offered = 10;
+    for (const Candidate& one : predicted_candidates(model, "none", {})) {
+      EXPECT_EQ(one.step_ns, predict_iteration(model, one.ends)) << round;
+      if (one.step_ns <= near) offered = std::min(offered, one.buckets);
+    }
+    EXPECT_EQ(offered, fewest) << round;
   }
 }
 
 TEST(BetterBuckets, AGainIsAtMostTheCostAndAtLeastTwoPercent) {
-  std::mt19937 random(3);
-  const TimeModel model(random_profile(random));
-  const auto best = optimal_ends(model).value();
-  const Nanoseconds least = predict_iteration(model, best);
-  EXPECT_FALSE(better_buckets(model, best, {1000, least + 19}));
-  EXPECT_GE(better_buckets(model, best, {1000, least + 21}).value().gain_ns, 20);
-  EXPECT_EQ(better_buckets(model, best, {1000, least + 500, 30}).value().gain_ns, 30);
-  EXPECT_FALSE(better_buckets(model, best, {1000, least + 500, 19}));
+  constexpr Nanoseconds kLeast = 400;
+  const auto advised_gain = [](const BaselineStep& baseline) {
+    const std::vector<Candidate> all{{"", "none", 1000},
+                                     {"", "none", 1000 - baseline.gain(kLeast)}};
+    return 1000 - all[choose(all, 0, {kMinGain}).advised.value()].step_ns;
+  };
+  EXPECT_EQ(advised_gain({1000, kLeast + 19}), 0);
+  EXPECT_EQ(advised_gain({1000, kLeast + 21}), 21);
+  EXPECT_EQ(advised_gain({1000, kLeast + 500, 30}), 30);
+  EXPECT_EQ(advised_gain({1000, kLeast + 500, 19}), 0);
 }
 
 }  // namespace
