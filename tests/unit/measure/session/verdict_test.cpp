@@ -100,7 +100,8 @@ TEST(Verdicts, CompareCompressorsButNeitherSettingsNorUntimedCases) {
   const auto found = compare_plans(cases);
   ASSERT_EQ(found.size(), 1U);
   EXPECT_THAT(found[0].against, testing::ElementsAre(0));
-  EXPECT_THAT(ranking(cases), testing::HasSubstr("without compression: ddp saves 50.0 %"));
+  EXPECT_THAT(advice_with(cases).rows.at(1).cells,
+              testing::ElementsAre("topk", "50.0 ms", "", "-50.0 %", "lossy"));
 }
 
 TEST(Verdicts, AreTheSameForCasesThatWereReadBack) {
