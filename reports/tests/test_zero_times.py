@@ -19,7 +19,7 @@ def test_a_simulated_iteration_of_no_time_is_a_page_with_dashes(page_of, strateg
         if case["strategy"] in strategies and case["ranks"] in ranks:
             case.update(predicted_ns=0, optimal_ns=0, gap=None)
     page = page_of(document)
-    assert 'data-label="gap to opt.">–<' in page and not re.search(r"\b(nan|inf|None)\b", page)
+    assert 'data-label="over optimum">–<' in page and not re.search(r"\b(nan|inf|None)\b", page)
 
 
 def test_a_median_of_no_time_is_compared_with_no_compressor(read):
