@@ -31,7 +31,8 @@ def test_a_killed_run_goes_on_after_its_finished_sets_on_another_host(
     done = program.run("run", config, "--out", out, "--resume", "--budget", "10m", SLURMD_NODENAME="n2")
     assert done.returncode == 0, done.stderr
     assert f"resuming after {len(finished)} finished cases" in done.stderr and "quick" not in done.stderr
-    assert table in done.stdout and "2 ranks on n1" in done.stdout
+    # The first line counts the disturbed cases of the whole run, so it differs on a busy machine.
+    assert table.partition("\n")[2] in done.stdout and "2 ranks on n1" in done.stdout
     after = result_of(out)
     assert after["complete"] and after["cases"][:len(finished)] == finished
     assert [case["hosts"] for case in after["cases"][len(finished):]] == [["n2", "n2"]] * (4 - len(finished))
