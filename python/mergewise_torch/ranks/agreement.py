@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lets ranks agree. Each casts a Vote, all get the same votes, and unanimous() draws the same conclusion on each.
 
-The votes travel in one of two ways. agree() is a collective, for a point at which all ranks are known to be. A Ballot
-goes through the job's store, for ranks that may be somewhere else, such as in the all-reduce of a training step.
+The votes travel in one of two ways. agree() and gather() are collectives, for a point at which all ranks are known to
+be. A Ballot goes through the job's store, for ranks that may be somewhere else, such as in a step's all-reduce.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ import weakref
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field
+from typing import TypeVar
 
 import torch
 import torch.distributed as dist
@@ -28,6 +29,7 @@ PROBLEM_CHARACTERS = 500
 _ABSENT = "absent"
 
 Facts = dict[str, str]
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -93,6 +95,14 @@ def agree(vote: Vote, group: dist.ProcessGroup, device: torch.device) -> list[Vo
     texts = [bytes(row.tolist()) for row in received.cpu()]
     # PyTorch's fake backend gathers nothing but the caller's own tensor, or nothing at all.
     return unanimous([vote] * group.size() if dist.get_backend(group) == "fake" else list(map(decoded, texts)))
+
+
+def gather(vote: Vote, value: T, group: dist.ProcessGroup) -> list[T]:
+    """Works like agree(), but returns a value of any size from each rank, such as its measurements."""
+    received = [(vote, value)] * group.size()
+    dist.all_gather_object(received, (vote, value), group=group)
+    unanimous([vote for vote, _ in received])
+    return [value for _, value in received]
 
 
 def decoded(text: str | bytes) -> Vote:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Provides the collectives with which the ranks of a process group exchange results and agree on errors."""
+"""Shares the measurements and results of a search among its ranks. Each exchange is a vote of agreement.py."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import torch.distributed as dist
 
 from mergewise_torch import internals
 from mergewise_torch.errors import BucketError
-from mergewise_torch.ranks.agreement import problem_of
+from mergewise_torch.ranks import agreement
 from mergewise_torch.ranks.failure import FailureChannel
 
 T = TypeVar("T")
@@ -40,9 +40,7 @@ class Ranks:
         self._failure: FailureChannel | None = None
 
     def gather(self, value: T) -> list[T]:
-        values = [value] * self.size
-        dist.all_gather_object(values, value, group=self.group)
-        return values
+        return agreement.gather(agreement.Vote(), value, self.group)
 
     def largest(self, numbers: Sequence[float]) -> list[float]:
         """Returns the element-wise maximum over all ranks."""
@@ -72,11 +70,10 @@ class Ranks:
                 raise failure
         if not reason:
             failure = None  # Its traceback holds the memory of the action.
-        outcomes = self.gather((value, reason))
-        for _, reason in outcomes:
-            if reason:
-                raise BucketError(reason) from failure
-        return [value for value, _ in outcomes]
+        try:
+            return agreement.gather(agreement.Vote(problem=reason), value, self.group)
+        except agreement.RankFailed as error:
+            raise BucketError(str(error)) from failure
 
     def run_on_rank0(self, action: Callable[[], T]) -> T:
         """Runs the action on rank 0 and returns its result on all ranks. If it fails, all raise BucketError."""
@@ -111,15 +108,15 @@ class SearchFailed(BucketError):
     """The search has failed, and all ranks know it. It must not communicate any more."""
 
 
-class StatusExchange(Ranks):
-    """Implements every exchange as the same all-gather, which also carries each rank's status.
+class TrainingRanks(Ranks):
+    """The ranks of a search inside a training, whose group must survive a failure. Every exchange is the same vote.
 
     A rank that fails at a sync point therefore need not know how far the others are. Its fail() pairs up with their
     next exchange, which is close() at the latest, and all ranks raise SearchFailed there.
     """
 
     def gather(self, value: T) -> list[T]:
-        return self._exchange("value", value)
+        return self._vote(agreement.Vote(), value)
 
     def largest(self, numbers: Sequence[float]) -> list[float]:
         return [max(column) for column in zip(*self.gather(list(numbers)), strict=True)]
@@ -132,23 +129,19 @@ class StatusExchange(Ranks):
 
     def close(self, decision: str) -> None:
         """Ends a sync point. Raises SearchFailed unless all ranks have made this decision."""
-        self._exchange(f"close {decision}", None)
+        self._vote(agreement.Vote({"the decision": decision}), None)
 
     def fail(self, reason: str) -> NoReturn:
-        self._exchange("fail", reason)
+        self._vote(agreement.Vote(problem=reason), None)
         raise SearchFailed(reason)
 
-    def _exchange(self, kind: str, value: T) -> list[T]:
+    def _vote(self, vote: agreement.Vote, value: T) -> list[T]:
         try:
-            messages = super().gather((kind, value))
+            return agreement.gather(vote, value, self.group)
+        except agreement.RanksDiffer:
+            raise SearchFailed("the ranks came to different decisions") from None
         except Exception as error:
-            raise SearchFailed(problem_of(error)) from error
-        for other, reason in messages:
-            if other == "fail":
-                raise SearchFailed(reason)
-        if any(other != kind for other, _ in messages):
-            raise SearchFailed("the ranks came to different decisions")
-        return [value for _, value in messages]
+            raise SearchFailed(agreement.problem_of(error)) from error
 
 
 def start_all_gather(received: torch.Tensor, message: torch.Tensor, group: dist.ProcessGroup) -> dist.Work:

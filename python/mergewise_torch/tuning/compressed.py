@@ -23,7 +23,7 @@ from mergewise_torch.heap import live_objects
 from mergewise_torch.kernels import library
 from mergewise_torch.quantized import Topology, nccl_memory, topology
 from mergewise_torch.ranks.failure import backends_of
-from mergewise_torch.ranks.group import StatusExchange
+from mergewise_torch.ranks.group import TrainingRanks
 from mergewise_torch.search.candidate import Buckets
 from mergewise_torch.search.costs import main_type
 from mergewise_torch.search.free_exchange import free_and_dense_ns
@@ -60,7 +60,7 @@ def _candidates(options: DdpOptions, profile: Profile, compressed: Profile | Non
 
 
 class CompressedSearch(Search):
-    def __init__(self, ddp: DistributedDataParallel, info: DdpModelInfo, step_hooks: StepHooks, ranks: StatusExchange,
+    def __init__(self, ddp: DistributedDataParallel, info: DdpModelInfo, step_hooks: StepHooks, ranks: TrainingRanks,
                  request: Request, attachment: Attachment) -> None:
         super().__init__(ddp, info, step_hooks, ranks, request)
         assert request.compress is not None

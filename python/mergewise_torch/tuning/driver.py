@@ -27,7 +27,7 @@ from mergewise_torch.attachment.attachment import Attachment
 from mergewise_torch.attachment.guard import Guard
 from mergewise_torch.attachment.setup import Outcome, Request
 from mergewise_torch.ranks import agreement
-from mergewise_torch.ranks.group import SearchFailed, StatusExchange
+from mergewise_torch.ranks.group import SearchFailed, TrainingRanks
 from mergewise_torch.search.model_info import DdpModelInfo
 from mergewise_torch.tuning.compressed import CompressedSearch
 from mergewise_torch.tuning.search import Search, min_steps
@@ -87,9 +87,9 @@ class Driver:
                                          "find_unused_parameters": bool(ddp.find_unused_parameters),
                                          "gradient_as_bucket_view": bool(ddp.gradient_as_bucket_view)})
         self._info, info.compiled = info, self._attachment.is_compiled
-        self._exchange = StatusExchange(self._group, info.devices[0])
+        self._ranks = TrainingRanks(self._group, info.devices[0])
         self._step_hooks = StepHooks(ddp, info, self)
-        arguments = ddp, info, self._step_hooks, self._exchange, request
+        arguments = ddp, info, self._step_hooks, self._ranks, request
         self._search = CompressedSearch(*arguments, self._attachment) if request.compress else Search(*arguments)
         self._report.began(request, self._should_log)
 
@@ -161,14 +161,14 @@ class Driver:
         steps, self._steps = self._steps, []
         try:
             if failure := self._failure or self._attachment.compressor.failure:
-                self._exchange.fail(failure)
+                self._ranks.fail(failure)
             decision = search.advance(steps)
         except SearchFailed:
             raise
         except Exception as error:
-            self._exchange.fail(agreement.problem_of(error))
+            self._ranks.fail(agreement.problem_of(error))
         # The text may differ between the ranks, since it names options such as the seed.
-        self._exchange.close(repr(replace(decision, text="") if isinstance(decision, Outcome) else decision))
+        self._ranks.close(repr(replace(decision, text="") if isinstance(decision, Outcome) else decision))
         if isinstance(decision, Outcome):
             self.leave(keep_spare=bool(decision.buckets))
             self._report.found(ddp, decision, search.guard if decision.compressed else None, self._should_log)

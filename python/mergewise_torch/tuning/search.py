@@ -18,7 +18,7 @@ from mergewise_torch.attachment.guard import Guard
 from mergewise_torch.attachment.setup import Outcome, Request
 from mergewise_torch.attachment.support import FROZEN, STATELESS_HOOKS
 from mergewise_torch.errors import BucketError
-from mergewise_torch.ranks.group import StatusExchange
+from mergewise_torch.ranks.group import TrainingRanks
 from mergewise_torch.reducer_internals import SpareReducer
 from mergewise_torch.search.cache import cache_file, cache_key, is_same_step, load_result, save_result
 from mergewise_torch.search.candidate import Buckets, Candidate
@@ -50,7 +50,7 @@ def min_steps(request: Request, static: bool) -> int:
 class Search:
     """The search without compression. It also implements the TrialHost protocol for its own trial."""
 
-    def __init__(self, ddp: DistributedDataParallel, info: DdpModelInfo, step_hooks: StepHooks, ranks: StatusExchange,
+    def __init__(self, ddp: DistributedDataParallel, info: DdpModelInfo, step_hooks: StepHooks, ranks: TrainingRanks,
                  request: Request) -> None:
         self._wrapper = weakref.ref(ddp)
         self._info, self._step_hooks, self._ranks, self._request = info, step_hooks, ranks, request
