@@ -57,8 +57,9 @@ class _Sender:
     def connect(self, group: dist.ProcessGroup, device: torch.device) -> quantized.Peers:
         """Raises Unsupported on all replicas if they cannot compress. It is a collective of theirs the first time."""
         if group not in self._peers:
+            problem = ""
             try:
-                problem = quantized.self_check(self._bits, device)
+                quantized.devices.check_kernels(self._bits, device)
             except Exception as error:  # The other replicas would wait for this one.
                 problem = str(error) or type(error).__name__
             try:

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import functools
 import numbers
 import warnings
 
@@ -15,7 +14,7 @@ from mergewise_torch.compressing.codec import Codec
 from mergewise_torch.compressing.feedback import FeedbackState
 from mergewise_torch.compressing.parameters import Parameters
 from mergewise_torch.compressing.quantized_state import QuantizedState
-from mergewise_torch.compressing.self_check import failure_on
+from mergewise_torch.compressing.self_check import SelfCheck
 from mergewise_torch.compressing.settings import Settings, settings_of
 from mergewise_torch.compressing.state import CompressionState
 from mergewise_torch.compressing.wrappers import PYTHON_REDUCER, Wrappers
@@ -68,10 +67,7 @@ def new_state(model: torch.nn.Module, parameters: Parameters, wrappers: Wrappers
         _warn_if_no_smaller(codec)
         state = (FeedbackState(model, parameters, settings, wrappers, start, codec.state_floats, scaler)
                  if codec.state_floats else CompressionState(parameters, settings, wrappers, start))
-    # The GPUs are checked now. All ranks learn the result in the first step, by when the model may be on another GPU.
-    check = functools.cache(functools.partial(failure_on, settings))
-    state.self_checks.append(lambda: next(filter(None, (check(part.device) for part in trained if part.is_cuda)), ""))
-    state.self_checks[-1]()
+    state.self_checks.append(SelfCheck(settings, trained))
     return state
 
 

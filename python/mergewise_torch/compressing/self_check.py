@@ -5,6 +5,7 @@ The comparison also loads the kernels. So a missing kernel image, or the driver'
 the middle of a backward pass.
 """
 
+import contextlib
 import math
 from collections.abc import Iterator, Sequence
 
@@ -13,6 +14,7 @@ import torch
 from mergewise_torch import quantized
 from mergewise_torch.compressing.codec import Codec, carry_over
 from mergewise_torch.compressing.settings import Settings
+from mergewise_torch.errors import CompressionError
 from mergewise_torch.kernels import library, same_bits
 
 # Small and large buckets have kernels of their own. The odd sizes leave the last tile of each tensor partly filled.
@@ -20,17 +22,40 @@ BUCKETS = ([(61, 67), (67,)], [(2039, 2053), (2053,), (13, 7)])
 RANKS = 2
 
 
-def failure_on(settings: Settings, device: torch.device) -> str:
-    """Returns why the kernels of a GPU cannot be trusted, or "". It is no collective, and the host waits."""
+class SelfCheck:
+    """Checks each GPU of the parameters once, when it is made or called. It is no collective, and the host waits.
+
+    Only a call raises CompressionError, so that all ranks can learn of it together. The model may have moved by then.
+    """
+
+    def __init__(self, settings: Settings, parameters: Sequence[torch.Tensor]) -> None:
+        self._settings, self._parameters = settings, parameters
+        self._failures: dict[torch.device, CompressionError | None] = {}
+        with contextlib.suppress(CompressionError):
+            self()
+
+    def __call__(self) -> None:
+        for device in (parameter.device for parameter in self._parameters if parameter.is_cuda):
+            if device not in self._failures:
+                try:
+                    _check_kernels(self._settings, device)
+                    self._failures[device] = None
+                except CompressionError as error:  # Its traceback holds the memory of the check.
+                    self._failures[device] = CompressionError(*error.args)
+            if (failure := self._failures[device]) is not None:
+                raise CompressionError(*failure.args)
+
+
+def _check_kernels(settings: Settings, device: torch.device) -> None:
     if settings.bits:
-        return quantized.self_check(settings.bits, device)
+        return quantized.devices.check_kernels(settings.bits, device)
 
     def results_on(target: torch.device) -> Iterator[tuple[str, torch.Tensor]]:
         library.check_device(device)
         for shapes in BUCKETS:
             yield from _results(settings, shapes, target)
 
-    return same_bits.difference(settings.text, device, results_on)
+    same_bits.require(settings.text, device, results_on)
 
 
 def _results(settings: Settings, shapes: Sequence[Sequence[int]],

@@ -39,8 +39,8 @@ class CompressionState:
         self.lossy_steps = 0
         self.bytes_sent = 0  # The size of all tensors with gradients that this rank has given to collectives.
         self.topology: str | None = None  # For int8 and int4 it is "flat" or "hierarchical" from the first step on.
-        # Each runs once before the first gradient is sent, and returns "" or why this rank cannot compress.
-        self.self_checks: list[Callable[[], str]] = []
+        # Each runs once before the first gradient is sent, and raises or returns why this rank cannot compress.
+        self.self_checks: list[Callable[[], str | None]] = []
         self.buckets: list[Names] = []  # The parameters of each message of the latest step.
         self.first_buckets: dict[int, list[Names]] = {}  # The same for the first steps, in which they are provisional.
         self.needs_check = True  # whether the next step has to compare the ranks
@@ -136,7 +136,7 @@ class CompressionState:
 
     def agree(self, gather: Callable[[str], list[str]] | None = None) -> None:
         """Works like check_ranks(), but raises the answer as a CompressionError."""
-        vote = agreement.Vote(self._facts(), self._problem())
+        vote = self._vote()
         try:
             if gather is not None:
                 votes = agreement.unanimous(list(map(agreement.decoded, gather(vote.encoded()))))
@@ -168,16 +168,15 @@ class CompressionState:
             shared["start"] = str(self.start) if self.start > self.steps else f"at most {self.steps}"
         return shared
 
-    def _problem(self) -> str:
-        while self.self_checks:
-            try:
-                problem = self.self_checks[0]()
-            except Exception as error:  # The other ranks would wait for this one.
-                problem = str(error) or type(error).__name__
-            if problem:
-                return problem
-            del self.self_checks[0]
-        return ""
+    def _vote(self) -> agreement.Vote:
+        try:
+            while self.self_checks:
+                if problem := self.self_checks[0]():
+                    raise CompressionError(problem)
+                del self.self_checks[0]
+        except Exception as error:  # The other ranks would wait for this one.
+            return agreement.Vote(self._facts(), str(error) or type(error).__name__)
+        return agreement.Vote(self._facts())
 
     def reduce(self, bucket: dist.GradBucket) -> torch.futures.Future[torch.Tensor]:
         """Starts the exchange of a bucket, and returns the future of its mean."""

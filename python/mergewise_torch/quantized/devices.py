@@ -40,15 +40,23 @@ def kernels_for(layout: Layout, device: torch.device | str = "cpu") -> Kernels:
     return (NativeKernels if has_kernels(device) else PortableKernels)(layout, device)
 
 
-def self_check(bits: int, device: torch.device) -> str:
-    """Returns why the kernels of a GPU cannot be trusted, or "". It is no collective, and the host waits for the GPU.
+def check_kernels(bits: int, device: torch.device) -> None:
+    """Raises CompressionError if the kernels of a GPU cannot be trusted. It is no collective, and the host waits.
 
     This also loads the kernels, so that a missing image or the compilation of PTX does not come in a backward pass.
     """
-    if not has_kernels(device) or device.type == "cpu":
-        return ""
-    layout = Layout(bits, CHECKED_SIZES, CHECKED_RANKS)
-    return same_bits.difference(f"int{bits}", device, lambda its: _results(NativeKernels(layout, its)))
+    if has_kernels(device) and device.type != "cpu":
+        layout = Layout(bits, CHECKED_SIZES, CHECKED_RANKS)
+        same_bits.require(f"int{bits}", device, lambda target: _results(NativeKernels(layout, target)))
+
+
+def self_check(bits: int, device: torch.device) -> str:
+    """Is the public form of check_kernels(), which returns the error's message, or ""."""
+    try:
+        check_kernels(bits, device)
+    except CompressionError as error:
+        return str(error)
+    return ""
 
 
 def _results(kernels: Kernels) -> Iterator[tuple[str, torch.Tensor]]:

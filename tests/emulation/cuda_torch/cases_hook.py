@@ -179,7 +179,7 @@ def checks_itself_once_and_without_a_collective(rank):
             with mock.patch.object(kernels, "mw_compress", wraps=kernels.mw_compress) as compress:
                 state, _ = compression(model, spec, as_optimizer=True)
                 assert compress.call_count == len(self_check.BUCKETS) * self_check.RANKS, spec
-                assert [check() for check in state.self_checks] == [""], spec
+                assert [check() for check in state.self_checks] == [None], spec
                 assert compress.call_count == len(self_check.BUCKETS) * self_check.RANKS, spec
     assert torch.equal(torch.get_rng_state(), random_state)
 
