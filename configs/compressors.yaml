@@ -5,7 +5,7 @@
 name: compressors
 workloads:
   - {model: resnet50, batch: 64}
-strategies: [wfbp, single, mergecomp, optimal]
+strategies: [wfbp, single, ddp, mergecomp, optimal]
 # onebit and terngrad appear twice: with one scale per tensor (the default), and with one scale per bucket.
 compressors:
   - none
@@ -27,5 +27,5 @@ ranks: [4]
 compute: {mode: timed, accelerator: v100}
 link: {a_us: 1000, gbps: 10}
 iterations: {block: 2, max: 10, target: 0.05}
-budget: 20m
+budget: 25m
 seed: 1
