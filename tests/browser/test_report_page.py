@@ -110,6 +110,15 @@ def test_advice_and_timeline_are_on_the_first_screen_of_a_short_page(browser, pa
     check_first_screen_and_height(browser, pages[sample], ADVICE_AND_TIMELINE, 3500)
 
 
+def test_a_row_for_every_compressor_leaves_the_timeline_on_the_first_screen(browser, pages, tmp_path):
+    document = json.loads(pages["quickstart"].with_suffix(".json").read_text())
+    document["advice"]["settings"][0]["rows"] *= 4
+    (tmp_path / "result.json").write_text(json.dumps(document))
+    subprocess.run([sys.executable, "-m", "mergewise_report", "html", "result.json", "-o", "page.html"], cwd=tmp_path,
+                   env={**os.environ, "PYTHONPATH": str(ROOT / "reports")}, check=True)
+    check_first_screen_and_height(browser, tmp_path / "page.html", (".action", ".answer .wide svg"), 3500)
+
+
 @pytest.mark.parametrize(("words", "parts", "most"), [
     ("simulate --model bert_base --cluster ethernet_10g --ranks 8", ADVICE_AND_TIMELINE, 3500),
     pytest.param("run demo", ADVICE_AND_TIMELINE, 3500, marks=pytest.mark.nightly),

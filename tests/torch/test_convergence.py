@@ -145,6 +145,10 @@ def test_the_page_fits_and_draws_each_variant_over_steps_and_time(commands, widt
         assert browser.evaluate("document.scrollingElement.scrollWidth") <= width
         lines = "[...document.querySelectorAll('.plot')].map(e => e.querySelectorAll('polyline').length)"
         assert browser.evaluate(lines) == [10, 10]
+        shown = "[...document.querySelectorAll('polyline')].filter(e => e.getBoundingClientRect().width).length"
+        assert browser.evaluate(shown) == 2 * 6
+        browser.evaluate("document.querySelector('.names li:last-child label').click()")
+        assert browser.evaluate(shown) == 2 * 7
         assert browser.complaints() == []
 
 

@@ -143,4 +143,4 @@ def build(history: History, lines: list[Line], repository: str, comparison: Comp
                            places.get(history.baseline_of(line.series.name) or ""), software)
                if (line := by_name.get(row.name)) else None) for row in rows]
     return str(render("history.html.j2", comparison=comparison, context=texts.context(comparison), cells=texts.cells,
-                      rows=charts, entries=entries, repository=repository))
+                      percent_change=texts.change, rows=charts, entries=entries, repository=repository))
