@@ -94,6 +94,7 @@ def test_check_names_the_host_that_sends_slowly(on_three_hosts):
     code, printed = on_three_hosts("check")
     assert code == 3 and "3 ranks on 3 hosts" in printed and "Links of 3 pairs" in printed
     assert "\nFix: n1 sends at 0." in printed
+    assert "\nNote: n1 to n" in printed and "less than a tenth of the 10 Gbit/s that eth0 reports" in printed
 
 
 @pytest.mark.extended

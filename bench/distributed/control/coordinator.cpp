@@ -132,6 +132,7 @@ void Coordinator::handle(int rank, const Message& message, Stamp at) {
       return;
     }
     case MessageKind::kReport:
+      if (reports_.empty()) first_report_at_ = at;
       reports_.emplace_back(rank, message.body);
       return suspect(at + timeouts_.grace);
     case MessageKind::kFailure:

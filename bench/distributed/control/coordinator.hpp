@@ -64,6 +64,7 @@ class Coordinator {
   /// asks all ranks for their status.
   void suspect(Stamp decide_at);
   [[nodiscard]] std::optional<std::string> finding(Stamp at) const;
+  [[nodiscard]] std::string report_message() const;
   [[nodiscard]] std::string silence_message(const std::vector<int>& ranks, Stamp at) const;
   /// Returns whether `ranks` are exactly the connected ranks on other hosts.
   [[nodiscard]] bool are_all_remote(const std::vector<int>& ranks) const;
@@ -86,6 +87,7 @@ class Coordinator {
   std::optional<Stamp> calls_since_;  ///< the first rank's arrival at the collective in progress
   std::optional<Stamp> decide_at_;
   std::vector<std::pair<int, std::string>> reports_;
+  Stamp first_report_at_ = 0;
   std::string failure_;  ///< the failure message; "" until a rank fails
   Stamp notify_rank0_at_ = 0;
   Stamp last_wakeup_ = 0;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Implements the coordinator's failure detection. It finds ranks that disconnected, went silent,
 // got a slow link or keep the others waiting, and notifies all ranks.
+#include "bench/distributed/control/collective_timeout.hpp"
 #include "bench/distributed/control/coordinator.hpp"
 #include "bench/distributed/net/tcp_info.hpp"
 
@@ -83,10 +84,26 @@ std::optional<std::string> Coordinator::finding(Stamp at) const {
   if (!stalled.empty()) return silence_message(stalled, at);
   // A rank that spoke again within the window has not stalled.
   if (reports_.empty()) return std::nullopt;
+  return report_message();
+}
+
+std::string Coordinator::report_message() const {
   const auto left = ranks_where([](const Member& member) { return member.left; });
-  const auto& [rank, message] = reports_.front();
-  return rank_error_message(hosts_, rank, message, members_[static_cast<std::size_t>(rank)].status,
-                            left);
+  // A rank that times out closes its connections, and a peer may be the first to report that.
+  const auto timeout = std::find_if(reports_.begin(), reports_.end(), [](const auto& report) {
+    return report.second.find(kCollectiveTimedOut) != std::string::npos;
+  });
+  const bool hangs = timeout != reports_.end() && left.empty();
+  const auto& [rank, message] = hangs ? *timeout : reports_.front();
+  std::string text = rank_error_message(hosts_, rank, message,
+                                        members_[static_cast<std::size_t>(rank)].status, left);
+  if (!hangs) return text;
+  // The first report made the coordinator ask every rank for its status.
+  std::vector<int> unheard;
+  for (std::size_t other = 0; other < members_.size(); ++other) {
+    if (members_[other].heard < first_report_at_) unheard.push_back(static_cast<int>(other));
+  }
+  return text + hang_causes(hosts_, message, unheard);
 }
 
 std::string Coordinator::silence_message(const std::vector<int>& ranks, Stamp at) const {

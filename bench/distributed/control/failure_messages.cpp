@@ -100,6 +100,29 @@ std::string rank_error_message(const Hosts& hosts, int rank, std::string_view me
       left.empty() ? "" : fmt::format(" ({} had left before)", name_with_hosts(hosts, left)));
 }
 
+std::string hang_causes(const Hosts& hosts, std::string_view report,
+                        const std::vector<int>& unheard) {
+  if (!unheard.empty()) {
+    return fmt::format(", and {} did not answer afterwards: look at that host and its link.",
+                       name_with_hosts(hosts, unheard));
+  }
+  const bool nccl = report.find("NCCL") != std::string_view::npos;
+  std::vector<std::string> causes;
+  if (nccl) {
+    causes = {
+        "broken peer-to-peer access between GPUs (try NCCL_P2P_DISABLE=1, and look at the IOMMU "
+        "and ACS)",
+        "a small /dev/shm in a container (raise --shm-size)"};
+  }
+  if (std::ranges::count(hosts, hosts.front()) < std::ssize(hosts)) {
+    causes.push_back(fmt::format("a firewall, a wrong MTU or a wrong interface (set {})",
+                                 nccl ? "NCCL_SOCKET_IFNAME and NCCL_IB_HCA" : "--interface"));
+  }
+  causes.emplace_back("a rank or link that needs more time (give a longer --timeout)");
+  return fmt::format(". All ranks are alive, so the collective itself hangs. The usual {}: {}.",
+                     causes.size() > 1 ? "causes are" : "cause is", join(causes, "; "));
+}
+
 std::string rank_absent_message(const Hosts& hosts, CallKind kind, const std::vector<int>& waiting,
                                 Stamp waited, const std::vector<int>& missing,
                                 const std::vector<Status>& status) {
@@ -111,7 +134,7 @@ std::string rank_absent_message(const Hosts& hosts, CallKind kind, const std::ve
   }
   return fmt::format(
       "{} since {} for {} ({}); all ranks stop. A longer --timeout helps if it "
-      "only needs more time.",
+      "only needs more time. docs/clusters.md lists why a collective may hang.",
       waiting_text(kind, waiting), human_time(static_cast<Nanoseconds>(waited)),
       name_with_hosts(hosts, missing), last);
 }

@@ -40,6 +40,11 @@ using Hosts = std::vector<std::string>;
 /// first eight hosts are only counted.
 [[nodiscard]] std::string name_with_hosts(const Hosts& hosts, const std::vector<int>& ranks);
 
+/// Continues the `report` of a collective that timed out. `unheard` are the ranks that have given
+/// no sign of life since then.
+[[nodiscard]] std::string hang_causes(const Hosts& hosts, std::string_view report,
+                                      const std::vector<int>& unheard);
+
 [[nodiscard]] std::string rank_died_message(const Hosts& hosts, const std::vector<int>& ranks,
                                             const Status& where);
 [[nodiscard]] std::string rank_stalled_message(const Hosts& hosts, const std::vector<int>& ranks,

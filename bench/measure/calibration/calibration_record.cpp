@@ -189,7 +189,8 @@ std::string calibration_text(const CalibrationRecord& record) {
   if (record.grad_dtype != DType::kFloat32) {
     text += fmt::format("Gradients: {}\n", mergewise::name_of(record.grad_dtype));
   }
-  if (record.untimed) return text + fmt::format("Note: {}\n", *record.untimed);
+  const std::string warnings = warning_lines(record.neighbours.findings);
+  if (record.untimed) return text + fmt::format("Note: {}\n", *record.untimed) + warnings;
   if (record.layers) {
     text += fmt::format("Layer times: {} ({}), forward {}, backward {}\n", record.layers->times,
                         record.layers->times_from, human_time(record.layers->forward_ns),
@@ -209,7 +210,7 @@ std::string calibration_text(const CalibrationRecord& record) {
       text += fmt::format("Warning: {}: {}\n", name_of(calibration), warning);
     }
   }
-  return text + warning_lines(record.neighbours.findings);
+  return text + warnings;
 }
 
 std::string calibration_verdict(const CalibrationRecord& record) {

@@ -2,8 +2,10 @@
 #include "bench/measure/cluster_check/check.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/measure/cluster_check/gpu_pairs.hpp"
 #include "bench/measure/cluster_check/host_checks.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
+#include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/json_values.hpp"
 #include "bench/measure/result/untimed.hpp"
@@ -20,6 +22,8 @@ namespace {
 constexpr Bytes kLargestTransfer = Bytes{64} << 20;
 // Emulated GPUs are slow, so their links are only tested for function.
 constexpr Bytes kLargestUntimedTransfer = Bytes{16} << 10;
+// The rest of the time is kept for the GPUs inside the hosts.
+constexpr double kPartBetweenHosts = 0.7;
 
 // Every rank contributes 1, so the sum must equal the number of ranks.
 void check_sum(Device& device, Communicator& all) {
@@ -71,6 +75,29 @@ void add_findings(CheckRecord& record, const std::vector<Finding>& findings) {
   record.findings.insert(record.findings.end(), findings.begin(), findings.end());
 }
 
+// Measures the links between the hosts, and then those between the GPUs of each host.
+void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
+                const NetworkOptions& network, const CheckSettings& settings, Stamp begin) {
+  const auto survey = [&](const HostList& ends, const std::vector<Round>& rounds, double part) {
+    const Nanoseconds left = settings.budget_ns - static_cast<double>(now() - begin);
+    return survey_links(control, backend, network, ends, rounds,
+                        {record.untimed ? kLargestUntimedTransfer : kLargestTransfer,
+                         std::max(part * left, 1.0), settings.stop_requested});
+  };
+  const HostList& hosts = record.hosts;
+  const std::vector<Round> inside =
+      record.device == "cpu" ? std::vector<Round>() : pairs_inside_hosts(hosts);
+  const LinkSurvey between =
+      survey(hosts, all_pairs(hosts.names.size()), inside.empty() ? 1 : kPartBetweenHosts);
+  const LinkSurvey gpus = survey(gpu_endpoints(hosts), inside, 1);
+  record.gpu_pairs_tested = gpus.links.size();
+  if (record.untimed) return;
+  record.links = between.links;
+  record.gpu_links = gpus.links;
+  add_findings(record, between.findings);
+  add_findings(record, gpu_pair_notes(gpus.findings, hosts));
+}
+
 }  // namespace
 
 std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
@@ -90,6 +117,7 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
   for (std::size_t rank = 0; rank < record.ranks.size(); ++rank) {
     record.ranks[rank]["host"] = record.hosts.name_of_rank(rank);
     record.ranks[rank]["library"] = nullptr;
+    record.ranks[rank]["rdma_devices"] = nullptr;
   }
   settings.on_hosts(record);
   record.findings = shared_gpus(record.ranks, record.hosts);
@@ -98,15 +126,14 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     NetworkOptions tried = network;
     tried.connectivity_checked = true;
     connect_all(record, control, backend, tried);
-    const SurveyLimits limits{
-        record.untimed ? kLargestUntimedTransfer : kLargestTransfer,
-        std::max(settings.budget_ns - static_cast<double>(now() - begin), 1.0),
-        settings.stop_requested};
-    const LinkSurvey survey = survey_links(control, backend, network, record.hosts, rounds, limits);
-    if (!record.untimed) {
-      record.links = survey.links;
-      add_findings(record, survey.findings);
+    survey_all(record, control, backend, network, settings, begin);
+    const auto transports = gather_transports(control, backend);
+    for (std::size_t rank = 0; rank < transports.size(); ++rank) {
+      record.ranks[rank]["rdma_devices"] = transports[rank].at("rdma_devices");
+      record.ranks[rank]["environment"].update(transports[rank].at("environment"));
     }
+    add_findings(record, socket_fallback(record.ranks, record.hosts));
+    add_findings(record, below_line_rate(record.links, record.ranks, record.hosts));
   }
   add_findings(record, paths.wrong_interfaces);
   add_findings(record, host_findings(record.ranks, record.hosts));
@@ -118,15 +145,11 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
 }
 
 nlohmann::json to_json(const CheckRecord& record) {
-  return {{"schema", kCheckSchema},
-          {"started", record.started},
-          {"device", record.device},
-          {"hosts", record.hosts.names},
-          {"ranks", record.ranks},
-          {"links", record.links},
-          {"untimed", or_null(record.untimed)},
-          {"findings", record.findings},
-          {"fine", !record.needs_fix()}};
+  return {{"schema", kCheckSchema},        {"started", record.started},
+          {"device", record.device},       {"hosts", record.hosts.names},
+          {"ranks", record.ranks},         {"links", record.links},
+          {"gpu_links", record.gpu_links}, {"untimed", or_null(record.untimed)},
+          {"findings", record.findings},   {"fine", !record.needs_fix()}};
 }
 
 }  // namespace mergewise

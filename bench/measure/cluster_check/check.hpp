@@ -22,8 +22,10 @@ struct CheckRecord {
   std::string started;  ///< UTC, ISO 8601
   std::string device;
   HostList hosts;
-  std::vector<nlohmann::json> ranks;   ///< each rank's description of itself and its host
-  std::vector<LinkRate> links;         ///< empty if the times are meaningless
+  std::vector<nlohmann::json> ranks;  ///< each rank's description of itself and its host
+  std::vector<LinkRate> links;        ///< empty if the times are meaningless
+  std::vector<LinkRate> gpu_links;    ///< between the GPUs of a host; empty likewise
+  std::size_t gpu_pairs_tested = 0;
   std::optional<std::string> untimed;  ///< why the times are meaningless
   std::vector<Finding> findings;       ///< Problems come before notes.
 

@@ -4,6 +4,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/measure/cluster_check/check.hpp"
+#include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/cpu_info.hpp"
 
@@ -76,7 +77,8 @@ struct HostLinks {
 
 std::string rates_text(const std::vector<double>& gbps) {
   if (gbps.empty()) return "-";
-  return fmt::format("{:.3g} ({:.3g})", median(gbps), *std::min_element(gbps.begin(), gbps.end()));
+  return fmt::format("{} ({})", gbps_text(median(gbps)),
+                     gbps_text(*std::min_element(gbps.begin(), gbps.end())));
 }
 
 std::string links_table(const CheckRecord& record) {
@@ -102,14 +104,43 @@ std::string links_table(const CheckRecord& record) {
                      format_table(header, rows));
 }
 
+std::string transport_line(const CheckRecord& record) {
+  if (record.device == "cpu") return "";
+  std::set<std::string> networks;
+  std::set<std::string> paths;
+  for (const json& rank : record.ranks) {
+    const json transport = fact(rank, "/environment/nccl_transport");
+    const std::string network = fact_text(transport, "/network");
+    networks.insert(network.empty() ? "unknown" : network);
+    for (const json& path : fact(transport, "/paths")) paths.insert(fact_text(path, ""));
+  }
+  std::string text = "NCCL's network is " + join_names({networks.begin(), networks.end()});
+  if (!paths.empty())
+    text += ", and its channels use " + join(std::vector<std::string>(paths.begin(), paths.end()));
+  return text + ".\n";
+}
+
+std::string gpu_pairs_line(const CheckRecord& record) {
+  if (record.gpu_pairs_tested == 0) return "";
+  const std::string text =
+      count_text(record.gpu_pairs_tested, "pair") + " of GPUs inside a host exchanged data";
+  if (record.gpu_links.empty()) return text + ".\n";
+  std::vector<double> gbps;
+  for (const LinkRate& link : record.gpu_links) gbps.push_back(link.gbps);
+  return fmt::format("{}, at a median (and minimum) of {} Gbit/s each way.\n", text,
+                     rates_text(gbps));
+}
+
 std::string links_text(const CheckRecord& record) {
   const std::string library = fact_text(record.ranks.front(), "/library");
   if (library.empty()) return "";
-  const std::string sum = fmt::format(
-      "All ranks are connected, and a test all-reduce gave the right sum ({}).\n", library);
-  if (record.hosts.names.size() < 2) return sum + "A single host has no links to measure.\n";
-  if (record.untimed) return sum + fmt::format("No rates are shown: {}.\n", *record.untimed);
-  return sum + links_table(record);
+  const std::string text =
+      fmt::format("All ranks are connected, and a test all-reduce gave the right sum ({}).\n{}{}",
+                  library, transport_line(record), gpu_pairs_line(record));
+  if (record.hosts.names.size() < 2 && record.gpu_pairs_tested == 0)
+    return text + "A single host has no links to measure.\n";
+  if (record.untimed) return text + fmt::format("No rates are shown: {}.\n", *record.untimed);
+  return text + (record.links.empty() ? "" : links_table(record));
 }
 
 }  // namespace
@@ -131,10 +162,15 @@ std::string hosts_table(const CheckRecord& record) {
 std::string findings_text(const CheckRecord& record) {
   std::string text = "\n" + links_text(record) + "\n";
   std::size_t problems = 0;
+  bool slow = false;
   for (const Finding& finding : record.findings) {
     text += (finding.must_fix ? "Fix: " : "Note: ") + finding.sentence() + "\n";
     if (finding.must_fix) ++problems;
+    slow = slow || finding.kind == kBelowLineRate || finding.kind == kSocketTransport;
   }
+  if (problems == 0 && slow)
+    return text +
+           "Verdict: the ranks work, but the network is slower than its hardware; see the notes.\n";
   return text + (problems == 0
                      ? "Verdict: nothing to fix.\n"
                      : fmt::format("Verdict: {} to fix.\n", count_text(problems, "thing")));

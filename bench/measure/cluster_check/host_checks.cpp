@@ -36,6 +36,8 @@ std::vector<UniformProperty> fixed_properties() {
       {"/environment/mergewise/git_revision", "the revision of Mergewise", true, install},
       {"/environment/mergewise/build_type", "the build type of Mergewise", true, install},
       {"/library", "the library", true, install},
+      {"/environment/nccl_transport/network", "NCCL's network", false,
+       "give all hosts the same RDMA devices and network plugin"},
       {"/environment/gpu/name", "the GPU", true, alike},
       {"/environment/gpu/driver", "the GPU's driver", false, install},
       {"/environment/processor/model", "the CPU", false, alike},

@@ -50,6 +50,10 @@ std::string join_names(const std::vector<std::string>& names) {
                      names.size() - kMaxNamedHosts + 1);
 }
 
+std::string gbps_text(double gbps) {
+  return gbps < 100 ? fmt::format("{:.3g}", gbps) : fmt::format("{:.0f}", gbps);
+}
+
 std::string format_ranks(const std::vector<int>& ranks) {
   return (ranks.size() == 1 ? "rank " : "ranks ") + format_ranges(ranks);
 }

@@ -31,6 +31,9 @@ struct HostList {
 /// Formats names as "a", "a and b" or "a, b, c and 5 more".
 [[nodiscard]] std::string join_names(const std::vector<std::string>& names);
 
+/// Formats a rate with three digits, but without an exponent for the thousands of NVLink.
+[[nodiscard]] std::string gbps_text(double gbps);
+
 /// Formats ascending ranks as "rank 3" or "ranks 0-3,8".
 [[nodiscard]] std::string format_ranks(const std::vector<int>& ranks);
 

@@ -3,12 +3,14 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/slow_links.hpp"
 #include "bench/measure/cluster_check/two_rank_control_plane.hpp"
 #include "bench/measure/result/untimed.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <map>
@@ -66,9 +68,9 @@ Finding unsettled_finding(const std::vector<LinkRate>& links,
           false,
           {worst.from, worst.to},
           fmt::format("there was no time to recheck {} that looked bad, the worst being {} to {} "
-                      "({:.3g} Gbit/s, {})",
+                      "({} Gbit/s, {})",
                       counted(static_cast<std::int64_t>(doubtful.size()), "link"), worst.from,
-                      worst.to, worst.gbps, human_time(worst.latency_ns)),
+                      worst.to, gbps_text(worst.gbps), human_time(worst.latency_ns)),
           "run mergewise check, if need be with a larger --budget"};
 }
 
@@ -186,15 +188,17 @@ LinkSurvey survey_neighbours(ControlPlane& control, Backend& backend, const Netw
                              const HostList& hosts, const Connection& ring, Nanoseconds budget_ns,
                              const std::function<bool()>& stop_requested) {
   if (hosts.names.size() < 2) return {};
+  std::vector<Finding> known = socket_fallback(gather_transports(control, backend), hosts);
+  known.insert(known.begin(), ring.findings.begin(), ring.findings.end());
   // Ranks outside the ring do not know how it is connected.
   if (from_rank0<char>(control, ring.link != nullptr || why_untimed(ring.flags) ? 1 : 0) != 0) {
-    return {{}, ring.findings};
+    return {{}, known};
   }
   const Nanoseconds time_ns =
       budget_ns > 0 ? std::min(budget_ns / 10, kTimeForNeighbours) : kTimeForNeighbours;
   LinkSurvey survey = survey_links(control, backend, network, hosts, neighbour_pairs(hosts.of_rank),
                                    {kLargestBetweenNeighbours, time_ns, stop_requested});
-  survey.findings.insert(survey.findings.begin(), ring.findings.begin(), ring.findings.end());
+  survey.findings.insert(survey.findings.begin(), known.begin(), known.end());
   return survey;
 }
 

@@ -13,12 +13,16 @@
 namespace mergewise {
 
 /// Returns the descriptions by rank. They are the elements of `ranks` in
-/// docs/schema/check.schema.json, without `host` and `library`. `routed` is the interface that this
-/// rank sends through, or "" for the one that has its address. All ranks must call this, and they
-/// get the same result.
+/// docs/schema/check.schema.json, without `host`, `library` and `rdma_devices`. `routed` is the
+/// interface that this rank sends through, or "" for the one that has its address. All ranks must
+/// call this, and they get the same result.
 [[nodiscard]] std::vector<nlohmann::json> gather_facts(ControlPlane& control,
                                                        const Backend& backend,
                                                        const std::string& routed);
+
+/// Returns the value of each rank. All ranks must call this.
+[[nodiscard]] std::vector<nlohmann::json> all_gather_json(ControlPlane& control,
+                                                          const nlohmann::json& mine);
 
 /// Returns the value at a JSON pointer such as "/environment/host/kernel", or null if there is
 /// none.

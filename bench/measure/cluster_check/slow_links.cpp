@@ -2,6 +2,7 @@
 #include "bench/measure/cluster_check/slow_links.hpp"
 
 #include "bench/core/median.hpp"
+#include "bench/measure/cluster_check/host_list.hpp"
 
 #include <fmt/format.h>
 
@@ -164,9 +165,9 @@ Finding finding_of(const Fault& fault, const std::vector<LinkRate>& links, LinkM
   }
   if (metric == LinkMetric::kRate) {
     finding.kind = "slow_link";
-    finding.text =
-        fmt::format("{} at {:.2g} of the others' rate ({:.3g} against {:.3g} Gbit/s)",
-                    who_is_slow(fault, link), typical.goodness, typical.value, typical.usual);
+    finding.text = fmt::format("{} at {:.2g} of the others' rate ({} against {} Gbit/s)",
+                               who_is_slow(fault, link), typical.goodness, gbps_text(typical.value),
+                               gbps_text(typical.usual));
   } else {
     finding.kind = "long_latency";
     finding.text =

@@ -131,6 +131,7 @@ std::string CalibrationSession::connect(NetworkOptions network) {
   group_.connection =
       backend_.connect(control_, group_.ranks, network, request_.link, group_.ranks);
   record_.communicator = group_.communicator()->description();
+  record_.environment = environment_of(backend_);  // NCCL has chosen its network by now.
   record_.link_gbps = group_.connection.gbps;
   record_.untimed = why_untimed(group_.connection.flags);
   if (record_.untimed) record_.notes.push_back(*record_.untimed);

@@ -215,16 +215,16 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const BenchmarkRes
 // A late rank is judged by all cases of the set, which were watched at different times.
 void add_slow_hosts(std::vector<CaseRecord>& records, const CaseSet& set,
                     const BenchmarkResult& benchmark) {
+  for (CaseRecord& record : records) record.findings = set.neighbours.findings;
   if (why_untimed(set.flags)) return;
   std::vector<const std::vector<RankStamps>*> stamps;
   for (const BenchmarkCaseResult& measured : benchmark.cases) stamps.push_back(&measured.stamps);
   const bool oversubscribed = std::count(set.flags.begin(), set.flags.end(), "oversubscribed") > 0;
   std::vector<Finding> findings = find_stragglers(stamps, set.host_list, oversubscribed);
-  findings.insert(findings.begin(), set.neighbours.findings.begin(), set.neighbours.findings.end());
   for (std::size_t i = 0; i < records.size(); ++i) {
     records[i].arrivals = arrivals_of(*stamps[i]);
     records[i].neighbours = set.neighbours.links;
-    records[i].findings = findings;
+    records[i].findings.insert(records[i].findings.end(), findings.begin(), findings.end());
   }
 }
 

@@ -9,6 +9,7 @@
 #include "bench/runtime/collective/cuda_link/single_gpu_emulated_link.hpp"
 #include "bench/runtime/collective/nccl/nccl_choices.hpp"
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
+#include "bench/runtime/collective/nccl/nccl_transport.hpp"
 #include "bench/runtime/device/cuda/cuda_device.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
@@ -86,6 +87,7 @@ class GpuBackend final : public Backend {
                           {"memory_bytes", gpu.memory},
                           {"multiprocessors", gpu.multiprocessors}};
     if (records_choices_) environment["settings"].erase(kNcclProfilerVariable);  // nobody set it
+    describe_nccl_transport(environment);
     environment["nccl_choices"] = nlohmann::json::array();
     for (const NcclChoice& choice : nccl_choices()) {
       environment["nccl_choices"].push_back({{"ranks", choice.ranks},
@@ -205,6 +207,7 @@ class NvidiaModule final : public GpuModule {
   }
   [[nodiscard]] std::unique_ptr<Backend> make_backend(const RankIdentity& identity,
                                                       const GpuOptions& options) const override {
+    record_nccl_transport();
     return std::make_unique<GpuBackend>(identity, options);
   }
 };

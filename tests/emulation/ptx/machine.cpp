@@ -38,6 +38,7 @@ class Machine {
     const std::map<std::string, Trouble::Kind> kinds{
         {"wrong_sums", Trouble::Kind::kWrongSums},
         {"failing_launches", Trouble::Kind::kFailingLaunches},
+        {"hanging_launches", Trouble::Kind::kHangingLaunches},
         {"lost_peer", Trouble::Kind::kLostPeer},
         {"refused_buffers", Trouble::Kind::kRefusedBuffers},
         {"no_registration", Trouble::Kind::kNoRegistration}};

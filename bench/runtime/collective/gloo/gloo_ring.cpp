@@ -2,6 +2,7 @@
 #include "bench/runtime/collective/gloo/gloo_ring.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/distributed/control/collective_timeout.hpp"
 #include "bench/runtime/collective/gloo/pipe_signal_guard.hpp"
 #include "bench/runtime/collective/half_sum.hpp"
 
@@ -201,10 +202,15 @@ void GlooRing::run(const char* name, std::size_t count, const char* of_what,
   try {
     collective();
   } catch (const std::exception& error) {
-    throw BackendError(fmt::format(
-        "rank {}: the {} of {} {} between {} ranks failed: {}. A peer has probably died, "
-        "stalled, or called something else (timeout {})",
-        rank_, name, count, of_what, ranks_, error.what(), human_time(timeout_ns_)));
+    // Gloo has one type of exception for a timeout and for a closed connection.
+    const bool timed_out =
+        std::string_view(error.what()).find("Timed out") != std::string_view::npos;
+    const std::string why =
+        timed_out
+            ? fmt::format("{} {}", kCollectiveTimedOut, human_time(timeout_ns_))
+            : fmt::format("{}. A peer has probably died or called something else", error.what());
+    throw BackendError(fmt::format("rank {}: the {} of {} {} between {} ranks failed: {}", rank_,
+                                   name, count, of_what, ranks_, why));
   }
 }
 

@@ -2,6 +2,7 @@
 #include "bench/runtime/collective/nccl/nccl_watchdog.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/distributed/control/collective_timeout.hpp"
 #include "bench/runtime/collective/nccl/nccl_compat.hpp"
 
 #include <fmt/format.h>
@@ -164,9 +165,7 @@ void NcclWatchdog::poll() {
   if (result != ncclSuccess && result != ncclInProgress) {
     fail(task, reason_of(result));
   } else if (!pending_.empty() && static_cast<Nanoseconds>(now() - since_) > options_.timeout_ns) {
-    fail(task, fmt::format("it has not ended within {}; a peer has probably died, stalled, or "
-                           "called something else",
-                           human_time(options_.timeout_ns)));
+    fail(task, fmt::format("{} {}", kCollectiveTimedOut, human_time(options_.timeout_ns)));
   }
 }
 

@@ -15,6 +15,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <deque>
+#include <fstream>
 #include <functional>
 #include <map>
 #include <memory>
@@ -148,7 +149,8 @@ ncclResult_t launch(const char* name, ncclComm_t comm, cudaStream_t stream, Requ
   return result_of(mergewise::fake_cuda::enqueue(
       {.name = name}, stream, [clique = comm->clique, rank = comm->rank, requests] {
         if (!meet(*clique, rank, requests)) return cudaErrorUnknown;
-        const std::lock_guard lock(state().mutex);
+        std::unique_lock lock(state().mutex);
+        state().changed.wait(lock, [] { return !has(Trouble::Kind::kHangingLaunches); });
         if (has(Trouble::Kind::kWrongSums) && requests[0].function == Function::kAllReduce) {
           requests[0].receive[type_of(requests[0].type).size - 1] ^= std::byte{0x40};
         }
@@ -172,6 +174,21 @@ ncclResult_t collective(const char* function, const char* root, ncclComm_t comm,
 
 const std::byte* bytes(const void* memory) { return static_cast<const std::byte*>(memory); }
 std::byte* bytes(void* memory) { return static_cast<std::byte*>(memory); }
+
+// Writes a line of each kind that NCCL logs when it connects. NCCL_NET chooses the network.
+void log_connection() {
+  const char* const level = std::getenv("NCCL_DEBUG");
+  const char* const file = std::getenv("NCCL_DEBUG_FILE");
+  const char* const network = std::getenv("NCCL_NET");
+  if (level == nullptr || std::strcmp(level, "INFO") != 0 || file == nullptr) return;
+  std::ofstream(file, std::ios::app) << fmt::format(
+      "n:1:1 [0] NCCL INFO NCCL version 2.28.0\n"
+      "\nn:1:1 [0] init.cc:1 NCCL WARN This is a mock\n"
+      "n:1:1 [0] NCCL INFO Using network {0}\n"
+      "n:1:1 [0] NCCL INFO Channel 00/0 : 0[0] -> 1[1] via P2P/CUMEM\n"
+      "n:1:1 [0] NCCL INFO Channel 00/0 : 1[1] -> 2[0] [send] via NET/{0}/0\n",
+      network != nullptr ? network : "IB");
+}
 
 ncclResult_t leave(const char* name, ncclComm_t comm) {
   const ncclResult_t result = result_of(note({.name = name}));
@@ -228,6 +245,7 @@ ncclResult_t ncclCommInitRankConfig(ncclComm_t* comm, int ranks, ncclUniqueId id
     clique = known;
   }
   if (!meet(*clique, rank, {{Function::kJoin}})) return ncclRemoteError;
+  log_connection();
   *comm = new ncclComm{clique, rank};
   const std::lock_guard lock(state().mutex);
   state().communicators.insert(*comm);

@@ -28,6 +28,7 @@ class Trouble {
     kLostPeer,         ///< ncclCommGetAsyncError() finds it
     kWrongSums,        ///< an all-reduce has a wrong bit in its first element
     kFailingLaunches,  ///< collectives return an error
+    kHangingLaunches,  ///< collectives do not return
     kSlowClosing,      ///< ncclCommDestroy() does not return
     kHangingAborts,    ///< ncclCommAbort() does not return
     kRefusedBuffers,   ///< ncclCommWindowRegister() calls its argument invalid

@@ -166,6 +166,19 @@ TEST_F(Failure, AReportBecomesTheVerdictOfAll) {
   EXPECT_THAT(verdicts_, AllOf(SizeIs(3), Each(rank_here(2) + " reports: gradient 7 is wrong")));
 }
 
+TEST_F(Failure, AHangDoesNotCallASilentRankAlive) {
+  run_threads(2, [&](int rank) {
+    if (rank == 1) {
+      detail::RankConnection bare = join_bare(1, 2);
+      return drain(bare.channel);
+    }
+    const auto control = connect(rank, 2, kAmple);
+    (void)control->report_failure("it has not ended within 1 s");
+    EXPECT_THAT([&] { control->barrier(); },
+                ThrowsMessage<BackendError>(HasSubstr(rank_here(1) + " did not answer")));
+  });
+}
+
 TEST_F(Failure, NoCallIsAnsweredAfterTheVerdict) {
   run_threads(2, [&](int rank) {
     if (rank == 1) {

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// Applies the survey of links to the pairs of GPUs inside each host. The functions are pure.
+#pragma once
+
+#include "bench/measure/cluster_check/host_list.hpp"
+#include "bench/measure/cluster_check/probe_rounds.hpp"
+#include "bench/measure/result/host_records.hpp"
+
+#include <vector>
+
+namespace mergewise {
+
+/// Returns a list in which each rank takes the place of a host, and is named as in "rank 3 on n07".
+[[nodiscard]] HostList gpu_endpoints(const HostList& hosts);
+
+/// Schedules every pair of ranks that share a host. All hosts measure at the same time.
+[[nodiscard]] std::vector<Round> pairs_inside_hosts(const HostList& hosts);
+
+/// Converts the findings of a survey of gpu_endpoints() to notes about `hosts`. They need no fix,
+/// because many machines connect only some pairs by NVLink or by one PCIe switch.
+[[nodiscard]] std::vector<Finding> gpu_pair_notes(std::vector<Finding> findings,
+                                                  const HostList& hosts);
+
+}  // namespace mergewise

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/cluster_check/network_checks.hpp"
+
+#include "bench/measure/cluster_check/check.hpp"
+#include "bench/measure/cluster_check/gpu_pairs.hpp"
+#include "bench/measure/cluster_check/link_survey.hpp"
+
+#include <gmock/gmock.h>
+#include <nlohmann/json.hpp>
+
+namespace mergewise {
+namespace {
+
+using nlohmann::json;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+HostList on_hosts(const std::vector<std::string>& names) { return list_hosts(names, names); }
+
+json rank_with(const json& gbps, const json& network = nullptr, const json& rdma_gbps = 400) {
+  json facts{{"interface", {{"name", "eth0"}, {"gbps", gbps}}}, {"library", "NCCL"}};
+  facts["environment"]["nccl_transport"]["network"] = network;
+  facts["rdma_devices"].push_back({{"name", "mlx5_0"}, {"gbps", rdma_gbps}});
+  return facts;
+}
+
+std::vector<Finding> notes_at(double gbps, const json& first, const json& second) {
+  return below_line_rate({{"a", "b", gbps}}, {first, second}, on_hosts({"a", "b"}));
+}
+
+TEST(LineRate, IsThatOfTheSlowerEnd) {
+  EXPECT_THAT(notes_at(1.01, rank_with(100), rank_with(10)), IsEmpty());
+  EXPECT_THAT(notes_at(0.01, rank_with(10), rank_with(nullptr)), IsEmpty());
+  const Finding note = notes_at(0.99, rank_with(100), rank_with(10)).at(0);
+  EXPECT_FALSE(note.must_fix);
+  EXPECT_EQ(note.text,
+            "a to b carries 0.99 Gbit/s, less than a tenth of the 10 Gbit/s that eth0 reports");
+}
+
+TEST(LineRate, IsThatOfTheRdmaDeviceIfNcclUsesIt) {
+  EXPECT_THAT(notes_at(30, rank_with(1, "IB"), rank_with(1, "IB")).at(0).text,
+              HasSubstr("400 Gbit/s that mlx5_0"));
+  EXPECT_THAT(notes_at(0.9, rank_with(1, "Socket"), rank_with(1, "Socket")), IsEmpty());
+}
+
+TEST(SocketFallback, NeedsSocketsAnRdmaDeviceAndASecondHost) {
+  const json fallen = rank_with(10, "Socket");
+  json plain = fallen;
+  plain["rdma_devices"].clear();
+  const HostList two = on_hosts({"a", "b"});
+  EXPECT_THAT(socket_fallback({plain, fallen}, two).at(0).hosts, ElementsAre("b"));
+  EXPECT_THAT(socket_fallback({plain, rank_with(10, "Socket", nullptr)}, two).at(0).remedy,
+              HasSubstr("ibstat"));
+  EXPECT_THAT(socket_fallback({plain, rank_with(10, "IB"), fallen}, two), IsEmpty());
+  EXPECT_THAT(socket_fallback({fallen, fallen}, on_hosts({"a", "a"})), IsEmpty());
+}
+
+TEST(GpuPairs, ASlowGpuIsANoteAboutItsHost) {
+  CheckRecord record;
+  record.hosts = on_hosts({"a", "b", "a", "b", "a", "b", "a", "c"});
+  const HostList& hosts = record.hosts;
+  const LinkSurvey survey =
+      survey_links(gpu_endpoints(hosts).names, pairs_inside_hosts(hosts), [&](const Round& round) {
+        RoundTimes times;
+        for (const auto& [a, b] : round) {
+          EXPECT_EQ(hosts.of_rank[a], hosts.of_rank[b]);
+          times.pairs.push_back({1e4, a == 3 || b == 3 ? 100.0 : 2000.0, 0});
+        }
+        return times;
+      });
+  record.ranks = {rank_with(10, "IB")};
+  record.gpu_links = survey.links;
+  record.gpu_pairs_tested = survey.links.size();
+  record.findings = gpu_pair_notes(survey.findings, hosts);
+  ASSERT_EQ(record.findings.size(), 1U);
+  EXPECT_THAT(record.findings[0].hosts, ElementsAre("b"));
+  EXPECT_THAT(
+      findings_text(record),
+      testing::AllOf(
+          HasSubstr("9 pairs of GPUs"), HasSubstr(" 2000 (100) Gbit/s"),
+          HasSubstr(
+              "Note: rank 3 on b exchanges data at 0.05 of the others' rate (100 against 2000 ")));
+}
+
+}  // namespace
+}  // namespace mergewise
