@@ -5,7 +5,7 @@ import re
 from collections import defaultdict
 from dataclasses import dataclass, field
 from itertools import accumulate
-from statistics import median
+from statistics import median, median_high
 from typing import NamedTuple
 
 from mergewise_track.errors import BadInput
@@ -40,6 +40,7 @@ class Curve:
     ranks: int
     runs: int
     points: dict[int, float]  # Maps nccl-tests' size in bytes to nanoseconds, in increasing order.
+    rate: float  # Bytes of that size per nanosecond, without the latency.
 
     def __str__(self) -> str:
         return f"{self.collective} on {self.ranks} ranks"
@@ -53,16 +54,11 @@ class Curve:
     def link_gbps(self, members: int, gpus_each: int = 1) -> float:
         """The least bandwidth with which each of this many ranks, or nodes, must have sent its share.
 
-        For the ranks, that is the bus bandwidth. It uses the slope up to the largest size, which excludes the latency.
+        For the ranks, that is the bus bandwidth.
         """
-        largest = max(self.points)
-        rate = largest / self.points[largest]
-        if smaller := [size for size in self.points if size <= largest / 4]:
-            took = self.points[largest] - self.points[smaller[-1]]
-            rate = min(max(rate, (largest - smaller[-1]) / max(took, 1)), 2 * rate)
         # An all-to-all sums nothing on the way, so each GPU of a node sends its own data over the network.
         copies = {"all_reduce": 2, "all_to_all": gpus_each}.get(self.collective, 1)
-        return 8 * rate * copies * (members - 1) / members
+        return 8 * self.rate * copies * (members - 1) / members
 
 
 @dataclass
@@ -80,8 +76,15 @@ class Cluster:
     def _best_curve(self, between_nodes: bool) -> Curve | None:
         curves = [curve for curve in self.curves if (curve.ranks > self.gpus_per_node) == between_nodes
                   and max(curve.points) >= MIN_BANDWIDTH_BYTES]
+        if between_nodes:
+            # Other traffic only slows a run down, and every run proves a rate, so the highest one holds.
+            return max(curves, default=None, key=self._network_gbps)
+        # A few GPUs of a node may have a faster link than all of them share.
         return max(curves, default=None,
                    key=lambda curve: (curve.collective == "all_reduce", curve.collective != "all_to_all", curve.ranks))
+
+    def _network_gbps(self, curve: Curve) -> float:
+        return curve.link_gbps(curve.ranks // self.gpus_per_node, self.gpus_per_node)
 
     def bus_gbps(self, between_nodes: bool) -> float | None:
         best = self._best_curve(between_nodes)
@@ -91,16 +94,17 @@ class Cluster:
 
     def measured_gbps(self, between_nodes: bool) -> float | None:
         """The bandwidth that the runs prove. NCCL can reduce inside each node first, and then only the nodes count."""
-        best = self._best_curve(between_nodes)
-        gpus_each = self.gpus_per_node if between_nodes else 1
-        return best.link_gbps(best.ranks // gpus_each, gpus_each) if best else None
+        if not (best := self._best_curve(between_nodes)):
+            return None
+        return self._network_gbps(best) if between_nodes else best.link_gbps(best.ranks)
 
     def assumed_gbps(self, between_nodes: bool) -> float:
         node, adapter = _USUAL_GBPS.get(self.accelerator or "", (_PCIE_GBPS, _ADAPTER_GBPS))
         if between_nodes:
             return adapter * self.gpus_per_node
         # The data of a ring that spans nodes went through these links too.
-        return max(_PCIE_GBPS if "pcie" in self.gpu.lower() else node, self.bus_gbps(between_nodes=True) or 0)
+        rings = [curve.link_gbps(curve.ranks) for curve in self.curves if curve.ranks > self.gpus_per_node]
+        return max([_PCIE_GBPS if "pcie" in self.gpu.lower() else node, *rings])
 
 
 def _times(found: Found) -> dict[int, float]:
@@ -145,6 +149,21 @@ def _per_node(run: NcclRun) -> int:
     return (run.ranks or 0) // (run.host_count or 1)
 
 
+def _rate(times: dict[int, float]) -> float:
+    """Returns the bytes per nanosecond of one run, from the best of its largest rows.
+
+    The slope from a smaller row excludes the latency. A disturbed smaller row would make the link look faster, so the
+    slowest slope counts.
+    """
+    rates = []
+    for size in sorted(times)[-3:]:
+        plain = size / times[size]
+        slopes = [(size - small) / max(times[size] - ns, 1) for small, ns in times.items() if small <= size / 2]
+        is_sure = len(slopes) > 1 or min(times) <= size / 64
+        rates.append(min(max(plain, min(slopes)), 2 * plain) if is_sure else plain)
+    return max(rates)
+
+
 def _curve(collective: str, ranks: int, runs: list[Found], notes: list[str]) -> Curve:
     by_size: dict[int, list[tuple[float, str]]] = defaultdict(list)
     for found in runs:
@@ -154,7 +173,9 @@ def _curve(collective: str, ranks: int, runs: list[Found], notes: list[str]) -> 
     medians = [median(ns for ns, _ in by_size[size]) for size in sizes]
     # A cost must not fall with the size. Raising later points instead would spread one slow row over the whole curve.
     times = [*accumulate(reversed(medians), min)][::-1]
-    curve = Curve(collective, ranks, len(runs), dict(zip(sizes, times, strict=True)))
+    # A run that ends at a much smaller size has not reached the link's rate.
+    rate = median_high(_rate(own) for own in map(_times, runs) if max(own) >= sizes[-1] / 8)
+    curve = Curve(collective, ranks, len(runs), dict(zip(sizes, times, strict=True)), rate)
     if spikes := [size for size, given, kept in zip(sizes, medians, times, strict=True) if given > 1.25 * kept]:
         notes.append(f"{curve} takes longer at {', '.join(map(size_text, spikes))} than at a larger size, whose time "
                      "is used instead")

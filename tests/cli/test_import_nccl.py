@@ -89,6 +89,21 @@ def test_the_network_gets_what_must_have_crossed_it(imported, ranks, per_host, s
     assert "--network-gbps" not in imported([text], "--network-gbps", 400)[2]
 
 
+@pytest.mark.parametrize("nodes", [[32], [4, 16, 32]])
+@pytest.mark.parametrize("factor", [1.3, 2.6, 20])
+def test_a_disturbed_row_or_run_does_not_move_the_network(imported, nodes, factor):
+    def gbps(texts):
+        return float(re.search(r"network: .*gbps: ([\d.]+)}", imported(texts)[1])[1])
+
+    sizes = [MIB << power for power in range(6, 11)]
+    *others, largest = (log(ranks=2 * count, sizes=sizes) for count in nodes)
+    steady, slow = 8 * 40.96 * 31 / 16, log(factor, ranks=64, sizes=sizes)
+    for size in sizes:
+        row = largest.replace(f"{time_of(size):.2f}", f"{time_of(size, factor):.2f}")
+        assert row != largest and gbps([*others, row]) == pytest.approx(steady, rel=1e-3)
+    assert gbps([*(others or [largest]), slow]) == pytest.approx(steady, rel=0.04)
+
+
 def test_an_all_to_all_gives_its_times_and_what_all_gpus_of_a_node_sent(imported, simulate):
     text = log(2, "alltoall", ranks=16, per_host=8, sizes=SIZES)
     code, out, _ = imported([text])
