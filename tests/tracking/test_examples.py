@@ -29,7 +29,7 @@ def script(path, text):
     Path(path).chmod(0o755)
 
 
-def install(prefix, forward_ms=5, size=4):
+def install(prefix, forward_ms=5):
     """Installs the binary with a short config `ci`, and returns its path."""
     configs, program = Path(prefix, "share/mergewise/configs"), Path(prefix, "bin/mergewise").absolute()
     shutil.copytree(ROOT / "configs", configs)
@@ -39,7 +39,7 @@ def install(prefix, forward_ms=5, size=4):
     (configs / "ci.yaml").write_text(text)
     (configs / re.search(r"\{profile: (.*)\}", text)[1]).write_text(json.dumps({
         "schema": "mergewise/profile/1", "name": "net", "forward_ns": forward_ms * 10**6, "ranks": 2,
-        "tensors": [{"name": "t", "bytes": size, "backward_ns": 0}],
+        "tensors": [{"name": "t", "bytes": 4, "backward_ns": 0}],
         "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}}))
     program.parent.mkdir()
     shutil.copy(ROOT / "build/release/bin/mergewise", program)
@@ -72,10 +72,14 @@ def runner(empty_directory, tmp_path, monkeypatch):
 def repeat_first_night(mergewise, *options):
     """Fills the history with copies of the run in out/1, which differ by 0.5 %. The first entry is the baseline."""
     first = json.loads(mergewise("history list --format json", *options).out)["entries"][0]["label"]
-    document = json.loads(Path("out/1/result.json").read_text())
+    (file,) = [*Path("out/1").glob("result.json"), *Path("out/1").glob("*.calibration.json")]
+    document = json.loads(file.read_text())
     for night in range(8):
-        for case in document["cases"]:
-            case["samples_ns"] = [sample * (1.005 if night % 2 else 1 / 1.005) for sample in case["samples_ns"]]
+        factor = 1.005 if night % 2 else 1 / 1.005
+        for case in document.get("cases", []):
+            case["samples_ns"] = [sample * factor for sample in case["samples_ns"]]
+        for point in (point for one in document.get("calibrations", []) for point in one["points"]):
+            point["ns"] *= factor
         Path("night.json").write_text(json.dumps(document))
         assert mergewise(f"history add night.json --label n{night} --after", first, *options).code == 0
     assert mergewise("history baseline", first, *options).code == mergewise("history check", *options).code == 0
@@ -139,14 +143,16 @@ def test_slower_code_turns_the_jenkins_job_red(mergewise):
 def test_a_throttled_cluster_turns_the_slurm_job_red(mergewise, monkeypatch):
     if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "true"], check=False).returncode != 0:
         needs.skip_or_fail("needs root and network namespaces")
-    monkeypatch.setenv("PATH", str(install("installed", size=500_000).parent), prepend=":")
+    monkeypatch.setenv("PATH", str(install("installed").parent), prepend=":")
+    monkeypatch.setenv("DEVICE", "cpu")
+    monkeypatch.setenv("LARGEST", "256KiB")
     script("tools/srun", f'shift; exec {ROOT}/ci/cluster.sh 2 "$RATE" -- "$@" --interface eth0')
     done = run("slurm-cluster.sh", SLURM_JOB_ID="1", RATE="10gbit")
     assert done.returncode == 3 and "1 of the 8 entries" in done.stdout, done.stderr
     repeat_first_night(mergewise)
     assert run("slurm-cluster.sh", SLURM_JOB_ID="2", RATE="20mbit").returncode == 1
-    (case,) = mergewise("history check --format json").cases.values()
-    assert case["cause"]["exposed_ns"] > case["cause"]["compute_ns"] and not case["cause"]["changed"]
+    case = mergewise("history check --format json").cases["all_reduce of 256 KiB, back_to_back, 2 ranks"]
+    assert case["verdict"] == "slower" and not case["cause"]["changed"]
 
 
 @pytest.mark.nightly
