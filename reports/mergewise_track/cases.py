@@ -25,6 +25,9 @@ PARTS = {"name": "{}", "strategy": "{}", "workload": " on {}", "batch": ", batch
 # This dtype is omitted from a case's fields, so that the case pairs with files that have no dtype.
 USUAL_DTYPE = "fp32"
 TOO_SHORT = "too short to be timed"  # The problem of a case whose time is 0. Histories store these words.
+GPU_NUMBERS = "GPU numbers"  # The key of the software that lists the devices of an NVBench file, in its order.
+# Some logs and the history entries of earlier releases lack these keys, which does not mean that they changed.
+NOT_ALWAYS_RECORDED = ("hosts", "CUDA driver", "NCCL's network", GPU_NUMBERS)
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff\ufffe\uffff]")
 
 
@@ -97,6 +100,11 @@ class Measurement:
         return self.problem.startswith("failed")
 
 
+def all_skipped(problems: Iterable[str]) -> bool:
+    """Whether the benchmark itself chose to leave a case out, in every run."""
+    return all(problem.startswith("skipped") for problem in problems)
+
+
 def printable(text: str) -> str:
     """Escapes control characters, so that untrusted text is one line that terminals, XML and SQLite accept."""
     return _UNPRINTABLE.sub(lambda found: ascii(found[0])[1:-1], text)
@@ -148,9 +156,8 @@ def merge_fields(all_fields: Iterable[Fields]) -> Fields:
 
 
 def changes(old: Fields, new: Fields) -> list[str]:
-    # The history entries of earlier releases lack the key "hosts", which does not mean that the hosts changed.
     return [f"{key}: {old.get(key, 'none')} -> {new.get(key, 'none')}" for key in sorted(old | new)
-            if old.get(key) != new.get(key) and (key != "hosts" or (key in old and key in new))]
+            if old.get(key) != new.get(key) and (key not in NOT_ALWAYS_RECORDED or (key in old and key in new))]
 
 
 def short_change(change: str) -> str:

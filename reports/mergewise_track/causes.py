@@ -13,6 +13,7 @@ from mergewise_report.lists import listed
 from mergewise_track import inference
 from mergewise_track.cases import printable, short_change, value_text
 from mergewise_track.details import Details, by_key
+from mergewise_track.software_changes import SoftwareChanges
 
 PLAN, LAYERS, COSTS, SOFTWARE = "plan", "layer times", "calibrated costs", "software and hosts"
 GRADIENTS = "gradient size"
@@ -31,6 +32,7 @@ class Cause:
     changed: dict[str, list[str]] = field(default_factory=dict)
     unchanged: list[str] = field(default_factory=list)
     not_recorded: list[str] = field(default_factory=list)
+    varying: list[str] = field(default_factory=list)  # These differ between runs, whether slow or fast.
 
     def add(self, aspect: str, found: list[str] | None) -> None:
         if found:
@@ -42,6 +44,8 @@ class Cause:
     def sentences(self) -> list[str]:
         found = [f"Changed {aspect}: {'; '.join(map(short_change, texts))}." for aspect, texts in self.changed.items()]
         found += [f"No change found in: {', '.join(self.unchanged)}."] * bool(self.unchanged)
+        if self.varying:
+            found.append(f"These vary, but do not separate the slow runs from the fast: {', '.join(self.varying)}.")
         unknown = self.not_recorded
         if self.compute_ns is None or self.exposed_ns is None:
             unknown = [*unknown, "the split into compute and exposed communication"]
@@ -104,8 +108,20 @@ def _amount_changes(old: dict[str, list[float]], new: dict[str, list[float]]) ->
     return found if keys else None
 
 
-def cause_of(old: Sequence[Details], new: Sequence[Details], loss_ns: float, software: list[str] | None) -> Cause:
-    """Compares the details of two sides. `software` has its changes, and is None if the files record no software."""
+def _add_software(cause: Cause, software: SoftwareChanges, is_result: bool) -> None:
+    """Only a result of `mergewise run` records enough to clear the software as a whole."""
+    if software.changed:
+        cause.add(SOFTWARE, software.changed)
+    if not is_result:
+        cause.unchanged += map(printable, software.unchanged)
+    elif not (software.changed or software.not_recorded) and software.varying in ([], ["hosts"]):
+        cause.unchanged.append("software" if software.varying else SOFTWARE)
+    cause.varying += map(printable, software.varying)
+    cause.not_recorded += map(printable, software.not_recorded)
+
+
+def cause_of(old: Sequence[Details], new: Sequence[Details], loss_ns: float, software: SoftwareChanges | None) -> Cause:
+    """Compares the details of two sides. `software` is None or empty if the files record no software."""
     cause = Cause()
     before, after = ([one.compute_ns for one in side if one.compute_ns is not None] for side in (old, new))
     if before and after:
@@ -115,5 +131,8 @@ def cause_of(old: Sequence[Details], new: Sequence[Details], loss_ns: float, sof
     cause.add(LAYERS, _amount_changes(by_key(one.layers for one in old), by_key(one.layers for one in new)))
     costs = _amount_changes(by_key(one.costs for one in old), by_key(one.costs for one in new))
     cause.add(_PINNED if costs is not None and any(one.pinned for one in (*old, *new)) else COSTS, costs)
-    cause.add(SOFTWARE, software)
+    if software and software != SoftwareChanges():
+        _add_software(cause, software, is_result=PLAN not in cause.not_recorded)
+    else:
+        cause.add(SOFTWARE, None)
     return cause

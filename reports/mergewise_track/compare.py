@@ -13,6 +13,7 @@ from mergewise_track.cases import (
     TOO_SHORT,
     Measurement,
     Run,
+    all_skipped,
     changes,
     direction,
     merge_fields,
@@ -23,6 +24,7 @@ from mergewise_track.cases import (
 )
 from mergewise_track.excluded_runs import Note, note_on
 from mergewise_track.matching import match
+from mergewise_track.software_changes import software_changes
 from mergewise_track.verdicts import Row
 
 GAIN_ADVICE = "check that it still does the same work"
@@ -88,11 +90,6 @@ def _details(side: list[Measurement]) -> list[details.Details]:
     return [one.details for one in side if one.value]
 
 
-def _software_changes(old: list[Measurement], new: list[Measurement]) -> list[str] | None:
-    before, after = (merge_fields(one.software for one in side) for side in (old, new))
-    return changes(before, after) if before or after else None
-
-
 def _assumed_noise(row: Row, case: list[Measurement]) -> float:
     """Returns a bound on the noise between runs for a case with too few runs to measure it, or 0 if none is known."""
     if min(len(row.base_launches), len(row.new_launches)) >= inference.MIN_RUNS:
@@ -105,7 +102,8 @@ def _finish(row: Row, old: list[Measurement], new: list[Measurement]) -> None:
     """Adds what depends on the verdict."""
     if row.verdict == "slower":
         loss = (row.new or 0) - (row.base or 0)
-        row.cause = causes.cause_of(_details(old), _details(new), loss, _software_changes(old, new))
+        software = software_changes([one.software for one in old], [one.software for one in new])
+        row.cause = causes.cause_of(_details(old), _details(new), loss, software)
     resolution = max(one.details.resolution for one in old + new)
     if row.base and row.new and min(row.base, row.new) <= 1.001 * resolution:
         row.low_power |= row.verdict == "same"
@@ -120,6 +118,8 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
         row.base_launches, row.new_launches = ([max(value, resolution) for value in values]
                                                for values in (row.base_launches, row.new_launches))
     row.base, row.new = (median(values) if values else None for values in (row.base_launches, row.new_launches))
+    if old and new and all_skipped(one.problem for one in old + new):
+        return replace(row, verdict="skipped", advice=f"on both sides, {printable(new[0].problem)}", due=False)
     if not new or not pooled_measurement(new).value:
         why = f"on the new side, {printable(pooled_measurement(new).problem)}" if new else _LACKING
         return replace(row, verdict="missing", fails=bool(row.base), advice=why,
@@ -130,7 +130,7 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
         why = f"on the base side, {printable(pooled_measurement(old).problem)}" if old else _ONLY_NEW
         return replace(row, verdict="missing", advice=why, due=any(one.failed for one in old),
                        low_power=_is_zero(old))
-    row.changed = _software_changes(old, new) or []
+    row.changed = changes(*(merge_fields(one.software for one in side) for side in (old, new)))
     if plan := causes.plan_change(_details(old), _details(new)):
         row.changed.append(printable(f"plan of {name}: {plan}"))
     if why := _machines_differ(old, new):

@@ -3,7 +3,7 @@
 
 from collections.abc import Iterator
 
-from mergewise_track.cases import name_of, nonempty_fields, printable
+from mergewise_track.cases import all_skipped, name_of, nonempty_fields, printable
 from mergewise_track.matching import match
 from mergewise_track.readers.deterministic_fields import DeterministicFields
 from mergewise_track.verdicts import Row
@@ -55,6 +55,8 @@ def _differences(old: DeterministicFields, new: DeterministicFields) -> Iterator
 
 
 def _row(name: str, old: DeterministicFields, new: DeterministicFields) -> Row:
+    if all_skipped([old.problem, new.problem]):
+        return Row(name, "skipped", printable(f"on both sides, {new.problem}"), due=False)
     if old.problem or new.problem:
         why = f"on the new side, {new.problem}" if new.problem else f"on the base side, {old.problem}"
         return Row(name, "missing", printable(why), fails=not old.problem, due=not old.problem)

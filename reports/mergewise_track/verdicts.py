@@ -15,7 +15,7 @@ from mergewise_track.excluded_runs import FAR_SLOWER, SLOW_HOSTS, Note, counted
 from mergewise_track.inference import Finding
 from mergewise_track.sides import Side
 
-ORDER = ("slower", "differs", "missing", "not comparable", "unclear", "faster", "same")
+ORDER = ("slower", "differs", "missing", "not comparable", "unclear", "faster", "same", "skipped")
 _DECIDED = ("slower", "differs", "faster", "same")
 _TOO_WIDE = math.log(1.2)  # An unclear case whose interval reaches this far could hide a regression that matters.
 

@@ -4,20 +4,33 @@
 import math
 from bisect import bisect_right
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from statistics import median
 
 import numpy as np
 
 from mergewise_track import causes
-from mergewise_track.cases import TOO_SHORT, Fields, changes, direction, merge_fields, printable, without_ranks
+from mergewise_track.cases import (
+    TOO_SHORT,
+    Fields,
+    all_skipped,
+    changes,
+    direction,
+    merge_fields,
+    printable,
+    without_ranks,
+)
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS, Details
-from mergewise_track.history import changepoints
+from mergewise_track.history import changepoints, slow_nodes
 from mergewise_track.history.records import History, Series
+from mergewise_track.software_changes import SoftwareChanges, host_set, software_changes
 from mergewise_track.verdicts import Row
 
 _CAUSES = {"step": "a step at {}", "drift": "a slow drift that began near {}", "relapse": "a gain was lost again at {}"}
+_NOISY = "too noisy, or too near the threshold: more entries may settle it"
 _WINDOW = 10  # A cause is taken from at most this many entries of each level.
+_SOFTWARE_WINDOW = 30  # Software and hosts are taken from this many entries at each end of a level.
 _FAR_FROM_ZERO_NS = 5e6  # Earlier releases stored hyperfine's times of 0 as a problem, and those may be this long.
 
 
@@ -35,6 +48,31 @@ class Line:
     details: dict[int, Details] = field(default_factory=dict)  # By entry.
     margin: float = 0  # Half the width of an entry's 95 % interval, from the noise between entries, if that is known.
     resolution: float = 0  # Smaller values are raised to this, because they cannot be told apart.
+    software: dict[int, Fields] = field(default_factory=dict)  # By entry.
+    bad_nodes: list[slow_nodes.SlowNode] = field(default_factory=list)
+
+    def software_between(self, old: range, new: range) -> SoftwareChanges:
+        """Compares the software of two levels, which are given by the indices of their values."""
+        sides = [sorted({*side[:_SOFTWARE_WINDOW], *side[-_SOFTWARE_WINDOW:]}) for side in (old, new)]
+        levels = [median(self.values[at] for at in side) for side in sides]
+        # An entry that lies between the levels may have been put on the wrong side of the step.
+        clear = [[at for at in side if 2 * abs(self.values[at] - own) <= abs(self.values[at] - other)] or side
+                 for side, own, other in zip(sides, levels, reversed(levels), strict=True)]
+        before, after = ([self.software[self.entries[at]] for at in side] for side in clear)
+        return software_changes(before, after, in_order=True)
+
+    def hosts_and_values(self) -> slow_nodes.Points:
+        recent = zip(self.entries[-slow_nodes.WINDOW:], self.values[-slow_nodes.WINDOW:], strict=True)
+        return {entry: (direction(self.series.unit) * math.log(value), host_set(hosts)) for entry, value in recent
+                if (hosts := self.software[entry].get("hosts") or self.software[entry].get("host"))}
+
+    def without_bad_nodes(self) -> "Line":
+        """Leaves out the entries of slow nodes, which would hide other changes, if the rest can be judged."""
+        slow = {entry for node in self.bad_nodes for entry in node.entries}
+        if not slow or self.entries[-1] in slow or len(self.entries) - len(slow) < changepoints.MIN_ENTRIES:
+            return self
+        kept = {entry: value for entry, value in zip(self.entries, self.values, strict=True) if entry not in slow}
+        return replace(self, entries=list(kept), values=list(kept.values()))
 
     def window(self, begin: int, end: int) -> list[Details]:
         """Returns the details of the values from index `begin` up to `end`, or of the last few if they are many."""
@@ -55,7 +93,8 @@ def lines_of(history: History) -> list[Line]:
         machine = ", ".join(value for key, value in series.machine if key != "ranks")
         lines.append(Line(series, printable(series.name + f" [{machine}]" * (same_name[series.name] > 1))))
     for entry, additions in enumerate(history.entries.values()):
-        for index, value in (item for addition in additions for item in addition.values.items()):
+        for index, value, software in ((*item, one.software) for one in additions for item in one.values.items()):
+            lines[index].software[entry] = software
             if isinstance(value, str):
                 lines[index].problems[entry] = printable(value)
             else:
@@ -98,7 +137,8 @@ class _Check:
         """
         expected = bool(line.entries) and line.entries[-1] >= self.baseline_of(line)
         if problem := line.problems.get(self.newest):
-            return Row(line.name, "missing", problem, expected, line.series.unit,
+            verdict = "skipped" if not expected and all_skipped([problem]) else "missing"
+            return Row(line.name, verdict, problem, expected, line.series.unit,
                        due=expected or problem.startswith("failed"))
         if not expected or any(self._succeeds(other, line) for other in self.by_name[without_ranks(line.series.name)]):
             return None
@@ -123,12 +163,28 @@ class _Check:
         baseline = self.baseline_of(line)
         if line.problems.get(baseline) != TOO_SHORT or line.series.unit != "ns" or line.values[-1] < _FAR_FROM_ZERO_NS:
             return None
-        software = self.software_changes(baseline)
-        return Row(line.name, "slower", FROM_ZERO_ADVICE, True, base=0, new=line.values[-1], changed=software or [],
-                   cause=causes.cause_of([], [], line.values[-1], software))
+        old, new = line.software[baseline], line.software[self.newest]
+        return Row(line.name, "slower", FROM_ZERO_ADVICE, True, base=0, new=line.values[-1],
+                   changed=changes(self.software[baseline], self.software[-1]),
+                   cause=causes.cause_of([], [], line.values[-1], software_changes([old], [new])))
 
-    def software_changes(self, since: int) -> list[str] | None:
-        return changes(self.software[since], self.software[-1]) if self.software[since] or self.software[-1] else None
+    def with_bad_nodes(self, line: Line, row: Row) -> Row:
+        """Names the slow nodes of a case. It fails if the newest entry ran on one that the baseline did not accept."""
+        for node in line.bad_nodes:
+            known_since = node.entries[slow_nodes.MIN_SLOW_ENTRIES - 1]
+            if node.entries[-1] != self.newest or self.baseline_of(line) >= known_since:
+                continue
+            base, new = (math.exp(direction(row.unit) * log) for log in (node.usual, node.usual + node.loss))
+            sides = [entry for entry in line.entries if entry not in node.entries][-_WINDOW:], node.entries[-_WINDOW:]
+            fast, slow = ([line.details.get(entry, NO_DETAILS) for entry in side] for side in sides)
+            advice = f"repair or exclude {' or '.join(node.names)}, or accept it by moving the baseline"
+            return Row(line.name, "slower", printable(advice), True, row.unit, base, new, new / base,
+                       began=self.labels[node.entries[0]], changed=row.changed,
+                       cause=causes.cause_of(fast, slow, new - base, SoftwareChanges([str(node)])))
+        if names := [name for node in line.bad_nodes for name in node.names]:
+            own = [row.advice] * (row.advice not in ("", _NOISY))
+            row.advice = printable("; ".join([*own, f"it is slower on {', '.join(names)}"]))
+        return row
 
     def with_details(self, line: Line, row: Row) -> Row:
         """Adds what the baseline's entry and the newest one record: their flags, and a change of the plan."""
@@ -153,21 +209,24 @@ class _Check:
         row.changed = changes(self.software[self.baseline_of(line)], self.software[-1])
         if row.fails:
             first = max((boundary for boundary in trend.boundaries if boundary < trend.reference_end), default=0)
-            since = line.entries[trend.reference_end - 1] if trend.kind == "relapse" else self.baseline_of(line)
+            # Levels that differ by less than the threshold are fast or slow alike.
+            steps = [at for at in trend.boundaries if at >= trend.reference_end and trend.kind != "drift"]
+            software = line.software_between(range(first, min(steps, default=trend.reference_end)),
+                                             range(max(steps, default=trend.newest_begin), len(line.entries)))
             row.cause = causes.cause_of(line.window(first, trend.reference_end),
                                         line.window(trend.newest_begin, len(line.entries)),
-                                        row.new - (row.base or 0), self.software_changes(since))
+                                        row.new - (row.base or 0), software)
         if trend.began is not None:
-            before, at = line.entries[trend.began - 1:trend.began + 1]
-            row.began = self.labels[at]
-            software_changes = changes(self.software[before], self.software[at]) if trend.kind != "drift" else []
-            row.advice = _CAUSES[trend.kind].format(row.began) + f" ({'; '.join(software_changes)})" * bool(
-                software_changes
-            )
+            row.began = self.labels[line.entries[trend.began]]
+            row.advice = _CAUSES[trend.kind].format(row.began)
+            if trend.kind != "drift":
+                begin = max((at for at in trend.boundaries if at < trend.began), default=0)
+                end = min((at for at in trend.boundaries if at > trend.began), default=len(line.entries))
+                changed = line.software_between(range(begin, trend.began), range(trend.began, end)).changed
+                row.advice += printable(f" ({'; '.join(changed)})") * bool(changed)
             row.advice += ": fix it, or accept it by moving the baseline" if row.fails else f": {GAIN_ADVICE}"
         elif row.verdict == "unclear":
-            row.advice = "only the newest entry deviates: the next one will decide" if trend.kind else (
-                "too noisy, or too near the threshold: more entries may settle it")
+            row.advice = "only the newest entry deviates: the next one will decide" if trend.kind else _NOISY
         return row
 
 
@@ -185,15 +244,19 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
             rows.append(judge.with_details(line, judge.moved(line) or judge.young(line)))
         else:
             testable.append(line)
+    all_nodes = slow_nodes.slow_nodes([line.hosts_and_values() for line in testable], threshold)
+    for line, nodes in zip(testable, all_nodes, strict=True):
+        line.bad_nodes = nodes
+    healthy = [line.without_bad_nodes() for line in testable]
     series = [(direction(line.series.unit) * np.log(line.values), line.at(judge.baseline_of(line)))
-              for line in testable]
-    for line, trend in zip(testable, changepoints.trends(series, threshold), strict=True):
+              for line in healthy]
+    for line, tested, trend in zip(testable, healthy, changepoints.trends(series, threshold), strict=True):
         boundaries = trend.boundaries
         if trend.kind == "drift" and trend.began:  # The levels of a drift only approximate a slope.
             boundaries = [boundary for boundary in boundaries if boundary < trend.began] + [trend.began]
-            line.drift = line.entries[trend.began]
-        line.boundaries = [line.entries[boundary] for boundary in boundaries]
+            line.drift = tested.entries[trend.began]
+        line.boundaries = [tested.entries[boundary] for boundary in boundaries]
         line.margin = trend.margin
-        row = judge.judged(line, trend)
+        row = judge.with_bad_nodes(line, judge.judged(tested, trend))
         rows.append(judge.with_details(line, row if row.fails else judge.moved(line) or row))
     return [row for row in rows if row], lines

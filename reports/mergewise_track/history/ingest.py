@@ -13,7 +13,7 @@ from mergewise_track.cases import Fields, Measurement, merge_fields, name_of, pr
 from mergewise_track.compare import pooled_measurement, run_values
 from mergewise_track.details import NO_DETAILS, Details
 from mergewise_track.excluded_runs import Note
-from mergewise_track.history import corrections, lookup
+from mergewise_track.history import corrections, gpu_numbers, lookup
 from mergewise_track.history.records import NAMING, Addition, History, Series
 
 _POOLED = "pooled: "
@@ -103,7 +103,7 @@ def add(
 ) -> tuple[Addition, bool, list[str]]:
     """Adds measurements. Returns the addition, whether it is new, and messages about renamed or migrated series."""
     by_series: dict[Series, list[Measurement]] = {}
-    for one in _with_tables(history, measurements):
+    for one in _with_tables(history, gpu_numbers.continue_series(history, measurements)):
         by_series.setdefault(_series(one.fields, one.unit, one.machine), []).append(one)
     cases: dict[Series, list[Measurement]] = {}
     renamed = []

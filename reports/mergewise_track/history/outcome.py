@@ -49,11 +49,17 @@ def _repetition(history: History, lines: list[check.Line]) -> tuple[str, str]:
     return "", remark
 
 
+def _bad_nodes(lines: list[check.Line]) -> list[str]:
+    """Returns a remark for each slow node, with the case that it slows down most."""
+    found = sorted(((node, line.name) for line in lines for node in line.bad_nodes), key=lambda pair: pair[0].loss)
+    return list({node.names: printable(f"Slow host: {node}, in {name}.") for node, name in found}.values())
+
+
 def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison, list[check.Line]]:
     labels = history.labels
     rows, lines = check.check(history, threshold)
     obstacle, remark = _repetition(history, lines)
-    remarks = [remark] * bool(remark)
+    remarks = [remark] * bool(remark) + _bad_nodes(lines)
     if own := [f"{name} at {label}" for name, label in history.case_anchors.items()]:
         remarks.append(printable(f"Cases with their own baseline: {listed(own)}."))
     has_baseline = history.baseline in labels

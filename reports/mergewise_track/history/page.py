@@ -55,17 +55,16 @@ class Chart:
     latest: str  # A table of the newest values, with their dates and labels.
 
 
-def _changes(line: Line, software: list[Fields]) -> list[Change]:
+def _changes(line: Line) -> list[Change]:
     found = []
     places = [0, *map(line.entries.index, line.boundaries), len(line.entries)]
     for (begin, at), (_, end) in pairwise(pairwise(places)):
-        begin, end = max(begin, at - _NEARBY), min(end, at + _NEARBY)
         if not begin < at < end:
             continue
+        software = line.software_between(range(begin, at), range(at, end))
+        begin, end = max(begin, at - _NEARBY), min(end, at + _NEARBY)
         old, new = median(line.values[begin:at]), median(line.values[at:end])
-        before, after = (software[entry] for entry in line.entries[at - 1:at + 1])
-        cause = causes.cause_of(line.window(begin, at), line.window(at, end), new - old,
-                                changes(before, after) if before or after else None)
+        cause = causes.cause_of(line.window(begin, at), line.window(at, end), new - old, software)
         slower = direction(line.series.unit) * (new - old) > 0
         size = (f"{'slower' if slower else 'faster'}, {value_text(old, line.series.unit)} -> "
                 f"{value_text(new, line.series.unit)} ({100 * (new / old - 1):+.1f} %)")
@@ -104,8 +103,7 @@ def _paths(line: Line, scale: Scale, heights: list[int]) -> dict[str, str]:
     return {name: "".join(path) for name, path in parts.items() if path}
 
 
-def _chart(row: Row, line: Line, threshold: float, entries: list[Entry], baseline: int | None,
-           software: list[Fields]) -> Chart:
+def _chart(row: Row, line: Line, threshold: float, entries: list[Entry], baseline: int | None) -> Chart:
     # If a case is not comparable, its base value comes from another machine.
     base = row.base if row.base and row.verdict != "not comparable" else line.values[0]
     factor = 1 + (row.threshold or threshold)
@@ -118,7 +116,7 @@ def _chart(row: Row, line: Line, threshold: float, entries: list[Entry], baselin
               for entry, value in zip(line.entries[:-_LATEST - 1:-1], reversed(line.values), strict=False)]
     return Chart(" ".join(f"{x},{y}" for x, y in zip(line.entries, heights, strict=True)), _paths(line, scale, heights),
                  scale.heights(band), scale.ticks(printable(line.series.unit)), _value_texts(line, len(entries)),
-                 machine_text(dict(line.series.machine)), baseline, _changes(line, software),
+                 machine_text(dict(line.series.machine)), baseline, _changes(line),
                  terminal.unwrapped_table(latest))
 
 
@@ -140,7 +138,7 @@ def build(history: History, lines: list[Line], repository: str, comparison: Comp
     entries = _entries(history, software, repository)
     places = {entry.label: place for place, entry in enumerate(entries)}
     charts = [(row, _chart(row, line, comparison.threshold or 0, entries,
-                           places.get(history.baseline_of(line.series.name) or ""), software)
+                           places.get(history.baseline_of(line.series.name) or ""))
                if (line := by_name.get(row.name)) else None) for row in rows]
     return str(render("history.html.j2", comparison=comparison, context=texts.context(comparison), cells=texts.cells,
                       percent_change=texts.change, rows=charts, entries=entries, repository=repository))

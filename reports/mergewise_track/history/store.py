@@ -4,6 +4,8 @@
 CI jobs copy the history as a single file, so it uses a rollback journal instead of a write-ahead log.
 """
 
+import errno
+import fcntl
 import hashlib
 import json
 import sqlite3
@@ -54,12 +56,25 @@ def _migrate(db: sqlite3.Connection, file: Path) -> None:
             db.execute(statement)
 
 
+def _lacks_locks(file: Path) -> bool:
+    """SQLite reports a file system without locks as an I/O error or as a busy file."""
+    try:
+        with file.open("rb") as stream:
+            fcntl.lockf(stream, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except OSError as error:
+        return error.errno in (errno.ENOLCK, errno.ENOSYS, errno.EOPNOTSUPP)
+    return False
+
+
 @contextmanager
 def _connected(file: Path) -> Iterator[sqlite3.Connection]:
     try:
         with closing(sqlite3.connect(file.absolute(), timeout=WAIT_S, isolation_level=None)) as db:
             yield db
     except sqlite3.Error as error:
+        if _lacks_locks(file):
+            raise BadInput(f"{file} is on a file system without locks, which a history needs: choose a --db on another "
+                           "one, or mount it with locks (on Lustre, -o flock)") from None
         if "locked" in str(error):
             raise NotMeasured(f"another job has locked {file} for {WAIT_S:g} s: try again when it has ended") from None
         raise BadInput(f"{file} cannot be used as a history ({error}): restore it, or choose another --db") from None

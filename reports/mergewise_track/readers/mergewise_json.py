@@ -28,6 +28,7 @@ class Environment(Struct):
     processor: dict[str, Any] | None = None
     gpu: dict[str, Any] | None = None
     settings: dict[str, Any] | None = None
+    nccl_transport: dict[str, Any] | None = None
 
 
 class Workload(Struct):
@@ -124,6 +125,7 @@ class Record(Struct):
     ranks: int
     environment: Environment
     calibrations: list[Calibration]
+    hosts: list[str] | None = None
     communicator: str | None = None
     link: Link | None = None
     grad_dtype: str = USUAL_DTYPE
@@ -203,6 +205,7 @@ def _software(environment: Environment, communicator: str | None) -> Fields:
     return nonempty_fields({**(environment.settings or {}), "SLURM_JOB_ID": None, "host": host.get("name"),
                   "kernel": host.get("kernel"), "libc": host.get("libc"), "driver": gpu.get("driver"),
                   "NCCL": nccl and nccl[1], "mergewise": build.get("version"), "compiler": build.get("compiler"),
+                  "NCCL's network": (environment.nccl_transport or {}).get("network"),
                   "build": build.get("build_type"), "revision": str(build.get("git_revision") or "")[:10]})
 
 
@@ -265,6 +268,8 @@ def size_text(count: int) -> str:
 def _points(record: Record) -> list[Measurement]:
     machine = _machine(record.environment, record.ranks, record.link, record.communicator)
     software = _software(record.environment, record.communicator)
+    if len(hosts := sorted(set(record.hosts or []))) > 1:
+        software["hosts"] = " ".join(hosts)
     # The sizes between the powers of two are there for the fit, and would only repeat their neighbours' verdicts.
     return [Measurement({"name": f"{one.collective} of {size_text(point.bytes)}, {one.variant}",
                      "ranks": str(record.ranks), **_dtype_field(record.grad_dtype)}, point.ns, "ns", machine, software,

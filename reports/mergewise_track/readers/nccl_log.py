@@ -7,6 +7,7 @@ A log may contain any number of finished or unfinished runs, mixed with the outp
 import re
 from enum import IntEnum
 
+from mergewise_track.cases import Fields
 from mergewise_track.readers import log_lines, nccl_legacy
 from mergewise_track.readers.nccl_run import IN_PLACE, OUT_OF_PLACE, Device, NcclRun, version_text
 from mergewise_track.readers.nccl_table import HEAD, Table
@@ -21,6 +22,9 @@ _FAILURE = re.compile(r"(?:\b[\w.-]{1,255}(?: pid \d+)?: )?Test (?:\w+ )?(?:fail
                       r"|Invalid number of GPUs: .*")
 _NCCL_LOG = re.compile(r":\d+:\d+ \[-?\d+\] .*?NCCL (INFO|WARN|TRACE) ?(.*)")
 _OTHER_LOG = re.compile(r"\[\d{10}\.\d+\] \[.*|libfabric:\d+:.*")
+_DRIVER = re.compile(r"(?i)(?<!CUDA )\bdriver[ _]version *[:=]? *(\d+(?:\.\d+)+)")
+# An error message that says "run with NCCL_DEBUG=INFO" sets nothing.
+_ASSIGNMENT = re.compile(r"""(?<!run with )\b([NR]CCL_[A-Z\d_]+)=("[^"]*"|'[^']*'|(?:(?!,\w+=)[^\s'"])+)""")
 _CUT_OFF = "its output is cut off before the end of the table"
 
 
@@ -54,6 +58,11 @@ def _count_ranks(run: NcclRun, per_process: int) -> None:
     # A truncated list of devices may still show how the ranks were distributed over the hosts.
     if len(run.devices) < run.ranks and per_host > 1 and all(one.rank % per_host == one.number for one in run.devices):
         run.host_count = max(run.host_count, -(-run.ranks // per_host))
+
+
+def _add_value(fields: Fields, key: str, value: str) -> None:
+    """Keeps all values of a key, because ranks write in any order and may differ."""
+    fields[key] = " and ".join(sorted({value, *fields.get(key, value).split(" and ")}))
 
 
 class _Reader:
@@ -102,6 +111,8 @@ class _Reader:
         run.legacy_ranks = len(run.legacy_devices)
         if self._table:
             self._legacy_title, self._legacy_devices = None, []
+        if self.runs and not run.preamble:  # A job prints its setup once for all of its tests.
+            run.preamble = self.runs[-1].preamble
         self.runs.append(run)
         self._begin()
 
@@ -120,16 +131,25 @@ class _Reader:
         run = self._run
         if level == "WARN":
             self._warning = f"NCCL WARN {message}"
-        elif self._stage != _Stage.NOTHING:
-            run.environment = run.environment or {}
+        else:
+            variables = run.preamble
+            if self._stage != _Stage.NOTHING:
+                variables = run.environment = run.environment or {}
             if found := re.search(r"\b([NR]CCL_\w+) set (?:by environment )?to (.*)", message):
-                value = re.sub(r"(?<=\d)\.$", "", found[2])
-                # Ranks write in any order, and may differ.
-                values = {value, *run.environment.get(found[1], value).split(" and ")}
-                run.environment[found[1]] = " and ".join(sorted(values))
+                _add_value(variables, found[1], re.sub(r"(?<=\d)\.$", "", found[2]))
             elif found := re.match(r"Using network (.+)", message):
-                run.versions["NCCL's network"] = found[1]
+                _add_value(run.versions, "NCCL's network", found[1])
+            elif found := re.search(r"(?:cudaDriverVersion|CUDA driver version) (\d\d?)(\d\d)\d\b", message):
+                _add_value(run.versions, "CUDA driver", f"{found[1]}.{int(found[2])}")
         self._take_version(message)
+
+    def _take_preamble(self, line: str) -> None:
+        """Reads what job scripts print: their commands, their environment and the output of nvidia-smi."""
+        if found := _DRIVER.search(line):
+            _add_value(self._run.preamble, "driver", found[1])
+        if self._stage < _Stage.TABLE:
+            self._run.preamble |= {name: value.strip("'\"") for name, value in _ASSIGNMENT.findall(line)
+                                   if "$" not in value}
 
     def _take_version(self, line: str) -> None:
         if found := re.search(r"([nr]ccl)-library=(\d+)", line):
@@ -201,6 +221,7 @@ class _Reader:
             return
         is_head = self._take_head(number, line)
         self._take_version(line)
+        self._take_preamble(line)
         if "_perf" in line and "concluded" not in line and (titles := nccl_legacy.TITLE.findall(line)):
             self._legacy_title = titles[0]
             self._run.commands += [" ".join(titles)] * (not is_head)

@@ -58,6 +58,7 @@ class NcclRun:
     versions: Fields = field(default_factory=dict)
     settings: Fields = field(default_factory=dict)  # Of the test's command line.
     environment: Fields | None = None  # NCCL's variables, if the file tells them.
+    preamble: Fields = field(default_factory=dict)  # The variables and the driver that the job printed before the run.
     rows: list[Row] = field(default_factory=list)
     death: str = ""  # Why the run counts as unfinished.
     error: str = ""  # The run's own error message.

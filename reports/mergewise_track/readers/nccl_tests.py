@@ -56,7 +56,8 @@ def _fields(collective: str, row: Row, place: str, remark: str, ranks: int | Non
 
 def _measured(run: NcclRun, collective: str, variant: str, launch: Run, file_name: str) -> FinishedRun:
     machine, legacy_machine = _machine(run), nccl_legacy.machine(run)
-    software = nonempty_fields({**(run.environment or {}), **run.settings, **run.versions, "host": " ".join(run.hosts)})
+    software = nonempty_fields({**run.preamble, **(run.environment or {}), **run.settings, **run.versions,
+                                "host": " ".join(run.hosts)})
     legacy_name = nccl_legacy.named(run, file_name)
     found = FinishedRun(launch, [], mark=" ".join(sorted({str(one.pid) for one in run.devices if one.pid is not None})))
     for row, place, timings in cycles_of(run):

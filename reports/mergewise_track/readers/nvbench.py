@@ -8,12 +8,13 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from mergewise_track.cases import Measurement, median_of, nonempty_fields
+from mergewise_track.cases import GPU_NUMBERS, Measurement, median_of, nonempty_fields
 from mergewise_track.readers.mergewise_json import gpu_model
 
 # The summaries that become cases, each with the suffix of its name. Means are used because every version has them.
 _TIMES = {"nv/cold/time/gpu/mean": "", "nv/batch/time/gpu/mean": ", batch", "nv/cpu_only/time/cpu/mean": ", CPU only"}
 _NOISES = ("nv/cold/time/gpu/stdev/relative", "nv/cpu_only/time/cpu/stdev/relative")
+DEVICE_NUMBER = re.compile(r"(?<=\bDevice=)\d+")
 
 
 class Value(Struct):
@@ -97,6 +98,18 @@ def _times(name: str, state: State) -> list[tuple[str, float | None, str]]:
             if summary.tag in _TIMES] or [(name, None, "it has no time")]
 
 
+def renumbered(name: str, numbers: dict[str, str]) -> str:
+    """Replaces the device's number in the name of a state or case."""
+    return DEVICE_NUMBER.sub(lambda found: numbers.get(found[0], found[0]), name, count=1)
+
+
+def _positions(document: Document) -> dict[str, str]:
+    """Maps the number of each device that was used to its position, since a runner may get any GPU of its host."""
+    used = dict.fromkeys(state.device for benchmark in document.benchmarks or [] for state in benchmark.states or []
+                         if state.device is not None)
+    return {str(number): str(position) for position, number in enumerate(used)}
+
+
 def measurements(raw: dict[str, object]) -> list[Measurement]:
     versions = _meta(raw).version
     if (major := str(versions.get("json", {}).get("major", 0))) not in ("1", "1.0"):
@@ -105,14 +118,16 @@ def measurements(raw: dict[str, object]) -> list[Measurement]:
     document, own = msgspec.convert(raw, Document, strict=False), versions.get("nvbench", {})
     devices = {device.id: device for device in document.devices or []}
     seen: Counter[str] = Counter()
+    positions = _positions(document)
     found = []
     for benchmark in document.benchmarks or []:
         for state in benchmark.states or []:
-            name = f"{benchmark.name} {state.name}".strip()
+            name = f"{benchmark.name} {renumbered(state.name, positions)}".strip()
             seen[name] += 1
             device = None if state.device is None else devices.get(state.device)
             machine = nonempty_fields({"gpu": device and gpu_model(device.name)})
             software = nonempty_fields({"NVBench": own.get("git_version") or own.get("string"),
+                                        GPU_NUMBERS: " ".join(positions),
                                         "PTX": device and device.ptx_version, "ECC": device and device.ecc_state})
             found += [Measurement({"name": case}, time, "ns", machine, software, problem,
                                   sample_noise=_sample_noise(state))
