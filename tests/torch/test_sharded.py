@@ -54,8 +54,9 @@ def simulate(directory, settings, **config):
 
 
 def ask_pytorch(scratch, function, processes=1, **arguments):
-    (scratch / "request.json").write_text(json.dumps({"function": function, **arguments}, default=str))
-    return scenarios_of("train_sharded.py", ranks=processes, seconds=900)(scratch / "request.json")
+    request = scratch / f"{function}.json"
+    request.write_text(json.dumps({"function": function, **arguments}, default=str))
+    return scenarios_of("train_sharded.py", ranks=processes, seconds=900)(request)
 
 
 @pytest.mark.parametrize("name", TINY)
@@ -88,13 +89,28 @@ def random_job(seed):
     return {"profile": profile, "options": options}
 
 
+def wait_for_root(profile):
+    """If an HSDP model begins with a block, PyTorch 2.13 reduces it only after the root's all-reduce, and 2.16 at once.
+
+    That saves at most the block's reduce-scatter in each micro-batch.
+    """
+    first = profile["tensors"][-1]
+    if "meshes" not in profile or not first["name"].startswith("blocks."):
+        return 0
+    cost, padded = profile["meshes"][0]["reduce_scatter"], first["bytes"] + 12
+    return profile["accumulation"] * (cost["a_ns"] + cost["b_ns_per_byte"] * padded)
+
+
 @pytest.mark.parametrize("count", [40, nightly(200)])
 def test_the_step_is_that_of_fsdp2_under_a_virtual_clock(tmp_path, count):
     jobs, ours = [random_job(seed) for seed in range(count)], []
     for job in jobs:
         (tmp_path / "p.json").write_text(json.dumps(job["profile"]))
         ours.append(simulate(tmp_path, [job["options"]], workloads=[{"profile": "p.json"}])["cases"][0]["predicted_ns"])
-    assert ours == pytest.approx(ask_pytorch(tmp_path, "step_times", jobs=jobs)[0], rel=1e-9)
+    (theirs,) = ask_pytorch(tmp_path, "step_times", jobs=jobs)
+    (skips_wait,) = ask_pytorch(tmp_path, "fsdp_has", method="finalize_backward")
+    for job, predicted, real in zip(jobs, ours, theirs, strict=True):
+        assert -1e-9 * real <= predicted - real <= 1e-9 * real + skips_wait * wait_for_root(job["profile"]), job
 
 
 @pytest.mark.parametrize("stride", [29, nightly(1)])
@@ -178,6 +194,8 @@ def test_the_lines_to_paste_train_with_the_predicted_collectives(tmp_path, name,
     ranks = ask_pytorch(tmp_path, "pasted", 4, directory=model, code=advice["code"], batches=steps * accumulation)
     if advised["compressor"] == "int8":  # It takes over each of FSDP's calls.
         expected["int8"] = expected["all_reduce"]
+        if ask_pytorch(tmp_path, "fsdp_has", method="set_custom_all_reduce") == [True]:
+            del expected["all_reduce"]
     for rank in ranks:
         assert rank["collectives"] == expected and rank["weights"] == ranks[0]["weights"]
         assert rank["checkpointing"] == advised["sharding"]["checkpointing"]

@@ -15,6 +15,7 @@ from fsdp_jobs import batch_for, blocks_of, build_model, micro_batches, shard
 from mergewise_torch import quantized
 from torch._subclasses.fake_tensor import FakeTensorMode
 from torch.distributed._tools.fsdp2_mem_tracker import FSDPMemTracker
+from torch.distributed.fsdp import FSDPModule
 from torch.testing._internal.distributed.fake_pg import FakeStore
 
 
@@ -29,6 +30,10 @@ def parameters(directory):
         parameter.register_post_accumulate_grad_hook(lambda _, name=name: ready.append(name))
     model(**batch_for(model, 2, 8)).loss.backward()
     return {"tensors": [[name, list(one.shape)] for name, one in model.named_parameters()], "ready_order": ready}
+
+
+def fsdp_has(method):
+    return hasattr(FSDPModule, method)
 
 
 def step_times(jobs):
