@@ -33,8 +33,10 @@ def set_identity(script, rank, ranks, arguments):
 
 
 def preload_package():
+    # DDP imports the first of these, and torch.compile the others. That would take seconds in every rank.
     with contextlib.suppress(ImportError):
-        importlib.import_module("torch._dynamo")  # DDP imports it, which takes seconds.
+        for name in ("torch._dynamo", "torch._dynamo.precompile_context", "torch._inductor.compile_fx"):
+            importlib.import_module(name)
     # The package imports most of its modules at the first call. No scenario needs the callbacks or the experiment.
     for module in pkgutil.walk_packages(mergewise_torch.__path__, "mergewise_torch."):
         if "callback" not in module.name and "convergence" not in module.name:

@@ -110,8 +110,9 @@ def compiled():
         return graph.forward
 
     # torch.compile asserts a cap of 1 MiB or more, also of the lists that are found for this small model.
-    outcome = search(torch.compile(DistributedDataParallel(model), backend=backend), step,
-                     bucket_cap_mb_list=[EACH_ALONE] * 3 + [1])
+    with mock.patch("mergewise_torch.buckets.trial.MAX_OVERRUN_NS", 3600e9):  # A busy machine compiles slowly.
+        outcome = search(torch.compile(DistributedDataParallel(model), backend=backend), step,
+                         bucket_cap_mb_list=[EACH_ALONE] * 3 + [1])
     return {**outcome, "contenders": kept()["contenders"], "graphs": len(graphs)}
 
 
