@@ -29,6 +29,7 @@ ALLOWED = {
     "workloads": ["bench/core", "bench/config"],
     TRACE_READER: ["bench/core", "bench/stats", "workloads"],
     TRACE_STEPS: ["bench/core", "bench/stats", TRACE_READER],
+    "bench/analysis/torch_trace/run": ["bench/core", "bench/stats", TRACE_STEPS],
     "bench/cost": ["bench/core", "bench/config"],
     "bench/plan": ["bench/core", "bench/config", "bench/cost"],
     "bench/strategies": ["bench/core", "bench/config", "bench/cost", "bench/plan"],
@@ -53,8 +54,12 @@ ALLOWED = {
     FRAMEWORK_EXPORT: [*PLANNING, "bench/loaders"],
     "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
+    "bench/analysis/torch_trace/fsdp": [
+        *PLANNING, "bench/stats", TRACE_READER, TRACE_STEPS, ADVICE, "bench/analysis/sharding",
+    ],
     "bench/analysis/torch_trace/diagnosis": [
         *PLANNING, "bench/stats", "bench/loaders", TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE, ADVICE,
+        "bench/analysis/sharding", "bench/analysis/torch_trace/fsdp", "bench/analysis/torch_trace/run",
     ],
     LAUNCH: [*PLANNING, NET, CONTROL, "bench/loaders", RESULT],
     BACKEND: ["bench/core", "bench/config", "workloads", *REPLAYING, "bench/loaders", RESULT],

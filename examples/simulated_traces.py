@@ -8,6 +8,7 @@ Times are in microseconds.
 import argparse
 import json
 import random
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -30,13 +31,14 @@ def _shape(size: int) -> dict[str, Any]:
 
 
 class Job:
-    """All ranks run the same program. Their hosts launch work ahead of their devices."""
+    """The `active` ranks run the same program. Their hosts launch work ahead of their devices."""
 
     def __init__(self, ranks: int, per_mib: float = 20, per_host: int = 8) -> None:
         self.ranks, self.per_mib, self.per_host = range(ranks), per_mib, per_host
+        self.active: Sequence[int] = self.ranks
         self.events: list[list[dict[str, Any]]] = [[] for _ in self.ranks]
         self.host = [100.0] * ranks
-        self.free = [dict.fromkeys((MAIN, BUCKETS, OTHER), 0.0) for _ in self.ranks]
+        self.free: list[dict[int, float]] = [defaultdict(float) for _ in self.ranks]
         self.launches = 0
         self.in_graph = False
 
@@ -45,7 +47,7 @@ class Job:
                                   "ts": round(1e12 + start, 2), "dur": round(end - start, 2), "args": arguments})
 
     def pause(self, duration: Duration) -> None:
-        self.host = [at + _of(duration, rank) for rank, at in enumerate(self.host)]
+        self.host = [at + _of(duration, rank) * (rank in self.active) for rank, at in enumerate(self.host)]
 
     @contextmanager
     def span(self, name: str, category: str = "user_annotation", **arguments: Any) -> Iterator[None]:
@@ -53,7 +55,7 @@ class Job:
         self.pause(1)
         yield
         self.pause(1)
-        for rank in self.ranks:
+        for rank in self.active:
             self._add(rank, category, name, starts[rank], self.host[rank], **arguments)
 
     def launch(self, name: str = "cudaLaunchKernel") -> None:
@@ -64,14 +66,15 @@ class Job:
 
     def kernel(self, duration: Duration) -> None:
         self.launch()
-        for rank, free in enumerate(self.free):
+        for rank in self.active:
+            free = self.free[rank]
             start = max(self.host[rank] + 3, free[MAIN] + 1)
             free[MAIN] = start + _of(duration, rank)
             self._add(rank, "kernel", "gemm", start, free[MAIN], stream=MAIN, correlation=self.launches)
 
     def collective(self, name: str, size: int, stream: int = BUCKETS, groups: Groups = None) -> None:
         self.launch()
-        for group in groups or [self.ranks]:
+        for group in groups or [self.active]:
             starts = [max(self.host[rank] + 3, self.free[rank][MAIN], self.free[rank][stream] + 1) for rank in group]
             end = max(starts) + 30 + self.per_mib * size / MIB
             known = {"Collective name": name, "In msg nelems": size // 4, "dtype": "Float", "Group size": len(group),
@@ -82,8 +85,8 @@ class Job:
                           correlation=self.launches, **({} if self.in_graph else known))
 
     def wait(self, stream: int = BUCKETS) -> None:
-        for free in self.free:
-            free[MAIN] = max(free[MAIN], free[stream])
+        for rank in self.active:
+            self.free[rank][MAIN] = max(self.free[rank][MAIN], self.free[rank][stream])
 
     def load(self, duration: Duration) -> None:
         with self.span("enumerate(DataLoader)#_MultiProcessingDataLoaderIter.__next__"):

@@ -86,6 +86,27 @@ class Bandwidth:
 
 
 @dataclass(frozen=True)
+class Traffic:
+    """One kind of collective in one process group."""
+
+    collective: str
+    parallelism: str
+    group: str
+    transfer_ns: float
+    exposed_ns: float
+
+
+@dataclass(frozen=True)
+class Setting:
+    """A combination of FSDP's switches."""
+
+    label: str
+    remarks: tuple[str, ...]
+    step_ns: float
+    added_bytes: int | None
+
+
+@dataclass(frozen=True)
 class TraceDiagnosis:
     summary: str
     step_ns: float
@@ -101,7 +122,11 @@ class TraceDiagnosis:
     by_step: tuple[StepParts, ...]
     bandwidths: tuple[Bandwidth, ...]
     cluster: str
-    code: str  # It is the line to paste, or "".
+    traffic: tuple[Traffic, ...]
+    settings: tuple[Setting, ...]
+    pipeline: bool
+    code: str  # It has the lines to paste, or is "".
+    code_after: int  # It is the index of the advice that they belong to.
     files: tuple[str, ...]
     written: str  # A diagnosis stores no date, so this is the date of its file.
 
@@ -129,6 +154,10 @@ def diagnosis_from(root: Node) -> TraceDiagnosis:
         by_step=tuple(_step_parts(n, len(ranks)) for n in root.get("by_step").items()),
         bandwidths=tuple(_bandwidth(n) for n in root.get("bandwidths").items()),
         cluster=root.get("cluster").text(),
+        traffic=tuple(_traffic(n) for n in root.get("traffic").items()),
+        settings=tuple(_setting(n, i == 0) for i, n in enumerate(root.get("sharded_settings").items())),
+        pipeline=bool(list(root.get("stages").items())),
+        code_after=root.get("code_after").whole() or 0,
         code=root.get("code").text(f"bucket_cap_mb_list={caps}" if caps else ""),
         files=tuple(dict.fromkeys(name for n in root["ranks"].items() if (name := n.get("file").text()))),
         written=_date_of(Path(root.file)),
@@ -154,6 +183,18 @@ def _bandwidth(node: Node) -> Bandwidth:
     transfer_ns, reached, on_cluster = figures
     return Bandwidth(name, node["ranks"].whole(), node["bytes"].whole(), transfer_ns, reached, on_cluster,
                      node["cluster_basis"].text())
+
+
+def _traffic(node: Node) -> Traffic:
+    return Traffic(node["collective"].text(), node["parallelism"].text(), node["group"].text(),
+                   time_of(node, "transfer_ns"), time_of(node, "exposed_ns"))
+
+
+def _setting(node: Node, traced: bool) -> Setting:
+    remarks = {"traced": traced, "advised": node["advised"].flag(), "lossy": node["lossy"].flag(),
+               "too large": not node["fits"].flag()}
+    return Setting(node["label"].text(), tuple(word for word, applies in remarks.items() if applies),
+                   time_of(node, "predicted_step_ns"), node["added_bytes"].whole())
 
 
 def _bucket(node: Node) -> Bucket:

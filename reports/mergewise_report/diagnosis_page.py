@@ -13,7 +13,7 @@ from mergewise_report.rendering import render
 
 MAX_RANKS_DRAWN = 16
 MAX_STEPS_DRAWN = 100
-MAX_OPEN_BUCKETS = 30
+MAX_OPEN_ROWS = 30
 _SHORT_TAIL = 0.1  # A tail below this fraction of the step is drawn again, enlarged.
 
 
@@ -38,7 +38,7 @@ def build(found: TraceDiagnosis) -> str:
         tail=tail and canvas.Drawing(rank_steps, tail, "tail", canvas.WIDE),
         marked=causes.in_order(sorted(seen - {"wait", "other"})),
         seen=seen,
-        max_open=MAX_OPEN_BUCKETS,
+        max_open=MAX_OPEN_ROWS,
         DASH=units.DASH,
     )
     return page

@@ -160,12 +160,16 @@ def test_few_steps_and_steps_without_marks(diagnose: Diagnose) -> None:
     assert (found["steps"], found["step_ns"]) == (3, pytest.approx(run.step_ns(), rel=1e-3))
 
 
-def test_steps_that_lack_kernels_are_left_out_unless_all_do(diagnose: Diagnose) -> None:
+@pytest.mark.parametrize(("step", "launched", "kept"), [(0, True, 3), (3, True, 3), (1, True, 4), (3, False, 4)])
+def test_only_a_step_that_is_cut_off_is_left_out(diagnose: Diagnose, step: int, launched: bool, kept: int) -> None:
     traces = Run().traces()
-    for rank, steps in enumerate([3, 2, 1, 4]):
-        for kernel in events([traces[rank]], "gemm")[81 * rank + 5 : 81 * rank + 15]:
-            kernel["cat"] = "lost"
-        assert diagnose(traces)["steps"] == steps
+    lost = {kernel["args"]["correlation"] for kernel in events(traces[1:2], "gemm")[81 * step + 5 : 81 * step + 15]}
+    for event in events(traces[1:2], "gemm" if launched else ""):
+        if event["args"].get("correlation") in lost:
+            event["cat"] = "lost"
+    found = diagnose(traces)
+    assert found["steps"] == kept
+    assert (f"ms (25.0 % of the recording) in ProfilerStep {5 + step}:" in " ".join(found["notes"])) == (kept == 3)
 
 
 def test_a_step_mark_after_the_forward_pass_keeps_it_in_the_profile(diagnose: Diagnose, tmp_path: Path) -> None:

@@ -75,6 +75,18 @@ std::string setup_code(const Profile& profile, const Sharding& sharding, bool of
   return code + "optimizer = torch.optim.AdamW(model.parameters(), lr=2e-5, fused=True)\n";
 }
 
+std::vector<std::string> micro_batch_lines(const Sharding& sharding) {
+  std::vector<std::string> lines;
+  if (!sharding.reshard_after_backward)
+    lines.emplace_back("model.set_reshard_after_backward(last)");
+  if (sharding.gradient_sync == GradientSync::kLast) {
+    lines.emplace_back("model.set_requires_gradient_sync(last)");
+  } else if (sharding.gradient_sync == GradientSync::kAllReduceLast) {
+    lines.emplace_back("model.set_requires_all_reduce(last)");
+  }
+  return lines;
+}
+
 std::string loop_code(int micro_batches, const Sharding& sharding, bool of_transformers) {
   const bool scales = sharding.param_dtype == DType::kFloat16;
   std::string code = scales ? "scaler = torch.amp.GradScaler(\"cuda\")\n\n" : "\n";
@@ -85,12 +97,7 @@ std::string loop_code(int micro_batches, const Sharding& sharding, bool of_trans
     code += fmt::format("for index, batch in enumerate(loader, 1):\n    last = index % {} == 0\n",
                         micro_batches);
     loss += fmt::format(" / {}", micro_batches);
-    if (!sharding.reshard_after_backward) code += "    model.set_reshard_after_backward(last)\n";
-    if (sharding.gradient_sync == GradientSync::kLast) {
-      code += "    model.set_requires_gradient_sync(last)\n";
-    } else if (sharding.gradient_sync == GradientSync::kAllReduceLast) {
-      code += "    model.set_requires_all_reduce(last)\n";
-    }
+    for (const std::string& line : micro_batch_lines(sharding)) code += "    " + line + "\n";
   }
   code += fmt::format("    loss = {}\n    {}.backward()\n", loss,
                       scales ? "scaler.scale(loss)" : "loss");
@@ -106,6 +113,24 @@ std::string loop_code(int micro_batches, const Sharding& sharding, bool of_trans
 std::string fsdp_code(const Profile& profile, const Sharding& sharding, bool of_transformers) {
   return setup_code(profile, sharding, of_transformers) +
          loop_code(profile.accumulation, sharding, of_transformers);
+}
+
+std::string fsdp_change_code(const Sharding& from, const Sharding& to) {
+  std::vector<std::string> lines;
+  if (to.reduce_dtype != from.reduce_dtype) {
+    lines.emplace_back("# Pass this to each fully_shard() as mp_policy:");
+    lines.push_back(fmt::format("policy = MixedPrecisionPolicy(param_dtype={}, reduce_dtype={})",
+                                torch_dtype(to.param_dtype), torch_dtype(to.reduce_dtype)));
+  }
+  if (to.reshard_after_forward != from.reshard_after_forward)
+    lines.emplace_back("model.set_reshard_after_forward(False)");
+  if (to.compressor != from.compressor)
+    lines.push_back(fmt::format("mergewise.compress_gradients(model, \"{}\")", to.compressor));
+  if (const auto each = micro_batch_lines(to); each != micro_batch_lines(from)) {
+    lines.emplace_back("# Before each micro-batch, where `last` marks the last one of a step:");
+    lines.insert(lines.end(), each.begin(), each.end());
+  }
+  return join(lines, "\n");
 }
 
 }  // namespace mergewise

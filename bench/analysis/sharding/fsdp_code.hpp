@@ -15,4 +15,8 @@ namespace mergewise {
 [[nodiscard]] std::string fsdp_code(const Profile& profile, const Sharding& sharding,
                                     bool of_transformers);
 
+/// Returns the lines that take a job under FSDP2 from the switches `from` to the switches `to`.
+/// Both must have the same mesh, and `to` must undo none.
+[[nodiscard]] std::string fsdp_change_code(const Sharding& from, const Sharding& to);
+
 }  // namespace mergewise

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(torch_trace_diagnosis
-  SOURCES late_ranks.cpp trace_advice.cpp trace_bandwidth.cpp trace_causes.cpp trace_caveats.cpp trace_clocks.cpp
-          trace_diagnosis.cpp trace_diagnosis_json.cpp trace_diagnosis_text.cpp trace_files.cpp trace_matches.cpp
-          trace_metrics.cpp trace_prediction.cpp trace_run.cpp trace_verdict.cpp trace_waits.cpp
-  DEPENDS mergewise::diagnose mergewise::framework_export mergewise::loaders mergewise::torch_trace_steps
+  SOURCES late_ranks.cpp trace_advice.cpp trace_bandwidth.cpp trace_causes.cpp trace_caveats.cpp trace_diagnosis.cpp
+          trace_diagnosis_json.cpp trace_diagnosis_text.cpp trace_metrics.cpp trace_prediction.cpp
+          trace_traffic_advice.cpp trace_verdict.cpp trace_waits.cpp
+  DEPENDS mergewise::diagnose mergewise::framework_export mergewise::loaders mergewise::torch_trace_fsdp
+          mergewise::torch_trace_run
   PRIVATE fmt::fmt)
 mergewise_untimed(mergewise_torch_trace_diagnosis)

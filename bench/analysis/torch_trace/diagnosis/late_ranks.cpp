@@ -13,9 +13,6 @@
 namespace mergewise {
 namespace {
 
-/// Three steps leave so few degrees of freedom that kMaxChance would hide even a clear straggler.
-constexpr double kMaxChanceOfThreeSteps = 0.05;
-
 /// Returns P(T > t) for Student's T (Abramowitz and Stegun, 26.7.3 and 26.7.4).
 double student_tail(double t, std::size_t degrees) {
   degrees = std::min<std::size_t>(degrees, 200);
@@ -93,16 +90,39 @@ Lateness lateness_of(std::size_t rank, std::span<const std::size_t> on_time, con
     return found.by * std::sqrt(steps) / std::max(deviation, min_lateness / 10);
   };
   const std::size_t ranks = waits.front().size();
-  const double tail = std::min(
-      student_tail(t(found.deviation), waits.size() - 1),
-      student_tail(t(pooled * std::sqrt(1 + 1 / others)), (waits.size() - 1) * (ranks - 1)));
+  // Ranks that are late together may share their batches, and then vary like a single rank.
+  const double units = static_cast<double>(ranks) / (static_cast<double>(ranks) - others);
+  const double spread =
+      pooled * std::sqrt(1 - 1 / static_cast<double>(ranks)) * units / (units - 1);
+  const double tail =
+      std::min(student_tail(t(found.deviation), waits.size() - 1),
+               student_tail(t(spread), (waits.size() - 1) * static_cast<std::size_t>(units - 1)));
   found.chance = std::min(2 * static_cast<double>(ranks) * tail, 1.0);
+  return found;
+}
+
+/// Compares the latest rank of a single step with the scatter of the others (Grubbs' test).
+Lateness outlier_of(std::vector<Nanoseconds> waits, Nanoseconds min_lateness, double level) {
+  const auto latest = std::ranges::min_element(waits);
+  Lateness found{{static_cast<std::size_t>(latest - waits.begin())}, 1, 1, -*latest};
+  waits.erase(latest);
+  const auto others = static_cast<double>(waits.size());
+  const Nanoseconds usual = mean(waits);
+  found.by += usual;
+  for (const Nanoseconds wait : waits) found.deviation += std::pow(wait - usual, 2) / (others - 1);
+  found.deviation = std::sqrt(found.deviation * (1 + 1 / others));
+  const double t = found.by / std::max(found.deviation, min_lateness / 10);
+  found.chance = std::min((others + 1) * student_tail(t, waits.size() - 1), 1.0);
+  // Lengths of batches have a longer tail than the test assumes.
+  constexpr double kFarOut = 10;
+  if (found.chance > level || t < kFarOut) found.ranks.clear();
   return found;
 }
 
 }  // namespace
 
-Lateness steadily_late_ranks(const WaitTable& waits, Nanoseconds min_lateness) {
+Lateness steadily_late_ranks(const WaitTable& waits, Nanoseconds min_lateness, double level) {
+  if (waits.size() == 1 && waits[0].size() >= 4) return outlier_of(waits[0], min_lateness, level);
   if (waits.size() < 2 || waits.front().size() < 2) return {{}, waits.size()};
   const std::vector<Nanoseconds> means = mean_waits(waits);
   const Nanoseconds pooled = pooled_deviation(waits, means);
@@ -110,14 +130,13 @@ Lateness steadily_late_ranks(const WaitTable& waits, Nanoseconds min_lateness) {
   std::iota(order.begin(), order.end(), std::size_t{0});
   std::stable_sort(order.begin(), order.end(),
                    [&](std::size_t a, std::size_t b) { return means[a] < means[b]; });
-  const double level = waits.size() <= 3 ? kMaxChanceOfThreeSteps : kMaxChance;
   Lateness least;
   for (std::size_t count = order.size() / 2; count > 0; --count) {
     const std::span<const std::size_t> on_time = std::span(order).subspan(count);
     least = lateness_of(order[count - 1], on_time, waits, pooled, min_lateness);
     // One early rank raises the mean of the others, and must not make an ordinary rank look late.
     const Nanoseconds gap = means[order[count]] - means[order[count - 1]];
-    const double allowed = count == 1 ? level : level / 2;
+    const double allowed = count == 1 ? level : std::min(level, kMaxChance) / 2;
     if (least.chance > allowed || gap < std::max(least.by / 2, min_lateness)) continue;
     least.ranks.assign(order.begin(), order.begin() + static_cast<std::ptrdiff_t>(count));
     break;

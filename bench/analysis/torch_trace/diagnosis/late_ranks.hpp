@@ -26,7 +26,9 @@ struct Lateness {
 
 /// Returns the ranks that are late in most steps by `min_lateness` or more, beyond chance. They are
 /// at most half of all. If there are none, `ranks` is empty and the figures are the latest rank's.
-[[nodiscard]] Lateness steadily_late_ranks(const WaitTable& waits, Nanoseconds min_lateness);
+/// `level` is the largest chance with which a rank is named. A single step needs four ranks.
+[[nodiscard]] Lateness steadily_late_ranks(const WaitTable& waits, Nanoseconds min_lateness,
+                                           double level);
 
 /// Takes only steps in which ranks stall. Returns the ranks that the others wait for most often,
 /// however large `chance` is. `ranks` is empty unless that is in more than half of the steps.

@@ -12,13 +12,14 @@
 namespace mergewise::detail {
 namespace {
 
-const char* what_to_check(Reason reason) {
-  switch (reason) {
+std::string what_to_check(const Explanation& why) {
+  switch (why.reason) {
     case Reason::kDataLoader:
       return "check the data loader's workers, storage and preprocessing";
     case Reason::kSlowerKernels:
       return "check the share of the work, and the device's clock rate and temperature";
     case Reason::kHostGaps:
+      if (why.host.first != HostActivity::kUntraced) return words_for(why.host).remedy;
       return "its host does not keep the device busy, so check logging, checkpoints and other jobs "
              "there";
     case Reason::kSlowerCollectives:
@@ -40,6 +41,36 @@ std::vector<Candidate> traced_candidates(const TracePrediction& prediction, Nano
 }
 
 }  // namespace
+
+HostWords words_for(const HostLabel& label) {
+  const std::string name = "`" + label.second + "`";
+  switch (label.first) {
+    case HostActivity::kAllocator:
+      return {"allocator", "the memory allocator (cudaMalloc, cudaFree)",
+              "remove calls of `empty_cache()`, lower the peak memory, or set "
+              "`PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True`"};
+    case HostActivity::kCompiler:
+      return {"compiler", "compilation",
+              "find what torch.compile compiles again, with `TORCH_LOGS=recompiles`"};
+    case HostActivity::kOptimizer:
+      return {"optimizer", "the optimizer", "run the optimizer on the GPU, with `fused=True`"};
+    case HostActivity::kSynchronization:
+      return {"synchronization", "synchronizations and blocking copies",
+              "remove `.item()`, `.cpu()` and blocking copies from the step"};
+    case HostActivity::kLongCall:
+    case HostActivity::kAnnotation:
+      return {"event", name, "shorten " + name + ", or move it out of the step"};
+    case HostActivity::kLaunches:
+      return {"launches", "short operators and kernel launches",
+              "check that the step is as slow without the profiler, and then launch fewer kernels, "
+              "with torch.compile, CUDA graphs or a larger batch"};
+    case HostActivity::kUntraced:
+      break;
+  }
+  return {"untraced", "Python or other untraced code",
+          "check that the step is as slow without the profiler, and then mark the parts of your "
+          "loop with `record_function()` to have them named"};
+}
 
 std::string TraceFindings::bucket_advice() const {
   const Nanoseconds step = diagnosis_.metrics.step;
@@ -89,7 +120,7 @@ std::string TraceFindings::why_no_buckets() const {
   if (rank_.parallelism == Parallelism::kSharded) {
     reason = rank_.names_fsdp ? "the run uses FSDP" : "the gradients are reduce-scattered";
   } else if (run_.is_pipeline()) {
-    reason = "the ranks send and receive as in a pipeline, whose late stage is not named either";
+    reason = "the ranks send and receive as in a pipeline";
   } else if (rank_.has_graphs && !rank_.has_gradients) {
     reason = "CUDA graphs hide when the gradients are ready";
   } else if (rank_.names_ddp) {
@@ -98,18 +129,22 @@ std::string TraceFindings::why_no_buckets() const {
   return fmt::format("No buckets are proposed, because {}.", reason);
 }
 
-std::string TraceFindings::late_advice(Reason reason) const {
+std::string TraceFindings::late_advice(const Explanation& why) const {
+  const Reason reason = why.reason;
   constexpr std::size_t kEnoughSteps = 20;
   if (!verdict_.late_ranks.empty()) {
     const std::vector<std::string>& hosts = verdict_.late_hosts;
     const std::vector<std::size_t>& steady = verdict_.steady.ranks;
     std::vector<std::string> parts;
-    const auto look_at = [&](const std::vector<std::size_t>& ranks, Reason why) {
-      parts.push_back(fmt::format("Look at {}: {}.", ranks_text(ranks), what_to_check(why)));
+    const auto look_at = [&](const std::vector<std::size_t>& ranks, const Explanation& of) {
+      parts.push_back(fmt::format("Look at {}: {}.", ranks_text(ranks), what_to_check(of)));
     };
-    if (!steady.empty()) look_at(steady, verdict_.reason);
+    std::map<std::pair<Reason, HostLabel>, std::vector<std::size_t>> alike;
+    for (std::size_t i = 0; i < steady.size(); ++i)
+      alike[{verdict_.why_each[i].reason, verdict_.why_each[i].host}].push_back(steady[i]);
+    for (const auto& [of, ranks] : alike) look_at(ranks, {of.first, of.second});
     if (verdict_.late_ranks.size() > steady.size())
-      look_at(verdict_.slow.stalling.ranks, verdict_.slow.reason);
+      look_at(verdict_.slow.stalling.ranks, verdict_.slow.why);
     std::string text = join(parts, " ");
     if (hosts.empty()) return text;
     return fmt::format("{} All ranks of the host{} {} are late.", text, hosts.size() > 1 ? "s" : "",
@@ -120,8 +155,8 @@ std::string TraceFindings::late_advice(Reason reason) const {
     return fmt::format(
         "Look at the slow {}: {}. Record {} steps to see whether one rank keeps stalling.",
         slow_steps_text(),
-        reason == Reason::kDataLoader
-            ? what_to_check(reason)
+        reason == Reason::kDataLoader || why.host.first != HostActivity::kUntraced
+            ? what_to_check(why)
             : "check what runs only in them, such as checkpoints, logging or a large batch",
         std::max(3 * run_.step_count(), kEnoughSteps));
   }
@@ -137,17 +172,24 @@ std::string TraceFindings::late_advice(Reason reason) const {
 }
 
 std::string TraceFindings::advice_for(const TraceCause& cause) const {
-  if (cause.id == "late_rank") return late_advice(cause.reason);
+  if (cause.id == "late_rank") return late_advice(cause.why);
+  if (cause.id == "heavy_stage")
+    return "Move layers from the heavier stage to the others. If it has no more work than they "
+           "have, check the clock rate and temperature of its devices.";
+  if (cause.id == "pipeline_bubble" && run_.has_all_ranks()) {
+    return "Split the batch into more micro-batches, or interleave the pipeline's stages. Twice as "
+           "many micro-batches of half the size would about halve the bubble.";
+  }
   if (cause.id != "idle_device" || !often_idle(cause.ns)) return "";
   // The idle time of a late rank is usually its lateness again.
   const auto late = std::ranges::find(diagnosis_.causes, "late_rank", &TraceCause::id);
-  if (late != diagnosis_.causes.end() && &*late < &cause && late->reason == cause.reason) return "";
-  if (cause.reason == Reason::kDataLoader) {
-    return fmt::format("Speed up data loading: {}.", what_to_check(cause.reason));
+  if (late != diagnosis_.causes.end() && &*late < &cause && late->why == cause.why &&
+      !verdict_.late_ranks.empty())
+    return "";
+  if (cause.why.reason == Reason::kDataLoader) {
+    return fmt::format("Speed up data loading: {}.", what_to_check(cause.why));
   }
-  return "Compare the step with one that is not profiled. If that is as slow, look at data "
-         "loading, "
-         "synchronizations and kernel launches on the host.";
+  return fmt::format("Shorten the idle time: {}.", words_for(cause.why.host).remedy);
 }
 
 void TraceFindings::advise_on_compression() {
@@ -225,8 +267,20 @@ void TraceFindings::advise() {
       if (std::string text = advice_for(*first); !text.empty()) advice.push_back(std::move(text));
     }
   };
-  // The list of bucket sizes is shown after the first sentence.
-  if (!prediction_.caps.empty()) advice.push_back(bucket_advice());
+  if (!run_.has_all_ranks()) {
+    const Nanoseconds others = typical(
+        [&](std::size_t i) { return waits_[i].other_transfers[diagnosis_.metrics.reference]; });
+    advice.emplace_back(
+        "Record all ranks. Without them, waiting for a late rank cannot be told from transfer, so "
+        "no gain is predicted.");
+    if (run_.step_count() > 0)
+      advice.back() += fmt::format(" Transfers cost at most {}, and may cost almost nothing.",
+                                   amount(std::min(cost_ + others, whole_)));
+  }
+  if (!prediction_.caps.empty()) {
+    advice.push_back(bucket_advice());
+    diagnosis_.code = training_code(prediction_.setting, {});
+  }
   if (diagnosis_.uses_means() && verdict_.slow.kind != Slowness::kWaiting) {
     advice.push_back(fmt::format("Look at the slow {} in the trace, which the median hides.",
                                  slow_steps_text()));
@@ -237,9 +291,11 @@ void TraceFindings::advise() {
   });
   add_of(causes.begin(), sending);
   advise_on_bandwidth();
-  if (prediction_.caps.empty())
-    advice.push_back(run_.is_ddp() ? bucket_advice() : why_no_buckets());
+  if (run_.is_ddp() && prediction_.caps.empty()) advice.push_back(bucket_advice());
   advise_on_compression();
+  const std::size_t before = advice.size();
+  advise_on_traffic();
+  if (!run_.is_ddp() && advice.size() == before) advice.push_back(why_no_buckets());
   add_of(sending, causes.end());
   if (rank_.slowdown && matters(*rank_.slowdown)) {
     advice.push_back(fmt::format(

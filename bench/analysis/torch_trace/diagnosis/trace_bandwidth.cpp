@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/torch_trace/diagnosis/trace_bandwidth.hpp"
 
-#include "bench/analysis/torch_trace/diagnosis/trace_matches.hpp"
+#include "bench/analysis/torch_trace/steps/rank_groups.hpp"
 #include "bench/core/median.hpp"
 #include "bench/cost/measured_cluster.hpp"
 
@@ -16,17 +16,6 @@ namespace {
 
 constexpr std::int64_t kMaxGroupSize = 1'000'000;
 
-/// Returns nccl-tests' name for a traced one such as "allgatherbase", or "" if it has none.
-std::string nccl_tests_name(const std::string& traced) {
-  for (const std::string name :
-       {"all_reduce", "all_gather", "reduce_scatter", "alltoall", "broadcast"}) {
-    std::string plain = name;
-    std::erase(plain, '_');
-    if (traced.starts_with(plain)) return name;
-  }
-  return "";
-}
-
 /// The messages of one kind in one step.
 struct SentInStep {
   std::vector<Bytes> sizes;  // of one rank's input
@@ -40,21 +29,18 @@ std::map<MessageKind, std::vector<SentInStep>> messages_of(const TracedRun& run,
   std::map<MessageKind, std::vector<SentInStep>> messages;
   for (std::size_t step = 0; step < run.step_count(); ++step) {
     std::map<MessageKind, SentInStep> sent;
-    for (const MatchedCollective& match : match_collectives(run, step).collectives) {
-      const auto own = std::ranges::find(match.members, rank, &MatchedCollective::Member::rank);
-      if (own == match.members.end()) continue;
-      const TracedCollective& traced = *own->traced;
-      const std::string name = nccl_tests_name(traced.name);
-      const std::int64_t ranks =
-          traced.group_size > 0 ? traced.group_size : run.world_size.value_or(0);
-      if (name.empty() || traced.bytes == 0 || ranks < 2 || ranks > kMaxGroupSize) continue;
-      Nanoseconds transfer = traced.end - traced.start;
-      for (const auto& member : match.members) {
-        transfer = std::min(transfer, member.traced->end - member.traced->start);
+    const TracedStep& own = run.ranks[rank].steps[step];
+    for (const auto* list : {&own.buckets, &own.others}) {
+      for (const TracedCollective& traced : *list) {
+        const std::string name = nccl_tests_name(traced.name);
+        const std::int64_t ranks = traced.group_size > 0 || traced.unknown_peers
+                                       ? traced.group_size
+                                       : run.world_size.value_or(0);
+        if (name.empty() || traced.bytes == 0 || ranks < 2 || ranks > kMaxGroupSize) continue;
+        SentInStep& of_kind = sent[{list == &own.buckets, name, ranks, traced.group}];
+        of_kind.sizes.push_back(traced.bytes);
+        of_kind.transfers.push_back(traced.wire);
       }
-      SentInStep& of_kind = sent[{match.bucket, name, ranks, traced.group}];
-      of_kind.sizes.push_back(traced.bytes);
-      of_kind.transfers.emplace_back(traced.end - transfer, traced.end);
     }
     for (auto& [kind, of_kind] : sent) messages[kind].push_back(std::move(of_kind));
   }

@@ -3,7 +3,7 @@
 // defines it, and compares it with a cluster's figures for the same messages.
 #pragma once
 
-#include "bench/analysis/torch_trace/diagnosis/trace_run.hpp"
+#include "bench/analysis/torch_trace/run/trace_run.hpp"
 #include "bench/cost/cluster.hpp"
 
 #include <optional>

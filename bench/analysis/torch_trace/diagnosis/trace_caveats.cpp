@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 
 namespace mergewise::detail {
 namespace {
@@ -35,6 +36,40 @@ std::int64_t ranks_per_host(const TracedRun& run) {
   return host.empty() || !run.has_all_ranks()
              ? 0
              : std::ranges::count(run.ranks, host, &RankTrace::host);
+}
+
+/// A kernel that waits for other ranks is shortest on the latest rank, and so evens out their
+/// compute.
+std::string unread_traffic(const TracedRun& run) {
+  for (const RankTrace& rank : run.ranks) {
+    if (rank.foreign_kernel.empty()) continue;
+    return fmt::format(
+        "`{}` communicates without NCCL, so its sizes and process groups are unread. Waits in it "
+        "follow from the ranks' own times.",
+        rank.foreign_kernel);
+  }
+  for (const std::vector<std::size_t>& stage : run.stages) {
+    const RankTrace& first = run.ranks[stage[0]];
+    for (const std::size_t index : stage) {
+      const RankTrace& other = run.ranks[index];
+      std::map<std::string, Nanoseconds> more = other.kernel_times;
+      for (const auto& [name, time] : first.kernel_times) more[name] -= time;
+      if (more.empty()) continue;
+      const auto [least, most] =
+          std::ranges::minmax_element(more, {}, [](const auto& one) { return one.second; });
+      const Nanoseconds moved = std::max(most->second, -least->second);
+      const auto own = [](const RankTrace& rank) { return rank.whole.span - rank.whole.exposed; };
+      if (moved < first.whole.span / 10 || std::abs(own(other) - own(first)) > moved / 4 ||
+          least->second > -moved / 10 || most->second < moved / 10)
+        continue;
+      return fmt::format(
+          "Rank {} spends more time in `{}` than rank {} does, and less in `{}`. If one of these "
+          "communicates through a library other than NCCL, its traffic is unread and counts as "
+          "compute, which hides a late rank.",
+          other.rank.value_or(0), most->first, first.rank.value_or(0), least->first);
+    }
+  }
+  return "";
 }
 
 }  // namespace
@@ -97,9 +132,9 @@ void TraceFindings::add_recording_caveats() {
                        "The recording may hold only a part of an optimizer step, so the shares may "
                        "be too high. Record several whole optimizer steps."});
   }
-  const auto has_no_evidence = [](const StepWaits& step) { return step.evidence.empty(); };
-  if (run_.unmatched || (run_.shows_waits() && run_.step_count() > 1 &&
-                         std::ranges::all_of(waits_, has_no_evidence))) {
+  if (std::string text = unread_traffic(run_); !text.empty())
+    caveats.push_back({"unread_communication", std::move(text)});
+  if (!waits_.empty() && std::ranges::none_of(waits_, &StepWaits::matched)) {
     caveats.push_back({"collectives_unmatched",
                        "The ranks' collectives do not fit together, as with process groups that "
                        "the traces do not name. Waiting for a late rank may count as transfer."});
@@ -135,7 +170,7 @@ void TraceFindings::add_prediction_caveats() {
     const TraceCaveat why = why_no_tensors(diagnosis_);
     caveats.push_back({why.id, "Other buckets cannot be judged, because " + why.text + "."});
   }
-  if (rank_.compiled && prediction_.gain) {
+  if (rank_.compiled && prediction_.profile && prediction_.fit) {
     caveats.push_back({"compiled",
                        "torch.compile cuts its graphs by bucket size, so other buckets would also "
                        "change when the gradients are ready."});

@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 namespace mergewise {
 namespace detail {
@@ -24,7 +25,7 @@ TraceFindings::TraceFindings(TraceDiagnosis& diagnosis)
       waits_(diagnosis.metrics.waits),
       verdict_(diagnosis.metrics.verdict),
       prediction_(diagnosis.prediction),
-      whole_(diagnosis.whole()) {
+      whole_(diagnosis.whole(diagnosis.metrics.reference)) {
   cost_ = typical([&](std::size_t i) { return waits_[i].costs[diagnosis.metrics.reference]; });
 }
 
@@ -32,13 +33,17 @@ Nanoseconds TraceFindings::typical(const std::function<Nanoseconds(std::size_t)>
   std::vector<Nanoseconds> values;
   for (std::size_t i = 0; i < run_.step_count(); ++i) values.push_back(of_step(i));
   if (values.empty()) return 0;
-  // The ranks cut their steps at different times, so a value can exceed another rank's step.
+  // A collective can outlast the step that launched it.
   return std::min(diagnosis_.uses_means() ? mean(values) : median(values), whole_);
 }
 
-std::string TraceFindings::amount(Nanoseconds time) const {
-  return fmt::format("{} ({} % of the {}step)", milliseconds_text(time),
-                     fixed(100 * time / whole_, 1), diagnosis_.uses_means() ? "mean " : "");
+std::string TraceFindings::amount(Nanoseconds time, Nanoseconds step) const {
+  const Nanoseconds stated = diagnosis_.uses_means() ? verdict_.mean_step : diagnosis_.metrics.step;
+  const bool differs = std::abs(step - stated) > stated / 20;
+  return fmt::format("{} ({} % of {} {}step{})", milliseconds_text(time),
+                     fixed(100 * time / step, 1), differs ? "that rank's" : "the",
+                     diagnosis_.uses_means() ? "mean " : "",
+                     differs ? " of " + milliseconds_text(step) : "");
 }
 
 bool TraceFindings::lacks_kernels() const {
@@ -48,20 +53,6 @@ bool TraceFindings::lacks_kernels() const {
 bool TraceFindings::often_idle(Nanoseconds idle) const {
   constexpr double kOftenIdle = 0.15;
   return !lacks_kernels() && idle >= kOftenIdle * whole_;
-}
-
-std::string numbers_text(std::vector<std::int64_t> numbers) {
-  std::sort(numbers.begin(), numbers.end());
-  std::vector<std::string> parts;
-  for (std::size_t first = 0; first < numbers.size();) {
-    std::size_t last = first;
-    while (last + 1 < numbers.size() && numbers[last + 1] - 1 == numbers[last]) ++last;
-    if (last == first + 1) last = first;
-    parts.push_back(last == first ? std::to_string(numbers[first])
-                                  : fmt::format("{} to {}", numbers[first], numbers[last]));
-    first = last + 1;
-  }
-  return excerpt(join(parts));
 }
 
 std::string TraceFindings::ranks_text(const std::vector<std::size_t>& ranks) const {
@@ -116,9 +107,11 @@ std::string milliseconds_text(Nanoseconds time) {
   return fixed(time / 1e6, time >= 1e7 ? 1 : time >= 1e6 ? 2 : 3) + " ms";
 }
 
-Nanoseconds TraceDiagnosis::whole() const {
-  if (run.step_count() == 0) return run.ranks[metrics.reference].whole.span;
-  return uses_means() ? metrics.verdict.mean_step : metrics.step;
+Nanoseconds TraceDiagnosis::whole(std::size_t rank) const {
+  if (run.step_count() == 0) return run.ranks[rank].whole.span;
+  std::vector<Nanoseconds> steps;
+  for (const TracedStep& step : run.ranks[rank].steps) steps.push_back(step.duration());
+  return uses_means() ? mean(steps) : median(steps);
 }
 
 TraceDiagnosis diagnose_traces(TracedRun run, std::optional<Cluster> cluster) {
@@ -128,6 +121,7 @@ TraceDiagnosis diagnose_traces(TracedRun run, std::optional<Cluster> cluster) {
   diagnosis.metrics = metrics_of(diagnosis.run);
   diagnosis.bandwidths =
       bandwidths_of(diagnosis.run, diagnosis.metrics.reference, diagnosis.cluster);
+  diagnosis.traffic = traffic_of(diagnosis.run.ranks[diagnosis.metrics.reference]);
   const bool ddp = diagnosis.run.is_ddp();
   if (ddp) diagnosis.prediction = predict_for_trace(diagnosis.run, diagnosis.metrics);
   detail::TraceFindings findings(diagnosis);

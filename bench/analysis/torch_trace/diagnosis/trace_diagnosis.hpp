@@ -6,7 +6,9 @@
 #include "bench/analysis/torch_trace/diagnosis/trace_bandwidth.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_metrics.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_prediction.hpp"
-#include "bench/analysis/torch_trace/diagnosis/trace_run.hpp"
+#include "bench/analysis/torch_trace/fsdp/traced_settings.hpp"
+#include "bench/analysis/torch_trace/run/trace_run.hpp"
+#include "bench/analysis/torch_trace/steps/rank_groups.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -18,10 +20,12 @@ namespace mergewise {
 
 /// A reason why the steps take longer than their compute, with the time that it costs.
 struct TraceCause {
-  std::string id;  ///< "late_rank", "idle_device", "other_collectives", "buckets" or "collectives"
+  std::string id;      ///< as docs/reference/formats.md lists them
   Nanoseconds ns = 0;  ///< per step
   std::string text;
-  Reason reason = Reason::kUnknown;  ///< of a late rank or an idle device
+  Explanation why{};  ///< of a late rank or an idle device
+  /// The step that `ns` is a part of, if that is not the reference rank's.
+  std::optional<Nanoseconds> step{};
 };
 
 /// A reason why part of the diagnosis is uncertain.
@@ -36,6 +40,12 @@ struct TraceDiagnosis {
   RunMetrics metrics;
   TracePrediction prediction;                   ///< empty without DDP
   std::vector<CollectiveBandwidth> bandwidths;  ///< of the reference rank
+  std::vector<GroupTraffic> traffic;            ///< of the reference rank
+  /// The traced setting of FSDP, and those that gain more than any that needs no more memory.
+  std::vector<Candidate> settings;
+  std::size_t advised_setting = 0;
+  std::string code;            ///< the lines to paste, or ""
+  std::size_t code_after = 0;  ///< the index of the advice that they belong to
   std::optional<Cluster> cluster;
   std::string summary;
   /// Sorted by descending time. If the device is often idle, that cause ranks above all others
@@ -46,8 +56,8 @@ struct TraceDiagnosis {
 
   /// If slow steps hold much of the time, the causes are means over the steps instead of medians.
   [[nodiscard]] bool uses_means() const { return !metrics.verdict.slow.steps.empty(); }
-  /// The time that the causes are shares of.
-  [[nodiscard]] Nanoseconds whole() const;
+  /// The step of a rank, which its times are shares of.
+  [[nodiscard]] Nanoseconds whole(std::size_t rank) const;
 };
 
 /// Throws InputError if the cluster has no costs for the run's number of ranks.

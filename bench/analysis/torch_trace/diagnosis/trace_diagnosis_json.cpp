@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes the diagnosis of profiler traces as JSON.
-#include "bench/analysis/advice/training_code.hpp"
-#include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
+#include "bench/analysis/torch_trace/diagnosis/trace_findings.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 
@@ -165,7 +164,6 @@ json traced_timeline(const TraceDiagnosis& diagnosis) {
 void add_traced_prediction(const TracePrediction& prediction, Nanoseconds step, json& document) {
   const bool proposes = !prediction.caps.empty();
   document["bucket_cap_mb_list"] = proposes ? json(in_mebibytes(prediction.caps)) : json();
-  document["code"] = proposes ? json(training_code(prediction.setting, {})) : json();
   document["predicted_step_ns"] = proposes ? whole_ns(step - *prediction.gain) : json();
   document["bf16_gain_bound_ns"] = whole_ns(prediction.bf16_bound);
   document["overlaps"] = document["kind"] == "ddp" ? json(!prediction.blocking) : json();
@@ -262,6 +260,34 @@ json traced_bandwidths(const std::vector<CollectiveBandwidth>& all) {
   return list;
 }
 
+void add_traced_groups(const TraceDiagnosis& diagnosis, json& document) {
+  for (const char* key : {"traffic", "stages", "sharded_settings"}) document[key] = json::array();
+  for (const GroupTraffic& one : diagnosis.traffic) {
+    document["traffic"].push_back({{"collective", one.collective},
+                                   {"parallelism", name_of(one.kind)},
+                                   {"group", one.group.empty() ? json() : json(one.group)},
+                                   {"calls", one.calls},
+                                   {"transfer_ns", whole_ns(one.transfer)},
+                                   {"exposed_ns", whole_ns(one.exposed)}});
+  }
+  for (const auto& stage : diagnosis.run.stages) {
+    if (diagnosis.run.is_pipeline())
+      document["stages"].push_back(rank_numbers(diagnosis.run, stage));
+  }
+  for (const Candidate& one : diagnosis.settings) {
+    const bool advised = &one == &diagnosis.settings[diagnosis.advised_setting];
+    document["sharded_settings"].push_back(
+        {{"label", one.label},
+         {"predicted_step_ns", whole_ns(one.step_ns)},
+         {"added_bytes", std::llround(one.memory.value().needed())},
+         {"lossy", one.lossy()},
+         {"fits", one.fits},
+         {"advised", advised}});
+    if (advised && diagnosis.advised_setting > 0)
+      document["predicted_step_ns"] = whole_ns(one.step_ns);
+  }
+}
+
 }  // namespace
 
 json trace_diagnosis_document(const TraceDiagnosis& diagnosis) {
@@ -286,18 +312,24 @@ json trace_diagnosis_document(const TraceDiagnosis& diagnosis) {
       {"summary", diagnosis.summary},
       {"tail", traced_tail(metrics)},
       {"advice", diagnosis.advice},
+      {"code", diagnosis.code.empty() ? json() : json(diagnosis.code)},
+      {"code_after", diagnosis.code_after},
       {"unsure", json::array()},
       {"notes", json::array()},
       {"buckets", traced_buckets(run, diagnosis.metrics)},
       {"timeline", traced_timeline(diagnosis)}};
   add_traced_prediction(diagnosis.prediction, diagnosis.metrics.step, document);
   add_traced_verdict(run, diagnosis.metrics.verdict, document);
-  const Nanoseconds whole = diagnosis.whole();
+  add_traced_groups(diagnosis, document);
   for (const TraceCause& cause : diagnosis.causes) {
+    const Nanoseconds whole = cause.step.value_or(diagnosis.whole(diagnosis.metrics.reference));
     document["causes"].push_back({{"cause", cause.id},
                                   {"ns", whole_ns(cause.ns)},
                                   {"share", whole > 0 ? cause.ns / whole : 0},
-                                  {"reason", traced_reason(cause.reason)},
+                                  {"reason", traced_reason(cause.why.reason)},
+                                  {"host_activity", cause.why.reason == Reason::kHostGaps
+                                                        ? json(detail::words_for(cause.why.host).id)
+                                                        : json()},
                                   {"text", cause.text}});
   }
   for (const TraceCaveat& caveat : diagnosis.caveats) {

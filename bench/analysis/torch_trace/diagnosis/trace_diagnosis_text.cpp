@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Formats the diagnosis of profiler traces for the terminal.
-#include "bench/analysis/advice/training_code.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
@@ -8,6 +7,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
+#include <sstream>
 
 namespace mergewise {
 namespace {
@@ -53,6 +54,41 @@ std::string trace_bandwidth_table(const TraceDiagnosis& diagnosis) {
   return format_table(header, rows);
 }
 
+std::string trace_traffic_table(const TraceDiagnosis& diagnosis) {
+  TraceRows rows;
+  for (const GroupTraffic& one : diagnosis.traffic) {
+    rows.push_back({one.collective, name_of(one.kind),
+                    one.group.empty() ? "unknown" : excerpt(one.group, 24), fixed(one.calls, 0),
+                    ms_cell(one.exposed)});
+  }
+  return format_table({"collective", "parallelism", "process group", "calls", "exposed, ms"}, rows,
+                      3);
+}
+
+std::string trace_settings_table(const TraceDiagnosis& diagnosis) {
+  TraceRows rows;
+  for (const Candidate& one : diagnosis.settings) {
+    rows.push_back({one.label + (rows.empty() ? " (traced)" : "") +
+                        (one.lossy() ? " (lossy)" : "") + (one.fits ? "" : " (too large)"),
+                    ms_cell(one.step_ns),
+                    human_bytes(static_cast<Bytes>(one.memory.value().needed()))});
+  }
+  return format_table({"setting", "predicted step, ms", "added memory"}, rows);
+}
+
+/// Of many ranks it takes the reference, the one that waits longest, late ones, and the first ones.
+std::set<std::size_t> shown_ranks(const RunMetrics& metrics) {
+  constexpr std::size_t kMaxRows = 16;
+  const auto longest = std::ranges::max_element(metrics.ranks, {}, &RankMetrics::late_wait);
+  std::set shown{metrics.reference, static_cast<std::size_t>(longest - metrics.ranks.begin())};
+  for (const std::size_t rank : metrics.verdict.late_ranks) {
+    if (shown.size() < kMaxRows) shown.insert(rank);
+  }
+  for (std::size_t rank = 0; rank < metrics.ranks.size() && shown.size() < kMaxRows; ++rank)
+    shown.insert(rank);
+  return shown;
+}
+
 std::string trace_rank_table(const TraceDiagnosis& diagnosis) {
   const TracedRun& run = diagnosis.run;
   const bool steps = run.step_count() > 0;
@@ -64,8 +100,9 @@ std::string trace_rank_table(const TraceDiagnosis& diagnosis) {
                                  run.ranks.front().on_device ? "device idle, ms" : "idle, ms"});
   }
   TraceRows rows;
-  for (const RankTrace& rank : run.ranks) {
-    const RankMetrics& of = diagnosis.metrics.ranks[rows.size()];
+  for (const std::size_t index : shown_ranks(diagnosis.metrics)) {
+    const RankTrace& rank = run.ranks[index];
+    const RankMetrics& of = diagnosis.metrics.ranks[index];
     std::vector<Nanoseconds> times{of.step, of.other_busy, of.other_exposed};
     if (!steps) times = {rank.whole.span, rank.whole.busy, rank.whole.exposed};
     if (run.is_ddp()) times = {of.step, of.busy, of.exposed, of.tail};
@@ -74,7 +111,10 @@ std::string trace_rank_table(const TraceDiagnosis& diagnosis) {
     for (const Nanoseconds time : times) rows.back().push_back(ms_cell(time));
     if (steps && !run.shows_waits()) rows.back()[header.size() - 2] = "unknown";
   }
-  return format_table(header, rows);
+  if (rows.size() == run.ranks.size()) return format_table(header, rows);
+  return format_table(header, rows) +
+         fmt::format("These are {} of {} ranks. diagnosis.json has all.\n", rows.size(),
+                     run.ranks.size());
 }
 
 }  // namespace
@@ -83,6 +123,8 @@ std::string trace_diagnosis_text(const TraceDiagnosis& diagnosis) {
   std::string text;
   if (diagnosis.run.is_ddp()) text += trace_bucket_table(diagnosis) + "\n";
   if (!diagnosis.bandwidths.empty()) text += trace_bandwidth_table(diagnosis) + "\n";
+  if (diagnosis.traffic.size() > 1) text += trace_traffic_table(diagnosis) + "\n";
+  if (diagnosis.settings.size() > 1) text += trace_settings_table(diagnosis) + "\n";
   text += trace_rank_table(diagnosis) + "\n" + wrapped_line(diagnosis.summary) + "\n";
   int place = 0;
   for (const TraceCause& cause : diagnosis.causes) {
@@ -91,10 +133,10 @@ std::string trace_diagnosis_text(const TraceDiagnosis& diagnosis) {
   text += "\n";
   for (const std::string& advice : diagnosis.advice) {
     text += wrapped_line(advice);
-    // The code stays on one line, so that it can be pasted.
-    if (&advice == &diagnosis.advice.front() && !diagnosis.prediction.caps.empty()) {
-      text += "    " + training_code(diagnosis.prediction.setting, {}) + "\n";
-    }
+    if (&advice != &diagnosis.advice[diagnosis.code_after]) continue;
+    // The code is not wrapped, so that it can be pasted.
+    std::istringstream code(diagnosis.code);
+    for (std::string line; std::getline(code, line);) text += "    " + line + "\n";
   }
   if (!diagnosis.caveats.empty()) text += "\n";
   for (const TraceCaveat& caveat : diagnosis.caveats)

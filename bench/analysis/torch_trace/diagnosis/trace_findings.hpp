@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes the sentences of a diagnosis whose metrics are already computed. trace_causes.cpp,
-// trace_advice.cpp and trace_caveats.cpp each implement one part.
+// trace_advice.cpp, trace_traffic_advice.cpp and trace_caveats.cpp each implement one part.
 #pragma once
 
 #include "bench/analysis/diagnose/baseline_step.hpp"
@@ -25,7 +25,8 @@ class TraceFindings {
  private:
   /// Returns the median of a step's value, or the mean if the diagnosis uses means.
   [[nodiscard]] Nanoseconds typical(const std::function<Nanoseconds(std::size_t)>& of_step) const;
-  [[nodiscard]] std::string amount(Nanoseconds time) const;
+  [[nodiscard]] std::string amount(Nanoseconds time, Nanoseconds step) const;
+  [[nodiscard]] std::string amount(Nanoseconds time) const { return amount(time, whole_); }
   [[nodiscard]] bool matters(Nanoseconds time) const { return time >= kMinGain * whole_; }
   [[nodiscard]] bool lacks_kernels() const;
   [[nodiscard]] bool often_idle(Nanoseconds idle) const;
@@ -34,10 +35,12 @@ class TraceFindings {
   /// Returns a text such as "step 7" or "steps 1, 5, 9".
   [[nodiscard]] std::string slow_steps_text() const;
 
-  [[nodiscard]] std::string steady_text(Nanoseconds wait) const;
+  [[nodiscard]] std::string steady_text(const std::string& wait) const;
   [[nodiscard]] std::string stall_text() const;
+  [[nodiscard]] std::size_t idle_rank() const;
   void add_late_rank();
   void add_idle();
+  void add_pipeline();
   void add_buckets();
   void add_collectives();
   void sort_causes();
@@ -45,9 +48,16 @@ class TraceFindings {
   [[nodiscard]] std::string bucket_advice() const;
   [[nodiscard]] std::string why_no_buckets() const;
   [[nodiscard]] std::string advice_for(const TraceCause& cause) const;
-  [[nodiscard]] std::string late_advice(Reason reason) const;
+  [[nodiscard]] std::string late_advice(const Explanation& why) const;
   void advise_on_compression();
   void advise_on_bandwidth();
+
+  /// Returns the exposed transfers of a kind of group.
+  [[nodiscard]] Nanoseconds exposed_in(GroupKind kind) const;
+  [[nodiscard]] bool spans_hosts(GroupKind kind) const;
+  void advise_on_traffic();
+  void advise_on_units();
+  bool advise_on_switches();  ///< Returns whether they could be predicted.
 
   TraceDiagnosis& diagnosis_;
   const TracedRun& run_;
@@ -60,10 +70,15 @@ class TraceFindings {
   Nanoseconds cost_ = 0;
 };
 
+/// How an activity of the host is put into words.
+struct HostWords {
+  const char* id;
+  std::string place;   ///< It follows "in".
+  std::string remedy;  ///< It is a clause that begins with a verb.
+};
+[[nodiscard]] HostWords words_for(const HostLabel& label);
+
 /// Explains why the diagnosis has no profile.
 [[nodiscard]] TraceCaveat why_no_tensors(const TraceDiagnosis& diagnosis);
-
-/// Lists numbers in order, with runs shortened, as in "1 to 3, 5".
-[[nodiscard]] std::string numbers_text(std::vector<std::int64_t> numbers);
 
 }  // namespace mergewise::detail

@@ -176,10 +176,16 @@ Nanoseconds median_wait(const std::vector<StepWaits>& steps, std::size_t rank) {
 }
 
 /// The median decides, so that one stall of another rank does not hide a rank that is always late.
-std::size_t rank_that_waits_least(const std::vector<StepWaits>& steps) {
+/// A rank whose profiler starts early has a longer first step, which is waiting too.
+std::size_t rank_that_waits_least(const TracedRun& run, const std::vector<StepWaits>& steps) {
   std::vector<std::pair<Nanoseconds, Nanoseconds>> waits;
   for (std::size_t rank = 0; rank < steps.front().waits.size(); ++rank) {
-    waits.emplace_back(median_wait(steps, rank), 0);
+    const auto wait_in = [&](std::size_t i) {
+      const TracedStep& own = run.ranks[rank].steps[i];
+      const Nanoseconds early = own.first ? std::max(own.duration() - steps[i].duration, 0.0) : 0;
+      return steps[i].waits[rank] + steps[i].bubbles[rank] + early;
+    };
+    waits.emplace_back(median_by_index(steps.size(), wait_in), 0);
     for (const StepWaits& step : steps) waits.back().second += step.waits[rank];
   }
   return static_cast<std::size_t>(std::min_element(waits.begin(), waits.end()) - waits.begin());
@@ -195,7 +201,7 @@ RunMetrics metrics_of(const TracedRun& run) {
   metrics.waits = waits_of(run);
   metrics.verdict = verdict_of(run, metrics.waits);
   const std::vector<std::size_t>& late = metrics.verdict.late_ranks;
-  metrics.reference = late.empty() ? rank_that_waits_least(metrics.waits) : late.front();
+  metrics.reference = late.empty() ? rank_that_waits_least(run, metrics.waits) : late.front();
   metrics.steps = matched_steps(run, metrics.reference);
   for (std::size_t rank = 0; rank < run.ranks.size(); ++rank) {
     metrics.ranks[rank] = rank_metrics(run.ranks[rank].steps, metrics.steps, rank);

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "bench/analysis/diagnose/causes.hpp"
-#include "bench/analysis/torch_trace/diagnosis/trace_run.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_verdict.hpp"
+#include "bench/analysis/torch_trace/run/trace_run.hpp"
 
 #include <optional>
 #include <vector>

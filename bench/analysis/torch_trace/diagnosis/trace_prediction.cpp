@@ -286,13 +286,15 @@ TracePrediction predict_for_trace(const TracedRun& run, const RunMetrics& metric
   }
   if (!prediction.fit) return prediction;
   const auto holds_floats = [](const BucketMetrics& bucket) { return bucket.bytes % 4 == 0; };
-  if (rank.element_bytes != 2 &&
+  // Without all ranks, the fitted transfers may be waiting, which no setting shortens.
+  if (run.has_all_ranks() && rank.element_bytes != 2 &&
       std::ranges::all_of(metrics.of_reference().buckets, holds_floats)) {
     predict_compression(rank, metrics, prediction);
   }
   if (prediction.profile) {
     prediction.profile = with_line(*prediction.profile, prediction.fit->line);
-    if (!prediction.blocking) propose_buckets(steps.front()->bucket_ends, metrics, prediction);
+    if (run.has_all_ranks() && !prediction.blocking)
+      propose_buckets(steps.front()->bucket_ends, metrics, prediction);
   }
   // Other frameworks would not understand DDP's limits.
   if (!rank.names_ddp) prediction.caps.clear();

@@ -13,6 +13,12 @@ namespace mergewise {
 /// Where a late rank, or an idle one, spends its time.
 enum class Reason { kUnknown, kDataLoader, kSlowerKernels, kHostGaps, kSlowerCollectives };
 
+struct Explanation {
+  Reason reason = Reason::kUnknown;
+  HostLabel host{HostActivity::kUntraced, ""};  ///< what fills most of the gaps on the host
+  friend bool operator==(const Explanation&, const Explanation&) = default;
+};
+
 /// What most of the extra time of the slow steps is.
 enum class Slowness { kWaiting, kIdle, kTransfers, kCompute };
 
@@ -22,8 +28,8 @@ struct SlowSteps {
   Slowness kind = Slowness::kCompute;
   /// The ranks that the others wait for in the slow steps that are mostly waiting.
   Lateness stalling;
-  Reason reason = Reason::kUnknown;  ///< of those ranks
-  Nanoseconds wait = 0;              ///< the extra waiting in them, divided by all steps
+  Explanation why;       ///< of those ranks
+  Nanoseconds wait = 0;  ///< the extra waiting in them, divided by all steps
 };
 
 /// Ranks are indices into TracedRun::ranks.
@@ -31,8 +37,11 @@ struct TraceVerdict {
   Nanoseconds mean_step = 0;
   Nanoseconds longest_step = 0;
   SlowSteps slow;
-  Lateness steady;                   ///< in the other steps
-  Reason reason = Reason::kUnknown;  ///< of the steadily late ranks, or else of each step's latest
+  Lateness steady;                    ///< in the other steps
+  std::vector<std::size_t> ordinary;  ///< the indices of those steps
+  std::vector<Explanation> why_each;  ///< parallel to the ranks of `steady`
+  Explanation why;                    ///< of the latest of them, or else of each step's latest
+  Lateness heavy;  ///< Its `ranks` are indices of the stages that compute longer than the others.
   /// The ranks that the evidence suffices for, the latest first. Empty unless all ranks are given.
   std::vector<std::size_t> late_ranks;
   std::vector<std::string> late_hosts;  ///< all of whose ranks are late

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/torch_trace/diagnosis/trace_waits.hpp"
 
-#include "bench/analysis/torch_trace/diagnosis/trace_matches.hpp"
 #include "bench/analysis/torch_trace/reader/busy_time.hpp"
+#include "bench/analysis/torch_trace/run/trace_matches.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -40,24 +40,45 @@ Ranges bucket_stalls(const TracedStep& step) {
   return union_of(std::move(stalls));
 }
 
-/// Appends one rank to all steps. A wait belongs to the step in which it lies, which for a
-/// collective after the optimizer is the next one.
-void add_rank_waits(const RankTrace& rank, const Ranges& early, std::vector<StepWaits>& steps) {
+/// Returns the step on the common clock. Between the latest boundaries of any rank, a pause at the
+/// end of one rank's step lengthens that step, although the others wait for it in their next one.
+TimeRange common_step(const TracedRun& run, std::size_t index) {
+  TimeRange latest{-kEndless, -kEndless};
+  for (std::size_t rank = 0; rank < run.ranks.size(); ++rank) {
+    const TracedStep& step = run.ranks[rank].steps[index];
+    latest = {std::max(latest.first, step.start - run.offsets[rank]),
+              std::max(latest.second, step.end - run.offsets[rank])};
+  }
+  return latest;
+}
+
+/// Appends one rank to all steps. A wait belongs to the step in which it lies. `slow_ends` has the
+/// common end of each slow step, which keeps as much of the next wait as the rank left it early.
+void add_rank_waits(const RankTrace& rank, Nanoseconds offset, Ranges early,
+                    const std::vector<Nanoseconds>& slow_ends, std::vector<StepWaits>& steps) {
   Ranges stalls;
   Ranges others;
   Ranges compute;
+  Ranges blocking;
   for (const TracedStep& step : rank.steps) {
     for (const TimeRange& stall : bucket_stalls(step)) stalls.push_back(stall);
     for (const TracedCollective& other : step.others) {
       stalls.push_back(other.stall);
       others.emplace_back(other.start, other.end);
+      const bool blocks =
+          other.stall.first <= other.start + 1e3 && other.stall.second > other.start;
+      if (blocks || (rank.gloo && other.kind == GroupKind::kShards)) blocking.push_back(other.wire);
     }
-    compute.insert(compute.end(), step.compute.begin(), step.compute.end());
+    for (const TimeRange& range : difference(step.compute, step.uncovered))
+      compute.push_back(range);
   }
-  const Ranges exposed = difference(early, union_of(std::move(compute)));
+  // A transfer that blocks compute, as in tensor parallelism, is no wait for whatever else is
+  // pending.
+  const detail::BusyTime is_early(std::move(early));
+  const Ranges exposed = difference(difference(is_early.stretches(), union_of(std::move(blocking))),
+                                    union_of(std::move(compute)));
   const detail::BusyTime waits(common_part(exposed, union_of(std::move(stalls))));
   const detail::BusyTime in_others(common_part(exposed, union_of(std::move(others))));
-  const detail::BusyTime is_early(early);
   for (std::size_t i = 0; i < steps.size(); ++i) {
     const TracedStep& step = rank.steps[i];
     Nanoseconds sending = 0;
@@ -66,7 +87,12 @@ void add_rank_waits(const RankTrace& rank, const Ranges& early, std::vector<Step
     // Compute waits for a first bucket only together with the later ones, whose waits do count.
     const bool opens = step.first && !step.others.empty() &&
                        (step.buckets.empty() || step.others[0].ready < step.buckets[0].ready);
-    const Nanoseconds wait = waits.within(step.start, step.end);
+    Nanoseconds wait = waits.within(step.start, step.end);
+    if (i > 0 && !step.first) {
+      const Nanoseconds carried = std::clamp(slow_ends[i - 1] + offset - step.start, 0.0, wait);
+      steps[i - 1].waits.back() += carried;
+      wait -= carried;
+    }
     steps[i].waits.push_back(wait);
     steps[i].evidence.push_back(opens ? waits.within(step.others[0].end, step.end) : wait);
     steps[i].costs.push_back(std::min({step.cost, sending, step.exposed + step.other_exposed}));
@@ -78,11 +104,9 @@ void add_rank_waits(const RankTrace& rank, const Ranges& early, std::vector<Step
 /// Profilers take different times to start, and the ranks that begin earlier wait that much longer.
 void discount_late_starts(const TracedRun& run, std::size_t index, StepWaits& step) {
   std::vector<Nanoseconds> starts;
-  step.duration = kEndless;
   for (std::size_t rank = 0; rank < run.ranks.size(); ++rank) {
     const TracedStep& traced = run.ranks[rank].steps[index];
     starts.push_back(traced.start - run.offsets[rank]);
-    step.duration = std::min(step.duration, traced.duration());
   }
   const Nanoseconds latest = *std::max_element(starts.begin(), starts.end());
   Nanoseconds all = 0;
@@ -96,37 +120,87 @@ void discount_late_starts(const TracedRun& run, std::size_t index, StepWaits& st
   if (counted < all / 2) step.evidence.clear();
 }
 
-/// A pause at the end of one rank's step lengthens the next step of the others. Between the
-/// earliest boundaries of any rank, it lengthens just one step.
-Nanoseconds common_duration(const TracedRun& run, std::size_t index) {
-  TimeRange earliest{kEndless, kEndless};
-  for (std::size_t rank = 0; rank < run.ranks.size(); ++rank) {
-    const TracedStep& step = run.ranks[rank].steps[index];
-    earliest = {std::min(earliest.first, step.start - run.offsets[rank]),
-                std::min(earliest.second, step.end - run.offsets[rank])};
+std::vector<Nanoseconds> leads_in(const TracedRun& run, std::size_t index) {
+  std::vector<Nanoseconds> excess(run.ranks.size());
+  for (const std::vector<std::size_t>& stage : run.stages) {
+    std::vector<Nanoseconds> own;
+    for (const std::size_t rank : stage) own.push_back(run.ranks[rank].steps[index].own());
+    const Nanoseconds usual = lower_median(own);
+    for (std::size_t i = 0; i < stage.size(); ++i) excess[stage[i]] = own[i] - usual;
   }
-  return earliest.second - earliest.first;
+  const Nanoseconds most = std::ranges::max(excess);
+  for (Nanoseconds& time : excess) time = most - time;
+  return excess;
+}
+
+/// Collectives that could not be followed to their peers hold as much of a rank's lead as they are
+/// exposed for. What is left of them in a pipeline, apart from transfers, is its bubble.
+void add_unmatched_waits(const TracedRun& run, std::size_t index, StepWaits& step) {
+  step.bubbles.resize(run.ranks.size());
+  for (std::size_t rank = 0; rank < run.ranks.size(); ++rank) {
+    const TracedStep& traced = run.ranks[rank].steps[index];
+    Ranges unmatched;
+    Ranges wires;
+    for (const TracedCollective& one : traced.others) {
+      if (run.is_pipeline() || !step.matched || one.unknown_peers || one.is_message())
+        unmatched.emplace_back(one.start, one.end);
+      if (step.matched || run.is_pipeline()) wires.push_back(one.wire);
+    }
+    const Nanoseconds open =
+        std::min(step.other_transfers[rank],
+                 length(difference(common_part(traced.uncovered, union_of(std::move(unmatched))),
+                                   union_of(std::move(wires)))));
+    const Nanoseconds wait = std::clamp(step.leads[rank] - step.waits[rank], 0.0, open);
+    step.waits[rank] += wait;
+    if (run.is_pipeline()) step.bubbles[rank] = open - wait;
+    step.other_transfers[rank] =
+        std::max(step.other_transfers[rank] - wait - step.bubbles[rank], 0.0);
+  }
 }
 
 }  // namespace
 
+Nanoseconds lower_median(std::vector<Nanoseconds> values) {
+  const auto middle = values.begin() + (std::ssize(values) - 1) / 2;
+  std::nth_element(values.begin(), middle, values.end());
+  return *middle;
+}
+
+Nanoseconds usual_duration(const std::vector<StepWaits>& steps) {
+  std::vector<Nanoseconds> durations;
+  for (const StepWaits& step : steps) durations.push_back(step.duration);
+  return lower_median(std::move(durations));
+}
+
 std::vector<StepWaits> waits_of(const TracedRun& run) {
   std::vector<StepWaits> steps(run.step_count());
   std::vector<Ranges> early(run.ranks.size());
-  std::vector<bool> complete(steps.size());
-  for (std::size_t i = 0; run.shows_waits() && i < steps.size(); ++i) {
+  std::vector<Nanoseconds> slow_ends;
+  // A stage also waits for the other stages, which is nobody's fault.
+  const bool follows_waits = run.shows_waits() && !run.unmatched && !run.is_pipeline();
+  for (std::size_t i = 0; i < steps.size(); ++i) {
+    const auto [start, end] = common_step(run, i);
+    slow_ends.push_back(end);
+    steps[i].duration = end - start;
+    steps[i].leads = leads_in(run, i);
     const StepMatches matches = match_collectives(run, i);
-    complete[i] = matches.complete;
-    for (const MatchedCollective& match : matches.collectives) add_early_times(run, match, early);
+    steps[i].matched = matches.complete && !run.unmatched;
+    for (const MatchedCollective& match : matches.collectives) {
+      if (follows_waits && !match.is_guess()) add_early_times(run, match, early);
+    }
+  }
+  const Nanoseconds usual = usual_duration(steps);
+  for (std::size_t i = 0; i < steps.size(); ++i) {
+    if (steps[i].duration <= kSlowStep * usual) slow_ends[i] = -kEndless;
   }
   for (std::size_t rank = 0; rank < run.ranks.size(); ++rank) {
-    add_rank_waits(run.ranks[rank], union_of(std::move(early[rank])), steps);
+    add_rank_waits(run.ranks[rank], run.offsets[rank], std::move(early[rank]), slow_ends, steps);
   }
   for (std::size_t i = 0; i < steps.size(); ++i) {
-    steps[i].duration = common_duration(run, i);
     const auto is_first = [&](const RankTrace& rank) { return rank.steps[i].first; };
     if (std::ranges::any_of(run.ranks, is_first)) discount_late_starts(run, i, steps[i]);
-    if (!complete[i]) steps[i].evidence.clear();
+    if (!follows_waits || !steps[i].matched) steps[i].evidence.clear();
+    add_unmatched_waits(run, i, steps[i]);
   }
   return steps;
 }

@@ -185,7 +185,7 @@ bool TraceReader::key(std::string& text) {
     argument_key_ = argument_field(text);
   } else if (depth_ == 1) {
     top_key_ = text;
-  } else if (depth_ == 2) {
+  } else if (depth_ == 2 || (depth_ == 3 && top_key_ == "deviceProperties")) {
     second_key_ = text;
   }
   return true;
@@ -246,6 +246,7 @@ bool TraceReader::number(double value, std::int64_t integer) {
 
 void TraceReader::header_number(double value, std::int64_t integer) {
   if (depth_ == 1 && top_key_ == "baseTimeNanoseconds") parsed_.header.base_time = value;
+  if (depth_ == 3 && second_key_ == "totalGlobalMem") parsed_.header.device_memory = value;
   if (depth_ != 2 || top_key_ != "distributedInfo") return;
   if (second_key_ == "rank") parsed_.header.rank = integer;
   if (second_key_ == "world_size") parsed_.header.world_size = integer;

@@ -90,6 +90,7 @@ struct TraceHeader {
   std::size_t untimed_events = 0;       ///< left out, because they have no start time
   Nanoseconds base_time = 0;            ///< from 1970 to the time 0 of the events
   std::size_t first_repaired_line = 0;  ///< 0: the file is valid JSON
+  double device_memory = 0;             ///< the bytes of a GPU; 0: not recorded
 };
 
 class TraceSink {

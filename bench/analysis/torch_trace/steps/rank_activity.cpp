@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/torch_trace/steps/rank_activity.hpp"
 
+#include "bench/analysis/torch_trace/steps/event_names.hpp"
 #include "bench/core/text.hpp"
 
 #include <charconv>
@@ -26,11 +27,6 @@ bool is_collective_kernel(const TraceEvent& event) {
          name.substr(0, name.find_first_of("(<")).find("Kernel") != std::string_view::npos;
 }
 
-bool waits_for_device(std::string_view call) {
-  return call.ends_with("Synchronize") || call == "hipMemcpyWithStream" || call == "cudaMemcpy" ||
-         call == "hipMemcpy" || call.starts_with("cudaMemcpy_v");
-}
-
 /// 0 where the event has no shapes.
 double first_input_elements(const TraceEvent& event) {
   if (event.shapes.empty()) return 0;
@@ -53,11 +49,29 @@ bool loads_data(std::string_view name) {
   return name.starts_with("enumerate(Data") || name.ends_with("_dataloader_next");
 }
 
+/// The flat output and input of an all-gather or a reduce-scatter differ by the number of ranks.
+std::int64_t group_size_of_call(const TraceEvent& event) {
+  const std::vector<std::int64_t>& shapes = event.shapes;
+  if (shapes.size() < 4 || shapes[0] != 1 || shapes[2] != 1 || !event.name.starts_with("c10d::_"))
+    return 0;
+  const auto [shard, whole] = std::minmax(shapes[1], shapes[3]);
+  return shard > 0 ? whole / shard : 0;
+}
+
+void add_host_activity(const TraceEvent& event, const HostSpan& span, RankActivity& rank) {
+  const std::optional<HostLabel> label = host_label(event);
+  if (!label) return;
+  std::vector<HostSpan>& spans = rank.host[*label];
+  const bool nested = !spans.empty() && spans.back().thread == span.thread &&
+                      spans.back().start <= span.start && span.end <= spans.back().end;
+  if (!nested) spans.push_back(span);
+}
+
 void add_host_collective(const TraceEvent& event, const HostSpan& span, RankActivity& rank) {
   const std::string_view name = event.name;
   const std::string kind = collective_name(name.substr(name.rfind(':') + 1));
   if (name.starts_with("c10d::")) {
-    rank.c10d_calls.push_back({span, kind, event.elements, {}});
+    rank.c10d_calls.push_back({span, kind, event.elements, {}, group_size_of_call(event)});
   } else {
     (name.starts_with("gloo:") ? rank.gloo_work : rank.nccl_calls)
         .push_back({span, kind, first_input_elements(event), element_type(event.type)});
@@ -67,7 +81,7 @@ void add_host_collective(const TraceEvent& event, const HostSpan& span, RankActi
 void add_host_event(const TraceEvent& event, const HostSpan& span, RankActivity& rank) {
   const std::string_view name = event.name;
   if (name.starts_with(kEvaluate)) {
-    rank.functions.push_back(span.start);
+    rank.functions.push_back(span);
     if (name.ends_with("AccumulateGrad")) rank.nodes.push_back(span);
     if (name.ends_with("CompiledFunctionBackward")) rank.compiled = true;
   } else if (name == kGradient) {
@@ -96,6 +110,8 @@ void add_host_event(const TraceEvent& event, const HostSpan& span, RankActivity&
     add_host_collective(event, span, rank);
   } else if (event.is_of_fsdp()) {
     rank.fsdp = true;
+    rank.fsdp2 = rank.fsdp2 || name.starts_with("FSDP::");
+    if (!name.ends_with(".forward")) rank.fsdp_hooks.emplace_back(span.start, span.end);
   } else if (computes(event)) {
     rank.operations.push_back(span);
   }
@@ -103,9 +119,13 @@ void add_host_event(const TraceEvent& event, const HostSpan& span, RankActivity&
 
 void add_device_event(const TraceEvent& event, const HostSpan& span, RankActivity& rank) {
   WorkKind kind = event.is_copy() ? WorkKind::kCopy : WorkKind::kFill;
-  if (event.is_kernel()) {
-    kind = is_collective_kernel(event) ? WorkKind::kCollective : WorkKind::kKernel;
-  }
+  const bool of_nccl = event.is_kernel() && is_collective_kernel(event);
+  const std::string function = of_nccl ? "" : function_name(event.name);
+  const std::string_view foreign =
+      rank.kernel_times.contains(function) ? "" : foreign_collective(function);
+  const bool communicates = of_nccl || !foreign.empty();
+  if (event.is_kernel()) kind = communicates ? WorkKind::kCollective : WorkKind::kKernel;
+  if (kind == WorkKind::kKernel) rank.kernel_times[function] += span.end - span.start;
   rank.work.push_back({kind,
                        span.start,
                        span.end,
@@ -113,9 +133,11 @@ void add_device_event(const TraceEvent& event, const HostSpan& span, RankActivit
                        event.correlation,
                        std::hash<std::string>()(event.name) ^ event.grid,
                        bytes_of(event.bytes, 1)});
-  if (kind != WorkKind::kCollective) return;
+  if (!communicates) return;
   RankCollective& collective = rank.collectives.emplace_back();
-  collective.name = collective_name(event.collective);
+  collective.name = collective_name(of_nccl ? std::string_view(event.collective) : foreign);
+  collective.foreign = !of_nccl;
+  if (!of_nccl && rank.foreign_kernel.empty()) rank.foreign_kernel = function;
   // Long lists of ranks differ in their first members too. An empty one says nothing.
   if (event.group != "[]") collective.group = excerpt(event.group, 200);
   collective.stream = {event.device, event.stream};
@@ -166,11 +188,15 @@ void ActivityCollector::add_timed(const TraceEvent& event) {
   const HostSpan span{event.thread, start, start + 1e3 * event.duration_us};
   if (event.is_kernel() || event.is_copy() || event.is_fill()) {
     add_device_event(event, span, rank);
-  } else if (event.is_operation()) {
+    return;
+  }
+  add_host_activity(event, span, rank);
+  if (event.is_operation()) {
     add_host_event(event, span, rank);
   } else {
     if (event.correlation >= 0) rank.launches.push_back({event.correlation, {span.thread, start}});
     if (waits_for_device(event.name)) rank.syncs.push_back(span);
+    if (event.name.find("LaunchKernel") != std::string::npos) rank.kernel_launches.push_back(start);
     if (event.name.find("GraphLaunch") != std::string::npos) rank.graphs = true;
   }
 }

@@ -29,6 +29,7 @@ struct HostCollective : HostSpan {
   std::string name;  ///< in lower case without underscores, such as "allreduce"
   double elements = 0;
   ElementType type;
+  std::int64_t group_size = 0;  ///< 0: its shapes do not show it
 };
 
 struct HostGradient : HostSpan {
@@ -64,14 +65,20 @@ struct RankCollective : TracedCollective {
   std::optional<Launch> launch;
   std::pair<std::int64_t, std::int64_t> stream;  ///< of its kernel
   bool bucket = false;
+  bool foreign = false;  ///< Neither NCCL nor Gloo runs it.
 };
 
 struct RankActivity {
   std::optional<double> origin_us;
   std::vector<HostStep> steps;
-  std::vector<Nanoseconds> forwards;   ///< the start times of DDP's forward passes
-  std::vector<Nanoseconds> functions;  ///< the start times of autograd's functions
-  std::vector<HostSpan> nodes;         ///< around an AccumulateGrad and its hooks
+  std::vector<Nanoseconds> forwards;  ///< the start times of DDP's forward passes
+  std::vector<HostSpan> functions;    ///< of autograd
+  std::vector<TimeRange> fsdp_hooks;  ///< in which FSDP launches its collectives
+  std::map<HostLabel, std::vector<HostSpan>> host;
+  std::map<std::string, Nanoseconds> kernel_times;
+  std::string foreign_kernel;
+  std::vector<Nanoseconds> kernel_launches;
+  std::vector<HostSpan> nodes;  ///< around an AccumulateGrad and its hooks
   std::vector<HostGradient> gradients;
   std::vector<HostSpan> unpacks;
   std::vector<HostSpan> syncs;       ///< the host waits for the device
@@ -87,6 +94,7 @@ struct RankActivity {
   std::vector<RankCollective> collectives;
   std::set<std::string> processes;  ///< that have steps or gradients
   bool fsdp = false;
+  bool fsdp2 = false;
   bool reducer = false;  ///< it has events of DDP's reducer
   bool graphs = false;
   bool compiled = false;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/torch_trace/steps/rank_collectives.hpp"
 
+#include "bench/analysis/torch_trace/reader/busy_time.hpp"
+
 #include <algorithm>
 #include <deque>
 
@@ -55,7 +57,7 @@ void describe_by_annotation(const RankActivity& activity, RankCollective& collec
 
 /// Gloo's threads take the calls in order. Two of them can start at almost the same time, and then
 /// only the sizes tell which has which.
-std::optional<Launch> take_call(std::deque<const HostCollective*>& waiting,
+const HostCollective* take_call(std::deque<const HostCollective*>& waiting,
                                 const HostCollective& work) {
   constexpr std::ptrdiff_t kMaxGlooThreads = 16;
   const auto last = waiting.begin() + std::min(std::ssize(waiting), kMaxGlooThreads);
@@ -63,10 +65,16 @@ std::optional<Launch> take_call(std::deque<const HostCollective*>& waiting,
     return one->elements == work.elements;
   });
   if (call == last) call = waiting.begin();
-  if (call == waiting.end()) return std::nullopt;
-  const Launch launch{(*call)->thread, (*call)->start};
+  if (call == waiting.end()) return nullptr;
+  const HostCollective* taken = *call;
   waiting.erase(call);
-  return launch;
+  return taken;
+}
+
+/// Returns the name of the work that Gloo does for a call. Its reduce-scatter is an all-reduce.
+std::string gloo_name(const std::string& call) {
+  if (call == "reducescatterbase") return "allreduce";
+  return call == "allgatherbase" ? "allgather" : call;
 }
 
 void pair_gloo_work(RankActivity& activity) {
@@ -76,7 +84,7 @@ void pair_gloo_work(RankActivity& activity) {
   auto step = activity.steps.cbegin();
   for (const HostCollective& work : activity.gloo_work) {
     for (; call != activity.c10d_calls.cend() && call->start <= work.start; ++call) {
-      waiting[call->name].push_back(&*call);
+      waiting[gloo_name(call->name)].push_back(&*call);
     }
     // A call whose work the trace lacks must not shift the pairs of all later steps.
     while (step != activity.steps.cend() && step->end < work.start) ++step;
@@ -85,12 +93,15 @@ void pair_gloo_work(RankActivity& activity) {
       calls.pop_front();
     }
     RankCollective& collective = activity.collectives.emplace_back();
-    collective.name = work.name;
+    const HostCollective* taken = take_call(calls, work);
+    const HostCollective& origin = taken != nullptr ? *taken : work;
+    collective.name = origin.name;
+    collective.group_size = origin.group_size;
     collective.type = work.type;
     collective.bytes = bytes_of(work.elements, work.type.bytes);
     collective.start = work.start;
     collective.end = work.end;
-    collective.launch = take_call(calls, work).value_or(Launch{work.thread, work.start});
+    collective.launch = Launch{origin.thread, origin.start};
   }
 }
 
@@ -98,21 +109,58 @@ bool is_from_gradient(const RankActivity& activity, const RankCollective& collec
   return collective.launch && span_around(activity.nodes, *collective.launch) != nullptr;
 }
 
-Parallelism parallelism_of(const RankActivity& activity) {
-  const auto is_message = [](const auto& one) { return one.name == "send" || one.name == "recv"; };
-  // A batch of messages is one kernel, which may have another name.
-  const auto messages = std::max(std::ranges::count_if(activity.collectives, is_message),
-                                 std::ranges::count_if(activity.c10d_calls, is_message));
+/// A batch of messages is one kernel, whose name does not say so.
+void find_messages(RankActivity& activity, RankTrace& rank) {
+  const auto call = std::ranges::find_if(activity.c10d_calls, [](const HostCollective& one) {
+    return one.name == "send" || one.name == "recv";
+  });
+  if (call == activity.c10d_calls.end()) {
+    const auto first = std::ranges::find_if(activity.collectives, &RankCollective::is_message);
+    rank.sends_first = first != activity.collectives.end() && first->name == "send";
+    return;
+  }
+  rank.sends_first = call->name == "send";
+  for (RankCollective& one : activity.collectives) {
+    if (!one.foreign && (one.name == "coalesced" || one.name == "collective"))
+      one.name = "sendrecv";
+  }
+}
+
+Parallelism parallelism_of(const RankActivity& activity, const RankTrace& rank) {
+  const auto messages = std::ranges::count_if(activity.collectives, &RankCollective::is_message);
   bool sharded = activity.fsdp;
   bool reduces = false;
+  bool one_stage = false;  // Ring attention sends messages too.
   for (const RankCollective& one : activity.collectives) {
-    if (!is_from_gradient(activity, one)) continue;
-    sharded = sharded || one.name.starts_with("reducescatter");
-    reduces = reduces || one.name == "allreduce";
+    const bool from_gradient = is_from_gradient(activity, one);
+    one_stage = one_stage || ((from_gradient || one.scatters()) && !one.is_message() &&
+                              !one.is_tiny() && one.group_size == rank.world_size);
+    sharded = sharded || (from_gradient && one.scatters());
+    reduces = reduces || (from_gradient && one.name == "allreduce");
   }
+  if (!one_stage && messages > 0 && 2 * messages >= std::ssize(activity.steps))
+    return Parallelism::kPipeline;
   if (sharded) return Parallelism::kSharded;
-  if (messages > 0 && 2 * messages >= std::ssize(activity.steps)) return Parallelism::kPipeline;
   return reduces ? Parallelism::kDdp : Parallelism::kOther;
+}
+
+/// A group without a list of ranks is taken for that of all ranks, unless the job shows others.
+void describe_groups(RankActivity& activity, const RankTrace& rank) {
+  const BusyTime hooks(activity.fsdp_hooks);
+  bool subgroups = rank.parallelism == Parallelism::kPipeline;
+  for (RankCollective& one : activity.collectives) {
+    if (one.launch && hooks.within(one.launch->at, one.launch->at + 1) > 0) {
+      if (one.gathers() || one.scatters()) one.kind = GroupKind::kShards;
+      if (one.name == "allreduce") one.kind = GroupKind::kReplicas;
+    }
+    subgroups = subgroups ||
+                (one.group.empty() && (one.kind == GroupKind::kReplicas ||
+                                       (one.group_size > 0 && one.group_size < rank.world_size)));
+  }
+  for (RankCollective& one : activity.collectives) {
+    one.unknown_peers = one.group.empty() && (subgroups || one.foreign);
+    one.element_bytes = one.type.bytes;
+  }
 }
 
 }  // namespace
@@ -128,7 +176,8 @@ void link_launches(RankActivity& activity) {
   sort_by_thread(activity.unpacks);
   sort_by_thread(activity.nccl_calls);
   std::sort(activity.forwards.begin(), activity.forwards.end());
-  std::sort(activity.functions.begin(), activity.functions.end());
+  sort_by_start(activity.functions);
+  std::ranges::sort(activity.kernel_launches);
   std::stable_sort(activity.launches.begin(), activity.launches.end(),
                    [](const auto& a, const auto& b) { return a.first < b.first; });
   for (DeviceWork& work : activity.work) work.launch = launch_with(activity, work.correlation);
@@ -143,7 +192,11 @@ void link_launches(RankActivity& activity) {
     collective.launch = launch_with(activity, collective.correlation);
     describe_by_annotation(activity, collective);
   }
-  if (activity.collectives.empty() && activity.nccl_calls.empty()) pair_gloo_work(activity);
+  if (activity.gloo_work.empty() || !activity.nccl_calls.empty() ||
+      !std::ranges::all_of(activity.collectives, &RankCollective::foreign))
+    return;
+  activity.collectives.clear();
+  pair_gloo_work(activity);
 }
 
 void find_buckets(RankActivity& activity, RankTrace& rank) {
@@ -151,7 +204,9 @@ void find_buckets(RankActivity& activity, RankTrace& rank) {
   rank.lacks_collective_kernels = !rank.has_collectives && !activity.nccl_calls.empty();
   rank.gloo = rank.has_collectives && activity.collectives.front().correlation < 0 &&
               activity.nccl_calls.empty() && !activity.gloo_work.empty();
-  rank.parallelism = parallelism_of(activity);
+  find_messages(activity, rank);
+  rank.parallelism = parallelism_of(activity, rank);
+  describe_groups(activity, rank);
   if (rank.parallelism != Parallelism::kDdp) return;
   std::set<Bytes> widths;
   for (RankCollective& one : activity.collectives) {

@@ -13,6 +13,8 @@ namespace mergewise::detail {
 namespace {
 
 constexpr Nanoseconds kNever = std::numeric_limits<Nanoseconds>::infinity();
+constexpr Nanoseconds kGapOfKernels =
+    5e3;  // Even kernels that wait for nothing are this far apart.
 constexpr auto kLaunchTime = [](const auto* one) { return one->launch->at; };
 
 /// A step, with what the host launched in it.
@@ -98,12 +100,14 @@ class StepCutter {
  public:
   StepCutter(const RankActivity& activity, const RankTimeline& timeline);
 
-  /// Nothing where the step gave the device no work.
-  [[nodiscard]] std::optional<CutStep> cut(const HostStep& mark, Nanoseconds next) const;
+  /// Nothing where the step gave the device no work. The step begins no earlier than `after`.
+  [[nodiscard]] std::optional<CutStep> cut(const HostStep& mark, Nanoseconds next,
+                                           Nanoseconds after) const;
 
  private:
   void add_collectives(CutStep& cut) const;
   void add_busy_times(CutStep& cut) const;
+  void add_backward_passes(CutStep& cut) const;
   void add_tensors(CutStep& cut) const;
   [[nodiscard]] std::vector<TracedTensor> gradients_from(Nanoseconds begin,
                                                          const CutStep& cut) const;
@@ -133,7 +137,8 @@ StepCutter::StepCutter(const RankActivity& activity, const RankTimeline& timelin
   }
 }
 
-std::optional<CutStep> StepCutter::cut(const HostStep& mark, Nanoseconds next) const {
+std::optional<CutStep> StepCutter::cut(const HostStep& mark, Nanoseconds next,
+                                       Nanoseconds after) const {
   CutStep cut{{}, mark.start, next, between(timeline_.main, mark.start, next, kLaunchTime)};
   TracedStep& step = cut.step;
   step.number = mark.number;
@@ -144,11 +149,16 @@ std::optional<CutStep> StepCutter::cut(const HostStep& mark, Nanoseconds next) c
     const auto& ends = timeline_.main_ends;
     const auto later = std::upper_bound(ends.begin(), ends.end(), cut.work.front()->start + 1e3);
     if (later != ends.begin()) step.start = *std::prev(later);
+    step.start = std::max(step.start, std::min(after, cut.work.front()->start));
     step.end = cut.work.back()->end;
+    // The host always needs a moment to end a step. A longer pause, as for a checkpoint, is this
+    // step's.
+    if (mark.end - step.end > step.duration() / 10) step.end = mark.end;
   }
   if (step.duration() <= 0) return std::nullopt;
   add_collectives(cut);
   add_busy_times(cut);
+  add_backward_passes(cut);
   if (!step.buckets.empty()) {
     add_tensors(cut);
     const Nanoseconds last_launch = std::nextafter(cut.bucket_launches.back(), kNever);
@@ -172,6 +182,9 @@ void StepCutter::add_collectives(CutStep& cut) const {
     }
     traced.ready = std::min(traced.ready, traced.start);
     traced.stall = stalls_.stall_of(*one, traced);
+    traced.wire = {traced.start, traced.end};
+    traced.own_before = timeline_.compute.within(cut.step.start, traced.ready) +
+                        timeline_.occupied.free_within(cut.step.start, traced.ready);
     (one->bucket ? cut.step.buckets : cut.step.others).push_back(std::move(traced));
     if (one->bucket) cut.bucket_launches.push_back(one->launch->at);
   }
@@ -188,6 +201,9 @@ void StepCutter::add_busy_times(CutStep& cut) const {
   step.other_busy = timeline_.others.within(step.start, step.end);
   step.other_exposed = timeline_.others_exposed.within(step.start, step.end);
   step.compute = timeline_.compute.outline(step.start, step.end, step.duration() / 2000);
+  step.uncovered = difference(timeline_.communication.outline(step.start, step.end, 0),
+                              timeline_.compute.outline(step.start, step.end, kGapOfKernels));
+  for (const DeviceWork* work : cut.work) step.kernels += work->kernel;
   step.computing = timeline_.compute.within(step.start, step.end);
   step.idle = timeline_.occupied.free_within(step.start, step.end);
   for (const auto& [begin, end] : timeline_.loading.outline(step.start, step.end, 0)) {
@@ -196,6 +212,25 @@ void StepCutter::add_busy_times(CutStep& cut) const {
   for (std::size_t i = 1; i < cut.work.size(); ++i) {
     step.missing += missing_between(timeline_.device, cut.work[i - 1]->end, cut.work[i]->launch->at,
                                     cut.work[i]->start);
+  }
+}
+
+/// A forward pass is compute between autograd's functions. Hooks and losses compute far less there.
+void StepCutter::add_backward_passes(CutStep& cut) const {
+  std::vector<std::pair<Nanoseconds, TimeRange>> functions;  // with the compute before each
+  Nanoseconds before = cut.step.start;
+  Nanoseconds longest = 0;
+  for (const HostSpan& one :
+       between(activity_.functions, cut.begin, cut.next, std::mem_fn(&HostSpan::start))) {
+    const TimeRange range{timeline_.ready(one.start), std::max(before, timeline_.ready(one.end))};
+    functions.emplace_back(timeline_.compute.within(before, range.first), range);
+    longest = std::max(longest, functions.back().first);
+    before = range.second;
+  }
+  std::vector<TimeRange>& passes = cut.step.backward_passes;
+  for (const auto& [forward, range] : functions) {
+    if (passes.empty() || forward > longest / 20) passes.push_back(range);
+    passes.back().second = range.second;
   }
 }
 
@@ -226,8 +261,8 @@ void StepCutter::add_tensors(CutStep& cut) const {
   // Micro-batches under no_sync() accumulate the same tensors before the last forward pass.
   const auto forwards = between(activity_.forwards, cut.begin, launches.front(), std::identity());
   const Nanoseconds begin = forwards.empty() ? cut.begin : forwards.back();
-  const auto functions = between(activity_.functions, begin, kNever, std::identity());
-  step.backward_start = timeline_.ready(functions.empty() ? begin : functions.front());
+  const auto functions = between(activity_.functions, begin, kNever, std::mem_fn(&HostSpan::start));
+  step.backward_start = timeline_.ready(functions.empty() ? begin : functions.front().start);
   step.forward = step.backward_start - step.start;
   // Lightning steps the profiler between the forward and the backward pass.
   const auto later = between(activity_.forwards, launches.back(), cut.next, std::identity());
@@ -285,8 +320,7 @@ Nanoseconds StepCutter::cost_of_tail(const CutStep& cut) const {
   return std::clamp(traced - replayed, 0.0, sent - ready);
 }
 
-/// DDP's first step has other buckets. A recording can begin in the middle of an optimizer step,
-/// and its ends can lack kernels.
+/// DDP's first step has other buckets. A recording can begin in the middle of an optimizer step.
 void keep_usual(std::vector<CutStep>& cuts) {
   const auto shape = [](const CutStep& cut) {
     return std::pair(cut.step.buckets.size(), cut.step.marks);
@@ -297,11 +331,32 @@ void keep_usual(std::vector<CutStep>& cuts) {
     if (++counts[shape(cut)] >= counts[usual]) usual = shape(cut);
   }
   std::erase_if(cuts, [&](const CutStep& cut) { return shape(cut) != usual; });
-  if (cuts.empty()) return;
+}
+
+/// The number of kernels varies with the batch. So a step at an end of the recording is cut off
+/// only if launches lack their kernels, or if it lacks collectives too.
+void drop_cut_off(const RankActivity& activity, std::vector<CutStep>& cuts) {
+  if (cuts.size() < 2) return;
   std::vector<double> work;
-  for (const CutStep& cut : cuts) work.push_back(static_cast<double>(cut.work.size()));
-  const double min_work = 0.97 * median(work);
-  for (CutStep& cut : cuts) cut.step.few_kernels = static_cast<double>(cut.work.size()) < min_work;
+  std::vector<double> lost;
+  std::vector<double> collectives;
+  for (const CutStep& cut : cuts) {
+    work.push_back(static_cast<double>(cut.work.size()));
+    lost.push_back(
+        static_cast<double>(
+            between(activity.kernel_launches, cut.begin, cut.next, std::identity()).size()) -
+        work.back());
+    collectives.push_back(static_cast<double>(cut.step.others.size()));
+  }
+  const auto is_cut_off = [&](std::size_t i) {
+    const double lacking = median(work) - work[i];
+    const auto has_as_few = [&](double count) { return count <= collectives[i]; };
+    return lacking > 0.03 * median(work) &&
+           (lost[i] - median(lost) > lacking / 2 ||
+            (work.size() > 2 && std::ranges::count_if(collectives, has_as_few) == 1));
+  };
+  if (is_cut_off(cuts.size() - 1)) cuts.pop_back();
+  if (is_cut_off(0)) cuts.erase(cuts.begin());
 }
 
 }  // namespace
@@ -316,13 +371,15 @@ void find_steps(const RankActivity& activity, const RankTimeline& timeline, Rank
       steps.size() == 1 && marks.size() > 1 && steps[0].span.start == marks[0].start;
   std::vector<CutStep> cuts;
   for (const JoinedMarks& joined : steps) {
-    std::optional<CutStep> cut = cutter.cut(joined.span, joined.next);
+    std::optional<CutStep> cut =
+        cutter.cut(joined.span, joined.next, cuts.empty() ? -kNever : cuts.back().step.end);
     if (!cut) continue;
     cut->step.marks = joined.count;
     cut->step.first = joined.span.start == marks.front().start;
     cuts.push_back(std::move(*cut));
   }
   keep_usual(cuts);
+  drop_cut_off(activity, cuts);
   for (CutStep& cut : cuts) rank.steps.push_back(std::move(cut.step));
 }
 

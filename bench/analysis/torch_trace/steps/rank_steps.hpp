@@ -8,7 +8,7 @@ namespace mergewise::detail {
 
 /// Sets the rank's `steps` and `lacks_micro_batches`. The profiler steps of one optimizer step
 /// become one step. Steps whose number of buckets or of profiler steps differs from that of most
-/// steps are left out.
+/// steps are left out, and so are those that the recording cut off.
 void find_steps(const RankActivity& activity, const RankTimeline& timeline, RankTrace& rank);
 
 }  // namespace mergewise::detail

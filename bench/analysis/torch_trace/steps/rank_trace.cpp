@@ -2,6 +2,8 @@
 #include "bench/analysis/torch_trace/steps/rank_trace.hpp"
 
 #include "bench/analysis/torch_trace/steps/rank_collectives.hpp"
+#include "bench/analysis/torch_trace/steps/rank_groups.hpp"
+#include "bench/analysis/torch_trace/steps/rank_idle.hpp"
 #include "bench/analysis/torch_trace/steps/rank_steps.hpp"
 
 #include <algorithm>
@@ -29,6 +31,9 @@ RankTrace rank_trace_of(detail::RankActivity activity, const detail::TraceHeader
   rank.has_graphs = activity.graphs;
   rank.names_ddp = activity.reducer || !activity.forwards.empty();
   rank.names_fsdp = activity.fsdp;
+  rank.names_fsdp2 = activity.fsdp2;
+  rank.device_memory = header.device_memory;
+  rank.foreign_kernel = activity.foreign_kernel;
   rank.origin = header.base_time + 1e3 * activity.origin_us.value_or(0);
   rank.compiled = activity.compiled;
   rank.has_gradients = !activity.gradients.empty();
@@ -40,6 +45,13 @@ RankTrace rank_trace_of(detail::RankActivity activity, const detail::TraceHeader
   rank.on_device = !timeline.main_ends.empty();
   rank.whole = detail::whole_trace_of(activity, timeline);
   detail::find_steps(activity, timeline, rank);
+  detail::explain_idle_time(activity, timeline, rank.steps);
+  for (TracedStep& step : rank.steps) classify_groups(step, !activity.fsdp_hooks.empty());
+  for (const detail::HostStep& mark : activity.steps)
+    rank.mark_times[mark.number] = mark.end - mark.start;
+  rank.kernel_times = std::move(activity.kernel_times);
+  std::erase_if(rank.kernel_times,
+                [&](const auto& one) { return one.second < rank.whole.compute / 100; });
   rank.slowdown = detail::slowdown_of(timeline, rank.steps);
   return rank;
 }
@@ -49,11 +61,13 @@ RankTrace rank_trace_of(detail::RankActivity activity, const detail::TraceHeader
 void TracedStep::shift(Nanoseconds time) {
   for (Nanoseconds* instant : {&start, &end, &backward_start}) *instant += time;
   for (TracedTensor& tensor : tensors) tensor.ready += time;
-  for (TimeRange& range : compute) range = {range.first + time, range.second + time};
+  for (auto* ranges : {&compute, &uncovered, &backward_passes}) {
+    for (TimeRange& range : *ranges) range = {range.first + time, range.second + time};
+  }
   for (auto* list : {&buckets, &others}) {
     for (TracedCollective& one : *list) {
-      for (Nanoseconds* at :
-           {&one.ready, &one.start, &one.end, &one.stall.first, &one.stall.second}) {
+      for (Nanoseconds* at : {&one.ready, &one.start, &one.end, &one.stall.first, &one.stall.second,
+                              &one.wire.first, &one.wire.second}) {
         *at += time;
       }
     }

@@ -10,11 +10,31 @@
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace mergewise {
+
+/// The kind of parallelism that a collective's process group serves.
+enum class GroupKind { kOther, kData, kShards, kReplicas, kTensor, kAllToAll, kPipeline };
+
+/// What the host does while its device is idle. An instant has the first of these that applies.
+enum class HostActivity {
+  kAllocator,
+  kCompiler,
+  kOptimizer,
+  kSynchronization,
+  kLongCall,
+  kLaunches,
+  kAnnotation,
+  kUntraced
+};
+/// A long call and an annotation have their event's name, and the others have "".
+using HostLabel = std::pair<HostActivity, std::string>;
+using HostTimes = std::map<HostLabel, Nanoseconds>;
 
 struct TracedCollective {
   std::string name;             ///< in lower case without underscores, such as "allreduce"
@@ -25,6 +45,21 @@ struct TracedCollective {
   Nanoseconds start = 0;
   Nanoseconds end = 0;
   TimeRange stall{};  ///< while compute stands still until it ends; may be empty
+  /// While its data is sent, which only the other ranks show. Until then it is [start, end).
+  TimeRange wire{};
+  Nanoseconds own_before = 0;  ///< the part of the step's own time before `ready`
+  Bytes element_bytes = 0;     ///< 0: not recorded
+  GroupKind kind = GroupKind::kOther;
+  /// The trace does not list its ranks, and they need not be all.
+  bool unknown_peers = false;
+
+  [[nodiscard]] bool is_message() const {
+    return name.starts_with("send") || name.starts_with("recv");
+  }
+  [[nodiscard]] bool gathers() const { return name.starts_with("allgather"); }
+  [[nodiscard]] bool scatters() const { return name.starts_with("reducescatter"); }
+  /// Whether it carries no more than a loss, a norm or a barrier does.
+  [[nodiscard]] bool is_tiny() const { return bytes > 0 && bytes <= 1024; }
 };
 
 struct TracedTensor {
@@ -46,21 +81,26 @@ struct TracedStep {
   std::vector<TracedTensor> tensors;      ///< in ready order; empty unless they fill the buckets
   /// After how many tensors each bucket ends.
   std::vector<std::size_t> bucket_ends;
-  bool several_passes = false;     ///< more than one backward pass sent buckets
-  bool blocking = false;           ///< compute stands still for most buckets before the last one
-  bool few_kernels = false;        ///< fewer than most steps, as at the ends of a recording
-  std::vector<TimeRange> compute;  ///< gaps below 1/2000 of the step are closed
-  Nanoseconds computing = 0;       ///< the exact length of `compute`
-  Nanoseconds busy = 0;            ///< a bucket's collective runs
-  Nanoseconds exposed = 0;         ///< the part of `busy` without compute
+  bool several_passes = false;  ///< more than one backward pass sent buckets
+  bool blocking = false;        ///< compute stands still for most buckets before the last one
+  std::uint64_t kernels = 0;    ///< a hash of the main stream's kernels and their grids
+  std::vector<TimeRange> backward_passes;  ///< one for each micro-batch
+  std::vector<TimeRange> uncovered;        ///< a collective runs, and no compute does
+  std::vector<TimeRange> compute;          ///< gaps below 1/2000 of the step are closed
+  Nanoseconds computing = 0;               ///< the exact length of `compute`
+  Nanoseconds busy = 0;                    ///< a bucket's collective runs
+  Nanoseconds exposed = 0;                 ///< the part of `busy` without compute
   Nanoseconds other_busy = 0;
   Nanoseconds other_exposed = 0;
   Nanoseconds idle = 0;     ///< neither compute nor a collective runs
   Nanoseconds loading = 0;  ///< the part of `idle` that the host spends in a data loader
   Nanoseconds missing = 0;  ///< the part of `idle` for which the trace lacks kernels
   Nanoseconds cost = 0;     ///< how much sooner the step would end without waiting for buckets
+  HostTimes host;           ///< the parts of `idle` apart from `loading`
 
   [[nodiscard]] Nanoseconds duration() const { return end - start; }
+  /// The own time is what the rank would need without any other rank.
+  [[nodiscard]] Nanoseconds own() const { return computing + idle; }
   /// Adds `time` to all instants.
   void shift(Nanoseconds time);
 };
@@ -82,7 +122,7 @@ struct WholeTrace {
 enum class Parallelism {
   kDdp,       ///< all-reduces are launched where gradients are accumulated
   kSharded,   ///< it has FSDP's annotations, or gradients are reduce-scattered
-  kPipeline,  ///< every step sends or receives
+  kPipeline,  ///< every step sends or receives, and no gradients are reduced among all ranks
   kOther,
 };
 
@@ -104,6 +144,12 @@ struct RankTrace {
   bool has_graphs = false;  ///< it launches CUDA graphs, which hide autograd's events
   bool names_ddp = false;   ///< it has the annotations of PyTorch's DistributedDataParallel
   bool names_fsdp = false;
+  bool names_fsdp2 = false;
+  bool sends_first = false;    ///< its first message is a send, as in a pipeline's first stage
+  double device_memory = 0;    ///< in bytes; 0: not recorded
+  std::string foreign_kernel;  ///< the first that communicates and is not NCCL's, or ""
+  std::map<std::string, Nanoseconds> kernel_times;  ///< of the longest compute kernels in the file
+  std::map<std::int64_t, Nanoseconds> mark_times;   ///< of all profiler steps, by their numbers
   bool several_processes = false;  ///< and their events have no `rank` to tell them apart
   bool compiled = false;           ///< torch.compile made part of the backward pass
   bool finds_unused = false;       ///< DDP's find_unused_parameters is on

@@ -2,7 +2,7 @@
 // Finds the same collective in the traces of all its ranks, in every process group.
 #pragma once
 
-#include "bench/analysis/torch_trace/diagnosis/trace_run.hpp"
+#include "bench/analysis/torch_trace/run/trace_run.hpp"
 
 #include <vector>
 
@@ -16,6 +16,9 @@ struct MatchedCollective {
   };
   std::vector<Member> members;  ///< by rank, and never empty
   bool bucket = false;
+
+  /// Whether the members may belong to several process groups, which do not wait for each other.
+  [[nodiscard]] bool is_guess() const { return !bucket && members[0].traced->unknown_peers; }
 };
 
 struct StepMatches {
@@ -26,5 +29,12 @@ struct StepMatches {
 /// Matches by group, kind and order. Where the traces name no group, it is that of all ranks.
 /// Messages between two ranks are left out.
 [[nodiscard]] StepMatches match_collectives(const TracedRun& run, std::size_t step);
+
+/// Sets `wire` of all collectives. The clocks must be aligned.
+void find_wire_times(TracedRun& run);
+
+/// Returns TracedRun::stages, by their first ranks. Where the traces of a pipeline name no groups,
+/// each rank is a stage.
+[[nodiscard]] std::vector<std::vector<std::size_t>> stages_of(const TracedRun& run);
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/torch_trace/diagnosis/trace_files.hpp"
+#include "bench/analysis/torch_trace/run/trace_files.hpp"
 
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
@@ -47,7 +47,8 @@ std::string why_not_diagnosable(const RankTrace& rank) {
     return std::string("calls NCCL but has none of its kernels: ") + kHowToRecord;
   }
   if (!rank.has_collectives) return why_no_collectives(rank);
-  if (!rank.has_gradients && !rank.has_graphs && rank.parallelism != Parallelism::kSharded) {
+  if (!rank.has_gradients && !rank.has_graphs && !rank.names_fsdp &&
+      rank.parallelism != Parallelism::kSharded) {
     return std::string(
                "has collectives but no gradient events (AccumulateGrad), as if it had no backward "
                "pass or events were removed: ") +
@@ -141,6 +142,12 @@ std::vector<RankTrace> read_trace_files(const std::vector<std::filesystem::path>
     } else {
       files.add_file(path, false);
     }
+  }
+  constexpr std::size_t kMaxNotes = 8;
+  if (const std::size_t count = notes.size(); count > kMaxNotes + 1) {
+    notes.resize(kMaxNotes);
+    notes.push_back(fmt::format("{} more files are left out, or have events without a time",
+                                count - kMaxNotes));
   }
   return std::move(files.ranks);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/torch_trace/diagnosis/trace_clocks.hpp"
+#include "bench/analysis/torch_trace/run/trace_clocks.hpp"
 
-#include "bench/analysis/torch_trace/diagnosis/trace_matches.hpp"
+#include "bench/analysis/torch_trace/run/trace_matches.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
 
@@ -33,6 +33,7 @@ std::vector<std::map<std::size_t, SharedCollectives>> shared_collectives(const T
   std::vector<std::map<std::size_t, SharedCollectives>> shared(run.ranks.size());
   for (std::size_t step = 0; step < run.step_count(); ++step) {
     for (const MatchedCollective& match : match_collectives(run, step).collectives) {
+      if (match.is_guess()) continue;
       const auto& first = match.members.front();
       const auto list = match.bucket ? &SharedCollectives::buckets : &SharedCollectives::others;
       for (const auto& other : match.members) {

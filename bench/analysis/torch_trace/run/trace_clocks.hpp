@@ -3,7 +3,7 @@
 // from the same run.
 #pragma once
 
-#include "bench/analysis/torch_trace/diagnosis/trace_run.hpp"
+#include "bench/analysis/torch_trace/run/trace_run.hpp"
 
 #include <string>
 

@@ -24,6 +24,10 @@ struct TracedRun {
   bool clocks_apart = false;
   /// No offset lets the ranks' collectives overlap, so their waits cannot be compared.
   bool unmatched = false;
+  /// The indices of the ranks that do the same work. Only a pipeline has more than one stage.
+  std::vector<std::vector<std::size_t>> stages;
+  /// The profiler steps that are in no diagnosed step, with their longest time on any rank.
+  std::map<std::int64_t, Nanoseconds> left_out;
   std::vector<std::filesystem::path> files;  ///< all that were read as traces
   std::vector<std::string> notes;            ///< each a sentence without its full stop
 
@@ -33,11 +37,8 @@ struct TracedRun {
   [[nodiscard]] bool is_pipeline() const {
     return ranks.front().parallelism == Parallelism::kPipeline;
   }
-  /// Whether waiting for other ranks can be told from transfers. A stage of a pipeline waits in its
-  /// messages, which are not matched.
-  [[nodiscard]] bool shows_waits() const {
-    return ranks.size() > 1 && !is_pipeline() && !unmatched;
-  }
+  /// Whether waiting for other ranks can be told from transfers.
+  [[nodiscard]] bool shows_waits() const { return ranks.size() > 1; }
   /// Whether two ranks of a DDP run all-reduce their buckets with each other. With tensor
   /// parallelism, each slice of the model has a process group of its own.
   [[nodiscard]] bool share_buckets(std::size_t a, std::size_t b) const {
@@ -48,6 +49,9 @@ struct TracedRun {
     return offsets[rank] + (ranks[rank].origin - ranks.front().origin);
   }
 };
+
+/// Lists numbers in order, with runs shortened, as in "1 to 3, 5".
+[[nodiscard]] std::string numbers_text(std::vector<std::int64_t> numbers);
 
 /// Reads the paths as read_trace_files() does, and joins the cycles of a repeating profiler. Throws
 /// InputError with the reason and a fix if a trace cannot be diagnosed, a rank occurs twice in a

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/torch_trace/diagnosis/trace_run.hpp"
+#include "bench/analysis/torch_trace/run/trace_run.hpp"
 
-#include "bench/analysis/torch_trace/diagnosis/trace_clocks.hpp"
-#include "bench/analysis/torch_trace/diagnosis/trace_files.hpp"
+#include "bench/analysis/torch_trace/run/trace_clocks.hpp"
+#include "bench/analysis/torch_trace/run/trace_files.hpp"
+#include "bench/analysis/torch_trace/run/trace_matches.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 
@@ -69,7 +70,7 @@ void require_same_setup(const RankTrace& first, const RankTrace& other) {
         fmt::format("they have {} and {} ranks", *first.world_size, *other.world_size));
   }
   if (first.gloo != other.gloo) reject_different_runs(first, other, "only one uses Gloo");
-  if (first.parallelism != other.parallelism) {
+  if ((first.parallelism == Parallelism::kDdp) != (other.parallelism == Parallelism::kDdp)) {
     reject_different_runs(first, other, "they communicate their gradients in different ways");
   }
 }
@@ -100,18 +101,38 @@ void keep_common_steps(TracedRun& run) {
                         "the ranks have no ProfilerStep in common");
 }
 
-/// Where the work varies so much that some rank has few kernels in every step, all steps are kept.
-void keep_whole_steps(TracedRun& run) {
-  std::set<std::int64_t> partial;
-  for (const RankTrace& rank : run.ranks) {
-    for (const TracedStep& step : rank.steps) {
-      if (step.few_kernels) partial.insert(step.number);
+/// Adds the profiler steps of `cycle` that none of the steps `kept` contains.
+void add_left_out(const TracedRun& cycle, const std::vector<TracedStep>& kept,
+                  std::map<std::int64_t, Nanoseconds>& left_out) {
+  for (const RankTrace& rank : cycle.ranks) {
+    for (const auto& [number, time] : rank.mark_times) {
+      const auto step = std::ranges::lower_bound(kept, number, {}, &TracedStep::number);
+      if (step != kept.end() && step->number - static_cast<std::int64_t>(step->marks) < number)
+        continue;
+      left_out[number] = std::max(left_out[number], time);
     }
   }
-  if (partial.size() == run.step_count()) return;
-  for (RankTrace& rank : run.ranks) {
-    std::erase_if(rank.steps, [&](const auto& step) { return partial.contains(step.number); });
+}
+
+void note_left_out(TracedRun& run) {
+  const RankTrace& first = run.ranks.front();
+  Nanoseconds kept = 0;
+  for (const TracedStep& step : first.steps) kept += step.duration();
+  Nanoseconds time = first.first_mark ? 0 : first.whole.span - kept;
+  std::vector<std::int64_t> numbers;
+  for (const auto& [number, of_step] : run.left_out) {
+    numbers.push_back(number);
+    time += of_step;
   }
+  if (kept == 0 || time <= 0) return;
+  run.notes.insert(
+      run.notes.begin(),
+      fmt::format("left out {} ({} % of the recording) {}", human_time(time),
+                  fixed(100 * time / (time + kept), 1),
+                  numbers.empty() ? "outside the whole steps"
+                                  : fmt::format("in ProfilerStep {}: cut off, missing on a rank, "
+                                                "or with unusual buckets or micro-batches",
+                                                numbers_text(numbers))));
 }
 
 void require_same_buckets(const RankTrace& first, const RankTrace& other) {
@@ -157,7 +178,7 @@ void find_world_size(TracedRun& run) {
 void prepare_cycle(TracedRun& run) {
   for (const RankTrace& rank : run.ranks) require_same_setup(run.ranks.front(), rank);
   keep_common_steps(run);
-  keep_whole_steps(run);
+  add_left_out(run, run.ranks.front().steps, run.left_out);
   for (std::size_t rank = 0; run.is_ddp() && rank < run.ranks.size(); ++rank) {
     std::size_t peer = 0;
     while (!run.share_buckets(peer, rank)) ++peer;
@@ -165,6 +186,7 @@ void prepare_cycle(TracedRun& run) {
   }
   find_world_size(run);
   align_clocks(run);
+  find_wire_times(run);
 }
 
 /// Whether the cycles have the same ranks, and steps that can be compared.
@@ -189,6 +211,7 @@ void append_cycle(TracedRun& run, TracedRun cycle) {
       run.ranks[i].steps.push_back(std::move(step));
     }
   }
+  run.left_out.merge(cycle.left_out);
   run.clocks_apart = run.clocks_apart || cycle.clocks_apart;
   run.unmatched = run.unmatched || cycle.unmatched;
 }
@@ -201,10 +224,16 @@ TracedRun joined_cycles(std::vector<TracedRun> cycles) {
                std::pair(b.step_count() > 0, b.ranks.size());
       });
   std::vector<TracedRun*> kept;
+  std::map<std::int64_t, Nanoseconds> left_out;
   for (TracedRun& cycle : cycles) {
-    if (&cycle == &best || are_alike(cycle, best)) kept.push_back(&cycle);
+    if (&cycle == &best || are_alike(cycle, best)) {
+      kept.push_back(&cycle);
+    } else {
+      add_left_out(cycle, {}, left_out);
+    }
   }
   TracedRun run = std::move(*kept.front());
+  run.left_out.merge(left_out);
   for (std::size_t i = 1; i < kept.size(); ++i) append_cycle(run, std::move(*kept[i]));
   if (cycles.size() == 1) return run;
   run.notes.push_back(
@@ -218,6 +247,20 @@ TracedRun joined_cycles(std::vector<TracedRun> cycles) {
 
 }  // namespace
 
+std::string numbers_text(std::vector<std::int64_t> numbers) {
+  std::sort(numbers.begin(), numbers.end());
+  std::vector<std::string> parts;
+  for (std::size_t first = 0; first < numbers.size();) {
+    std::size_t last = first;
+    while (last + 1 < numbers.size() && numbers[last + 1] - 1 == numbers[last]) ++last;
+    if (last == first + 1) last = first;
+    parts.push_back(last == first ? std::to_string(numbers[first])
+                                  : fmt::format("{} to {}", numbers[first], numbers[last]));
+    first = last + 1;
+  }
+  return excerpt(join(parts));
+}
+
 TracedRun read_traced_run(const std::vector<std::filesystem::path>& paths) {
   std::vector<std::string> notes;
   std::vector<RankTrace> ranks = read_trace_files(paths, notes);
@@ -227,6 +270,8 @@ TracedRun read_traced_run(const std::vector<std::filesystem::path>& paths) {
   std::vector<TracedRun> cycles = cycles_of(std::move(ranks));
   for (TracedRun& cycle : cycles) prepare_cycle(cycle);
   TracedRun run = joined_cycles(std::move(cycles));
+  note_left_out(run);
+  run.stages = stages_of(run);
   run.notes.insert(run.notes.begin(), notes.begin(), notes.end());
   run.files = std::move(files);
   return run;
