@@ -5,7 +5,7 @@
 # 200 Mbit/s, which limit the step even on a busy machine, it compares the steps predicted for fp16 and int8 with
 # measured ones. Prints two tables, and exits with 1 if a check fails. Needs root, ci/setup.sh --tests and ci/build.sh;
 # about 6 minutes. CHECKS=buckets or CHECKS=compression runs one half. CHECKS=fsdp instead follows the advice for real
-# FSDP2 with gradient accumulation, on two hosts with links of 50 Mbit/s.
+# FSDP2 with gradient accumulation, on two hosts with links of 20 Mbit/s.
 #
 # Usage: ci/diagnose_ddp.sh [TRACE]
 #
@@ -44,7 +44,7 @@ for check in ${CHECKS:-buckets compression}; do
   case $check in
     buckets) rate=1gbit ;;
     compression) rate=200mbit ;;
-    fsdp) rate=50mbit ;;
+    fsdp) rate=20mbit ;;
     *) die "CHECKS has '$check', expected buckets, compression or fsdp" ;;
   esac
   run=$runs/$check

@@ -63,6 +63,15 @@ def test_a_pipeline_is_judged_by_stage(diagnose: Diagnose, slower: tuple[int], f
     assert times == pytest.approx({first: 24 * 600e3, "pipeline_bubble": 3 * 12e6}, rel=0.03)
 
 
+def test_one_step_shows_a_heavier_stage(diagnose: Diagnose) -> None:
+    assert causes(diagnose(recorded(replace(PIPELINE, stages=2), slow(2, 3), steps=1)))[0] == "heavy_stage"
+
+
+def test_a_bucket_costs_nothing_while_another_group_holds_compute_up(diagnose: Diagnose) -> None:
+    found = diagnose(recorded(Mesh(replicas=2, tensor=2, unit=3 * MIB), per_mib=3000))
+    assert (found["cost_ns"], found["overlaps"]) == (pytest.approx(9.03e6, rel=0.01), True)
+
+
 def test_the_loader_of_a_first_stage_is_no_bubble(diagnose: Diagnose) -> None:
     found = diagnose(recorded(PIPELINE, before=lambda job: job.load(lambda rank: 30_000 * (rank < 2))))
     assert (causes(found)[0], found["causes"][0]["reason"], found["late_ranks"]) == ("idle_device", "data_loader", [])
@@ -167,8 +176,9 @@ def test_the_advised_switches_take_the_predicted_time(diagnose: Diagnose, per_mi
 
 def test_a_slow_link_between_replicas_calls_for_compression(diagnose: Diagnose) -> None:
     found = diagnose(recorded(Mesh(1, 2, 4, across=1024)))
+    followed = diagnose(recorded(Mesh(1, 2, 4, across=260)))
     assert found["code"] == 'mergewise.compress_gradients(model, "int8")'
-    assert found["predicted_step_ns"] == pytest.approx(diagnose(recorded(Mesh(1, 2, 4, across=260)))["step_ns"], rel=0.02)
+    assert found["predicted_step_ns"] == pytest.approx(followed["step_ns"], rel=0.02)
 
 
 @pytest.mark.parametrize(("mesh", "layer", "per_mib", "said"), [

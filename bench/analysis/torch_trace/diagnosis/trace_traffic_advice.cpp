@@ -69,6 +69,7 @@ bool TraceFindings::spans_hosts(GroupKind kind) const {
 
 void TraceFindings::advise_on_units() {
   constexpr double kSmallUnit = 4 << 20;
+  constexpr Nanoseconds kShortTransfer = 1e5;
   constexpr double kManyGathers = 50;  // in a micro-batch
   const TracedStep& step = rank_.steps[diagnosis_.metrics.typical_step];
   const BusyTime uncovered(step.uncovered);
@@ -84,7 +85,8 @@ void TraceFindings::advise_on_units() {
     if (!one.gathers()) continue;
     ++gathers;
     const double bytes = static_cast<double>(one.bytes) * static_cast<double>(one.group_size);
-    if (bytes > 0 && bytes < kSmallUnit) ++small;
+    if ((bytes > 0 && bytes < kSmallUnit) || one.wire.second - one.wire.first < kShortTransfer)
+      ++small;
     // A prefetched all-gather is ready before the compute that precedes its use.
     if (uncovered.free_within(one.ready, one.end) > std::min(one.end - one.ready, layer) / 5)
       continue;
@@ -97,7 +99,8 @@ void TraceFindings::advise_on_units() {
   if (small >= std::max(kManyGathers * passes, gathers / 2)) {
     diagnosis_.advice.push_back(
         fmt::format("Use larger units, such as one for each block of the model: {} of the {} "
-                    "all-gathers of a step carry less than 4 MiB, and each has a latency.",
+                    "all-gathers of a step carry less than 4 MiB or take less than 0.1 ms, and "
+                    "each has a latency.",
                     small, gathers));
   }
   // Nothing can hide the first all-gathers of a pass, and Gloo overlaps none of FSDP's.

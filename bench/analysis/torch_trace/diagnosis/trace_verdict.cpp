@@ -267,7 +267,10 @@ struct LateRankFinder {
         table[i].push_back(-lower_median(std::move(times)));
       }
     }
-    return steadily_late_ranks(table, kMinGain * usual, kMaxChance);
+    if (table.size() >= 3 || !run.has_all_ranks())
+      return steadily_late_ranks(table, kMinGain * usual, kMaxChance);
+    // All stages have the same batches, so a large difference needs no more steps.
+    return steadily_late_ranks({table.front(), table.back()}, kMuchOfTheTime * usual, 0.5);
   }
 };
 
@@ -286,6 +289,8 @@ void find_late_ranks(const TracedRun& run, const std::vector<StepWaits>& steps, 
     of_latest.compare(i, latest, peers_of(run, latest, {latest}));
   }
   verdict.why = late.empty() ? of_latest.explanation() : verdict.why_each[0];
+  // The rank that waits least has the most transfer left, which alone says nothing about its links.
+  if (late.empty() && verdict.why.reason == Reason::kSlowerCollectives) verdict.why = {};
   verdict.late_ranks = verdict.steady.ranks;
   for (const std::size_t rank : verdict.slow.stalling.ranks) {
     if (verdict.slow.stalling.chance <= kMaxChance &&

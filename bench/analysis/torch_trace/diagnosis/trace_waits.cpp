@@ -113,8 +113,12 @@ void discount_late_starts(const TracedRun& run, std::size_t index, StepWaits& st
   Nanoseconds counted = 0;
   for (std::size_t rank = 0; rank < run.ranks.size(); ++rank) {
     all += step.waits[rank];
-    step.waits[rank] = std::max(step.waits[rank] - (latest - starts[rank]), 0.0);
-    step.evidence[rank] = std::min(step.evidence[rank], step.waits[rank]);
+    const Nanoseconds rest = std::max(step.waits[rank] - (latest - starts[rank]), 0.0);
+    step.evidence[rank] = std::min(step.evidence[rank], rest);
+    // After a common start, the rank would still have waited for its lead. A single step cannot
+    // show that.
+    const Nanoseconds lead = run.step_count() > 1 ? step.leads[rank] : 0;
+    step.waits[rank] = std::max(rest, std::min(step.waits[rank], lead));
     counted += step.evidence[rank];
   }
   if (counted < all / 2) step.evidence.clear();

@@ -216,6 +216,13 @@ Candidate untimed_candidate(const Sharding& sharding, const Sharding& traced,
   return candidate;
 }
 
+double calls_in(const FsdpStep& step) {
+  double calls = 0;
+  for (const auto& [collective, traffic] : step.traffic)
+    calls += static_cast<double>(traffic.calls);
+  return calls;
+}
+
 }  // namespace
 
 TracedSettings traced_settings(const RankTrace& rank, const TracedStep& step, Nanoseconds duration,
@@ -231,7 +238,8 @@ TracedSettings traced_settings(const RankTrace& rank, const TracedStep& step, Na
   traced = plan->sharding.value();
   // A job overlaps less than the schedule if it lacks prefetching, and with Gloo not at all. The
   // other settings are taken to miss the same fraction of the possible overlap.
-  const Timeline base = predict_fsdp(model, *plan, false).timeline;
+  const FsdpStep before = predict_fsdp(model, *plan, false);
+  const Timeline& base = before.timeline;
   const auto hidden = [](const Timeline& one) { return one.comm_busy_ns - one.exposed_ns; };
   const double missed =
       std::clamp((exposed - base.exposed_ns) / std::max(hidden(base), 1.0), 0.0, 1.0);
@@ -242,10 +250,11 @@ TracedSettings traced_settings(const RankTrace& rank, const TracedStep& step, Na
   for (const Sharding& sharding :
        settings_beyond(traced, found.micro_batches > 1, rank.names_fsdp2)) {
     plan->sharding = sharding;
-    const Nanoseconds gain =
-        exposed_in(base) - exposed_in(predict_fsdp(model, *plan, false).timeline);
+    const FsdpStep after = predict_fsdp(model, *plan, false);
+    const Nanoseconds gain = scale * (exposed_in(base) - exposed_in(after.timeline)) +
+                             step.fsdp_overhead * (1 - calls_in(after) / calls_in(before));
     found.candidates.push_back(untimed_candidate(sharding, traced, calls, rank.device_memory));
-    found.candidates.back().step_ns = duration - scale * gain;
+    found.candidates.back().step_ns = duration - std::min(gain, exposed);
   }
   return found;
 }

@@ -111,6 +111,8 @@ void add_host_event(const TraceEvent& event, const HostSpan& span, RankActivity&
   } else if (event.is_of_fsdp()) {
     rank.fsdp = true;
     rank.fsdp2 = rank.fsdp2 || name.starts_with("FSDP::");
+    if (name.starts_with("FSDP::all_gather") || name.starts_with("FSDP::post_backward_reduce"))
+      rank.fsdp_calls.emplace_back(span.start, span.end);
     if (!name.ends_with(".forward")) rank.fsdp_hooks.emplace_back(span.start, span.end);
   } else if (computes(event)) {
     rank.operations.push_back(span);

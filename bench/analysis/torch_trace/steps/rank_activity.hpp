@@ -74,6 +74,7 @@ struct RankActivity {
   std::vector<Nanoseconds> forwards;  ///< the start times of DDP's forward passes
   std::vector<HostSpan> functions;    ///< of autograd
   std::vector<TimeRange> fsdp_hooks;  ///< in which FSDP launches its collectives
+  std::vector<TimeRange> fsdp_calls;  ///< those of them that exist only for a collective
   std::map<HostLabel, std::vector<HostSpan>> host;
   std::map<std::string, Nanoseconds> kernel_times;
   std::string foreign_kernel;

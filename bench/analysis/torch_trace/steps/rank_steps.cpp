@@ -96,6 +96,17 @@ bool most_buckets_block(const std::vector<TracedCollective>& buckets) {
   return 2 * blocking >= buckets.size();
 }
 
+/// While compute waits for another group, as in tensor parallelism, a bucket does not hold it up.
+void trim_bucket_stalls(TracedStep& step) {
+  for (TracedCollective& bucket : step.buckets) {
+    auto& [begin, end] = bucket.stall;
+    for (const TracedCollective& other :
+         between(step.others, begin - kGapOfKernels, end, std::mem_fn(&TracedCollective::ready))) {
+      if (other.group != bucket.group) begin = std::min(std::max(other.stall.second, begin), end);
+    }
+  }
+}
+
 class StepCutter {
  public:
   StepCutter(const RankActivity& activity, const RankTimeline& timeline);
@@ -157,6 +168,7 @@ std::optional<CutStep> StepCutter::cut(const HostStep& mark, Nanoseconds next,
   }
   if (step.duration() <= 0) return std::nullopt;
   add_collectives(cut);
+  trim_bucket_stalls(step);
   add_busy_times(cut);
   add_backward_passes(cut);
   if (!step.buckets.empty()) {

@@ -46,7 +46,12 @@ RankTrace rank_trace_of(detail::RankActivity activity, const detail::TraceHeader
   rank.whole = detail::whole_trace_of(activity, timeline);
   detail::find_steps(activity, timeline, rank);
   detail::explain_idle_time(activity, timeline, rank.steps);
-  for (TracedStep& step : rank.steps) classify_groups(step, !activity.fsdp_hooks.empty());
+  const detail::BusyTime overhead(
+      difference(union_of(activity.fsdp_calls), timeline.others_exposed.stretches()));
+  for (TracedStep& step : rank.steps) {
+    classify_groups(step, !activity.fsdp_hooks.empty());
+    if (!rank.on_device) step.fsdp_overhead = overhead.within(step.start, step.end);
+  }
   for (const detail::HostStep& mark : activity.steps)
     rank.mark_times[mark.number] = mark.end - mark.start;
   rank.kernel_times = std::move(activity.kernel_times);

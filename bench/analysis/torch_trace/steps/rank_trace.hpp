@@ -97,6 +97,8 @@ struct TracedStep {
   Nanoseconds missing = 0;  ///< the part of `idle` for which the trace lacks kernels
   Nanoseconds cost = 0;     ///< how much sooner the step would end without waiting for buckets
   HostTimes host;           ///< the parts of `idle` apart from `loading`
+  /// On a CPU, the own time in which FSDP prepares its collectives and copies their results.
+  Nanoseconds fsdp_overhead = 0;
 
   [[nodiscard]] Nanoseconds duration() const { return end - start; }
   /// The own time is what the rank would need without any other rank.
