@@ -27,6 +27,7 @@ ALLOWED = {
     "bench/stats": ["bench/core"],
     "bench/config": ["bench/core"],
     "workloads": ["bench/core", "bench/config"],
+    "workloads/models": ["bench/core", "bench/config", "workloads"],
     TRACE_READER: ["bench/core", "bench/stats", "workloads"],
     TRACE_STEPS: ["bench/core", "bench/stats", TRACE_READER],
     "bench/analysis/torch_trace/run": ["bench/core", "bench/stats", TRACE_STEPS],
@@ -49,7 +50,7 @@ ALLOWED = {
     ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
     "bench/analysis/describe": [*PLANNING, "bench/loaders"],
     "bench/analysis/sharding": [*PLANNING, "bench/stats", RESULT, ADVICE],
-    "bench/analysis/simulation": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE, "bench/analysis/sharding"],
+    "bench/analysis/simulation": [*PLANNING, "workloads/models", "bench/stats", "bench/loaders", RESULT, ADVICE, "bench/analysis/sharding"],
     "bench/analysis/papers": [*PLANNING, "bench/loaders"],
     FRAMEWORK_EXPORT: [*PLANNING, "bench/loaders"],
     "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
@@ -72,6 +73,7 @@ ALLOWED = {
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
         ADVICE,
     ],
+    "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],
     "bench/cli/help": "*",
     "bench/cli": "*",
     "bench/micro": "*",
@@ -87,7 +89,7 @@ MOST_LINES_OF_APP = 3500
 # (with all below them) that may use it.
 VENDORS = {
     "CUDA": (
-        r"(cuda|cublas|cupti|nvml)\w*(/|\.h)", r"CUDA::",
+        r"(cuda|cublas|cudnn|cupti|nvml)\w*(/|\.h)", r"CUDA::",
         ["bench/runtime/device/cuda", "bench/runtime/collective/nccl", "bench/runtime/collective/cuda_link", "kernels/cuda", "kernels/compute/cuda",
          "kernels/capi/cuda"],
     ),

@@ -93,6 +93,8 @@ std::vector<LayerWork> layer_work(const Model& model, std::int64_t batch) {
     work.layer = layer.name;
     work.kind = layer.kind;
     work.input_gradient = !layer.first;
+    work.convolution = layer.convolution;
+    if (work.convolution) work.convolution->batch = batch;
     work.input_elements = batch * layer.inputs;
     work.output_elements = batch * layer.outputs();
     if (layer.kind == LayerKind::kEmbedding && !layer.output.empty()) {

@@ -28,6 +28,7 @@ struct LayerWork {
   std::int64_t parameters = 0;       ///< elements of the tensors it uses, its own and shared ones
   Bytes forward_bytes = 0;           ///< memory traffic of activations and parameters, fp32
   Bytes backward_bytes = 0;
+  std::optional<Convolution> convolution{};    ///< for the whole batch
   [[nodiscard]] double forward_flops() const;  ///< two for each multiply-accumulate
   [[nodiscard]] double backward_flops() const;
 };

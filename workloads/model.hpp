@@ -4,9 +4,11 @@
 #pragma once
 
 #include "bench/core/units.hpp"
+#include "workloads/convolution.hpp"
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -70,6 +72,7 @@ struct Layer {
   bool first = false;  ///< reads the model's input, which needs no gradient
   /// In a language model, what was saved since the previous layer that has a value here.
   SavedTensors saved{};
+  std::optional<Convolution> convolution{};    ///< for one sample; a model file may lack it
   [[nodiscard]] std::int64_t outputs() const;  ///< elements of `output`
 };
 

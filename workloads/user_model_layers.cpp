@@ -23,6 +23,60 @@ constexpr std::int64_t kMaxActivations = std::int64_t{1} << 36;  // of a layer, 
 constexpr std::int64_t kMaxAllActivations = std::int64_t{1} << 39;
 constexpr std::int64_t kFloatBytes = 4;
 
+// No product of three such sizes overflows.
+constexpr std::int64_t kMaxSide = std::int64_t{1} << 20;
+
+// As in PyTorch, one number stands for both axes.
+Convolution::Pair pair_from(const Node& node, std::int64_t least) {
+  const auto side = [least](const Node& one) { return one.as_integer(least, kMaxSide); };
+  if (node.is_scalar()) return {side(node), side(node)};
+  if (node.as_list().size() != 2) node.fail("expected one number, or [height, width]");
+  return {side(node.as_list()[0]), side(node.as_list()[1])};
+}
+
+// The layer must be the same work with cuDNN and as GEMMs.
+void check_convolution(const Node& node, const Convolution& shape, const Layer& layer) {
+  if (shape.in_channels % shape.groups != 0 || shape.out_channels % shape.groups != 0) {
+    node.fail(
+        fmt::format("the convolution has {} groups, expected a divisor of its {} and {} channels",
+                    shape.groups, shape.in_channels, shape.out_channels));
+  }
+  const Gemm& gemm = layer.gemms.front();
+  const std::int64_t pixels = shape.output(0) * shape.output(1);
+  if (shape.output(0) == layer.output[1] && shape.output(1) == layer.output[2] &&
+      shape.inputs() == layer.inputs && gemm.m == pixels &&
+      gemm.n * gemm.count == shape.out_channels && gemm.k == shape.window() &&
+      gemm.count == shape.groups)
+    return;
+  node.fail(fmt::format(
+      "the convolution has {} inputs, the output [{}, {}, {}] and the product {{m: {}, n: {}, k: "
+      "{}, count: {}}}, expected those of layer '{}': correct it, or leave it out",
+      shape.inputs(), shape.out_channels, shape.output(0), shape.output(1), pixels,
+      shape.out_channels / shape.groups, shape.window(), shape.groups, layer.name));
+}
+
+Convolution read_convolution(const Node& node, const Layer& layer) {
+  node.allow_keys({"input", "kernel", "stride", "padding", "dilation", "groups"});
+  if (layer.kind != LayerKind::kConv || layer.output.size() != 3 || layer.gemms.size() != 1) {
+    node.fail(
+        "`convolution` needs a layer of the kind conv, with one product and an output [channels, "
+        "height, width]");
+  }
+  const Node input = node.at("input");
+  if (input.as_list().size() != 3) input.fail("expected [channels, height, width]");
+  const auto size = [&](std::size_t i) { return input.as_list()[i].as_integer(1, kMaxSide); };
+  Convolution shape{.in_channels = size(0),
+                    .out_channels = layer.output[0],
+                    .image = {size(1), size(2)},
+                    .kernel = pair_from(node.at("kernel"), 1)};
+  if (const auto stride = node.find("stride")) shape.stride = pair_from(*stride, 1);
+  if (const auto padding = node.find("padding")) shape.padding = pair_from(*padding, 0);
+  if (const auto dilation = node.find("dilation")) shape.dilation = pair_from(*dilation, 1);
+  if (const auto groups = node.find("groups")) shape.groups = groups->as_integer(1, kMaxSide);
+  check_convolution(node, shape, layer);
+  return shape;
+}
+
 class LayerReader {
  public:
   explicit LayerReader(Model& model) : model_(model) {
@@ -33,7 +87,8 @@ class LayerReader {
 
   void read(const Node& node) {
     node.allow_keys({"name", "kind", "tensors", "shared", "output", "inputs", "activations",
-                     "products", "first", "macs", "parameter_bytes", "activation_bytes"});
+                     "products", "convolution", "first", "macs", "parameter_bytes",
+                     "activation_bytes"});
     Layer layer;
     layer.name = name_from(node.at("name"));
     if (!names_.insert(layer.name).second) {
@@ -52,6 +107,9 @@ class LayerReader {
     check_activations(node, layer);
     if (const auto products = node.find("products")) {
       read_products(*products, layer);
+    }
+    if (const auto convolution = node.find("convolution")) {
+      layer.convolution = read_convolution(*convolution, layer);
     }
     if (const auto first = node.find("first")) {
       layer.first = first->as_bool();

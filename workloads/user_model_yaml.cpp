@@ -51,6 +51,14 @@ std::string product_text(const Gemm& gemm) {
   return text + "}";
 }
 
+std::string convolution_text(const Convolution& shape) {
+  return fmt::format(
+      "{{input: [{}, {}], kernel: [{}], stride: [{}], padding: [{}], dilation: [{}], groups: {}}}",
+      shape.in_channels, fmt::join(shape.image, ", "), fmt::join(shape.kernel, ", "),
+      fmt::join(shape.stride, ", "), fmt::join(shape.padding, ", "),
+      fmt::join(shape.dilation, ", "), shape.groups);
+}
+
 std::string layer_line(const Model& model, const Layer& layer) {
   std::string text =
       fmt::format("  - {{name: {}, kind: {}", quoted(layer.name), name_of(layer.kind));
@@ -65,6 +73,7 @@ std::string layer_line(const Model& model, const Layer& layer) {
     }
     text += ", products: [" + products + "]";
   }
+  if (layer.convolution) text += ", convolution: " + convolution_text(*layer.convolution);
   if (layer.first) text += ", first: true";
   return text + fmt::format(", macs: {}, parameter_bytes: {}, activation_bytes: {}}}\n", layer.macs,
                             4 * model.parameters(layer), 4 * layer.outputs());

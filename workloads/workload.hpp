@@ -151,6 +151,7 @@ struct UserModel {
 ///     which all or none must have, the whole is divided among them as the backward time is.
 ///   input_shape and layers (both or neither; one sample), in forward order: [{name, kind, tensors,
 ///     shared, output, inputs, activations, products: [{m, n, k, count, batch_in_count}], first,
+///     convolution: {input, kernel, stride, padding, dilation, groups},
 ///     macs, parameter_bytes, activation_bytes}]: the fields of Layer, for real GEMMs. The last
 ///     three are rejected if they do not follow from the others.
 /// Throws InputError with file, line, column.

@@ -41,6 +41,18 @@ def test_a_described_network_reads_back_as_it_was(program, tmp_path):
     assert described(program, tmp_path / "mine.yaml") == text
 
 
+@pytest.mark.parametrize(("old", "new", "said"), [
+    ("kernel: [7, 7], stride: [2, 2], padding: [3, 3], dilation: [1, 1], groups: 1", "kernel: 7, stride: 2, padding: 3", ""),
+    ("stride: [2, 2]", "stride: [2, 1]", "the output [64, 112, 224]"), ("groups: 1", "groups: 2", "has 2 groups"),
+    ("kernel: [7, 7]", "kernel: [7]", "[height, width]"), ("stride: [2, 2]", "stride: 0", "'0'")])
+def test_a_convolutions_geometry_must_fit_its_layer(program, tmp_path, old, new, said):
+    text = described(program, "resnet18")
+    assert old in text
+    (tmp_path / "mine.yaml").write_text(text.replace(old, new, 1))
+    done = program.run("describe", tmp_path / "mine.yaml", "--format", "yaml")
+    assert done.stdout == ("" if said else text) and said in done.stderr
+
+
 def test_what_a_model_file_says_cannot_be_chosen_again(program, tmp_path):
     (tmp_path / "mine.yaml").write_text(described(program, "resnet18"))
     done = program.run("describe", tmp_path / "mine.yaml", "--batch", 4)
