@@ -77,7 +77,9 @@ def _pairs(
 def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
     sides = [[one.machine | {"unit": one.unit} for one in side if one.value] for side in (old, new)]
     if differing := changes(merge_fields(sides[0]), merge_fields(sides[1])):
-        return "; ".join(differing) + "; measure both on one machine, or pair them with --match"
+        work = all(one.startswith(("precision:", "cudnn_")) for one in differing)
+        same = "in the same way" if work else "on one machine"
+        return "; ".join(differing) + f"; measure both {same}, or pair them with --match"
     mixed = changes(merge_fields(sides[0][:1]), merge_fields(sides[0]))
     return f"the runs of one side differ in {mixed[0].partition(':')[0]}: compare them separately" if mixed else ""
 

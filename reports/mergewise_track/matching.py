@@ -8,6 +8,7 @@ from mergewise_track.errors import BadInput
 
 _BYTES = {"": 1, "B": 1, "kB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12,
           "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40}
+_OPTIONAL = ("gpu", "precision", "cudnn_convolutions")  # These describe a machine, but only one side may have them.
 
 
 def _in_bytes(text: str) -> str:
@@ -51,7 +52,8 @@ def _rename(side: list[tuple[Fields, Fields]], key: str, own: str, other: str, b
         is_other = own != other and _has(every, key, other)
         if fields and _has(every, key, own) and not (is_other and len(other) > len(own)):
             renamed.append(fields)
-            for part in [part for part in (fields, machine) if key in part] or [machine if key == "gpu" else fields]:
+            default = machine if key in _OPTIONAL else fields
+            for part in [part for part in (fields, machine) if key in part] or [default]:
                 part[key] = part[key].replace(own, both) if key == "name" else both
         elif is_other:
             fields.clear()

@@ -71,6 +71,18 @@ def _continue_series(history: History, cases: dict[Series, list[Measurement]]) -
     return [printable(line) for line in said]
 
 
+def _older_keys(history: History) -> dict[Series, Series]:
+    """Earlier releases stored a GPU's precision only as software. Their series continue in their last precision."""
+    last = {index: addition.software for addition in history.additions for index in addition.values}
+    found = {}
+    for index, software in last.items():
+        series = history.series[index]
+        if software.get("mode") == "gemm" and "precision" not in (machine := dict(series.machine)):
+            machine["precision"] = software.get("precision", "fp32")
+            found[structs.replace(series, machine=tuple(sorted(machine.items())))] = series
+    return found
+
+
 def _with_tables(history: History, measurements: list[Measurement]) -> list[Measurement]:
     """Gives repeated tables their own series if they differ by position, or if the history has such series already.
 
@@ -107,8 +119,9 @@ def add(
         by_series.setdefault(_series(one.fields, one.unit, one.machine), []).append(one)
     cases: dict[Series, list[Measurement]] = {}
     renamed = []
+    older = _older_keys(history)
     for series, (own, found) in zip(_present(history, by_series), by_series.items(), strict=True):
-        cases.setdefault(series, []).extend(found)
+        cases.setdefault(older.get(series, series), []).extend(found)
         renamed += [f"'{own.name}' as '{series.name}'"] * (series != own)
     said = [printable(f"Stored under the name that `history rename` gave: {listed(renamed, 1)}.")] * bool(renamed)
     said += _continue_series(history, cases)

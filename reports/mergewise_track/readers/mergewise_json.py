@@ -77,7 +77,14 @@ class Case(Struct):
     summary: Summary | None = None
 
 
+class Compute(Struct):
+    precision: str
+    cudnn_convolutions: int = 0
+    gemm_convolutions: int = 0
+
+
 class TimedCase(Case):
+    compute: Compute | None = None
     hosts: list[str] | None = None
     profile: str | None = None
     plan: Plan | None = None
@@ -199,11 +206,22 @@ def _machine(environment: Environment, ranks: int, link: Link | None, communicat
                   "gpu": gpu_model((environment.gpu or {}).get("name"))})
 
 
+def _arithmetic(case: TimedCase, result: Result) -> Fields:
+    """Returns how a GPU ran the layers. Older results have only the config's precision, and never used cuDNN."""
+    compute = case.compute or Compute(str(result.config.compute.get("precision", "fp32")))
+    if compute == Compute("fp32") and not (result.environment.gpu and result.config.compute.get("mode") == "gemm"):
+        return {}
+    cudnn = f"{compute.cudnn_convolutions} of {compute.cudnn_convolutions + compute.gemm_convolutions}"
+    return {"precision": compute.precision} | ({"cudnn_convolutions": cudnn} if compute.cudnn_convolutions else {})
+
+
 def _software(environment: Environment, communicator: str | None) -> Fields:
     build, host, gpu = environment.mergewise or {}, environment.host or {}, environment.gpu or {}
+    libraries = gpu["libraries"] if isinstance(gpu.get("libraries"), dict) else {}
     nccl = re.search(r"NCCL (\d[\d.]*)", communicator or "")
     return nonempty_fields({**(environment.settings or {}), "SLURM_JOB_ID": None, "host": host.get("name"),
                   "kernel": host.get("kernel"), "libc": host.get("libc"), "driver": gpu.get("driver"),
+                  "cuBLAS": libraries.get("cublas"), "cuDNN": libraries.get("cudnn"),
                   "NCCL": nccl and nccl[1], "mergewise": build.get("version"), "compiler": build.get("compiler"),
                   "NCCL's network": (environment.nccl_transport or {}).get("network"),
                   "build": build.get("build_type"), "revision": str(build.get("git_revision") or "")[:10]})
@@ -247,12 +265,14 @@ def measurements(result: Result) -> list[Measurement]:
                 for text in {case.communicator for case in result.cases}}
     for case, fields in zip(result.cases, fields_of(result.cases, config), strict=True):
         value, problem = _measured(case)
-        machine = _machine(result.environment, case.ranks, case.link, case.communicator)
+        machine = _machine(result.environment, case.ranks, case.link, case.communicator) | _arithmetic(case, result)
         options = nonempty_fields(
             {f"{case.strategy}'s {key}": seen for key, seen in case.options.items() if key not in fields}
         )
         if len(hosts := sorted(set(case.hosts or []))) > 1:  # The key "host" names only the host of rank 0.
             options["hosts"] = " ".join(hosts)
+        if "throttled" in case.flags:
+            options["throttling"] = "yes"
         options |= nonempty_fields({"exchange": case.topology})  # It follows the hosts, unless an option sets it.
         found.append(Measurement(fields, value, "ns", machine, software[case.communicator] | options, problem,
                                  details=_details(case, result)))
