@@ -23,6 +23,7 @@ if ! configure || { grep -q 'require your cache to be deleted' "$log" && ! confi
   exit 1
 fi
 sed -n 's/^ *Building without/build: building without/p' "$log" >&2
+sed -n 's/^-- Building for one/build: building for one/p' "$log"
 echo "build: $preset -> build/$preset"
 # Without a terminal Ninja prints a line for each step. One in ten seconds shows the progress, and hides no warning.
 show_progress() {

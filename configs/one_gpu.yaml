@@ -9,9 +9,9 @@ strategies: [wfbp, single, ddp, mg_wfbp, optimal]
 device: cuda
 collective: nccl
 
-# precision of the GEMMs: fp32, tf32 or bf16. Without it, they use TF32 if the GPU has that, and else fp32.
+# precision of the layers: fp32, tf32, bf16, fp16 or mixed. Without it, they use TF32 if the GPU has that, and else fp32.
 # The type of the gradients is another key, `grad_dtype`.
-# priority of the compute stream: normal, or high like the communication stream.
+# priority: normal puts the communication stream first. high raises both streams, and equal neither, as in PyTorch.
 compute: {mode: gemm, priority: normal}
 
 # A single GPU has no peer, so a kernel emulates each collective: it moves as many bytes as among `ranks` GPUs, and lasts as

@@ -1,44 +1,70 @@
 -- SPDX-License-Identifier: Apache-2.0
--- How much of each merge group's communication computation hides, from a profile of Nsight Systems:
+-- How much of each case's communication is hidden by compute, from a profile of Nsight Systems:
 --   nsys export --type sqlite --output run.sqlite run.nsys-rep
 --   sqlite3 -header -column run.sqlite < docs/overlap.sql
--- A row is a group of a strategy on a rank, its times are means over the iterations. Needs a run with --nvtx groups (or
--- layers) on GPUs. A kernel belongs to the range in which it was launched, whatever it is called.
+-- A row is a case. Its times are means over the measured iterations of all ranks, so the warm-up is left out. It needs
+-- a run on GPUs with --nvtx groups (or layers) and without CUDA graphs. Work belongs to the range in which it was
+-- launched, whatever it is called. As with `activity: true`, only the forward and backward passes are compute, and not
+-- compression or packing.
 
-CREATE TEMP TABLE collectives AS
-  SELECT range.start, range.end, range.globalTid AS thread, name.value AS name
-  FROM NVTX_EVENTS AS range JOIN StringIds AS name ON name.id = range.textId
-  WHERE name.value LIKE 'collective, group % bytes, rank %';
-CREATE INDEX temp.collectives_by_start ON collectives (thread, start);
+-- An export lacks the tables that would be empty. SQLite takes these only then.
+ATTACH ':memory:' AS absent;
+CREATE TABLE absent.CUPTI_ACTIVITY_KIND_RUNTIME (start, eventClass, globalTid, correlationId);
+CREATE TABLE absent.CUPTI_ACTIVITY_KIND_KERNEL (start, end, globalPid, correlationId);
+CREATE TABLE absent.CUPTI_ACTIVITY_KIND_MEMCPY (start, end, globalPid, correlationId);
+CREATE TABLE absent.CUPTI_ACTIVITY_KIND_MEMSET (start, end, globalPid, correlationId);
 
--- Every kernel with the last collective that was begun before its launch, and whether that one still went on.
--- 67 are backtraces of calls that are there already. A process is the upper part of its threads' numbers.
-CREATE TEMP TABLE kernels AS
-  SELECT launched.*, COALESCE(collectives.end >= launched.call, 0) AS communicates
-  FROM (
-    SELECT kernel.start, kernel.end, kernel.globalPid AS process, call.start AS call, (
-        SELECT rowid FROM collectives WHERE thread = call.globalTid AND start <= call.start
-        ORDER BY start DESC LIMIT 1) AS collective
-    FROM CUPTI_ACTIVITY_KIND_KERNEL AS kernel JOIN CUPTI_ACTIVITY_KIND_RUNTIME AS call
-      ON call.correlationId = kernel.correlationId AND call.globalTid >> 24 = kernel.globalPid >> 24
-    WHERE call.eventClass <> 67
-  ) AS launched LEFT JOIN collectives ON collectives.rowid = launched.collective;
-CREATE INDEX temp.kernels_by_start ON kernels (communicates, process, start);
+-- A process is the upper part of its threads' numbers.
+CREATE TEMP TABLE ranges AS
+  SELECT event.start, event.end, event.globalTid >> 24 AS process, name.value AS name
+  FROM NVTX_EVENTS AS event JOIN StringIds AS name ON name.id = event.textId;
+CREATE INDEX temp.ranges_by_start ON ranges (process, start);
 
--- Kernels of one stream follow each other, so that their times may be added. A computing kernel that began longer ago than
--- the longest one lasts has ended: without this bound every pair would be looked at.
-WITH communication AS (
-  SELECT collective, end - start AS busy, (
-      SELECT COALESCE(SUM(MIN(compute.end, sent.end) - MAX(compute.start, sent.start)), 0)
-      FROM kernels AS compute
-      WHERE compute.communicates = 0 AND compute.process = sent.process AND compute.end > sent.start
-        AND compute.start BETWEEN sent.start - (SELECT MAX(end - start) FROM kernels) AND sent.end
-    ) AS hidden
-  FROM kernels AS sent WHERE communicates = 1
+CREATE TEMP TABLE measured AS
+  SELECT inside.*, SUBSTR(block.name, 1, LENGTH(block.name) - LENGTH(', measurement')) AS of_case
+  FROM ranges AS block CROSS JOIN ranges AS inside
+  WHERE block.name GLOB '*, measurement' AND inside.name <> block.name
+    AND inside.process = block.process AND inside.start BETWEEN block.start AND block.end;
+
+-- Calls of class 67 are backtraces of calls that are there already.
+CREATE TEMP TABLE calls AS
+  SELECT globalTid >> 24 AS process, correlationId, MIN(start) AS start
+  FROM CUPTI_ACTIVITY_KIND_RUNTIME WHERE eventClass <> 67 GROUP BY process, correlationId;
+CREATE INDEX temp.calls_by_id ON calls (correlationId, process);
+
+CREATE TEMP TABLE launched AS
+  SELECT work.start, work.end, calls.process, calls.start AS call
+  FROM (SELECT start, end, globalPid, correlationId FROM CUPTI_ACTIVITY_KIND_KERNEL UNION ALL
+        SELECT start, end, globalPid, correlationId FROM CUPTI_ACTIVITY_KIND_MEMCPY UNION ALL
+        SELECT start, end, globalPid, correlationId FROM CUPTI_ACTIVITY_KIND_MEMSET) AS work
+  CROSS JOIN calls ON calls.correlationId = work.correlationId AND calls.process = work.globalPid >> 24;
+CREATE INDEX temp.launched_by_call ON launched (process, call);
+
+WITH work AS (
+  SELECT of_case, launched.*, name GLOB 'collective, *' AS sends
+  FROM measured CROSS JOIN launched
+  WHERE (name GLOB 'collective, *' OR name GLOB 'forward of *' OR name GLOB 'backward of *' OR name GLOB 'backward, group *')
+    AND launched.process = measured.process AND call BETWEEN measured.start AND measured.end
+), with_gaps AS (
+  SELECT *, start - MAX(end) OVER (PARTITION BY of_case, process, sends ORDER BY start
+                                   ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS gap
+  FROM work
+), edges AS (
+  -- A gap of up to 5 us between two kernels of compute is the latency of a launch, and counts as compute.
+  SELECT of_case, process, sends, 1 AS step,
+    CASE WHEN NOT sends AND gap BETWEEN 0 AND 5000 THEN start - gap ELSE start END AS time FROM with_gaps
+  UNION ALL SELECT of_case, process, sends, -1, end FROM work
+), stretches AS (
+  SELECT of_case, time, LEAD(time) OVER by_time - time AS ns,
+    SUM(step * sends) OVER by_time > 0 AS sending, SUM(step * (1 - sends)) OVER by_time > 0 AS computing
+  FROM edges WINDOW by_time AS (PARTITION BY of_case, process ORDER BY time)
+), cases AS (
+  SELECT of_case, COUNT(*) AS samples, COUNT(DISTINCT process) AS ranks
+  FROM measured WHERE name GLOB 'iteration of *' GROUP BY of_case
 )
-SELECT name, COUNT(DISTINCT collective) AS iterations,
-  ROUND(SUM(busy) / 1e3 / COUNT(DISTINCT collective), 1) AS busy_us,
-  ROUND(SUM(hidden) / 1e3 / COUNT(DISTINCT collective), 1) AS hidden_us,
-  ROUND(SUM(busy - hidden) / 1e3 / COUNT(DISTINCT collective), 1) AS exposed_us
-FROM communication JOIN collectives ON collectives.rowid = collective
-GROUP BY name ORDER BY MIN(collectives.start);
+SELECT of_case AS name, samples / ranks AS iterations,
+  ROUND(SUM(ns * sending) / 1e3 / samples, 1) AS busy_us,
+  ROUND(SUM(ns * sending * computing) / 1e3 / samples, 1) AS hidden_us,
+  ROUND(SUM(ns * sending * (1 - computing)) / 1e3 / samples, 1) AS exposed_us
+FROM stretches JOIN cases USING (of_case)
+GROUP BY of_case ORDER BY MIN(time);

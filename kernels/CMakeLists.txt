@@ -2,6 +2,7 @@
 mergewise_library(kernels
   SOURCES
     blocks/block_calls.cpp blocks/block_layout.cpp blocks/host_block_compressor.cpp blocks/host_blocks.cpp
+    blocks/reference_means.cpp compute/convolution_plan.cpp
     compute/ceilings.cpp compute/gemm_buffers.cpp compute/gemm_compute.cpp compute/gemm_pass.cpp
     compute/gemm_plan.cpp compute/layer_timing.cpp compute/background_load.cpp compute/planned_compute.cpp
     compute/openblas.cpp compute/timed_compute.cpp
@@ -66,6 +67,7 @@ endif()
 mergewise_cuda_library(kernels_compute_cuda
   SOURCES compute/cuda/cublas.cpp compute/cuda/gemm_compute.cpp compute/cuda/gemm_pass.cpp
           compute/cuda/memory_work.cu compute/cuda/timed_compute.cpp
+          compute/cuda/convolution_check.cpp compute/cuda/cudnn.cpp compute/cuda/cudnn_api.cpp
   DEPENDS mergewise::kernels mergewise::device_cuda
-  PRIVATE fmt::fmt
+  PRIVATE fmt::fmt ${CMAKE_DL_LIBS}
   VENDOR CUDA::cublas)

@@ -7,7 +7,6 @@ mergewise_library(cli
     check_command.cpp
     commands.cpp
     compressor_option.cpp
-    cuda_build.cpp
     describe_command.cpp
     device_option.cpp
     diagnose_command.cpp
@@ -31,29 +30,14 @@ mergewise_library(cli
     report_option.cpp
     reproduce_command.cpp
     run_command.cpp
+    selftest_command.cpp
     simulate_command.cpp
     version_command.cpp
-  DEPENDS mergewise::advice mergewise::describe
+  DEPENDS mergewise::advice mergewise::describe mergewise::selftest
           mergewise::framework_export mergewise::launch mergewise::papers mergewise::session mergewise::simulation
           mergewise::recommend mergewise::diagnose mergewise::torch_trace_diagnosis mergewise::torch_trace_reader
   PRIVATE fmt::fmt CLI11::CLI11)
 mergewise_untimed(mergewise_cli)
-
-# Only one small source depends on the CUDA toolkit and the targets. They get the names that nvcc and cuobjdump use.
-set(cuda_version "")
-set(cuda_targets "")
-if(mergewise_cuda)
-  set(cuda_version ${CMAKE_CUDA_COMPILER_VERSION})
-  set(cuda_targets ${CMAKE_CUDA_ARCHITECTURES})
-  list(TRANSFORM cuda_targets REPLACE "^([0-9]+[a-z]?)$" "sm_\\1 compute_\\1")
-  list(TRANSFORM cuda_targets REPLACE "^(.+)-real$" "sm_\\1")
-  list(TRANSFORM cuda_targets REPLACE "^(.+)-virtual$" "compute_\\1")
-  list(JOIN cuda_targets " " cuda_targets)
-endif()
-set_source_files_properties(cuda_build.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-set_property(SOURCE cuda_build.cpp PROPERTY COMPILE_DEFINITIONS
-  MERGEWISE_CUDA_VERSION="${cuda_version}" MERGEWISE_CUDA_TARGETS="${cuda_targets}"
-  MERGEWISE_HAS_GPU_MODULE=$<TARGET_EXISTS:mergewise_gpu>)
 
 # The binary is linked twice, because the installed one must not contain the checkout's path.
 add_executable(mergewise main.cpp)
@@ -68,7 +52,7 @@ foreach(program mergewise mergewise_installed)
   target_link_libraries(${program} PRIVATE mergewise::cli)
   # The linker keeps the first copy of a template that several libraries use, and that copy must be optimized.
   foreach(library kernels strategies plan cost stats collective replay device control result workloads config simulation
-                  calibration torch_trace_reader torch_trace_steps net)
+                  calibration torch_trace_reader torch_trace_steps net backend)
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
   endforeach()
 

@@ -72,7 +72,8 @@ ExitCode run_action(const Action& action) {
 void normalize_values(CLI::App& command) {
   const std::set<std::string> words{"KIND",      "paper",         "--format",   "--device",
                                     "--buffers", "--collectives", "--variants", "--nvtx",
-                                    "--export",  "--grad-dtype",  "SHELL",      "--arithmetic"};
+                                    "--export",  "--grad-dtype",  "SHELL",      "--arithmetic",
+                                    "--only"};
   for (CLI::Option* option : command.get_options()) {
     if (words.contains(option->get_name()))
       option->transform([](const std::string& word) { return as_id(word); });
@@ -95,7 +96,8 @@ void add_commands(CLI::App& app, Action& action) {
   for (const auto add :
        {add_run_command, add_recommend_command, add_check_command, add_calibrate_command,
         add_simulate_command, add_plan_command, add_import_command, add_reproduce_command,
-        add_diagnose_command, add_describe_command, add_list_command, add_version_command}) {
+        add_diagnose_command, add_describe_command, add_list_command, add_version_command,
+        add_selftest_command}) {
     add(app, action);
   }
   add_python_commands(app);

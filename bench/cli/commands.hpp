@@ -32,6 +32,7 @@ void add_run_command(CLI::App& app, Action& action);
 void add_recommend_command(CLI::App& app, Action& action);
 void add_diagnose_command(CLI::App& app, Action& action);
 void add_reproduce_command(CLI::App& app, Action& action);
+void add_selftest_command(CLI::App& app, Action& action);
 void add_simulate_command(CLI::App& app, Action& action);
 void add_version_command(CLI::App& app, Action& action);
 

@@ -43,8 +43,9 @@ Rendezvous rendezvous_address(const RankArguments& arguments, const RankIdentity
 
 }  // namespace
 
-void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help) {
-  command.add_option("--ranks", arguments.ranks, ranks_help)->check(CLI::Range(1, kMaxLocalRanks));
+void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help,
+                      int max_ranks) {
+  command.add_option("--ranks", arguments.ranks, ranks_help)->check(CLI::Range(1, max_ranks));
   // --deadline is an alias that the help hides. It is added first, so that --timeout overrides it.
   command.add_option("--deadline", arguments.timeout)->group("");
   command.add_option(

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/distributed/control/rank.hpp"
+#include "bench/distributed/launch/launcher.hpp"
 
 #include <optional>
 #include <string>
@@ -28,7 +29,8 @@ struct RankArguments {
 
 /// Adds `--ranks` with the help text `ranks_help`, `--timeout`, and the options for use under a
 /// launcher.
-void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help);
+void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help,
+                      int max_ranks = kMaxLocalRanks);
 
 /// Determines this process's rank, and prints a note in a Slurm job without srun. Throws InputError
 /// for an incomplete identity, and for --ranks under a launcher.

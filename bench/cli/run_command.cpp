@@ -9,6 +9,7 @@
 #include "bench/cli/rank_options.hpp"
 #include "bench/cli/report_option.hpp"
 #include "bench/config/config_keys.hpp"
+#include "bench/config/config_readers.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
@@ -19,6 +20,7 @@
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
 #include "bench/measure/result/output_checks.hpp"
+#include "bench/measure/result/untimed.hpp"
 #include "bench/measure/session/dry_run.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/runtime/backend/backend.hpp"
@@ -84,7 +86,12 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
     config.device = "cpu";
     config.collective = "gloo";
   }
-  if (arguments.device != "cuda" || (config.device == "cuda" && !config.link)) {
+  // A single GPU needs its config's emulated link, which only several ranks replace.
+  const bool counts_gpus = arguments.device == "cuda" && !arguments.dry_run;
+  const bool drops_link =
+      config.link && (counts_gpus ? all_ranks(arguments, identity, true)
+                                  : arguments.rank.ranks.value_or(identity.size)) > 1;
+  if (arguments.device != "cuda" || (config.device == "cuda" && !drops_link)) {
     if (names_all_ranks(root))
       config.ranks = {all_ranks(arguments, identity, config.device == "cuda")};
     return {};
@@ -101,8 +108,9 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
 std::vector<std::string> fit_to_gpus(const Node& root, RunConfig& config) {
   std::vector<std::string> notes = drop_unsupported_settings(config);
   const auto compute = root.find("compute");
-  if (compute && compute->find("precision")) return notes;
-  for (std::string& note : choose_precision(config)) notes.push_back(std::move(note));
+  const auto choose =
+      compute && compute->find("precision") ? resolve_mixed_precision : choose_precision;
+  for (std::string& note : choose(config)) notes.push_back(std::move(note));
   return notes;
 }
 
@@ -114,7 +122,7 @@ int choose_ranks(const RunArguments& arguments, const RankIdentity& identity, Ru
     throw InputError(
         fmt::format("{} asks for {} ranks, but at most {} are started on one host: start them with "
                     "a launcher (docs/clusters.md), or change `ranks`",
-                    arguments.config, ranks, kMaxLocalRanks));
+                    arguments.rank.ranks ? "--ranks" : arguments.config, ranks, kMaxLocalRanks));
   }
   if (arguments.rank.ranks && config.ranks.size() == 1 && config.ranks[0] != ranks) {
     if (alone) {
@@ -161,7 +169,8 @@ ExitCode run(const RunArguments& arguments) {
   const bool alone = is_alone(identity);
   const int ranks = choose_ranks(arguments, identity, config);
   check_device_of(config, arguments.dry_run);
-  if (!arguments.dry_run) {
+  if (should_log && max_ranks(config) == 1 && !config.link) print_notes({kOneRankText});
+  if (!arguments.dry_run || config.device == "cpu") {
     const auto gpu_notes = fit_to_gpus(root, config);
     if (should_log) print_notes(gpu_notes);
   }
@@ -218,8 +227,8 @@ void add_run_command(CLI::App& app, Action& action) {
                         "Compressor to use instead of the config's (may be repeated)");
   add_grad_dtype_option(*command, arguments->grad_dtype);
   add_device_option(*command, arguments->device,
-                    "Device to use instead of the config's; cuda drops the emulated link and uses "
-                    "all GPUs that are there");
+                    "Device to use instead of the config's; cuda (or gpu) moves a config for CPUs "
+                    "to all GPUs, without its emulated link");
   command->add_option("--budget", arguments->budget,
                       "Time limit, e.g. 150s or 10m; overrides the config");
   command->add_option("--nvtx", arguments->nvtx,
@@ -243,7 +252,8 @@ void add_run_command(CLI::App& app, Action& action) {
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,
                    "Start this many local ranks (default: the config's largest number); if the "
-                   "config lists several numbers, those are measured");
+                   "config lists several numbers, those are measured",
+                   detail::kMaxRanks);
   command->callback([&action, arguments] { action = [arguments] { return run(*arguments); }; });
 }
 

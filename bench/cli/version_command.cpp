@@ -2,12 +2,12 @@
 // `mergewise version` prints what a bug report or a cluster's administrator needs to know about
 // this build.
 #include "bench/cli/commands.hpp"
-#include "bench/cli/cuda_build.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
 #include "bench/measure/result/environment.hpp"
 #include "bench/measure/result/git_revision.hpp"
+#include "bench/runtime/backend/cuda_build.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -18,15 +18,19 @@
 namespace mergewise {
 namespace {
 
+constexpr const char* kOneTarget =
+    "This build is for one GPU target. Older GPUs cannot run it, and its PTX needs a driver as new "
+    "as its CUDA.\n";
+
 std::string version_text(const CudaBuild& cuda) {
   const GitRevision& git = git_revision();
   std::string text = fmt::format("mergewise {}\nCommit:  {}{}\n", MERGEWISE_VERSION,
                                  git.revision.empty() ? "unknown" : git.revision,
                                  git.dirty ? ", with uncommitted changes" : "");
   if (cuda.version.empty()) return text + "CUDA:    none; this build measures only CPUs\n";
-  return text + fmt::format("CUDA:    {}{}\nTargets: {}\n", cuda.version,
+  return text + fmt::format("CUDA:    {}{}\nTargets: {}\n{}", cuda.version,
                             cuda.gpu_module ? "" : ", but without NCCL, so only for the hook",
-                            join(cuda.targets, " "));
+                            join(cuda.targets, " "), cuda.has_one_target() ? kOneTarget : "");
 }
 
 nlohmann::json version_json(const CudaBuild& cuda) {

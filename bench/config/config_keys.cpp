@@ -31,7 +31,7 @@ const Keys& own_keys(ConfigReader reader) {
 
 const std::map<std::string, Keys>& maps_of_a_run() {
   static const std::map<std::string, Keys> kMaps{
-      {"compute", {"mode", "accelerator", "precision", "priority"}},
+      {"compute", {"mode", "accelerator", "precision", "priority", "convolutions"}},
       {"link", {"a_us", "gbps", "ranks"}},
       {"nccl",
        {"min_ctas", "max_ctas", "cta_policy", "register_buffers", "uneven_shards", "merge"}},

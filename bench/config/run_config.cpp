@@ -5,6 +5,7 @@
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/config/grad_dtype.hpp"
+#include "bench/core/text.hpp"
 
 #include <fmt/format.h>
 
@@ -35,10 +36,13 @@ RunConfig::Compute read_compute(const Node& node, const std::filesystem::path& d
         id_or_file(*accelerator, "accelerator", vocabulary.accelerators, directory);
   }
   if (auto precision = node.find("precision")) {
-    compute.precision = one_of(*precision, "precision", {"fp32", "tf32", "bf16"});
+    compute.precision = one_of(*precision, "precision", {"fp32", "tf32", "bf16", "fp16", "mixed"});
   }
   if (auto priority = node.find("priority")) {
-    compute.priority = one_of(*priority, "priority", {"normal", "high"});
+    compute.priority = one_of(*priority, "priority", {"normal", "high", "equal"});
+  }
+  if (auto convolutions = node.find("convolutions")) {
+    compute.convolutions = one_of(*convolutions, "way to run convolutions", {"cudnn", "gemm"});
   }
   return compute;
 }
@@ -115,7 +119,10 @@ RunConfig::Iterations read_iterations(const Node& node) {
 // Reads the optional keys that control how the cases are run.
 void read_settings(const Node& root, const std::filesystem::path& directory,
                    const ConfigVocabulary& vocabulary, RunConfig& config) {
-  if (auto node = root.find("device")) config.device = one_of(*node, "device", vocabulary.devices);
+  if (auto node = root.find("device")) {
+    config.device =
+        as_id(node->text()) == "gpu" ? "cuda" : one_of(*node, "device", vocabulary.devices);
+  }
   if (auto node = root.find("collective")) {
     config.collective = one_of(*node, "collective", vocabulary.collectives);
   }

@@ -79,11 +79,14 @@ struct RunConfig {
     std::string mode = "timed";
     /// The GPU whose layer times are modeled: an id in configs/accelerators, or an absolute path.
     std::string accelerator = "v100";
-    /// The precision of the GEMMs: "fp32", or on GPUs also "tf32" or "bf16".
+    /// The precision of GEMMs and convolutions: "fp32", or on GPUs also "tf32", "bf16" or "fp16".
+    /// A run replaces "mixed" with bf16, fp16 or fp32, whichever the device has first.
     std::string precision = "fp32";
-    /// The priority of the compute stream. It is "normal", or on GPUs also "high", which is the
-    /// priority of the communication stream.
+    /// With "normal", a GPU's communication stream has a higher priority than its compute stream.
+    /// With "high" both have the highest, and with "equal" both have the default, as in PyTorch.
     std::string priority = "normal";
+    /// How GPUs run convolutions: "cudnn" where that is possible, or always as "gemm".
+    std::string convolutions = "cudnn";
     friend bool operator==(const Compute&, const Compute&) = default;
   } compute;
   /// An emulated link, which delays each collective until the time that it would take on a

@@ -90,8 +90,12 @@ json to_json(const RunConfig& config) {
       {"graphs", config.graphs},
       {"activity", config.activity},
   };
-  // The default is omitted, because older results lack this key and --resume compares the configs.
+  // These defaults are omitted, because older results lack the keys and --resume compares the
+  // configs.
   if (config.search != RunConfig().search) object["search"] = config.search;
+  if (config.compute.convolutions != RunConfig().compute.convolutions) {
+    object["compute"]["convolutions"] = config.compute.convolutions;
+  }
   if (config.link) object["link"] = link_json(*config.link);
   if (config.nccl) object["nccl"] = nccl_json(*config.nccl);
   if (!config.nccl_sweep.empty()) {

@@ -11,15 +11,17 @@ namespace mergewise {
 namespace {
 
 std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
-  const auto only = [](const std::string& key, const std::string& found, const char* expected) {
-    return RuleCheck{found != expected, fmt::format("'{}: {}' does not go with 'device: cpu', "
-                                                    "expected {}",
-                                                    key, found, expected)};
+  const auto only = [](const std::string& key, const std::string& found, const char* expected,
+                       const char* also = "") {
+    return RuleCheck{found != expected && found != also,
+                     fmt::format("'{}: {}' does not go with 'device: cpu', "
+                                 "expected {}",
+                                 key, found, expected)};
   };
   return {
       only("collective", config.collective, "gloo"),
-      only("precision", config.compute.precision, "fp32"),
-      only("priority", config.compute.priority, "normal"),
+      only("precision", config.compute.precision, "fp32", "mixed"),
+      only("priority", config.compute.priority, "normal", "equal"),
       {config.nccl.has_value(),
        "'nccl' does not go with 'device: cpu', which has Gloo: leave it out"},
       {!config.nccl_sweep.empty(),
@@ -98,7 +100,6 @@ std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms) {
     config.compute.mode = "gemm";
     note += "; the layers run as real GEMMs";
   }
-  if (gpus == 1) note += "; a single GPU sends nothing, so no strategy can gain from overlap";
   return note;
 }
 

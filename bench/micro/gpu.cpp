@@ -90,7 +90,8 @@ int run(int argc, char** argv) {
   // ci/gpu_check.sh checks the compressors against a target rate from this size on.
   constexpr std::int64_t kGoalFrom = 1 << 26;
   constexpr std::int64_t kLarge = 100'000'000;  // about BERT-base's
-  for (const auto precision : {GemmPrecision::kFp32, GemmPrecision::kTf32, GemmPrecision::kBf16}) {
+  for (const auto precision :
+       {GemmPrecision::kFp32, GemmPrecision::kTf32, GemmPrecision::kBf16, GemmPrecision::kFp16}) {
     if (!unsupported_by_gpu(list.gpus.front(), precision).empty()) continue;
     add(std::string("gemm_") + to_string(precision), {16, 8192}, gemm, precision);
   }

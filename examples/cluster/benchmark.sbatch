@@ -3,6 +3,7 @@
 # Checks the nodes of a Slurm job, benchmarks them, and leaves out/JOB_ID/report.html. `mergewise` must be on PATH.
 # Usage: sbatch [SLURM'S OPTIONS] benchmark.sbatch [CONFIG [OPTION...]]     (default: cluster)
 # The options go to both `check` and `run`, as --interface does. DEVICE=cpu in the environment measures CPUs.
+# On nodes without GPUs, also give sbatch the option --gpus-per-node=0.
 #
 # Ask for one task for each GPU. Do not use --gpus-per-task, which can hide a node's other GPUs from NCCL.
 #SBATCH --job-name=mergewise

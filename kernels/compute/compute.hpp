@@ -14,12 +14,21 @@
 
 namespace mergewise {
 
+/// How the convolution layers of a model run on a GPU.
+struct ConvolutionCounts {
+  int cudnn = 0;
+  int gemm = 0;
+  std::string reason{};  ///< why the first of the latter does not use cuDNN, as a clause
+};
+
 /// Enqueues forward and backward work on one compute stream, and must outlive that work. Enqueueing
 /// allocates nothing. Only one host thread may enqueue at a time.
 class Compute {
  public:
   virtual ~Compute() = default;
   [[nodiscard]] virtual std::string id() const = 0;  ///< "timed", "gemm"
+  /// Returns zeros unless a GPU runs real GEMMs.
+  [[nodiscard]] virtual ConvolutionCounts convolutions() const { return {}; }
   /// Call this at the start of each iteration and after enqueueing other work, such as packing or
   /// waiting, so that the time of that work does not count as compute time.
   virtual void resume(Stream& stream) = 0;

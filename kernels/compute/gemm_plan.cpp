@@ -203,7 +203,7 @@ std::int64_t GemmPass::output_floats() const {
   return needed;
 }
 
-Bytes GemmPlan::memory() const { return (input_floats + output_floats) * kFloat; }
+Bytes GemmPlan::memory() const { return (input_floats + output_floats) * kFloat + workspace; }
 
 GemmPlan make_gemm_plan(const std::vector<LayerWork>& layers, std::int64_t min_rows) {
   GemmPlan plan;

@@ -102,14 +102,15 @@ struct GemmPlan {
   std::int64_t input_floats = 0;  ///< the largest input size of any pass
   std::int64_t output_floats = 0;
   std::string largest_layer;  ///< the layer that needs the most memory
+  Bytes workspace = 0;        ///< for cuDNN
   [[nodiscard]] Bytes memory() const;
 };
 
 /// A block of a convolution has at least this many rows, even if there are fewer activations. With
 /// fewer rows, a CPU spends more time reading the weight than computing.
 inline constexpr std::int64_t kMinHostRows = 256;
-/// On a GPU, a block with fewer rows leaves SMs idle. A block of this size still fits into the L2
-/// cache.
+/// On a GPU, a block with fewer rows leaves SMs idle. A block of this size may exceed the L2
+/// cache, which makes such a convolution slower than cuDNN's.
 inline constexpr std::int64_t kMinGpuRows = 16384;
 
 /// Plans the replay of the layers, with the FLOPs that each LayerWork specifies. A layer reads its

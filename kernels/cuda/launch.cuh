@@ -23,7 +23,8 @@ struct Kernel {
 template <typename... Parameters>
 Kernel(const char*, void (*)(Parameters...)) -> Kernel<Parameters...>;
 
-/// The grid size, the block size, and the dynamic shared memory per block (at most 48 KiB).
+/// The grid size, the block size, and the dynamic shared memory per block. More than 48 KiB
+/// need the kernel's attribute to be raised first.
 struct LaunchShape {
   dim3 grid;
   dim3 block;
@@ -45,6 +46,22 @@ inline LaunchShape shape_for_warps(std::uint64_t n) {
   return shape_for(std::min(n, std::uint64_t{1} << 32) * kWarp);
 }
 
+/// Returns advice in parentheses if the error means that the driver cannot load this build's
+/// kernels, and otherwise "".
+inline const char* loading_advice(cudaError_t error) {
+  if (error == cudaErrorUnsupportedPtxVersion) {
+    return " (this build has only PTX for this GPU, which needs a driver as new as its CUDA "
+           "toolkit: update the driver, build for all GPUs without MERGEWISE_ONE_GPU_TARGET, or "
+           "use the portable wheel)";
+  }
+  if (error == cudaErrorNoKernelImageForDevice || error == cudaErrorJitCompilerNotFound ||
+      error == cudaErrorJitCompilationDisabled) {
+    return " (this build has no machine code for this GPU: build for all GPUs without "
+           "MERGEWISE_ONE_GPU_TARGET, or use the portable wheel)";
+  }
+  return "";
+}
+
 /// Enqueues the kernel on the stream, and copies the arguments. Throws BackendError with the
 /// kernel's name if the launch fails. An error during execution surfaces in a later CUDA call.
 template <typename... Parameters>
@@ -62,7 +79,7 @@ void launch(const Kernel<Parameters...>& kernel, const LaunchShape& shape, cudaS
         std::to_string(shape.grid.y) + " x " + std::to_string(shape.grid.z) + " blocks of " +
         std::to_string(shape.block.x) + " x " + std::to_string(shape.block.y) + " x " +
         std::to_string(shape.block.z) + " threads and " + std::to_string(shape.shared_bytes) +
-        " bytes of shared memory failed: " + cudaGetErrorString(error));
+        " bytes of shared memory failed: " + cudaGetErrorString(error) + loading_advice(error));
   }
 }
 

@@ -131,6 +131,8 @@ def compare_plans(ones, others):
 
 def hidden_share(case):
     """hidden / busy: the share of communication time that ran beside compute."""
+    if "one_rank" in case.flags:
+        return None
     return ratio(case.breakdown.hidden_ns, case.breakdown.busy_ns) if case.breakdown else None
 
 

@@ -119,6 +119,7 @@ class Case:
     compression: wire.Compression | None = None
     account: gpu.Account | None = None
     launches: gpu.Launches | None = None
+    gemm_convolutions: int | None = None
     within_optimal: bool = True  # else it may end in the next forward pass, and beat `optimal`
     sweep: str = ""  # its setting in a sweep of NCCL's
     not_used: str = ""
@@ -281,6 +282,7 @@ def _case(node):
         compression=_optional(node.get("compression"), wire.compression),
         account=_optional(node.get("account"), gpu.account),
         launches=_optional(node.get("launches"), gpu.launches),
+        gemm_convolutions=_optional(node.get("compute"), lambda compute: compute["gemm_convolutions"].whole()),
         within_optimal=_within_optimal(node),
         sweep=node.get("sweep").text(),
         not_used=node.get("not_used").text(),

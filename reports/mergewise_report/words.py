@@ -10,6 +10,8 @@ from mergewise_report.units import between, duration, join_words, number, percen
 FLAGS = {
     "link_emulated": "emulated link",
     "one_host": "one host, no network",
+    "one_rank": "one rank, nothing sent",
+    "throttled": "GPU throttled",
     "oversubscribed": "more threads than CPUs",
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",
@@ -75,6 +77,8 @@ def notes(row, simulated=False, common=()):
             found.append(f"only {plural(case.summary.count or 0, 'sample')}")
     if note := gpu.launch_note(case):
         found.append(note)
+    if case.gemm_convolutions:
+        found.append(f"{plural(case.gemm_convolutions, 'convolution')} without cuDNN")
     if case.not_used:
         found.append(case.not_used)
     if more := compression.excess(case):
@@ -340,6 +344,9 @@ def _flag_banners(result):
             "Its section has both predictions.",
         ),
         "one_host": ("One host, no network", "All ranks ran on one host, so no data crossed a network."),
+        "one_rank": ("One rank, nothing sent", "There is no verdict on the strategies. Start more ranks, or let one GPU "
+                     "emulate its peers with the config one_gpu."),
+        "throttled": ("GPU throttled", "Power or heat lowered a GPU's clocks. Slower compute hides more communication."),
         "oversubscribed": (
             "More threads than CPUs",
             "The ranks competed for CPUs. Times are longer and noisier than with a CPU for each thread.",

@@ -47,3 +47,4 @@ def test_version_describes_the_build(program):
     assert build["cuda"]["gpu_module"] == has_module
     assert re.search(rf"^CUDA: +{build['cuda']['version']}", text, re.MULTILINE)
     assert re.search(r"^Targets:( (sm|compute)_\d+\w?| all[\w-]*| native)+$", text, re.MULTILINE)
+    assert ("for one GPU target" in text) == (len(set(re.findall(r"(?:sm|compute)_(\w+)", text))) == 1)

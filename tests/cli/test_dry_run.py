@@ -80,11 +80,14 @@ def test_under_a_launcher_only_rank_0_prints_and_nobody_waits(program, make_conf
     assert (second.returncode, second.stdout) == (0, "")
 
 
-def test_cluster_has_the_four_families_on_all_gpus_within_minutes(program):
+def test_cluster_has_five_models_on_all_gpus_within_minutes(program):
     found = dry(program, "cluster", "--ranks", 16)
-    assert [group["workload"].split()[0] for group in found["groups"]] == [
-        "resnet50", "inception_v3", "densenet121", "bert_base"]
-    assert (found["config"]["device"], found["config"]["ranks"], found["cases"]) == ("cuda", [16], 24)
+    assert [group["workload"].split()[0] for group in found["groups"] if group["compressor"] == "int8"] == [
+        "resnet50", "inception_v3", "densenet121", "bert_base", "gpt2"]
+    assert found["config"]["compute"].items() >= {"precision": "mixed", "priority": "equal"}.items()
+    on_cpus = dry(program, "cluster", "--device", "cpu", "--compressor", "none")
+    assert on_cpus["config"]["compute"]["precision"] == "fp32"
+    assert (found["config"]["device"], found["config"]["ranks"], found["cases"]) == ("cuda", [16], 60)
     assert found["longest_ns"] <= 10 * 60e9 and found["memory_bytes"] < 8 << 30
     done = program.run("run", "cluster")
     assert done.returncode == 2 and "no GPU can be used" in done.stderr
@@ -97,3 +100,26 @@ def test_ci_calibrates_nothing_and_measures_the_plans_of_its_profile(program, tm
     assert result["calibrations"] == [] and "link" not in result["config"]
     assert {case["strategy"]: len(case["plan"]["groups"]) for case in result["cases"]} == {
         "wfbp": 161, "single": 1, "ddp": 5, "mg_wfbp": 7, "optimal": 7}
+
+
+def test_gathered_messages_grow_with_any_number_of_ranks(program, make_config):
+    config = make_config(tensors=[(440_000_000, 1)], compressors=["qsgd", "int8", "fp16"], device="gpu",
+                         collective="nccl")
+    few, many, most = ([group["memory_bytes"] for group in dry(program, config, "--ranks", ranks)["groups"]]
+                       for ranks in (4, 512, 65536))
+    assert 512 * 110e6 < many[0] < 1.15 * 512 * 110e6 and few[1:] == many[1:] == most[1:]
+
+
+def test_it_takes_the_costs_of_a_hierarchical_exchange_from_a_profile(program, make_config, tmp_path):
+    line = {"model": "linear", "a_ns": 50000, "b_ns_per_byte": 1}
+    (tmp_path / "p.json").write_text(json.dumps({
+        "schema": "mergewise/profile/1", "name": "m", "forward_ns": 1e6, "all_reduce": line,
+        "compressors": {"int4": dict.fromkeys(("compress", "decompress", "rounds"), line)},
+        "tensors": [{"name": "w", "bytes": 4096, "backward_ns": 1e5}]}))
+    assert dry(program, make_config(workloads=[{"profile": "p.json"}], compressors=["int4"]))["cases"] == 5
+
+
+def test_gpu_means_cuda_and_only_several_ranks_replace_the_link_of_one_gpu(program):
+    alone, several = (dry(program, "one_gpu", "--device", "GPU", "--ranks", ranks)["config"] for ranks in (1, 4))
+    assert alone["device"] == several["device"] == "cuda"
+    assert alone["link"]["ranks"] == 8 and "link" not in several

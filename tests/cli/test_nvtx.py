@@ -3,6 +3,7 @@
 
 import json
 import re
+from collections import Counter
 
 import pytest
 from needs import skip_or_fail
@@ -100,3 +101,20 @@ def test_an_unknown_level_is_refused_before_a_rank_starts(program, make_config):
     done = program.run("run", make_config(), "--nvtx", "layer")
     assert done.returncode == 2
     assert "unknown NVTX level 'layer', did you mean 'layers'?" in done.stderr
+
+
+def test_every_iteration_lies_in_a_block_that_names_its_case_and_phase(profiled, make_config, tmp_path):
+    ranks = profiled(make_config(strategies=["ddp", {"ddp": {"cap_bytes": 400}}, "mergecomp"], ranks=[1, 2],
+                                 compressors=["none", "int8"], iterations={"block": 2, "max": 4}), "groups")
+    iterations, block = Counter(), None
+    for event in max(ranks, key=len):
+        if not event["thread"].startswith("mw-"):
+            block = event.get("push")
+        elif event.get("push", "").startswith("iteration of"):
+            iterations[block] += 1
+    assert None not in iterations
+    assert {name.rpartition(", ")[2] for name in iterations} == {
+        "search", "verification", "compute alone", "warm-up", "measurement", "timeline"}
+    assert [count for name, count in iterations.items() if name.endswith("measurement")] == [4] * 12
+    last = json.loads((tmp_path / "out/result.json").read_text())["cases"][-1]
+    assert iterations["small, batch 2, 2 ranks, mergecomp, int8, warm-up"] == len(last["warmup_ns"])

@@ -1,9 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/overlap.sql on databases made by hand."""
+"""docs/overlap.sql on databases made by hand, and on an export of the real Nsight Systems."""
 
+import shutil
 import sqlite3
+import subprocess
+from pathlib import Path
+from typing import Any
 
-from processes import ROOT
+import pytest
+from needs import skip_or_fail
+from processes import ROOT, result_of
 
 # As Nsight Systems exports them, but for the columns that the query does not read.
 EXPORT = """
@@ -24,10 +30,10 @@ class Export:
         self.database = sqlite3.connect(":memory:")
         self.database.executescript(EXPORT)
 
-    def add_range(self, name, start, end):
+    def add_range(self, name, start, end, process=PROCESS):
         text = self.database.execute("INSERT INTO StringIds (value) VALUES (?)", (name,)).lastrowid
         self.database.execute("INSERT INTO NVTX_EVENTS VALUES (?, ?, 59, NULL, ?, ?)",
-                              (start * 1000, end * 1000, PROCESS + 78, text))
+                              (start * 1000, end * 1000, process + 78, text))
 
     def add_kernel(self, launched, start, end, process=PROCESS):
         calls = self.database.execute("SELECT COUNT(*) FROM CUPTI_ACTIVITY_KIND_KERNEL").fetchone()[0]
@@ -43,24 +49,76 @@ class Export:
         return self.database.execute(query).fetchall()
 
 
-def test_the_overlap_query_splits_communication_by_what_runs_beside_it():
-    export = Export()
-    first, second = (f"collective, group {i} of wfbp, 400 bytes, rank 0" for i in range(2))
-    export.add_range("iteration of wfbp, rank 0", 0, 100)
-    export.add_range(first, 10, 12)
-    export.add_range(second, 20, 22)
-    export.add_kernel(launched=5, start=100, end=200)
-    export.add_kernel(launched=11, start=180, end=280)  # beside the end of one and all of another
-    export.add_kernel(launched=15, start=210, end=250)
-    export.add_kernel(launched=21, start=280, end=300)  # beside nothing
-    export.add_kernel(launched=21, start=280, end=300, process=PROCESS * 2)  # another rank's
-    assert export.overlap() == [(first, 1, 100.0, 60.0, 40.0), (second, 1, 20.0, 0.0, 20.0)]
+CASE = "resnet50, batch 32, ddp, int8"
 
 
-def test_the_overlap_query_gives_means_over_iterations():
+def add_iteration(export: Export, block: str, begin: int = 0, process: int = PROCESS) -> None:
+    """Its passes are launched at `begin` + 1 and + 11, and its compression, collective and decompression after them."""
+    export.add_range(block, begin, begin + 900, process)
+    export.add_range("iteration of ddp, rank 0", begin, begin + 90, process)
+    export.add_range("forward of ddp, rank 0", begin, begin + 5, process)
+    for start, what in [(10, "backward, group"), (10, "backward, tensor"), (20, "compress, group"),
+                        (30, "collective, group"), (30, "all_to_all, group"), (40, "decompress, group")]:
+        export.add_range(f"{what} 0 of ddp, 400 bytes, rank 0", begin + start, begin + start + 5, process)
+
+
+def test_only_the_passes_and_their_launch_gaps_hide_communication() -> None:
     export = Export()
-    name = "collective, group 0 of single, 400 bytes, rank 0"
-    for begin, length in ((0, 10), (1000, 30)):
-        export.add_range(name, begin, begin + 2)
-        export.add_kernel(launched=begin + 1, start=begin + 100, end=begin + 100 + length)
-    assert export.overlap() == [(name, 2, 20.0, 0.0, 20.0)]
+    add_iteration(export, f"{CASE}, measurement")
+    export.add_kernel(launched=31, start=180, end=280)
+    export.add_kernel(launched=1, start=100, end=200)
+    export.add_kernel(launched=11, start=205, end=220)  # after a launch gap
+    export.add_kernel(launched=12, start=210, end=215)  # on a stream of cuDNN's own
+    export.add_kernel(launched=13, start=226, end=230)  # after a longer gap
+    export.add_kernel(launched=21, start=230, end=250)
+    export.add_kernel(launched=41, start=250, end=260)
+    export.add_kernel(launched=11, start=260, end=300, process=PROCESS * 2)  # another rank's
+    assert export.overlap() == [(CASE, 1, 100.0, 44.0, 56.0)]
+
+
+def test_a_case_has_one_row_of_means_over_iterations_and_ranks_without_the_warm_up() -> None:
+    export = Export()
+    dense = CASE.replace("int8", "none")
+    blocks = [(f"{CASE}, warm-up", 400), (f"{CASE}, measurement", 10), (f"{dense}, measurement", 70),
+              (f"{CASE}, measurement", 30), (f"{dense}, timeline", 300)]
+    for rank in (1, 2):
+        for number, (block, length) in enumerate(blocks):
+            begin = 1000 * number
+            add_iteration(export, block, begin, rank * PROCESS)
+            export.add_kernel(begin + 31, begin + 50, begin + 50 + rank * length, rank * PROCESS)
+    assert export.overlap() == [(CASE, 2, 30.0, 0.0, 30.0), (dense, 1, 105.0, 0.0, 105.0)]
+
+
+def test_a_collective_on_the_copy_engines_counts() -> None:
+    export = Export()
+    add_iteration(export, f"{CASE}, measurement")
+    export.add_kernel(launched=31, start=100, end=120)
+    export.database.execute("ALTER TABLE CUPTI_ACTIVITY_KIND_KERNEL RENAME TO CUPTI_ACTIVITY_KIND_MEMCPY")
+    assert export.overlap() == [(CASE, 1, 20.0, 0.0, 20.0)]
+
+
+@pytest.fixture
+def nsys() -> str:
+    """conda-forge has it only inside Nsight Compute."""
+    if installed := shutil.which("nsys"):
+        return installed
+    subprocess.run([ROOT / "ci/conda.sh", ROOT / "build/nsys-env", ROOT / "ci/environment-nsys.yml"], check=True)
+    return str(next(ROOT.glob("build/nsys-env/nsight-compute*/host/target-linux-*/nsys")))
+
+
+@pytest.mark.nightly
+def test_a_real_profile_names_each_case_and_phase(program: Any, make_config: Any, nsys: str, tmp_path: Path) -> None:
+    if not (program.path.parent / "nvtx_recorder.so").exists():
+        skip_or_fail("this build has no NVTX ranges: install the CUDA toolkit's headers")
+    config = make_config(strategies=["ddp", "wfbp"], compressors=["none", "int8"])
+    subprocess.run([nsys, "profile", "--trace=nvtx", "--sample=none", "--cpuctxsw=none", "--export=sqlite", "--output=run",
+                    program.path, "run", config, "--out", "out", "--nvtx", "groups"], cwd=tmp_path, check=True, timeout=600)
+    export = Export()
+    export.database = sqlite3.connect(tmp_path / "run.sqlite")
+    assert export.overlap() == [], "CPUs launch no kernels"
+    cases = {f"small, batch 2, {case['strategy']}, {case['compressor']}": 2 * len(case["samples_ns"])
+             for case in result_of(tmp_path / "out")["cases"]}
+    counted = "SELECT of_case, COUNT(*) FROM measured WHERE name GLOB 'iteration of *' GROUP BY of_case"
+    assert dict(export.database.execute(counted)) == cases and len(cases) == 4
+    names = {name for name, in export.database.execute("SELECT name FROM ranges")}
+    assert names >= {f"{case}, {phase}" for case in cases for phase in ("verification", "warm-up", "timeline")}

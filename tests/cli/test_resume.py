@@ -125,3 +125,16 @@ def test_another_number_of_ranks_is_refused_once(program: Any, folder: Path) -> 
 def test_launches_cannot_be_resumed(program: Any, folder: Path) -> None:
     done = program.run("run", folder / "config.yaml", "--out", folder, "--resume", "--launches", 2)
     assert done.returncode == 2 and "--launches" in done.stderr and "--resume" in done.stderr
+
+
+@pytest.mark.parametrize("recorded", [True, False])
+def test_other_numbers_of_ranks_on_each_host_are_refused(program: Any, folder: Path, recorded: bool) -> None:
+    assert program.run("run", folder / "config.yaml", "--out", folder, "--ranks", 2).returncode == 0
+    result = result_of(folder)
+    assert result["setup"].pop("ranks_per_host") == [2]
+    if recorded:
+        result["setup"]["ranks_per_host"] = [1, 1]
+    else:
+        result["cases"][0]["hosts"] = ["n1", "n2"]
+    (folder / "result.json").write_text(json.dumps(result))
+    assert "ranks on each host was [1,1] and is now [2]" in refusal(program, folder, "--ranks", 2)

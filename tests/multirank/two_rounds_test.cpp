@@ -3,7 +3,10 @@
 #include "bench/core/error.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
+#include "bench/runtime/replay/gradients.hpp"
 #include "bench/runtime/replay/replayer.hpp"
+#include "bench/runtime/replay/two_round_reference.hpp"
+#include "kernels/blocks/reference_means.hpp"
 #include "tests/unit/distributed/control/rank_threads.hpp"
 #include "tests/unit/runtime/replay/fakes.hpp"
 #include "tests/unit/runtime/replay/far_device.hpp"
@@ -13,6 +16,7 @@
 
 #include <cmath>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -69,6 +73,17 @@ class WatchedGloo : public Communicator {
   std::unique_ptr<Communicator> gloo_;
 };
 
+// Changes the last bit of one element of a rank's means, on its way to the host.
+class FlippingDevice : public FarDevice {
+ public:
+  void download(const std::byte* from, std::byte* to, Bytes size) override {
+    FarDevice::download(from, to, size);
+    if (flipped != nullptr && from <= flipped && flipped < from + size)
+      to[flipped - from] ^= std::byte{1};
+  }
+  const std::byte* flipped = nullptr;
+};
+
 struct RoundsSetting {
   std::string name;
   Topology topology;
@@ -104,7 +119,7 @@ class TwoRoundReplay : public testing::TestWithParam<RoundsSetting> {
       return values;
     }
 
-    FarDevice device;
+    FlippingDevice device;
     LoggingCompute compute{nullptr};
     std::unique_ptr<BlockCompressor> compressor;
     Replayer replayer;
@@ -182,6 +197,72 @@ TEST_P(TwoRoundReplay, AWrongByteInAnyStageFailsTheVerification) {
       }
     }
   });
+}
+
+TEST_P(TwoRoundReplay, OneWrongBitInAnyRanksCopyIsNamed) {
+  on_ranks([](ControlPlane& control, WatchedGloo& gloo) {
+    Rig rig(gloo, "int8");
+    PreparedPlan plan = rig.prepare({3, 4, 7});
+    const std::map<std::size_t, std::string> places{{0, "bucket 0, tensor 0 .* element 0:"},
+                                                    {1798, "bucket 2, tensor 5 .* element 1500:"},
+                                                    {3361, "bucket 2, tensor 6 .* element 63:"}};
+    for (int victim = 0; victim < control.size(); ++victim) {
+      for (const auto& [element, named] : places) {
+        const bool hit = control.rank() == victim;
+        rig.device.flipped = hit ? rig.replayer.results() + sizeof(float) * element : nullptr;
+        if (hit) {
+          EXPECT_THAT([&] { rig.replayer.verify(plan); },
+                      testing::ThrowsMessage<VerificationError>(testing::ContainsRegex(named)));
+        } else {
+          EXPECT_NO_THROW(rig.replayer.verify(plan));
+        }
+      }
+    }
+  });
+}
+
+TEST(ReferenceMeans, ARankOf512RecomputesNoMoreThanOneOf4) {
+  const std::vector<std::size_t> offsets{0, 40, 40, 70'001, 70'130, 200'000};
+  const auto recomputed = [&](const Topology& topology) {
+    std::size_t elements = 0;
+    const auto count = [&](std::span<float> values, int, std::size_t, std::size_t) {
+      elements += values.size();
+    };
+    const ReferenceMeans reference({compressor_spec("int8"), topology.senders, 0, count}, offsets);
+    std::size_t largest = 0;
+    const auto size = [&](std::size_t part) {
+      return reference.begin(part + 1) - reference.begin(part);
+    };
+    for (std::size_t part = 0; part < reference.parts(); ++part) {
+      if (size(part) > size(largest)) largest = part;
+    }
+    reference.compute(largest, [](std::span<float>, std::size_t) {});
+    return elements;
+  };
+  EXPECT_EQ(recomputed(flat_topology(4)), 4 * offsets.back());
+  for (const int ranks : {5, 64, 512})
+    EXPECT_LE(recomputed(flat_topology(ranks)), offsets.back() * 4 / 3) << ranks;
+}
+
+TEST(ReferenceMeans, ThePartsTogetherAreTheMeansOfTheWholeTensor) {
+  const CompressorSpec spec = compressor_spec("int4");
+  const Topology topology{{{0, 3}, {1, 5}, {2, 4}}};
+  for (const std::size_t elements : {1U, 129U, 50'001U}) {
+    std::vector<float> whole(elements);
+    two_round_mean(
+        spec, topology, 3, 1,
+        [](int rank, std::span<float> values) { fill_small_gradient(values, rank, 1); }, whole);
+    const ReferenceMeans reference({spec, topology.senders, 3, &fill_small_gradient},
+                                   {0, 0, elements});
+    std::vector<float> joined;
+    for (std::size_t part = 0; part < reference.parts(); ++part) {
+      reference.compute(part, [&](std::span<float> means, std::size_t first) {
+        EXPECT_EQ(first, joined.size());
+        joined.insert(joined.end(), means.begin(), means.end());
+      });
+    }
+    EXPECT_EQ(joined, whole);
+  }
 }
 
 TEST_P(TwoRoundReplay, OnlySharesPassBetweenSenders) {

@@ -8,6 +8,7 @@
 #include "bench/measure/result/case_labels.hpp"
 #include "bench/measure/result/comparisons.hpp"
 #include "bench/measure/result/trust.hpp"
+#include "bench/measure/result/untimed.hpp"
 
 #include <fmt/format.h>
 
@@ -147,6 +148,8 @@ std::string doubt_about(const SettingAdvice& advice, std::span<const CaseRecord>
 }
 
 std::optional<SettingAdvice> advise_on_run(Question question, const Result& result) {
+  if (result.name != "recommend" && sends_nothing(result.cases[question.cases[0]].flags))
+    return std::nullopt;
   add_measured_candidates(question, result);
   if (question.candidates.empty()) return std::nullopt;
   find_baseline(question);

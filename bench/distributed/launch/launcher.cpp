@@ -2,6 +2,7 @@
 #include "bench/distributed/launch/launcher.hpp"
 
 #include "bench/core/units.hpp"
+#include "bench/distributed/launch/rendezvous_directory.hpp"
 
 #include <fmt/format.h>
 #include <signal.h>
@@ -25,37 +26,6 @@ constexpr Nanoseconds kGraceNs = 10e9;
 constexpr const char* kRendezvousVariable = "MERGEWISE_LOCAL_RENDEZVOUS";
 constexpr const char* kOutVariable = "MERGEWISE_LOCAL_OUT";
 constexpr const char* kLauncherVariable = "MERGEWISE_LOCAL_LAUNCHER";
-
-class TemporaryDirectory {
- public:
-  TemporaryDirectory() {
-    std::error_code error;
-    std::string pattern =
-        (std::filesystem::temp_directory_path(error) / "mergewise-XXXXXX").string();
-    if (error) {
-      throw BackendError(fmt::format(
-          "there is no temporary directory for the rendezvous ({}): set TMPDIR to a writable one",
-          error.message()));
-    }
-    if (mkdtemp(pattern.data()) == nullptr) {
-      throw BackendError(fmt::format(
-          "cannot make a temporary directory {} for the rendezvous ({}): set TMPDIR to a writable "
-          "one",
-          pattern, std::strerror(errno)));
-    }
-    path_ = pattern;
-  }
-  ~TemporaryDirectory() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
-  TemporaryDirectory(const TemporaryDirectory&) = delete;
-  TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
-  [[nodiscard]] const std::filesystem::path& path() const { return path_; }
-
- private:
-  std::filesystem::path path_;
-};
 
 sigset_t watched_signals() {
   sigset_t set;
@@ -234,7 +204,7 @@ bool launcher_is_gone() {
 }
 
 ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out) {
-  const TemporaryDirectory directory;
+  const RendezvousDirectory directory;
   const BlockedSignals signals;
   Children children;
   children.start(ranks, {directory.path(), out}, signals.old());

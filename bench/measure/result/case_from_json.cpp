@@ -110,6 +110,7 @@ CaseRecord case_from_json(const json& document) {
   record.profile = document.at("profile");
   record.flags = document.at("flags").get<std::vector<std::string>>();
   record.topology = document.value("topology", "");
+  if (document.contains("compute")) record.compute = document["compute"].get<GpuCompute>();
   record.one_node = document.value("one_node", false);
   record.sweep = document.value("sweep", "");
   record.not_used = document.value("not_used", "");

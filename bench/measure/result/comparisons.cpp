@@ -4,6 +4,7 @@
 #include "bench/core/text.hpp"
 #include "bench/measure/result/case_labels.hpp"
 #include "bench/measure/result/trust.hpp"
+#include "bench/measure/result/untimed.hpp"
 
 #include <fmt/format.h>
 
@@ -104,6 +105,7 @@ std::string low_power_text(std::span<const CaseRecord> cases,
   std::size_t count = 0;
   for (const PlanComparison& comparison : comparisons) {
     if (comparison.ordering != Ordering::kInconclusive) continue;
+    if (sends_nothing(cases[comparison.cases.front()].flags)) continue;
     ++count;
     if (widest == nullptr || width(comparison) > width(*widest)) widest = &comparison;
   }

@@ -7,6 +7,7 @@
 #include "bench/core/units.hpp"
 #include "bench/cost/fit.hpp"
 #include "bench/cost/profile.hpp"
+#include "bench/measure/result/gpu_records.hpp"
 #include "bench/measure/result/host_records.hpp"
 #include "bench/plan/fsdp_schedule.hpp"
 #include "bench/plan/measurement.hpp"
@@ -162,6 +163,8 @@ struct CaseRecord {
   std::optional<Breakdown> breakdown;
   std::optional<LaunchTimes> launches;  ///< only with CUDA graphs
   std::optional<Account> account;       ///< only with CUPTI's records
+  std::optional<GpuCompute> compute{};  ///< only with real GEMMs on GPUs
+  GpuClocks clocks{};                   ///< of all ranks, during its measured blocks
   std::optional<LinkRecord> link;
   std::optional<CompressionRecord> compression;  ///< nothing without compression
   std::vector<MeasuredSpan> spans;  ///< of one iteration, rank 0 (all ranks in trace.json)

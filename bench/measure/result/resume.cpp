@@ -10,8 +10,10 @@
 #include <algorithm>
 #include <cmath>
 #include <fstream>
+#include <map>
 #include <optional>
 #include <set>
+#include <span>
 
 namespace mergewise {
 namespace {
@@ -83,11 +85,25 @@ std::optional<Change> change_of_machines(const json& before, const json& now) {
   return std::nullopt;
 }
 
+// Older results do not record it, but a case on all ranks names their hosts. Null means unknown.
+json earlier_ranks_per_host(const json& earlier) {
+  const json& setup = earlier.at("setup");
+  if (setup.contains("ranks_per_host")) return setup["ranks_per_host"];
+  for (const json& record : earlier.at("cases")) {
+    if (record.at("ranks") == setup.at("ranks") && record.contains("hosts"))
+      return ranks_per_host(record["hosts"].get<std::vector<std::string>>());
+  }
+  return nullptr;
+}
+
 std::optional<Change> change_since(const json& earlier, const Result& result) {
   const json& before = earlier.at("setup");
   const json& now = result.setup;
   if (before.at("ranks") != now.at("ranks"))
     return Change{"the number of ranks", before.at("ranks"), now.at("ranks")};
+  const json layout = earlier_ranks_per_host(earlier);
+  if (!layout.is_null() && layout != now.value("ranks_per_host", layout))
+    return Change{"the number of ranks on each host", layout, now["ranks_per_host"]};
   auto change =
       first_change("", comparable_config(earlier.at("config")), comparable_config(result.config));
   if (change) return change;
@@ -144,6 +160,30 @@ void take_finished_sets(Result& result, const json& earlier) {
 std::string set_id(const std::string& workload, std::int64_t batch, int ranks,
                    const std::string& compressor) {
   return fmt::format("{}/{}/{}/{}", batch, ranks, compressor, workload);
+}
+
+std::vector<int> ranks_per_host(const std::vector<std::string>& hosts) {
+  std::map<std::string, int> by_host;
+  for (const std::string& host : hosts) ++by_host[host];
+  std::vector<int> counts;
+  for (const auto& [host, count] : by_host) counts.push_back(count);
+  std::sort(counts.rbegin(), counts.rend());
+  return counts;
+}
+
+void check_same_convolutions(const Result& result, const std::string& workload, std::int64_t batch,
+                             const GpuCompute& compute) {
+  const std::size_t kept = result.earlier.is_null() ? 0 : result.earlier.at("cases").size();
+  for (const CaseRecord& record : std::span(result.cases).first(kept)) {
+    const int before = record.compute ? record.compute->cudnn_convolutions : 0;
+    if (record.workload != workload || record.batch != batch ||
+        before == compute.cudnn_convolutions)
+      continue;
+    throw InputError(
+        fmt::format("cannot resume: cuDNN ran {} of '{}' and now runs {}, so the cases are not "
+                    "comparable; leave out --resume to start anew",
+                    counted(before, "convolution"), workload, compute.cudnn_convolutions));
+  }
 }
 
 void resume_from(Result& result, const std::filesystem::path& file) {

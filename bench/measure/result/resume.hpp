@@ -21,4 +21,11 @@ namespace mergewise {
 /// differs; the message names the field. The budget and the timeout may differ.
 void resume_from(Result& result, const std::filesystem::path& file);
 
+/// Returns how many ranks each host has, in descending order. `hosts` is indexed by rank.
+[[nodiscard]] std::vector<int> ranks_per_host(const std::vector<std::string>& hosts);
+
+/// Throws InputError if the resumed cases of this workload ran its convolutions in another way.
+void check_same_convolutions(const Result& result, const std::string& workload, std::int64_t batch,
+                             const GpuCompute& compute);
+
 }  // namespace mergewise

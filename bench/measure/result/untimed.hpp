@@ -3,6 +3,7 @@
 // must not be reported as performance.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,6 +21,16 @@ inline constexpr const char* kSharedGpuFlag = "shared_gpu";
     if (flag == kSharedGpuFlag) return "ranks share a GPU, so times mean nothing";
   }
   return std::nullopt;
+}
+
+/// The flag of a single rank without an emulated link. Its times are real, but rank no strategy.
+inline constexpr const char* kOneRankFlag = "one_rank";
+inline constexpr const char* kOneRankText =
+    "one rank sends nothing, so there is no verdict on the strategies: start more ranks, or let "
+    "one GPU emulate its peers with `mergewise run one_gpu`";
+
+[[nodiscard]] inline bool sends_nothing(const std::vector<std::string>& flags) {
+  return std::find(flags.begin(), flags.end(), kOneRankFlag) != flags.end();
 }
 
 }  // namespace mergewise

@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/workload_profile.hpp"
+#include "bench/measure/result/case_labels.hpp"
 #include "bench/measure/result/untimed.hpp"
 #include "bench/strategies/registry.hpp"
 
@@ -156,11 +157,19 @@ std::vector<Collective> collectives_of(const std::vector<ChoiceConfig>& strategi
 }
 
 std::vector<BenchmarkCase> benchmark_cases_of(const CaseSet& set) {
+  std::vector<CaseRecord> named;
+  for (const PlannedStrategy& strategy : set.strategies) {
+    named.emplace_back().strategy = strategy.label();
+    named.back().options = strategy.planned.options;
+  }
+  const std::vector<std::string> labels = labels_of(named);
   std::vector<BenchmarkCase> cases;
   for (const PlannedStrategy& strategy : set.strategies) {
     cases.push_back(
         {fmt::format("{} / {}, {}", title_of(set), strategy.label(), counted(set.ranks, "rank")),
          strategy.planned.plan, strategy.hash, strategy.failure});
+    cases.back().range =
+        fmt::format("{}, {}, {}", set.range, labels[cases.size() - 1], label_of(set.compressor));
     if (!strategy.swept) continue;
     cases.back().replayer = strategy.swept->replayer;
     cases.back().link = strategy.swept->link;

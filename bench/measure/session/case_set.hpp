@@ -93,6 +93,9 @@ struct CaseSet {
   std::vector<std::string> flags;  ///< result flags that apply to every case
   HostList host_list;
   LinkSurvey neighbours;
+  std::optional<GpuCompute> compute;
+  std::vector<GpuClocks> clocks;  ///< by strategy; empty until GPUs have measured them all
+  std::string range;  ///< the start of its blocks' names in profilers: "resnet50, batch 32"
 };
 
 /// Returns the names of the workload and the compressor, for progress messages.

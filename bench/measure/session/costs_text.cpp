@@ -50,10 +50,18 @@ std::string calibrated_text(const Result& result) {
     if (calibration.collective != "all_reduce" || calibration.variant != "back_to_back") continue;
     const int ranks = result.profiles.at(calibration.profile).ranks.value_or(1);
     if (!seen.insert(ranks).second) continue;
-    text += fmt::format(
-        "Costs:  calibrated in this run; an all-reduce on {} takes about {} + {:.3g} ns per byte\n",
-        counted(ranks, "rank"), human_time(calibration.fit.line.a_ns),
-        calibration.fit.line.b_ns_per_byte);
+    text +=
+        fmt::format("Costs:  calibrated in this run; an all-reduce on {} has a latency of about {}",
+                    counted(ranks, "rank"), human_time(calibration.fit.line.a_ns));
+    // As in nccl-tests, it is that of a measured size, with the latency included.
+    const auto largest = std::ranges::max_element(calibration.points, {}, &CalibrationPoint::bytes);
+    if (largest != calibration.points.end() && largest->ns > 0) {
+      const double rate = static_cast<double>(largest->bytes) / largest->ns;
+      text += fmt::format(", and a bus bandwidth of {:.4g} GB/s at {}",
+                          bus_factor(Collective::kAllReduce, ranks) * rate,
+                          human_bytes(largest->bytes));
+    }
+    text += "\n";
   }
   return text;
 }

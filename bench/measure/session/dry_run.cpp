@@ -9,7 +9,7 @@
 #include "bench/measure/session/case_set.hpp"
 #include "bench/measure/session/sweep.hpp"
 #include "bench/measure/session/workload_compute.hpp"
-#include "kernels/compute/gemm_plan.hpp"
+#include "kernels/compute/convolution_plan.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -49,7 +49,9 @@ CaseSet plan_without_calibrating(const RunConfig& config, const LoadedWorkload& 
   set.profile = make_profile(
       loaded.workload, config.link && config.link->ranks > 0 ? config.link->ranks : ranks,
       loaded.costs.all_reduce ? loaded.costs : CollectiveCosts{any, any, any, any});
-  compress_set(set, compressor, {}, config.seed);
+  const auto pinned = loaded.profile.compressors.find(compressor.id);
+  const bool is_pinned = loaded.costs.all_reduce && pinned != loaded.profile.compressors.end();
+  compress_set(set, compressor, is_pinned ? pinned->second : CompressorCost{}, config.seed);
   plan_strategies(set, loaded.cases ? loaded.cases->strategies : config.strategies);
   return set;
 }
@@ -65,10 +67,12 @@ DryGroup dry_group(const RunConfig& config, const LoadedWorkload& loaded, int ra
       1 + std::count_if(config.nccl_sweep.begin(), config.nccl_sweep.end(),
                         [&](const auto& nccl) { return can_be_swept(config, nccl, ranks); });
   group.cases = group.strategies.size() * static_cast<std::size_t>(settings);
-  group.memory = settings * gradient_memory(config, loaded, compressor.id != "none");
+  group.memory = settings * gradient_memory(config, loaded, {compressor}, ranks);
   if (config.compute.mode == "gemm") {
-    const std::int64_t rows = config.device == "cuda" ? kMinGpuRows : kMinHostRows;
-    group.memory += make_gemm_plan(loaded.workload.layers, rows).memory();
+    const std::vector<LayerWork>& layers = loaded.workload.layers;
+    const bool cudnn = config.compute.convolutions == "cudnn";
+    group.memory +=
+        (config.device == "cuda" ? make_gpu_plan(layers, cudnn) : make_gemm_plan(layers)).memory();
   }
   return group;
 }

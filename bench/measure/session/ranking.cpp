@@ -39,6 +39,9 @@ double relative_sent_bytes(const CompressionRecord& record) {
 
 // Adds the remarks that only GPU runs have.
 void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
+  if (const auto reasons = record.clocks.throttled_by(); !reasons.empty()) {
+    remarks.push_back("clocks lowered by " + join(reasons, " and "));
+  }
   if (!record.not_used.empty()) remarks.push_back(record.not_used);
   if (record.account && record.account->device.iteration_ns > 0) {
     const Overlap& device = record.account->device;
@@ -102,13 +105,22 @@ double order_key(const CaseRecord& record) {
 std::string time_table(std::vector<CaseRecord> set) {
   std::erase_if(set, is_swept);
   std::stable_sort(set.begin(), set.end(), [](const CaseRecord& a, const CaseRecord& b) {
-    return order_key(a) < order_key(b);
+    return !sends_nothing(a.flags) && order_key(a) < order_key(b);
   });
   std::vector<std::vector<std::string>> rows;
   for (const CaseRecord& record : set) rows.push_back(row_of(record));
+  if (!set.empty() && sends_nothing(set[0].flags)) {
+    for (std::vector<std::string>& row : rows) row.erase(row.begin() + 3, row.end() - 1);
+    return format_table({"strategy", "buckets", "iteration [95 %]", "remarks"}, rows);
+  }
   return format_table({"strategy", "buckets", "iteration [95 %]", "cost of comm.", "hidden",
                        "predicted", "pred. error", "over optimum", "remarks"},
                       rows);
+}
+
+std::string set_notes(const CaseRecord& record) {
+  return (record.compute ? compute_text(*record.compute) + "\n" : "") +
+         (sends_nothing(record.flags) ? fmt::format("Note: {}.\n", kOneRankText) : "");
 }
 
 std::string verification_table(const std::vector<CaseRecord>& set) {
@@ -143,8 +155,9 @@ std::string ranking(const std::vector<CaseRecord>& cases) {
         "{}, {}, compressor {}", workload_label(set[0]), counted(set[0].ranks, "rank"),
         set[0].compressor + (set[0].topology.empty() ? "" : ", " + set[0].topology + " exchange"));
     text += fmt::format(
-        "{}{} ({})\n{}\n", verdict.above, title, untimed.value_or("times in ms"),
-        untimed ? verification_table(set) : time_table(set) + verdict.below + sweep_tables(set));
+        "{}{} ({})\n{}{}\n", verdict.above, title, untimed.value_or("times in ms"),
+        untimed ? verification_table(set) : time_table(set) + verdict.below + sweep_tables(set),
+        set_notes(set[0]));
     if (!set[0].findings.empty()) text += warning_lines(set[0].findings) + "\n";
     begin = end;
   }

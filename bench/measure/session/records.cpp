@@ -55,6 +55,7 @@ std::optional<Nanoseconds> compute_slowdown(const CaseSet& set, const CaseRecord
 void set_flags(CaseRecord& record, const CaseSet& set, const BenchmarkCaseResult& measured,
                bool cut_short) {
   record.flags = set.flags;
+  if (!record.clocks.throttled_by().empty()) record.flags.emplace_back("throttled");
   if (cut_short) record.flags.emplace_back("search_cut_short");
   if (record.other_plan) {
     const auto [shorter, longer] =
@@ -152,6 +153,7 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   if (set.spec.bits != 0) record.topology = set.topology.name();
   record.ranks = set.ranks;
   record.hosts = set.hosts;
+  record.compute = set.compute;
   record.communicator = set.communicator;
   record.plan = strategy.planned.plan;
   record.plan_hash = fmt::format("{:016x}", strategy.hash);
@@ -208,6 +210,7 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const BenchmarkRes
   }
   std::copy_if(measured.spans.begin(), measured.spans.end(), std::back_inserter(record.spans),
                [](const MeasuredSpan& span) { return span.rank == 0; });
+  if (!set.clocks.empty()) record.clocks = set.clocks[index];
   set_flags(record, set, measured, strategy.cut_short);
   return record;
 }

@@ -7,7 +7,9 @@
 #include "bench/core/error.hpp"
 #include "bench/distributed/net/host_name.hpp"
 #include "bench/measure/result/resume.hpp"
+#include "bench/measure/result/untimed.hpp"
 
+#include <algorithm>
 #include <chrono>
 
 namespace mergewise {
@@ -136,7 +138,11 @@ void ResultWriter::complete() {
   result_.complete = count_partial(result_.cases) == 0;
   // Only now can every set be compared with those of all other compressors.
   diagnose_cases(result_.cases, result_.profiles, false);
-  result_.advice = advice_json(advise_on(result_));
+  const std::vector<SettingAdvice> settings = advise_on(result_);
+  result_.advice = advice_json(settings);
+  if (settings.empty() && std::ranges::all_of(result_.cases, sends_nothing, &CaseRecord::flags)) {
+    result_.advice["headline"] = "There is no advice, since one rank sends nothing.";
+  }
   write();
 }
 

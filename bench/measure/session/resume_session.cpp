@@ -2,6 +2,7 @@
 #include "bench/measure/session/resume_session.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/distributed/control/placement.hpp"
 #include "bench/measure/result/resume.hpp"
 #include "bench/runtime/backend/machines.hpp"
 
@@ -11,7 +12,9 @@ namespace mergewise {
 
 void record_setup(ControlPlane& control, const Backend& backend,
                   const std::vector<std::string>& model_fingerprints, ResultWriter* writer) {
+  const PlacedRanks placed(control, Placement::kPacked);
   const nlohmann::json setup{{"ranks", control.size()},
+                             {"ranks_per_host", ranks_per_host(placed.chosen_places())},
                              {"networks", model_fingerprints},
                              {"machines", gather_machines(control, environment_of(backend))}};
   if (writer != nullptr) writer->set_setup(setup);

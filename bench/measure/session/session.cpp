@@ -16,6 +16,7 @@
 #include "bench/measure/session/records.hpp"
 #include "bench/measure/session/stop_signals.hpp"
 #include "bench/measure/session/workload_compute.hpp"
+#include "bench/runtime/backend/machines.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
@@ -48,6 +49,11 @@ std::string running_medians(const CaseSet& set, const BenchmarkResult& so_far) {
 
 Placement placement_of(const RunConfig& config) {
   return config.placement == "packed" ? Placement::kPacked : Placement::kSpread;
+}
+
+std::string range_of(const RunConfig& config, const Workload& workload, int ranks) {
+  return fmt::format("{}, batch {}{}", workload.name, workload.batch,
+                     config.ranks.size() > 1 ? ", " + counted(ranks, "rank") : "");
 }
 
 // A profile that pins the costs may come from hosts that exchanged in the other way.
@@ -112,6 +118,7 @@ bool Session::run(const std::set<std::string>& done, const std::function<void()>
     control_.choose(ranks);
     if (!prepare_group(ranks)) return false;
     for (const LoadedWorkload& workload : workloads_) {
+      layer_times_.reset();
       for (const ChoiceConfig& compressor : compressors_of(workload, ranks)) {
         if (!run_set(workload, ranks, compressor, sets_left)) return false;
         --sets_left;
@@ -132,9 +139,11 @@ void Session::check_memory() {
     if (!takes_part(ranks)) continue;
     for (const LoadedWorkload& loaded : workloads_) {
       try {
-        backend_.check_memory(timed_ ? no_work : loaded.workload.layers,
-                              gradient_memory(config_, loaded, compresses(config_.compressors)),
-                              control_.chosen_on_this_machine());
+        backend_.check_memory(
+            timed_ ? no_work : loaded.workload.layers,
+            gradient_memory(config_, loaded,
+                            loaded.cases ? loaded.cases->compressors : config_.compressors, ranks),
+            control_.chosen_on_this_machine());
       } catch (const BackendError& error) {
         throw BackendError(fmt::format("workload '{}': {}", loaded.workload.name, error.what()));
       }
@@ -158,6 +167,7 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   set.times = name_of(workload.times);
   set.times_from = workload.times_from;
   set.ranks = ranks;
+  set.range = range_of(config_, workload, ranks);
   set.hosts = control_.chosen_hosts();
   set.profile_key = fmt::format("{}/batch {}/{} ranks", workload.name, workload.batch, group.ranks);
   set.profile = make_profile(workload, group.ranks, own ? loaded.costs : group.costs);
@@ -188,6 +198,7 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   if (link_) set.flags.emplace_back("link_emulated");
   // An emulated link always has one host, and its own flag says that no network was measured.
   if (!link_ && ranks > 1 && control_.chosen_share_a_host()) set.flags.emplace_back("one_host");
+  if (group.ranks == 1 && !link_) set.flags.emplace_back(kOneRankFlag);
   if (oversubscribed()) set.flags.emplace_back("oversubscribed");
   return set;
 }
@@ -250,9 +261,17 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
   const Replay replay = replay_over(group.communicator(), gpu_options(config_).nccl);
   Replayer* const replayer = replay.replayer.get();
   if (!timed_) {
-    use_measured_times(workload, measure_layers(control_, replayer, kLayerIterations));
+    if (replayer != nullptr)
+      replayer->set_phase(range_of(config_, workload, ranks) + ", layer times");
+    if (!layer_times_) layer_times_ = measure_layers(control_, replayer, kLayerIterations);
+    use_measured_times(workload, *layer_times_);
   }
   CaseSet set = describe_set(loaded, workload, ranks, compressor);
+  if (!timed_ && config_.device == "cuda") {
+    set.compute = gather_compute(control_, compute.get(), config_.compute.precision);
+    if (writer_ != nullptr)
+      check_same_convolutions(writer_->snapshot(), set.workload, set.batch, *set.compute);
+  }
   if (!loaded.has_copy_costs() && !add_packing(set.profile, ranks, loaded.total_bytes()))
     return false;
   const bool by_model = shortlist_ > 0 || config_.search == "model";
@@ -267,15 +286,23 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
     find_other_plans(set, strategies, calibrations);
   const std::vector<Replay> swept = add_swept_cases(set, sweep_, replay_over);
   add_to_result(set, calibrations);
+  return measure_set(set, replayer, sets_left);
+}
 
-  BenchmarkSettings settings = benchmark_settings(group, set.strategies.size(), sets_left);
-  settings.title = fmt::format("{}, {}", title_of(set), counted(ranks, "rank"));
+bool Session::measure_set(CaseSet& set, Replayer* replayer, std::size_t sets_left) {
+  BenchmarkSettings settings =
+      benchmark_settings(groups_.at(set.ranks), set.strategies.size(), sets_left);
+  settings.title = fmt::format("{}, {}", title_of(set), counted(set.ranks, "rank"));
+  settings.range = set.range;
+  std::vector<GpuClocks> clocks(set.strategies.size());
+  settings.while_measuring = [&](std::size_t i) { clocks[i].add(backend_.read_clocks()); };
   const BenchmarkResult benchmark =
       benchmark_plans(control_, replayer, benchmark_cases_of(set), settings,
                       [&](const BenchmarkProgress& progress, const BenchmarkResult& so_far) {
                         observe(set, progress, so_far);
                       });
   if (benchmark.interrupted) return false;
+  if (config_.device == "cuda") set.clocks = gather_clocks(control_, clocks);
   if (writer_ != nullptr) {
     writer_->finish_set(make_records(set, benchmark, block(), config_.seed),
                         make_traces(set, benchmark), order_of(set, benchmark));
@@ -287,6 +314,10 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
 Searcher Session::searcher(const CaseSet& set, Replayer* replayer, std::size_t sets_left) {
   return [this, &set, replayer, sets_left](const Strategy& strategy, const Options& options,
                                            const TimeModel& model) {
+    if (replayer != nullptr) {
+      replayer->set_phase(
+          fmt::format("{}, {}, {}, search", set.range, strategy.id(), label_of(set.compressor)));
+    }
     EvaluatorSettings settings;
     settings.label =
         fmt::format("{} / {}, {}", title_of(set), strategy.id(), counted(set.ranks, "rank"));

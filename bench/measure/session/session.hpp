@@ -63,6 +63,7 @@ class Session {
                              const ChoiceConfig& compressor, std::size_t sets_left);
   [[nodiscard]] CaseSet describe_set(const LoadedWorkload& loaded, const Workload& workload,
                                      int ranks, const ChoiceConfig& compressor) const;
+  [[nodiscard]] bool measure_set(CaseSet& set, Replayer* replayer, std::size_t sets_left);
   void measure_errors(CaseSet& set) const;
   [[nodiscard]] bool add_packing(Profile& profile, int ranks, Bytes largest);
   void add_to_result(const CaseSet& set, const std::vector<Calibration>& calibrations);
@@ -90,9 +91,10 @@ class Session {
   bool timed_;  // Compute is simulated.
   Stamp begin_;
   std::optional<LinkModel> link_;
-  std::map<int, RankGroup> groups_;     // by number of ranks
-  std::vector<SweptConnection> sweep_;  // for the current number of ranks
-  bool stopped_searching_ = false;      // A signal interrupted a search.
+  std::map<int, RankGroup> groups_;                  // by number of ranks
+  std::vector<SweptConnection> sweep_;               // for the current number of ranks
+  std::optional<Replayer::LayerTimes> layer_times_;  // of the current workload, for all compressors
+  bool stopped_searching_ = false;                   // A signal interrupted a search.
 };
 
 }  // namespace mergewise

@@ -35,6 +35,25 @@ std::vector<std::size_t> tensor_steps(const Workload& workload) {
   return steps;
 }
 
+// Three floats for each element hold its mean, and its state or the shares of int8 and int4. Two
+// more hold the messages of other compressors, unless those of all ranks are gathered and need
+// more.
+Bytes compression_memory(const RunConfig& config, const LoadedWorkload& loaded,
+                         const ChoiceConfig& compressor, int ranks) {
+  const WireFormat wire(compressor_spec(compressor.id, compressor.options),
+                        size_of(config.grad_dtype));
+  if (wire.dense()) return 0;
+  const Bytes floats = loaded.total_bytes() / wire.element_bytes() * size_of(DType::kFloat32);
+  if (wire.collective() != Collective::kAllGather) return (wire.spec().bits != 0 ? 3 : 5) * floats;
+  Bytes message = 0;
+  for (const WorkloadTensor& tensor : loaded.workload.tensors) {
+    message += wire.wire_bytes(tensor.bytes, 1, tensor.shape.size() == 1 ? tensor.bytes : 0);
+  }
+  // The buffers have a sixteenth of slack. The verification gathers again, in the CPU's memory.
+  const Bytes each = message + message / 16 + (config.device == "cpu" ? message : 0);
+  return 3 * floats + std::max(2 * floats, each * (ranks + 1));
+}
+
 }  // namespace
 
 std::unique_ptr<Compute> make_compute(Backend& backend, const Workload& workload, bool timed) {
@@ -69,13 +88,14 @@ void use_measured_times(Workload& workload, const Replayer::LayerTimes& times) {
   }
 }
 
-// The other buffers are counted in multiples of the gradients' size. Copying needs the fusion
-// buffer and two calibration buffers. Compression needs the means, two state values for each
-// element, and the messages of a few ranks, whose sizes do not depend on the gradient dtype.
-Bytes gradient_memory(const RunConfig& config, const LoadedWorkload& loaded, bool compressed) {
-  const Bytes compression = 5 * size_of(DType::kFloat32) / size_of(config.grad_dtype);
-  const Bytes copies = (config.buffers == "copy" ? 3 : 0) + (compressed ? compression : 0);
-  return (1 + copies) * loaded.total_bytes();
+// Copying needs the fusion buffer and two calibration buffers.
+Bytes gradient_memory(const RunConfig& config, const LoadedWorkload& loaded,
+                      const std::vector<ChoiceConfig>& compressors, int ranks) {
+  Bytes compression = 0;
+  for (const ChoiceConfig& compressor : compressors) {
+    compression = std::max(compression, compression_memory(config, loaded, compressor, ranks));
+  }
+  return (config.buffers == "copy" ? 4 : 1) * loaded.total_bytes() + compression;
 }
 
 }  // namespace mergewise

@@ -23,8 +23,9 @@ namespace mergewise {
 /// Replaces the workload's modelled layer times with measured ones.
 void use_measured_times(Workload& workload, const Replayer::LayerTimes& times);
 
-/// Returns the memory that a rank needs for the workload's gradients and their buffers.
+/// Returns the memory that each of `ranks` ranks needs for the workload's gradients and their
+/// buffers, with the most demanding of these compressors.
 [[nodiscard]] Bytes gradient_memory(const RunConfig& config, const LoadedWorkload& loaded,
-                                    bool compressed);
+                                    const std::vector<ChoiceConfig>& compressors, int ranks);
 
 }  // namespace mergewise

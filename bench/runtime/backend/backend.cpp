@@ -70,9 +70,11 @@ void check_backend(const RunConfig& config) {
   check_device(config.device);
   if (config.device != "cuda") return;
   const GpuModule& gpus = load_gpu_module();
-  reject_unsupported(config, "compute",
-                     gpus.unsupported_precision(config.compute.precision, gpus_used(config)),
-                     "write 'precision: fp32', or leave 'precision' out");
+  if (config.compute.precision != "mixed") {
+    reject_unsupported(config, "compute",
+                       gpus.unsupported_precision(config.compute.precision, gpus_used(config)),
+                       "write 'precision: fp32' or 'precision: mixed'");
+  }
   reject_unsupported(config, "nccl", gpus.unsupported_setting(gpu_options(config).nccl), kNcclFix);
   if (config.activity) (void)load_activity_module();
 }
@@ -86,6 +88,18 @@ std::vector<std::string> choose_precision(RunConfig& config) {
   if (why_not.empty())
     return {"the GEMMs run in TF32; a run config's 'compute.precision' chooses another"};
   return {"the GEMMs run in fp32, because " + why_not};
+}
+
+std::vector<std::string> resolve_mixed_precision(RunConfig& config) {
+  std::string& precision = config.compute.precision;
+  if (precision != "mixed") return {};
+  if (config.device != "cuda") {
+    precision = "fp32";
+    return {"mixed precision is fp32 on CPUs"};
+  }
+  const std::string why_not = load_gpu_module().unsupported_precision("bf16", gpus_used(config));
+  precision = why_not.empty() ? "bf16" : "fp16";
+  return {"mixed precision is " + precision + (why_not.empty() ? "" : ", because " + why_not)};
 }
 
 std::vector<std::string> drop_unsupported_settings(RunConfig& config) {

@@ -7,6 +7,7 @@
 #include "bench/config/run_config.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/distributed/control/rank.hpp"
+#include "bench/measure/result/gpu_records.hpp"
 #include "bench/measure/result/host_records.hpp"
 #include "bench/runtime/collective/communicator.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
@@ -51,6 +52,9 @@ class Backend {
   /// Adds this backend's own details, as far as they are known yet, to a result's environment
   /// record.
   virtual void describe(nlohmann::json& /*environment*/) const {}
+  /// Reads the GPU's clocks without waiting for its work. There is no reading on CPUs or without
+  /// NVML.
+  [[nodiscard]] virtual GpuClocks read_clocks() const { return {}; }
 
   /// Connects the first `ranks` ranks. All ranks of the control plane must call it. An emulated
   /// link models `link_ranks` ranks, which exceeds `ranks` when a single GPU emulates several.
@@ -121,6 +125,9 @@ void check_backend(const RunConfig& config);
 /// Call it for a config that names no precision. Returns a note that says which, or none if the
 /// config runs no such GEMMs.
 [[nodiscard]] std::vector<std::string> choose_precision(RunConfig& config);
+/// Replaces the precision "mixed" with bf16 if this host's GPUs have it, with fp16 on other GPUs,
+/// and with fp32 on CPUs. Returns a note that says which, or none for any other precision.
+[[nodiscard]] std::vector<std::string> resolve_mixed_precision(RunConfig& config);
 /// Removes the settings of `nccl_sweep` that this host's NCCL is too old for, and returns a note
 /// for each. Throws UnsupportedError if none remains.
 [[nodiscard]] std::vector<std::string> drop_unsupported_settings(RunConfig& config);

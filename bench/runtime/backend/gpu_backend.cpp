@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Implements the GPU backend with CUDA and NCCL. It is the entry point of mergewise_gpu.so.
 #include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/measure/result/json_values.hpp"
 #include "bench/measure/result/untimed.hpp"
+#include "bench/runtime/backend/cuda_build.hpp"
 #include "bench/runtime/backend/end_process.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
 #include "bench/runtime/backend/link_speed.hpp"
+#include "bench/runtime/backend/nvml.hpp"
+#include "bench/runtime/backend/optional_libraries.hpp"
 #include "bench/runtime/backend/vendor_libraries.hpp"
 #include "bench/runtime/collective/cuda_link/single_gpu_emulated_link.hpp"
 #include "bench/runtime/collective/nccl/nccl_choices.hpp"
@@ -12,8 +17,10 @@
 #include "bench/runtime/collective/nccl/nccl_transport.hpp"
 #include "bench/runtime/device/cuda/cuda_device.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
+#include "kernels/compute/cuda/convolution_check.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 
+#include <dlfcn.h>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -34,7 +41,8 @@ constexpr int kTimedBlocks = 1;
 GemmPrecision precision_of(const std::string& word) {
   static const std::map<std::string, GemmPrecision> kWords{{"fp32", GemmPrecision::kFp32},
                                                            {"tf32", GemmPrecision::kTf32},
-                                                           {"bf16", GemmPrecision::kBf16}};
+                                                           {"bf16", GemmPrecision::kBf16},
+                                                           {"fp16", GemmPrecision::kFp16}};
   return kWords.at(word);
 }
 
@@ -67,18 +75,34 @@ void name_interface(const ControlPlane& control, const NetworkOptions& network) 
   end_process(ExitCode::kRunFailed);
 }
 
+// Returns this module's handle of dlopen().
+void* own_module() {
+  Dl_info place{};
+  dladdr(&kLinkBlocks, &place);
+  return dlopen(place.dli_fname, RTLD_LAZY | RTLD_NOLOAD);
+}
+
+void* cudnn_library() { return open_cudnn(own_module()); }
+
 class GpuBackend final : public Backend {
  public:
   GpuBackend(const RankIdentity& identity, const GpuOptions& options)
-      : device_(make_cuda_device({.rank = identity.rank,
-                                  .local_rank = identity.local_rank,
-                                  .high_priority_compute = options.compute.priority == "high"})),
+      : device_(
+            make_cuda_device({.rank = identity.rank,
+                              .local_rank = identity.local_rank,
+                              .high_priority_compute = options.compute.priority == "high",
+                              .high_priority_communication = options.compute.priority != "equal"})),
         precision_(precision_of(options.compute.precision)),
+        cudnn_(options.compute.convolutions == "cudnn"
+                   ? std::make_unique<Cudnn>(*device_, cudnn_library)
+                   : nullptr),
+        nvml_(open_nvml(own_module()), device_->gpu().uuid),
         nccl_(nccl_options(options.nccl)),
         watch_(options.activity ? load_activity_module() : nullptr),
         records_choices_(record_nccl_choices()) {}
 
   [[nodiscard]] Device& device() override { return *device_; }
+  [[nodiscard]] GpuClocks read_clocks() const override { return nvml_.read(); }
   void describe(nlohmann::json& environment) const override {
     const Gpu& gpu = device_->gpu();
     environment["gpu"] = {{"name", gpu.name},
@@ -86,6 +110,11 @@ class GpuBackend final : public Backend {
                           {"driver", gpu_driver()},
                           {"memory_bytes", gpu.memory},
                           {"multiprocessors", gpu.multiprocessors}};
+    environment["gpu"]["libraries"] = {
+        {"cuda", text_or_null(cuda_build().version)},
+        {"cublas", text_or_null(loaded_cublas_version(own_module()))},
+        {"cudnn", text_or_null(cudnn_ ? cudnn_->version() : "")},
+        {"nccl", text_or_null(loaded_nccl_version(own_module()))}};
     if (records_choices_) environment["settings"].erase(kNcclProfilerVariable);  // nobody set it
     describe_nccl_transport(environment);
     environment["nccl_choices"] = nlohmann::json::array();
@@ -137,12 +166,13 @@ class GpuBackend final : public Backend {
   [[nodiscard]] std::unique_ptr<Compute> make_real_compute(
       const std::vector<LayerWork>& layers,
       std::vector<std::vector<std::size_t>> backward_layers) override {
-    return make_cuda_gemm_compute(*device_, layers, std::move(backward_layers), precision_);
+    return make_cuda_gemm_compute(*device_, layers, std::move(backward_layers), precision_,
+                                  cudnn_.get());
   }
   // Ranks share no GPU, and each says so itself when its own is full.
   void check_memory(const std::vector<LayerWork>& layers, Bytes gradients,
                     int /*ranks*/) const override {
-    check_cuda_memory(*device_, layers, gradients);
+    check_cuda_memory(*device_, layers, gradients, cudnn_ != nullptr);
   }
   [[nodiscard]] int compute_threads() const override { return 0; }
   [[nodiscard]] std::unique_ptr<Compute> make_simulated_compute(
@@ -172,6 +202,8 @@ class GpuBackend final : public Backend {
  private:
   std::unique_ptr<CudaDevice> device_;
   const GemmPrecision precision_;
+  const std::unique_ptr<Cudnn> cudnn_;  // null if convolutions run as GEMMs
+  const Nvml nvml_;
   NcclOptions nccl_;
   ActivityModuleFunction* const watch_;  // null where it is not wanted
   const bool records_choices_;
@@ -205,6 +237,27 @@ class NvidiaModule final : public GpuModule {
   [[nodiscard]] std::string unsupported_setting(const RunConfig::Nccl& nccl) const override {
     return unsupported_by_nccl(nccl_options(nccl));
   }
+  [[nodiscard]] std::string check_convolutions(int gpu) const override {
+    // The axes differ in everything, so that a swap shows. The channels suit tensor cores.
+    constexpr Convolution kShape{.batch = 2,
+                                 .in_channels = 8,
+                                 .out_channels = 16,
+                                 .image = {9, 7},
+                                 .kernel = {3, 5},
+                                 .stride = {2, 1},
+                                 .padding = {1, 2}};
+    const auto device = make_cuda_device({.local_rank = gpu});
+    Cudnn cudnn(*device, cudnn_library);
+    std::vector<std::string> checked;
+    for (const char* word : {"fp32", "tf32", "fp16", "bf16"}) {
+      if (!unsupported_by_gpu(device->gpu(), precision_of(word)).empty()) continue;
+      check_convolution_values(*device, cudnn, kShape, precision_of(word));
+      checked.emplace_back(word);
+    }
+    return fmt::format("cuDNN {} gives the CPU's output and gradients in {}", cudnn.version(),
+                       join(checked));
+  }
+
   [[nodiscard]] std::unique_ptr<Backend> make_backend(const RankIdentity& identity,
                                                       const GpuOptions& options) const override {
     record_nccl_transport();

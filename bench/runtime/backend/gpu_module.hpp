@@ -27,6 +27,10 @@ class GpuModule {
                                                           int gpus) const = 0;
   /// Returns which of these settings the NCCL that is loaded is too old for, or an empty string.
   [[nodiscard]] virtual std::string unsupported_setting(const RunConfig::Nccl& nccl) const = 0;
+  /// Compares small convolutions on the GPU with this number with the CPU's, in each precision that
+  /// it has, and returns what was compared. Throws UnsupportedError if cuDNN is missing or refuses
+  /// them, and another Error if it fails or a value is wrong.
+  [[nodiscard]] virtual std::string check_convolutions(int gpu) const = 0;
   /// Creates the backend on this rank's GPU. Throws UnsupportedError if there is none.
   [[nodiscard]] virtual std::unique_ptr<Backend> make_backend(const RankIdentity& identity,
                                                               const GpuOptions& options) const = 0;

@@ -2,6 +2,7 @@
 #include "bench/runtime/backend/machines.hpp"
 
 #include "bench/runtime/backend/link_speed.hpp"
+#include "bench/runtime/replay/exchange.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -26,6 +27,30 @@ nlohmann::json gather_machines(ControlPlane& control, const nlohmann::json& envi
   for (const std::string& kind : std::set(all.begin(), all.end()))
     kinds.push_back(json::parse(kind));
   return kinds;
+}
+
+GpuCompute gather_compute(ControlPlane& control, const Compute* compute,
+                          const std::string& precision) {
+  const ConvolutionCounts own = compute != nullptr ? compute->convolutions() : ConvolutionCounts{};
+  const auto all = control.all_gather(
+      nlohmann::json(GpuCompute{precision, own.cudnn, own.gemm, own.reason}).dump());
+  auto worst = nlohmann::json::parse(all.front()).get<GpuCompute>();
+  for (std::size_t rank = 1; rank < all.size(); ++rank) {
+    const auto theirs = nlohmann::json::parse(all[rank]).get<GpuCompute>();
+    if (theirs.gemm_convolutions <= worst.gemm_convolutions) continue;
+    worst = theirs;
+    worst.gemm_reason += " on rank " + std::to_string(rank);
+  }
+  return worst;
+}
+
+std::vector<GpuClocks> gather_clocks(ControlPlane& control, const std::vector<GpuClocks>& mine) {
+  std::vector<GpuClocks> all(mine.size());
+  for (const std::string& bytes : control.all_gather(to_bytes(mine))) {
+    const auto theirs = from_bytes<GpuClocks>(bytes);
+    for (std::size_t i = 0; i < all.size(); ++i) all[i].add(theirs.at(i));
+  }
+  return all;
 }
 
 }  // namespace mergewise

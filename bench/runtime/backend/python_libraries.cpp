@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/backend/python_libraries.hpp"
 
+#include "bench/loaders/data_directory.hpp"
+
 #include <glob.h>
 
 #include <cstdlib>
@@ -21,23 +23,23 @@ std::vector<std::string> directories_in(const char* variable) {
   return directories;
 }
 
-std::optional<std::filesystem::path> first_match(const std::string& directory,
-                                                 const std::string& pattern) {
+void add_matches(std::vector<std::filesystem::path>& files, const std::string& directory,
+                 const std::string& pattern) {
   std::string literal;
   for (const char letter : directory) {
     if (std::string_view("*?[\\").find(letter) != std::string_view::npos) literal += '\\';
     literal += letter;
   }
   glob_t matches{};
-  std::optional<std::filesystem::path> found;
-  if (glob((literal + pattern).c_str(), 0, nullptr, &matches) == 0) found = matches.gl_pathv[0];
+  if (glob((literal + pattern).c_str(), 0, nullptr, &matches) == 0)
+    files.insert(files.end(), matches.gl_pathv, matches.gl_pathv + matches.gl_pathc);
   globfree(&matches);
-  return found;
 }
 
 }  // namespace
 
-std::optional<std::filesystem::path> find_python_library(const std::string& name) {
+std::vector<std::filesystem::path> find_python_libraries(const std::string& name) {
+  std::vector<std::filesystem::path> files;
   const std::string library = "/nvidia/*/lib/" + name;
   const std::string installed = "/lib*/python3*/*-packages" + library;
   const std::pair<const char*, std::string> places[] = {{"PYTHONPATH", library},
@@ -47,10 +49,18 @@ std::optional<std::filesystem::path> find_python_library(const std::string& name
                                                         {"PATH", "/.." + installed}};
   for (const auto& [variable, pattern] : places) {
     for (const std::string& directory : directories_in(variable)) {
-      if (auto file = first_match(directory, pattern)) return file;
+      add_matches(files, directory, pattern);
     }
   }
-  return std::nullopt;
+  // A wheel's binary is in site-packages/mergewise/bin, whether or not its environment is active.
+  const auto packages = modules_directory().parent_path().parent_path();
+  if (packages.string().ends_with("-packages")) add_matches(files, packages, library);
+  return files;
+}
+
+std::optional<std::filesystem::path> find_python_library(const std::string& name) {
+  const auto files = find_python_libraries(name);
+  return files.empty() ? std::nullopt : std::optional(files.front());
 }
 
 }  // namespace mergewise

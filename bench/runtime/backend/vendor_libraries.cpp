@@ -8,15 +8,6 @@
 #include <algorithm>
 
 namespace mergewise {
-namespace {
-
-template <typename... Arguments>
-bool call_driver(void* driver, const char* name, Arguments... arguments) {
-  auto* const function = reinterpret_cast<int (*)(Arguments...)>(dlsym(driver, name));
-  return function != nullptr && function(arguments...) == 0;
-}
-
-}  // namespace
 
 bool NvidiaDriver::has_blackwell() const {
   return std::any_of(capabilities.begin(), capabilities.end(), [](int gpu) { return gpu >= 100; });

@@ -3,10 +3,19 @@
 // modules of the portable wheel are not linked to them, and work with those of CUDA 12 and 13.
 #pragma once
 
+#include <dlfcn.h>
+
 #include <filesystem>
 #include <vector>
 
 namespace mergewise {
+
+/// Calls a function of a library that dlopen() loaded. Returns whether it exists and returned 0.
+template <typename... Arguments>
+bool call_driver(void* driver, const char* name, Arguments... arguments) {
+  auto* const function = reinterpret_cast<int (*)(Arguments...)>(dlsym(driver, name));
+  return function != nullptr && function(arguments...) == 0;
+}
 
 struct NvidiaDriver {
   int cuda = 0;                     ///< the newest CUDA that it runs, such as 12040; 0 without one

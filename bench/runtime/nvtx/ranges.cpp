@@ -90,4 +90,19 @@ void* Ranges::name_of(const RangeLabel& label) {
   return name;
 }
 
+BlockRange::BlockRange(void* name) : open_(name != nullptr) {
+  if (open_) nvtx::push(name, nvtx::Category::kCompute, 0);
+}
+
+BlockRange::~BlockRange() {
+  if (open_) nvtx::pop();
+}
+
+void Ranges::name_blocks(const std::string& text) {
+  if (level_ == RangeLevel::kOff) return;
+  void*& name = block_names_[text];
+  if (name == nullptr) name = nvtx::register_name(text);
+  block_name_ = name;
+}
+
 }  // namespace mergewise

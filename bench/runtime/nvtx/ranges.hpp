@@ -66,6 +66,18 @@ class Range {
   Stream* stream_ = nullptr;
 };
 
+/// Covers a block of iterations on the thread that enqueues it and waits for it.
+class BlockRange {
+ public:
+  explicit BlockRange(void* name);  ///< none if the name is null
+  ~BlockRange();
+  BlockRange(const BlockRange&) = delete;
+  BlockRange& operator=(const BlockRange&) = delete;
+
+ private:
+  bool open_;
+};
+
 /// Opens the ranges of one rank. On a CPU stream, a range surrounds the work itself, on the
 /// stream's thread. On a GPU stream it surrounds the enqueueing, which profilers correlate with the
 /// kernels. Only one thread may use it. It allocates only when it sees a new label.
@@ -73,6 +85,10 @@ class Ranges {
  public:
   Ranges() = default;  ///< off
   Ranges(RangeLevel level, int rank) : level_(level), rank_(rank) {}
+
+  /// Sets the name of later blocks, such as "resnet50, batch 32, ddp, int8, warm-up".
+  void name_blocks(const std::string& text);
+  [[nodiscard]] BlockRange open_block() const { return BlockRange(block_name_); }
 
   /// Opens a range, or returns an empty one if the level excludes this kind.
   [[nodiscard]] Range open(Stream& stream, const RangeLabel& label) {
@@ -89,6 +105,8 @@ class Ranges {
 
   RangeLevel level_ = RangeLevel::kOff;
   int rank_ = 0;
+  void* block_name_ = nullptr;
+  std::map<std::string, void*> block_names_;
   std::map<std::string, std::map<Key, void*>, std::less<>> names_;  // NVTX handles, by plan
 };
 

@@ -104,9 +104,18 @@ class PlanBenchmark {
     return cases_[i].replayer != nullptr ? cases_[i].replayer : common_;
   }
 
-  void turn_to(std::size_t i, const char* phase) {
+  void turn_to(std::size_t i, const char* phase, const char* range,
+               std::function<void()> while_running = {}) {
     ranks_.use(replayer_of(i));
+    if (Replayer* const replayer = ranks_.replayer()) {
+      replayer->set_phase(cases_[i].range + ", " + range, std::move(while_running));
+    }
     ranks_.control().set_phase(fmt::format("{}, {}", cases_[i].label, phase));
+  }
+
+  void turn_to_compute_alone() {
+    ranks_.use(common_);
+    if (common_ != nullptr) common_->set_phase(settings_.range + ", compute alone");
   }
 
   void compare_hashes() {
@@ -136,7 +145,7 @@ class PlanBenchmark {
   // Runs one iteration with known gradients, whose duration is the first estimate. A wrong sum
   // fails the case on all ranks.
   void verify(std::size_t i) {
-    turn_to(i, "verifying");
+    turn_to(i, "verifying", "verification");
     const std::string& before = cases_[i].failure;
     if (before.empty() && ranks_.remaining() <= 0) return end_for_budget(i);
     Lockstep::Verified verified =
@@ -156,7 +165,7 @@ class PlanBenchmark {
 
   void measure_compute_alone() {
     ranks_.control().set_phase(fmt::format("{}, compute alone", settings_.title));
-    ranks_.use(common_);
+    turn_to_compute_alone();
     (void)ranks_.run_block(alone_, 1);
     if (settings_.graphs && ranks_.replayer() != nullptr) ranks_.replayer()->capture(alone_);
     result_.compute_alone_ns = ranks_.run_block(alone_, ranks_.block());
@@ -166,7 +175,7 @@ class PlanBenchmark {
     if (!settings_.interleave_compute_alone || result_.cases[i].samples_ns.empty() ||
         ranks_.remaining() < 2 * span_time(i))
       return;
-    ranks_.use(common_);
+    turn_to_compute_alone();
     const auto block = ranks_.run_block(alone_, kSpanIterations);
     result_.compute_alone_ns.insert(result_.compute_alone_ns.end(), block.begin() + 1, block.end());
   }
@@ -174,7 +183,7 @@ class PlanBenchmark {
   void warm_up(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
     if (!result.verified) return;
-    turn_to(i, "warming up");
+    turn_to(i, "warming up", "warm-up");
     std::vector<double> medians;
     Warmup verdict = Warmup::kContinue;
     while (verdict == Warmup::kContinue && !ranks_.interrupted() &&
@@ -214,7 +223,9 @@ class PlanBenchmark {
 
   void measure_block(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
-    turn_to(i, "measuring");
+    turn_to(i, "measuring", "measurement", [i, call = settings_.while_measuring] {
+      if (call) call(i);
+    });
     const LinkCounts before = link_counts(i);
     const auto wanted =
         settings_.stopping.max_iterations - static_cast<int>(result.samples_ns.size());
@@ -252,7 +263,7 @@ class PlanBenchmark {
     BenchmarkCaseResult& result = result_.cases[i];
     if (!settings_.graphs || result.samples_ns.empty()) return;
     if (ranks_.remaining() < closing_time(i)) return;
-    turn_to(i, "comparing launches");
+    turn_to(i, "comparing launches", "launches");
     std::vector<Nanoseconds> graphs;
     std::vector<Nanoseconds> pieces;
     for (int round = 0; round < kLaunchRounds; ++round) {
@@ -275,7 +286,7 @@ class PlanBenchmark {
   void record_spans(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
     if (result.samples_ns.empty() || ranks_.remaining() < span_time(i)) return;
-    turn_to(i, "recording the timeline");
+    turn_to(i, "recording the timeline", "timeline");
     RankStamps mine{ranks_.control().rank(), ranks_.control().sample_clock(), {}, {}};
     ranks_.control().barrier();
     if (ranks_.replayer() != nullptr) {
@@ -300,7 +311,7 @@ class PlanBenchmark {
     BenchmarkCaseResult& result = result_.cases[i];
     if (!settings_.watch_activity || !result.breakdown) return;
     if (ranks_.remaining() < span_time(i)) return;
-    turn_to(i, "recording activity");
+    turn_to(i, "recording activity", "activity");
     const auto observed = [this](PreparedPlan& plan) {
       return observe(ranks_, settings_.watch_activity, plan, kSpanIterations);
     };

@@ -31,6 +31,7 @@ struct BenchmarkCase {
   /// If the case has its own communicator, these replace the benchmark's replayer and link.
   Replayer* replayer = nullptr;
   const EmulatedLink* link = nullptr;
+  std::string range{};  ///< its name in profilers: "resnet50, batch 32, ddp, int8"
 };
 
 struct BenchmarkSettings {
@@ -45,6 +46,9 @@ struct BenchmarkSettings {
   WatchActivity watch_activity;  ///< empty if device activity is not recorded
   /// Measures compute alone again before each span pass, so that the two can be compared.
   bool interleave_compute_alone = false;
+  std::string range;  ///< the workload's name in profilers: "resnet50, batch 32"
+  /// Is called with the case's index while the device works on a measured block. It may be empty.
+  std::function<void(std::size_t)> while_measuring;
 };
 
 struct BenchmarkCaseResult {

@@ -98,6 +98,12 @@ class Replayer {
 
   /// Sets the NVTX ranges for later iterations.
   void set_ranges(Ranges ranges) { ranges_ = std::move(ranges); }
+  /// Names the NVTX range around each later block. run() calls `while_running`, which may be empty,
+  /// when a block is enqueued and before it waits for the streams.
+  void set_phase(const std::string& name, std::function<void()> while_running = {}) {
+    ranges_.name_blocks(name);
+    while_running_ = std::move(while_running);
+  }
 
   /// Creates the plan's events and message buffers. Throws UnsupportedError for a plan that can
   /// only be simulated (see check_replayable()).
@@ -129,7 +135,7 @@ class Replayer {
 
   /// Runs one iteration on known gradients, and returns its duration. Every element is compared
   /// with the exact sum. With a compressor, the iteration starts from zero error-feedback state,
-  /// and both mean and state are compared with CompressedReference or two_round_mean(). A mismatch
+  /// and both mean and state are compared with CompressedReference or ReferenceMeans. A mismatch
   /// throws VerificationError, which names the strategy, bucket, tensor (by its index in ready
   /// order), element, both values and the compressor. Afterwards the gradients are zero, so that
   /// timed iterations never overflow. With a compressor they are nearly normal instead, because its
@@ -184,7 +190,7 @@ class Replayer {
   void check_sums(const PreparedPlan& plan);
   void check_means(const PreparedPlan& plan, std::uint32_t iteration);
   void check_two_rounds(const PreparedPlan& plan, std::uint32_t iteration);
-  void compare(const PreparedPlan& plan, std::size_t bucket, const char* what, DeviceFloats& reader,
+  void compare(const PreparedPlan& plan, std::size_t offset, const char* what, DeviceFloats& reader,
                const void* found, std::span<const float> expected, float tolerance,
                std::size_t floats);
   [[nodiscard]] Bytes bytes_of(std::size_t count) const {
@@ -200,6 +206,7 @@ class Replayer {
   Iteration iteration_;
   Compression compression_;
   Ranges ranges_;
+  std::function<void()> while_running_;
   std::vector<std::size_t> offsets_;  // in elements, one longer than the tensors
   std::unique_ptr<Buffer> gradient_buffer_;
   std::unique_ptr<Buffer> fusion_buffer_;  // only with kCopy

@@ -60,6 +60,7 @@ void Replayer::launch(PreparedPlan& plan) {
 }
 
 void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps) {
+  const BlockRange block = ranges_.open_block();
   begin_block(plan, iterations);
   const auto count = static_cast<std::size_t>(iterations);
   for (std::size_t i = 0; i < count; ++i) {
@@ -70,6 +71,7 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
     }
     compute_stream_->record(*ends_[i]);
   }
+  if (while_running_) while_running_();
   end_block(plan);
   stamps.clear();
   stamps.push_back(start_->stamp());
@@ -77,6 +79,7 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
 }
 
 std::vector<IterationStamps> Replayer::run_with_spans(PreparedPlan& plan, int iterations) {
+  const BlockRange block = ranges_.open_block();
   begin_block(plan, iterations);
   std::vector<SpanRecorder> spans;
   for (int i = 0; i < iterations; ++i) spans.emplace_back(device_);
@@ -96,6 +99,7 @@ std::vector<IterationStamps> Replayer::run_with_spans(PreparedPlan& plan, int it
 }
 
 std::vector<Replayer::LayerTimes> Replayer::run_layers(int iterations) {
+  const BlockRange block = ranges_.open_block();
   const std::size_t steps = compute_.forward_steps();
   const std::size_t tensors = offsets_.size() - 1;
   std::vector<std::unique_ptr<Event>> marks(1 + steps + tensors);

@@ -14,8 +14,7 @@ namespace mergewise {
 /// Fills in a rank's gradient of a tensor.
 using GradientOfRank = std::function<void(int rank, std::span<float> gradient)>;
 
-/// Writes the mean of the tensor with the index `tensor`, in fp32. It takes the tensor alone and as
-/// a single share, so it has no bucket, slice or offset in common with the replay that it checks.
+/// Writes the mean of the tensor with the index `tensor`, in fp32.
 void two_round_mean(const CompressorSpec& spec, const Topology& topology, std::uint32_t step,
                     std::uint32_t tensor, const GradientOfRank& gradient_of, std::span<float> mean);
 

@@ -5,7 +5,7 @@
 #include "bench/runtime/replay/gradients.hpp"
 #include "bench/runtime/replay/half_gradients.hpp"
 #include "bench/runtime/replay/replayer.hpp"
-#include "bench/runtime/replay/two_round_reference.hpp"
+#include "kernels/blocks/reference_means.hpp"
 #include "kernels/compress/widening.hpp"
 
 #include <fmt/format.h>
@@ -23,6 +23,17 @@ std::optional<GradientMismatch> find_half_mismatch(std::span<const float> values
     if (values[i] != expected) return GradientMismatch{first + i, values[i], expected};
   }
   return std::nullopt;
+}
+
+// Each rank has set its own word, and receives the others.
+void gather_words(Device& device, Communicator& communicator, Stream& stream,
+                  std::span<std::uint64_t> words) {
+  const std::span<std::byte> bytes = std::as_writable_bytes(words);
+  const auto buffer = device.allocate(std::ssize(bytes));
+  device.upload(bytes.data(), buffer->data(), buffer->size());
+  communicator.all_gather(buffer->data(), bytes.size() / sizeof(float), DType::kFloat32, stream);
+  stream.synchronize();
+  device.download(buffer->data(), bytes.data(), buffer->size());
 }
 
 }  // namespace
@@ -103,42 +114,59 @@ void Replayer::check_means(const PreparedPlan& plan, std::uint32_t iteration) {
     }
     const auto expected = reference.of(plan.messages->buckets[i].buffers.layout,
                                        bucket.planned.begin, tensor_elements);
-    compare(plan, i, "the mean", floats_, results() + bytes_of(bucket.offset), expected.mean,
-            expected.tolerance, 1);
-    compare(plan, i, "the error-feedback state", state_io_,
+    compare(plan, bucket.offset, "the mean", floats_, results() + bytes_of(bucket.offset),
+            expected.mean, expected.tolerance, 1);
+    compare(plan, bucket.offset, "the error-feedback state", state_io_,
             compressor_state().data() + bucket.offset * floats, expected.state, 0, floats);
   }
 }
 
+// Each rank computes one part of the means, and the ranks exchange the digests of their parts. A
+// rank computes another part only to name the wrong element in its copy of it.
 void Replayer::check_two_rounds(const PreparedPlan& plan, std::uint32_t iteration) {
-  std::vector<float> expected;
-  for (std::size_t i = 0; i < plan.buckets.size(); ++i) {
-    const PreparedPlan::PreparedBucket& bucket = plan.buckets[i];
-    expected.resize(bucket.count);
-    for (std::size_t tensor = bucket.planned.begin; tensor < bucket.planned.end; ++tensor) {
-      const auto gradient_of = [tensor](int rank, std::span<float> gradient) {
-        fill_small_gradient(gradient, rank, tensor);
-      };
-      two_round_mean(compressor_->spec(), compression_.topology, iteration,
-                     static_cast<std::uint32_t>(tensor), gradient_of,
-                     std::span(expected).subspan(offsets_[tensor] - bucket.offset,
-                                                 offsets_[tensor + 1] - offsets_[tensor]));
-    }
-    round_to(dtype_, expected);
-    compare(plan, i, "the mean", floats_, results() + bytes_of(bucket.offset), expected, 0, 1);
+  const ReferenceMeans reference(
+      {compressor_->spec(), compression_.topology.senders, iteration, &fill_small_gradient},
+      offsets_);
+  const auto compare_piece = [&](std::span<float> means, std::size_t first) {
+    round_to(dtype_, means);
+    compare(plan, first, "the mean", floats_, results() + bytes_of(first), means, 0, 1);
+  };
+  if (reference.parts() == 1) return reference.compute(0, compare_piece);
+  std::vector<std::uint64_t> digests(reference.parts());
+  const auto own = static_cast<std::size_t>(communicator_.rank());
+  reference.compute(own, [&](std::span<float> means, std::size_t /*first*/) {
+    round_to(dtype_, means);
+    digests[own] = add_to_digest(digests[own], means);
+  });
+  gather_words(device_, communicator_, *communication_stream_, digests);
+  for (std::size_t part = 0; part < digests.size(); ++part) {
+    std::uint64_t found = 0;
+    floats_.read(results() + bytes_of(reference.begin(part)),
+                 reference.begin(part + 1) - reference.begin(part),
+                 [&](std::span<const float> piece, std::size_t /*first*/) {
+                   found = add_to_digest(found, piece);
+                 });
+    if (found == digests[part]) continue;
+    reference.compute(part, compare_piece);
+    throw VerificationError(
+        fmt::format("strategy '{}' on rank {}: rank {} expects other means of compressor '{}' than "
+                    "this rank: the all-gather or one of the two CPUs is faulty",
+                    plan.strategy, own, part, compressor_->spec().id));
   }
 }
 
-// Compares a bucket's values on the device with `expected`, and throws VerificationError at the
-// first mismatch. Each element has `floats` values.
-void Replayer::compare(const PreparedPlan& plan, std::size_t bucket, const char* what,
+// Compares the device's values from the element `offset` on with `expected`, and throws
+// VerificationError at the first mismatch. Each element has `floats` values.
+void Replayer::compare(const PreparedPlan& plan, std::size_t offset, const char* what,
                        DeviceFloats& reader, const void* found, std::span<const float> expected,
                        float tolerance, std::size_t floats) {
   const auto check = [&](std::span<const float> piece, std::size_t first) {
     const auto wanted = expected.subspan(first, piece.size());
     const std::size_t place = first_unexpected(piece, wanted, tolerance);
     if (place == piece.size()) return;
-    const std::size_t element = plan.buckets[bucket].offset + (first + place) / floats;
+    const std::size_t element = offset + (first + place) / floats;
+    std::size_t bucket = 0;
+    while (element - plan.buckets.at(bucket).offset >= plan.buckets[bucket].count) ++bucket;
     const auto behind = std::upper_bound(offsets_.begin(), offsets_.end(), element);
     const auto tensor = static_cast<std::size_t>(behind - offsets_.begin()) - 1;
     throw VerificationError(fmt::format(

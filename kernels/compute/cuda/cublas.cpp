@@ -26,6 +26,7 @@ struct Types {
 
 Types types_of(GemmPrecision precision) {
   if (precision == GemmPrecision::kBf16) return {CUDA_R_16BF, CUBLAS_COMPUTE_32F, 2};
+  if (precision == GemmPrecision::kFp16) return {CUDA_R_16F, CUBLAS_COMPUTE_32F, 2};
   const bool tf32 = precision == GemmPrecision::kTf32;
   return {CUDA_R_32F, tf32 ? CUBLAS_COMPUTE_32F_FAST_TF32 : CUBLAS_COMPUTE_32F, 4};
 }

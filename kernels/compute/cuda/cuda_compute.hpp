@@ -4,6 +4,7 @@
 
 #include "bench/runtime/device/cuda/cuda_device.hpp"
 #include "kernels/compute/compute.hpp"
+#include "kernels/compute/gemm_precision.hpp"
 #include "workloads/layer_work.hpp"
 
 #include <cstddef>
@@ -13,32 +14,32 @@
 
 namespace mergewise {
 
-enum class GemmPrecision {
-  kFp32,
-  kTf32,  ///< fp32 in memory; the tensor cores read ten mantissa bits
-  kBf16   ///< bf16 in memory, accumulated in fp32
-};
-[[nodiscard]] const char* to_string(GemmPrecision precision);  ///< "fp32", "tf32", "bf16"
+class Cudnn;
+
 /// Returns why the GPU cannot multiply in this precision, or an empty string. cuBLAS would fall
 /// back to fp32 for TF32 there, without saying so.
 [[nodiscard]] std::string unsupported_by_gpu(const Gpu& gpu, GemmPrecision precision);
 
 /// Creates a replay that runs the layers' GEMMs with cuBLAS. `layers` are in forward order, and
 /// `backward_layers[i]` lists the layers whose backward work makes tensor i ready. It follows the
-/// same plan as on the CPU, but with larger blocks of rows, which fill a GPU. In bf16, a layer
+/// same plan as on the CPU, but with larger blocks of rows, which fill a GPU. In 16 bits, a layer
 /// without GEMMs moves half the bytes, but embedding tables stay fp32, as under PyTorch's autocast.
 /// It uses only device memory, and can be captured into a CUDA graph after one iteration, in which
 /// cuBLAS loads its kernels. Call resume() before an iteration's first pass, since it also makes
 /// the GPU current on the calling thread. The device must outlive the replay.
+/// With `cudnn`, which must outlive the replay too, convolutions run through that library. Their
+/// algorithms are chosen here, and a layer that it cannot run keeps its GEMMs.
 /// Throws BackendError with the required size if the GPU has too little free memory, and with the
 /// layer's name if a call fails. Throws UnsupportedError if the GPU lacks the precision.
 [[nodiscard]] std::unique_ptr<Compute> make_cuda_gemm_compute(
     CudaDevice& device, const std::vector<LayerWork>& layers,
-    std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision);
+    std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision,
+    Cudnn* cudnn = nullptr);
 
 /// Throws BackendError with the required size if the GPU's free memory cannot hold the buffers of
 /// these layers, of which there may be none, plus `gradients` bytes.
-void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients);
+void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients,
+                       bool cudnn = false);
 
 /// Creates simulated compute on a GPU. A kernel of `blocks` (>= 1) small blocks occupies the stream
 /// for the given times, by the GPU's own clock. `forward_ns` is indexed by step and `backward_ns`

@@ -2,6 +2,7 @@
 #include "bench/core/error.hpp"
 #include "bench/runtime/device/cuda/cuda_call.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
+#include "kernels/compute/cuda/cudnn.hpp"
 #include "kernels/compute/cuda/gemm_pass.hpp"
 #include "kernels/compute/cuda/memory_work.hpp"
 #include "kernels/compute/gemm_buffers.hpp"
@@ -10,6 +11,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace mergewise {
@@ -26,25 +28,76 @@ class CudaGemmCompute final : public PlannedCompute {
         outputs_(device.allocate(this->plan().output_floats * kFloat)) {
     const auto stream = device.create_stream(StreamRole::kCompute);
     launch_kernels(device.gpu_rank(), [&] {
-      enqueue_inputs(inputs_->data(), inputs_->size(), precision == GemmPrecision::kBf16,
-                     as_cuda(*stream));
+      enqueue_inputs(inputs_->data(), inputs_->size(), stored_as(precision), as_cuda(*stream));
     });
     stream->synchronize();
   }
 
+  // Moves the convolutions to cuDNN, as far as it takes them, and counts both kinds.
+  void prepare_convolutions(const std::vector<LayerWork>& layers, Cudnn* cudnn) {
+    cudnn_ = cudnn;
+    if (plan().workspace > 0) workspace_ = device_.allocate(plan().workspace);
+    for (std::size_t i = 0; i < layers.size(); ++i) {
+      if (layers[i].kind != LayerKind::kConv) continue;
+      const std::string why_not = try_cudnn(layers[i], i);
+      ++(why_not.empty() ? counts_.cudnn : counts_.gemm);
+      if (counts_.reason.empty()) counts_.reason = why_not;
+    }
+    if (counts_.cudnn == 0) workspace_.reset();
+  }
+
+  [[nodiscard]] ConvolutionCounts convolutions() const override { return counts_; }
   void resume(Stream& /*stream*/) override { device_.make_current(); }
 
  private:
+  using Operations = std::vector<const Cudnn::Operation*>;
   static constexpr Bytes kFloat = sizeof(float);
 
+  [[nodiscard]] ConvolutionBuffers buffers() const {
+    return {inputs_->data(), outputs_->data(), workspace_->data()};
+  }
+
+  // Returns why the layer keeps its GEMMs, or "". On a GPU that it has no kernels for, cuDNN may
+  // return any error. An error that has broken the GPU also fails the GEMMs.
+  std::string try_cudnn(const LayerWork& work, std::size_t index) {
+    if (cudnn_ == nullptr) return "the config has 'convolutions: gemm'";
+    if (!work.convolution) return "the model file lacks their geometry";
+    const auto prepare = [&](GemmRole role) {
+      return &cudnn_->prepare(*work.convolution, blas_.precision(), role, buffers());
+    };
+    try {
+      Operations forward{prepare(GemmRole::kForward)};
+      Operations backward;
+      if (work.input_gradient) backward.push_back(prepare(GemmRole::kInputGradient));
+      backward.push_back(prepare(GemmRole::kWeightGradient));
+      operations_[&plan().forward[index]] = std::move(forward);
+      operations_[&plan().backward[index]] = std::move(backward);
+    } catch (const Error& error) {
+      return error.what();
+    }
+    return "";
+  }
+
   void enqueue(Stream& stream, const GemmPass& pass) override {
-    enqueue_gemm_pass(blas_, stream, pass, inputs_->data(), outputs_->data());
+    const auto found = operations_.find(&pass);
+    if (found == operations_.end()) {
+      return enqueue_gemm_pass(blas_, stream, pass, inputs_->data(), outputs_->data());
+    }
+    try {
+      for (const auto* operation : found->second) cudnn_->enqueue(*operation, buffers(), stream);
+    } catch (const BackendError& error) {
+      throw BackendError(fmt::format("layer {}: {}", pass.layer, error.what()));
+    }
   }
 
   CudaDevice& device_;
   Cublas blas_;
   const std::unique_ptr<Buffer> inputs_;
   const std::unique_ptr<Buffer> outputs_;
+  Cudnn* cudnn_ = nullptr;
+  std::unique_ptr<Buffer> workspace_;
+  std::map<const GemmPass*, Operations> operations_;  // They replace these passes of the plan.
+  ConvolutionCounts counts_;
 };
 
 Bytes free_memory(const CudaDevice& device) {
@@ -57,35 +110,33 @@ Bytes free_memory(const CudaDevice& device) {
 
 }  // namespace
 
-const char* to_string(GemmPrecision precision) {
-  if (precision == GemmPrecision::kFp32) return "fp32";
-  return precision == GemmPrecision::kTf32 ? "tf32" : "bf16";
-}
-
 std::string unsupported_by_gpu(const Gpu& gpu, GemmPrecision precision) {
   constexpr int kAmpere = 80;
-  if (precision == GemmPrecision::kFp32 || gpu.capability >= kAmpere) return "";
+  const bool everywhere = precision == GemmPrecision::kFp32 || precision == GemmPrecision::kFp16;
+  if (everywhere || gpu.capability >= kAmpere) return "";
   return fmt::format("{} needs compute capability 8.0, but GPU {} ({}) has {}.{}",
                      to_string(precision), gpu.number, gpu.name, gpu.capability / 10,
                      gpu.capability % 10);
 }
 
-void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients) {
+void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients,
+                       bool cudnn) {
   const Bytes workspace = layers.empty() ? 0 : Cublas::kWorkspace;
-  check_gemm_memory(make_gemm_plan(layers, kMinGpuRows), gradients, 1,
+  check_gemm_memory(make_gpu_plan(layers, cudnn), gradients, 1,
                     std::max<Bytes>(free_memory(device) - workspace, 0),
                     fmt::format("on GPU {}", device.gpu().number));
 }
 
 std::unique_ptr<Compute> make_cuda_gemm_compute(
     CudaDevice& device, const std::vector<LayerWork>& layers,
-    std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision) {
+    std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision, Cudnn* cudnn) {
   if (const std::string why = unsupported_by_gpu(device.gpu(), precision); !why.empty())
     throw UnsupportedError(why + ": use fp32");
-  check_cuda_memory(device, layers, 0);
-  GemmPlan plan = make_gemm_plan(layers, kMinGpuRows);
-  return std::make_unique<CudaGemmCompute>(device, std::move(plan), std::move(backward_layers),
-                                           precision);
+  check_cuda_memory(device, layers, 0, cudnn != nullptr);
+  auto compute = std::make_unique<CudaGemmCompute>(device, make_gpu_plan(layers, cudnn != nullptr),
+                                                   std::move(backward_layers), precision);
+  compute->prepare_convolutions(layers, cudnn);
+  return compute;
 }
 
 }  // namespace mergewise

@@ -29,7 +29,7 @@ void enqueue(Cublas& blas, Stream& stream, const GemmPass& pass, const std::byte
     check_call(cudaMemsetAsync(to, 0, table * sizeof(float), as_cuda(stream)), "cudaMemsetAsync",
                blas.where());
   }
-  const bool half = blas.precision() == GemmPrecision::kBf16;
+  const bool half = stored_as(blas.precision()) != DType::kFloat32;
   launch_kernels(blas.where(), [&] {
     enqueue_lookup(pass.lookup, from, to, as_cuda(stream));
     enqueue_sweep(half ? halved(pass.sweep) : pass.sweep, from, to, as_cuda(stream));

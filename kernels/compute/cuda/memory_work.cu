@@ -52,9 +52,10 @@ __global__ void fill_floats(float* inputs, std::uint64_t count) {
   }
 }
 
-__global__ void fill_bfloats(std::uint16_t* inputs, std::uint64_t count) {
+template <typename Format>
+__global__ void fill_halves(std::uint16_t* inputs, std::uint64_t count) {
   for (std::uint64_t i = grid_thread(); i < count; i += grid_threads()) {
-    inputs[i] = bfloat_from_bits(bits_of(gemm_input(static_cast<std::int64_t>(i))));
+    inputs[i] = Format::from_bits(bits_of(gemm_input(static_cast<std::int64_t>(i))));
   }
 }
 
@@ -78,11 +79,12 @@ void enqueue_sweep(const MemorySweep& sweep, const float* inputs, float* outputs
          stream, sweep, inputs, outputs);
 }
 
-void enqueue_inputs(std::byte* inputs, Bytes size, bool bf16, CUstream_st* stream) {
-  const auto count = static_cast<std::uint64_t>(size) / (bf16 ? 2 : 4);
+void enqueue_inputs(std::byte* inputs, Bytes size, DType dtype, CUstream_st* stream) {
+  const auto count = static_cast<std::uint64_t>(size / size_of(dtype));
   if (count == 0) return;
-  if (bf16) {
-    launch(Kernel{"fill_bfloats", fill_bfloats}, shape_for(count), stream,
+  if (dtype != DType::kFloat32) {
+    auto* const fill = dtype == DType::kFloat16 ? &fill_halves<Fp16> : &fill_halves<Bf16>;
+    launch(Kernel{"fill_halves", fill}, shape_for(count), stream,
            reinterpret_cast<std::uint16_t*>(inputs), count);
   } else {
     launch(Kernel{"fill_floats", fill_floats}, shape_for(count), stream,

@@ -3,6 +3,7 @@
 // enqueues a kernel on a CUDA stream, and throws BackendError if the launch fails.
 #pragma once
 
+#include "bench/core/dtype.hpp"
 #include "kernels/compute/gemm_plan.hpp"
 
 #include <cstddef>
@@ -21,7 +22,7 @@ void enqueue_lookup(const TableLookup& lookup, const float* inputs, float* outpu
 void enqueue_sweep(const MemorySweep& sweep, const float* inputs, float* outputs,
                    CUstream_st* stream);
 
-/// Fills `size` bytes with the values of gemm_input(), as fp32 or bf16.
-void enqueue_inputs(std::byte* inputs, Bytes size, bool bf16, CUstream_st* stream);
+/// Fills `size` bytes with the values of gemm_input(), which are exact in every type.
+void enqueue_inputs(std::byte* inputs, Bytes size, DType dtype, CUstream_st* stream);
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks what nvcc makes of two kernels whose speed suffers on some GPUs. The other tests here check their bits."""
+"""Checks what nvcc makes of kernels whose speed suffers on some GPUs. The other tests here check their bits."""
 
 import re
 import shutil
@@ -53,3 +53,12 @@ def test_dgc_spills_little_in_small_buckets(ptx):
 def test_qsgd_adds_a_square_with_one_fp64_instruction(ptx):
     text = kernel_in(ptx, r"scale_and_encode\w*Qsgd")
     assert "fma.rn.f64" in text and not re.search(r"mul(\.rn)?\.f64", text)
+
+
+@pytest.mark.parametrize("target", ["sm_75", "sm_80", "sm_90"])
+def test_the_stand_in_for_nccl_takes_as_many_registers(tmp_path, target):
+    """Registers are allocated in units of 8, so more than 88 are NCCL's 96."""
+    report = nvcc("-std=c++20", f"-I{ROOT}", f"-arch={target}", "-cubin", "-Xptxas=-v", "-o", tmp_path / "occupy.cubin",
+                  ROOT / "bench/runtime/collective/cuda_link/occupy.cu")
+    ((spilled, registers),) = re.findall(r"(?s)(\d+) bytes spill stores.*Used (\d+) registers", report)
+    assert 88 < int(registers) <= 96 and int(spilled) <= 16, report

@@ -70,3 +70,8 @@ def test_a_sweep_keeps_the_settings_that_an_old_nccl_has(machine: Any) -> None:
     said = machine.run(ranks=[2], nccl_sweep=[{"register_buffers": True}, {"max_ctas": 2}], **OLD_NCCL)
     assert said.count("setting 1 of 'nccl_sweep' is left out, because 'register_buffers' needs NCCL 2.28") == 1
     assert [case["sweep"] for case in machine.result()["cases"]] == ["unchanged", "max_ctas=2"]
+
+
+def test_mixed_precision_is_fp16_on_a_v100(machine: Any, v100: dict[str, str]) -> None:
+    said = machine.run(compute=GEMM | {"precision": "mixed"}, link={"a_us": 20, "gbps": 400, "ranks": 8}, **v100)
+    assert "mixed precision is fp16" in said and machine.result()["cases"][0]["compute"]["precision"] == "fp16"

@@ -48,7 +48,7 @@ if(TARGET mergewise_gpu)
   set(directory ${PROJECT_BINARY_DIR}/pretended)
   add_library(mergewise_gpu_pretended MODULE $<TARGET_OBJECTS:mergewise_gpu>)
   foreach(part device_cuda collective_nccl collective_cuda_link kernels_cuda kernels_compute_cuda
-               ptx ptx_machine ptx_runtime simt fake_cuda fake_cublas fake_nccl)
+               ptx ptx_machine ptx_runtime simt fake_cuda fake_cublas fake_cudnn fake_nccl fake_nvml)
     set_target_properties(mergewise_${part} PROPERTIES POSITION_INDEPENDENT_CODE ON)
     target_sources(mergewise_gpu_pretended PRIVATE $<TARGET_OBJECTS:mergewise_${part}>)
   endforeach()

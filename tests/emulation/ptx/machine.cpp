@@ -4,6 +4,7 @@
 #include "tests/emulation/mocks/cuda/state.hpp"
 #include "tests/emulation/mocks/nccl/fake_nccl.hpp"
 
+#include <csignal>
 #include <cstdlib>
 #include <fstream>
 #include <map>
@@ -43,8 +44,21 @@ class Machine {
         {"refused_buffers", Trouble::Kind::kRefusedBuffers},
         {"no_registration", Trouble::Kind::kNoRegistration}};
     const std::size_t at = trouble.find('@');
-    if (at == std::string::npos || trouble.substr(at + 1) == rank_)
-      trouble_.emplace(kinds.at(trouble.substr(0, at)));
+    if (at != std::string::npos && trouble.substr(at + 1) != rank_) return;
+    const std::string kind = trouble.substr(0, at);
+    const std::set<std::string> of_other_mocks{
+        "old_driver",  "lost_decodes",    "lost_holds", "wrong_convolution",
+        "refused_gpu", "refused_strides", "hot_gpu",    "no_nvml"};
+    if (of_other_mocks.contains(kind)) {
+      fake_cuda::state().trouble = kind;
+    } else if (kind.starts_with("hang:") || kind.starts_with("crash:")) {
+      fake_cuda::state().observer = [kind](const fake_cuda::Call& call) {
+        if (call.name.find(kind.substr(kind.find(':') + 1)) == std::string::npos) return;
+        std::raise(kind.starts_with("hang:") ? SIGSTOP : SIGKILL);
+      };
+    } else {
+      trouble_.emplace(kinds.at(kind));
+    }
   }
 
   void log_calls(const std::string& directory) const {

@@ -6,13 +6,38 @@
 namespace mergewise {
 namespace {
 
-constexpr unsigned kThreads = 512;  // of a block, as NCCL's have
-constexpr unsigned kInFlight = 8;   // words that a thread reads before it writes them
+// A block of NCCL's kernel has up to 640 threads of 96 registers. That is nearly all registers of
+// an SM, so no block of a GEMM fits next to it.
+constexpr unsigned kThreads = 640;
+// The words that a thread reads before it writes them. A tile's words and addresses fill those
+// registers.
+constexpr unsigned kTileWords = 16;
+constexpr unsigned kInFlight = 8;
+
+#if defined(__CUDACC__)
+#define MERGEWISE_WHOLE_SM __launch_bounds__(kThreads, 1)
+#else
+#define MERGEWISE_WHOLE_SM
+#endif
+
+// The barrier keeps the compiler from writing early to save registers.
+__device__ void rewrite_tile(std::uint64_t* words, std::uint64_t step, std::uint64_t zero) {
+  std::uint64_t read[kTileWords];
+  MERGEWISE_UNROLL_ALL
+  for (std::size_t i = 0; i < kTileWords; ++i) read[i] = words[i * step];
+  __syncthreads();
+  MERGEWISE_UNROLL_ALL
+  for (std::size_t i = 0; i < kTileWords; ++i) words[i * step] = read[i] ^ zero;
+}
 
 // `zero` is 0, which the compiler must not know: it would leave the writes out.
 __device__ void rewrite(std::uint64_t* words, std::uint64_t count, std::uint64_t zero) {
   const std::uint64_t step = grid_threads();
-  for (std::uint64_t begin = grid_thread(); begin < count; begin += kInFlight * step) {
+  std::uint64_t done = 0;
+  for (; done + kTileWords * step <= count; done += kTileWords * step) {
+    rewrite_tile(words + done + grid_thread(), step, zero);
+  }
+  for (std::uint64_t begin = done + grid_thread(); begin < count; begin += kInFlight * step) {
     std::uint64_t read[kInFlight];
     MERGEWISE_UNROLL
     for (unsigned i = 0; i < kInFlight; ++i) {
@@ -25,22 +50,36 @@ __device__ void rewrite(std::uint64_t* words, std::uint64_t count, std::uint64_t
   }
 }
 
-__global__ void occupy_kernel(std::uint64_t* words, std::uint64_t count, std::uint64_t moved,
-                              std::uint64_t duration, OccupationCounts* counts,
-                              std::uint64_t zero) {
+__global__ void MERGEWISE_WHOLE_SM occupy_kernel(std::uint64_t* words, std::uint64_t count,
+                                                 std::uint64_t moved, std::uint64_t duration,
+                                                 OccupationCounts* counts, std::uint64_t zero) {
   const std::uint64_t end = global_timer() + duration;
   for (; count > 0 && moved > count; moved -= count) rewrite(words, count, zero);
   rewrite(words, moved < count ? moved : count, zero);
   __syncthreads();
-  if (threadIdx.x > 0) return;
-  if (blockIdx.x == 0) {
+  if (grid_thread() == 0) {
     ++counts->ended;
     if (global_timer() > end) ++counts->overran;
   }
-  wait_until(end);
+  if (threadIdx.x == 0) wait_until(end);
+  // A warp that exits would free its registers.
+  __syncthreads();
 }
 
 }  // namespace
+
+std::size_t reserve_shared_memory(int capability) {
+  // NCCL's kernel has about 89 KB from the A100 on, and about 48 KB on older GPUs.
+  const int bytes = capability >= 80 ? 89'000 : 48 << 10;
+  const cudaError_t error =
+      cudaFuncSetAttribute(reinterpret_cast<const void*>(&occupy_kernel),
+                           cudaFuncAttributeMaxDynamicSharedMemorySize, bytes);
+  if (error == cudaSuccess) return static_cast<std::size_t>(bytes);
+  static_cast<void>(cudaGetLastError());
+  throw BackendError(
+      std::string("cudaFuncSetAttribute failed for the kernel of the emulated link: ") +
+      cudaGetErrorString(error) + loading_advice(error));
+}
 
 void occupy(const Occupation& occupation, unsigned blocks, cudaStream_t stream) {
   // The whole words in between.
@@ -49,8 +88,8 @@ void occupy(const Occupation& occupation, unsigned blocks, cudaStream_t stream) 
   const std::uintptr_t first = (begin + kWord - 1) / kWord;
   const std::uintptr_t last = (begin + occupation.size) / kWord;
   auto* const words = reinterpret_cast<std::uint64_t*>(first * kWord);
-  launch(Kernel{"occupy", &occupy_kernel}, {blocks, kThreads}, stream, words,
-         last > first ? last - first : 0, occupation.moved / kWord, occupation.duration,
+  launch(Kernel{"occupy", &occupy_kernel}, {blocks, kThreads, occupation.shared_bytes}, stream,
+         words, last > first ? last - first : 0, occupation.moved / kWord, occupation.duration,
          occupation.counts, 0);
 }
 

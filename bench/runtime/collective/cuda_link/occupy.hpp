@@ -24,7 +24,12 @@ struct Occupation {
   std::uint64_t moved = 0;     ///< bytes to read and write, in several passes if above `size`
   std::uint64_t duration = 0;  ///< the kernel's minimum duration in ns
   OccupationCounts* counts = nullptr;
+  std::size_t shared_bytes = 0;  ///< of each block, from reserve_shared_memory()
 };
+
+/// Allows the kernel as much shared memory as NCCL's takes, and returns the bytes. `capability` is
+/// the current GPU's, where 75 stands for 7.5. Throws BackendError.
+[[nodiscard]] std::size_t reserve_shared_memory(int capability);
 
 /// Throws BackendError when the kernel cannot be launched.
 void occupy(const Occupation& occupation, unsigned blocks, cudaStream_t stream);

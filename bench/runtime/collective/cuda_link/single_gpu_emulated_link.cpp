@@ -18,7 +18,8 @@ class SingleGpuLink : public EmulatedLink {
         ranks_(ranks),
         link_(link),
         blocks_(blocks),
-        counts_(device.allocate(sizeof(OccupationCounts))) {}
+        counts_(device.allocate(sizeof(OccupationCounts))),
+        shared_bytes_(reserve_shared_memory(device.gpu().capability)) {}
 
   [[nodiscard]] std::string id() const override { return "solo"; }
   [[nodiscard]] std::string description() const override {
@@ -98,7 +99,7 @@ class SingleGpuLink : public EmulatedLink {
       return static_cast<std::uint64_t>(std::llround((link.*time)(bytes, ranks_)));
     };
     occupy({data, static_cast<std::size_t>(size), whole(kByteInNanosecond), whole(model),
-            reinterpret_cast<OccupationCounts*>(counts_->data())},
+            reinterpret_cast<OccupationCounts*>(counts_->data()), shared_bytes_},
            static_cast<unsigned>(blocks_), as_cuda(stream));
   }
 
@@ -107,6 +108,7 @@ class SingleGpuLink : public EmulatedLink {
   const LinkModel link_;
   const int blocks_;
   std::unique_ptr<Buffer> counts_;
+  const std::size_t shared_bytes_;
   bool grouping_ = false;
   bool started_ = false;  // An earlier collective of this launch has paid the latency.
 };

@@ -54,6 +54,7 @@ class GpuDevice final : public CudaDevice {
       : gpu_(std::move(gpu)),
         where_{gpu_.number, options.rank},
         high_priority_compute_(options.high_priority_compute),
+        high_priority_communication_(options.high_priority_communication),
         priorities_(stream_priorities(where_)),
         own_(make_stream(priorities_.normal, where_)),
         clock_(own_.get(), where_) {}
@@ -71,7 +72,8 @@ class GpuDevice final : public CudaDevice {
 
   [[nodiscard]] std::unique_ptr<Stream> create_stream(StreamRole role) override {
     make_current();
-    const bool high = role == StreamRole::kCommunication || high_priority_compute_;
+    const bool high =
+        role == StreamRole::kCommunication ? high_priority_communication_ : high_priority_compute_;
     return std::make_unique<CudaStream>(high ? priorities_.highest : priorities_.normal, where_);
   }
 
@@ -145,6 +147,7 @@ class GpuDevice final : public CudaDevice {
   const Gpu gpu_;
   const GpuRank where_;
   const bool high_priority_compute_;
+  const bool high_priority_communication_;
   const Priorities priorities_;
   const StreamHandle own_;  // for synchronous work
   CudaClock clock_;

@@ -45,8 +45,9 @@ struct CudaDeviceOptions {
   int rank = 0;
   /// The rank among those of this machine. It uses GPU `local_rank` modulo the number of GPUs.
   int local_rank = 0;
-  /// Gives the compute stream the highest priority, which the communication stream always has.
+  /// Whether these streams have the highest priority instead of the default one.
   bool high_priority_compute = false;
+  bool high_priority_communication = true;
 };
 
 /// A Device with the additions that NCCL and cuBLAS need. A failed call throws BackendError with

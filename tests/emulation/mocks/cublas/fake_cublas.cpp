@@ -34,17 +34,19 @@ cublasStatus_t status(cudaError_t error) {
   return error == cudaSuccess ? CUBLAS_STATUS_SUCCESS : CUBLAS_STATUS_EXECUTION_FAILED;
 }
 
-// Either type's number at a place.
+// Any type's number at a place.
 float load(const void* data, cudaDataType_t type, std::int64_t place) {
   if (type == CUDA_R_32F) return static_cast<const float*>(data)[place];
-  return float_of(bits_from_bfloat(static_cast<const std::uint16_t*>(data)[place]));
+  const std::uint16_t half = static_cast<const std::uint16_t*>(data)[place];
+  return float_of(type == CUDA_R_16F ? bits_from_half(half) : bits_from_bfloat(half));
 }
 
 void store(void* data, cudaDataType_t type, std::int64_t place, float value) {
   if (type == CUDA_R_32F) {
     static_cast<float*>(data)[place] = value;
   } else {
-    static_cast<std::uint16_t*>(data)[place] = bfloat_from_bits(bits_of(value));
+    static_cast<std::uint16_t*>(data)[place] =
+        type == CUDA_R_16F ? half_from_bits(bits_of(value)) : bfloat_from_bits(bits_of(value));
   }
 }
 
@@ -147,6 +149,11 @@ cublasStatus_t cublasSetWorkspace_v2(cublasHandle_t handle, void* workspace, std
   handle->has_workspace = workspace != nullptr && bytes > 0;
   return fake::status(mergewise::fake_cuda::note(
       {.name = "cublasSetWorkspace", .bytes = static_cast<std::int64_t>(bytes)}));
+}
+
+cublasStatus_t cublasGetProperty(libraryPropertyType type, int* value) {
+  *value = type == MAJOR_VERSION ? 13 : static_cast<int>(type);
+  return CUBLAS_STATUS_SUCCESS;
 }
 
 const char* cublasGetStatusName(cublasStatus_t status) {

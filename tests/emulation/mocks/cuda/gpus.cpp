@@ -21,6 +21,11 @@ cudaError_t& last_error() {
   return error;
 }
 
+std::size_t shared_limit() {
+  const std::lock_guard lock(state().mutex);
+  return std::max(simt::kMaxShared, state().allowed_shared[current_gpu()]);
+}
+
 bool is_gpu(int number) { return number >= 0 && number < state().gpus; }
 
 }  // namespace
@@ -43,7 +48,13 @@ void enqueue_kernel(const std::string& name, const dim3& grid, const dim3& block
   const bool valid = blocks.count() > 0 && grid.x <= kMaxGridX &&
                      std::max(grid.y, grid.z) <= kMaxGridYz && threads.count() > 0 &&
                      std::max(block.x, block.y) <= simt::kMaxThreads && block.z <= kMaxBlockZ &&
-                     threads.count() <= simt::kMaxThreads && shared_bytes <= simt::kMaxShared;
+                     threads.count() <= simt::kMaxThreads && shared_bytes <= shared_limit();
+  if (state().trouble == "old_driver") {
+    result(cudaErrorUnsupportedPtxVersion);
+    return;
+  }
+  if (state().trouble == "lost_holds" && name.find("hold_kernel") != std::string::npos) return;
+  if (state().trouble == "lost_decodes" && name.find("decode") != std::string::npos) return;
   if (!valid) {
     result(cudaErrorInvalidConfiguration);
     return;
@@ -167,6 +178,17 @@ cudaError_t cudaDeviceGetStreamPriorityRange(int* least, int* greatest) {
   if (error != cudaSuccess) return error;
   *least = 0;
   *greatest = -5;
+  return cudaSuccess;
+}
+
+cudaError_t cudaFuncSetAttribute(const void* /*function*/, cudaFuncAttribute /*attribute*/,
+                                 int value) {
+  const cudaError_t error = note({.name = "cudaFuncSetAttribute", .bytes = value});
+  if (error != cudaSuccess) return error;
+  // These are the limits of a T4 and of an RTX 3090, the lowest of their generations.
+  if (value > (state().capability < 80 ? 64 : 99) << 10) return result(cudaErrorInvalidValue);
+  const std::lock_guard lock(state().mutex);
+  state().allowed_shared[current_gpu()] = static_cast<std::size_t>(value);
   return cudaSuccess;
 }
 

@@ -61,6 +61,8 @@ struct State {
   int capability = 990;  // 99.0, so that kernels for any target run
 
   std::function<void(const Call&)> observer;  // of every call; may be empty
+  std::map<int, std::size_t> allowed_shared;  // by GPU, from cudaFuncSetAttribute()
+  std::string trouble;                        // a planted fault: tests/emulation/ptx/README.md
   bool noting = false;
   std::vector<Call> calls;
   int calls_to_failure = 0;  // 0: none is to come

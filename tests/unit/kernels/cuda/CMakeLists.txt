@@ -2,9 +2,11 @@
 # Compute on GPUs, on a mock runtime and a mock cuBLAS.
 if(TARGET mergewise_kernels_compute_cuda_faked)
   mergewise_test(unit_kernels_cuda
-    SOURCES gemm_compute_test.cpp gemm_pass_test.cpp timed_compute_test.cpp
-    DEPENDS mergewise::kernels_compute_cuda_faked mergewise::fake_cublas
+    SOURCES convolution_test.cpp gemm_compute_test.cpp gemm_pass_test.cpp timed_compute_test.cpp
+    DEPENDS mergewise::kernels_compute_cuda_faked mergewise::fake_cublas mergewise::fake_cudnn
     LABELS unit)
+  # Unlike ENABLE_EXPORTS, this changes no flag of the compiler, so the precompiled header stays valid.
+  target_link_options(unit_kernels_cuda PRIVATE -rdynamic)
   if(MERGEWISE_BENCHMARKS)
     mergewise_benchmark(micro_gpu_faked
       SOURCES ${PROJECT_SOURCE_DIR}/bench/micro/gpu.cpp

@@ -34,8 +34,7 @@ class Gpu {
   std::vector<Element> run(const GemmPlan& plan, const GemmPass& pass) {
     const auto inputs = device_->allocate(plan.input_floats * 4);
     const auto outputs = device_->allocate(plan.output_floats * 4);
-    enqueue_inputs(inputs->data(), inputs->size(), blas_.precision() == GemmPrecision::kBf16,
-                   as_cuda(*stream_));
+    enqueue_inputs(inputs->data(), inputs->size(), stored_as(blas_.precision()), as_cuda(*stream_));
     enqueue_gemm_pass(blas_, *stream_, pass, inputs->data(), outputs->data());
     stream_->synchronize();
     std::vector<Element> result(static_cast<std::size_t>(plan.output_floats));
@@ -105,6 +104,14 @@ TEST(CudaGemmPass, RoundsResultsToBf16) {
   }
 }
 
+TEST(CudaGemmPass, RoundsResultsToFp16) {
+  const GemmPlan plan = make_gemm_plan({small_conv()}, 1000);
+  std::vector<std::uint16_t> wanted;
+  for (const float value : on_host(plan, plan.backward[0]))
+    wanted.push_back(half_from_bits(bits_of(value)));
+  EXPECT_EQ(Gpu(GemmPrecision::kFp16).run<std::uint16_t>(plan, plan.backward[0]), wanted);
+}
+
 TEST(CudaGemmPass, SweepsHalfTheBytesInBf16) {
   const GemmPlan plan = make_gemm_plan({relu(800, 100)});
   const std::vector<float> swept = Gpu(GemmPrecision::kBf16).run<float>(plan, plan.forward[0]);
@@ -122,6 +129,7 @@ TEST(CudaGemmPass, TellsCublasThePrecision) {
   };
   EXPECT_EQ(types(GemmPrecision::kFp32), std::pair(CUDA_R_32F, CUBLAS_COMPUTE_32F));
   EXPECT_EQ(types(GemmPrecision::kTf32), std::pair(CUDA_R_32F, CUBLAS_COMPUTE_32F_FAST_TF32));
+  EXPECT_EQ(types(GemmPrecision::kFp16), std::pair(CUDA_R_16F, CUBLAS_COMPUTE_32F));
   EXPECT_EQ(types(GemmPrecision::kBf16), std::pair(CUDA_R_16BF, CUBLAS_COMPUTE_32F));
 }
 

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_test(unit_backend
   SOURCES backend_test.cpp gpu_module_test.cpp link_speed_test.cpp connectivity_findings_test.cpp
-          vendor_libraries_test.cpp
-  DEPENDS mergewise::backend
+          vendor_libraries_test.cpp ../../measure/selftest/selftest_test.cpp
+  DEPENDS mergewise::backend mergewise::selftest
   LABELS unit)
 
 # The GPU backend, on mocks of NVIDIA's libraries.
 if(TARGET mergewise::collective_nccl_faked)
   mergewise_test(unit_backend_cuda
-    SOURCES gpu_backend_test.cpp ${PROJECT_SOURCE_DIR}/bench/runtime/backend/gpu_backend.cpp
+    SOURCES cudnn_library_test.cpp gpu_backend_test.cpp ${PROJECT_SOURCE_DIR}/bench/runtime/backend/gpu_backend.cpp
     DEPENDS mergewise::session mergewise::collective_nccl_faked mergewise::collective_cuda_link_faked
             mergewise::kernels_cuda_faked mergewise::kernels_compute_cuda_faked
             mergewise::fake_nccl mergewise::fake_cublas

@@ -157,5 +157,21 @@ TEST(GpuBackend, LaunchesGraphsAndSaysWhatTheyChange) {
   EXPECT_EQ(gpus.leaked(), "");
 }
 
+TEST(GpuBackend, EqualPrioritiesAreBothTheDefault) {
+  FakeGpus gpus;
+  const auto priorities = [&](const char* word) {
+    const auto backend =
+        mergewise_gpu_module()->make_backend(identity_of(0, 1), {{.priority = word}});
+    std::vector<int> found;
+    for (const StreamRole role : {StreamRole::kCompute, StreamRole::kCommunication}) {
+      const auto stream = backend->device().create_stream(role);
+      found.push_back(gpus.calls().back().priority);
+    }
+    return found;
+  };
+  EXPECT_THAT(priorities("equal"), ElementsAre(0, 0));
+  EXPECT_THAT(priorities("normal"), ElementsAre(0, -5));
+}
+
 }  // namespace
 }  // namespace mergewise

@@ -43,8 +43,8 @@ TEST(SingleGpuLink, HoldsAnAllToAllAsIfItsBytesWentToAllRanks) {
 TEST(SingleGpuLink, LeavesTheDataOfOneRankAsTheyAre) {
   const auto device = make_cuda_device();
   const auto stream = device->create_stream(StreamRole::kCommunication);
-  const auto link = make_single_gpu_link(*device, 8, {0.1, 1e6}, 3);
-  std::array<float, 10'001> data{};
+  const auto link = make_single_gpu_link(*device, 8, {0.1, 1e6}, 2);
+  std::array<float, 50'001> data{};  // It has one whole tile of each block, and a rest.
   std::iota(data.begin(), data.end(), 1.0F);
   const auto before = data;
   // From one that is no whole word on, and too few for any.

@@ -32,8 +32,13 @@ enum cudaError_t {
   cudaErrorStreamCaptureUnjoined,
   cudaErrorStreamCaptureIsolation,
   cudaErrorCapturedEvent,
+  cudaErrorNoKernelImageForDevice,
+  cudaErrorJitCompilerNotFound,
+  cudaErrorUnsupportedPtxVersion,
+  cudaErrorJitCompilationDisabled,
   cudaErrorUnknown
 };
+enum cudaFuncAttribute { cudaFuncAttributeMaxDynamicSharedMemorySize };
 enum cudaMemcpyKind {
   cudaMemcpyHostToHost,
   cudaMemcpyHostToDevice,
@@ -102,6 +107,7 @@ cudaError_t cudaGetDevice(int* device);
 cudaError_t cudaGetDeviceProperties(cudaDeviceProp* properties, int device);
 cudaError_t cudaDeviceGetAttribute(int* value, cudaDeviceAttr attribute, int device);
 cudaError_t cudaDeviceGetStreamPriorityRange(int* least, int* greatest);
+cudaError_t cudaFuncSetAttribute(const void* function, cudaFuncAttribute attribute, int value);
 cudaError_t cudaDeviceSynchronize();
 cudaError_t cudaRuntimeGetVersion(int* version);
 cudaError_t cudaDriverGetVersion(int* version);

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// Defines what a case records about its GPUs: how they computed, and at which clocks.
+#pragma once
+
+#include <nlohmann/json_fwd.hpp>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// How a model's layers ran. If the ranks differ, it describes the one with the fewest in cuDNN.
+struct GpuCompute {
+  std::string precision;
+  int cudnn_convolutions = 0;
+  int gemm_convolutions = 0;
+  std::string gemm_reason{};  ///< why the latter did not use cuDNN, as a clause
+};
+
+/// The lowest values of some readings of NVML. A value that is not known is 0.
+struct GpuClocks {
+  unsigned sm_mhz = 0;
+  unsigned max_sm_mhz = 0;
+  unsigned memory_mhz = 0;
+  unsigned power_limit_mw = 0;
+  std::uint64_t events = 0;  ///< NVML's reasons for lower clocks, as the bits of all readings
+  std::int64_t readings = 0;
+
+  void add(const GpuClocks& other);
+  /// Returns the names of the events that mean throttling. Idling and locked clocks do not.
+  [[nodiscard]] std::vector<std::string> throttled_by() const;
+};
+
+void to_json(nlohmann::json& out, const GpuCompute& compute);
+void from_json(const nlohmann::json& in, GpuCompute& compute);
+void to_json(nlohmann::json& out, const GpuClocks& clocks);
+
+/// Returns a sentence such as "The layers ran in bf16, and 53 of 53 convolutions with cuDNN."
+[[nodiscard]] std::string compute_text(const GpuCompute& compute);
+
+}  // namespace mergewise

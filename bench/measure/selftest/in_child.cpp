@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/selftest/in_child.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/measure/selftest/device_checks.hpp"
+#include "bench/measure/selftest/newest_nccl.hpp"
+#include "bench/runtime/backend/gpu_module.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+namespace mergewise::selftest {
+namespace {
+
+constexpr std::int64_t kElements = 1'000'003;
+constexpr std::int64_t kEmulatedElements = 515;
+
+// Each description begins with "GPU N: ". GPUs that are too old have none.
+std::vector<int> usable_gpus() {
+  std::vector<int> numbers;
+  for (const std::string& gpu : load_gpu_module().devices())
+    numbers.push_back(std::stoi(gpu.substr(gpu.find(' '))));
+  return numbers;
+}
+
+std::unique_ptr<Backend> backend_on(int gpu) { return make_backend("cuda", {0, 1, gpu, "alone"}); }
+
+bool is_emulated(Backend& backend) {
+  return backend.device().description().starts_with("Fake GPU");
+}
+
+std::string describe_gpus() {
+  const std::vector<int> numbers = usable_gpus();
+  const auto backend = backend_on(numbers.front());
+  nlohmann::json facts = environment_of(*backend).at("gpu");
+  facts["devices"] = load_gpu_module().devices();
+  facts["all_usable"] = numbers.back() + 1 == std::ssize(numbers);
+  facts["emulated"] = is_emulated(*backend);
+  return facts.dump();
+}
+
+std::string check_streams(Backend& backend) {
+  check_stream_order(backend.device());
+  if (is_emulated(backend)) return "events order two streams; emulated ones cannot run at once";
+  check_stream_concurrency(backend.device());
+  return "two streams run at once, and events order them";
+}
+
+std::string check_gpu(const std::string& step, int gpu) {
+  if (step == "convolution") return load_gpu_module().check_convolutions(gpu);
+  const auto backend = backend_on(gpu);
+  if (step == "streams") return check_streams(*backend);
+  MERGEWISE_CHECK(step == "kernels", "the self-test has no step " + step);
+  const std::int64_t elements = is_emulated(*backend) ? kEmulatedElements : kElements;
+  check_kernels(*backend, elements);
+  return fmt::format("{} compressors give the CPU's bits on tensors of up to {} elements",
+                     compressor_ids().size() - 1, elements);
+}
+
+// A GPU that cannot run the step must not hide a later one that fails it.
+std::string check_all_gpus(const std::string& step) {
+  std::string passed;
+  std::string skipped;
+  for (const int gpu : usable_gpus()) {
+    try {
+      passed = check_gpu(step, gpu);
+    } catch (const Error& error) {
+      const std::string text = fmt::format("GPU {}: {}", gpu, error.what());
+      if (error.code() == ExitCode::kRunFailed) throw BackendError(text);
+      if (skipped.empty()) skipped = text;
+    }
+  }
+  return skipped.empty() ? kPassedMark + passed : kSkippedMark + skipped;
+}
+
+}  // namespace
+
+std::string run_in_child(const std::string& step) {
+  if (step == "libraries") return kPassedMark + better_nccl(query_nvidia_driver()).string();
+  if (step == "cpu_streams")
+    return kPassedMark + ("on the CPU, " + check_streams(*make_host_backend()));
+  if (step != "devices") return check_all_gpus(step);
+  try {
+    return kPassedMark + describe_gpus();
+  } catch (const UnsupportedError& error) {
+    return kSkippedMark + std::string(error.what());
+  }
+}
+
+}  // namespace mergewise::selftest
