@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks and measures the GPU code in at most 10 minutes: tests, NCCL, the GPU's peak rates and the compressors compared
-# with them, replays, and the tests again under NVIDIA's sanitizer if it is installed. It writes everything to one JSON
-# file and prints a summary. Runs from a bundle's directory, or in a checkout after ci/build.sh; needs nothing else.
+# Runs `mergewise selftest`, and then the long checks of the GPU code, in at most 12 minutes: tests on large buckets, NCCL's
+# options, the GPU's peak rates and the compressors compared with them, replays, and tests under NVIDIA's sanitizer if it
+# is installed. It writes everything to one JSON file and prints a summary. Runs from a bundle's directory, or in a
+# checkout after ci/build.sh; needs nothing else.
 # Where python3, or MERGEWISE_CUDA_TORCH_PYTHON, has a PyTorch for CUDA, the cases of tests/emulation/cuda_torch take up to 9 more.
 # With 4 GPUs or more, they include int8 and int4 on two emulated hosts of two ranks, under DDP and HSDP.
 # Usage: ci/gpu_check.sh [--out FILE.json]     (default: gpu_check.json)
@@ -10,7 +11,7 @@
 set -uo pipefail
 export LC_ALL=C # for the decimal points that awk reads and writes
 
-limit=580 # seconds for all steps; ending one takes some more
+limit=700 # seconds for all steps; ending one takes some more
 torch_limit=520 # more seconds for the steps with PyTorch
 
 die() { echo "gpu_check: $*" >&2; exit 2; }
@@ -103,11 +104,18 @@ step() {
   fi
   failed=yes
   # The first line that names a cause, else the last one.
-  text=$(grep -m 1 -E '^mergewise: |(failed|partial): |\[  FAILED  \]' "$scratch/log" ||
+  text=$(grep -m 1 -E '^mergewise: |^[a-z]+ +failed |(failed|partial): |\[  FAILED  \]' "$scratch/log" ||
     grep -v '^[[:space:]]*$' "$scratch/log" | tail -n 1)
   text="status $status: $(tr -s ' ' <<<"$text")"
   if [ "$status" -eq 124 ] || [ "$status" -eq 137 ]; then text="took longer than $most s"; fi
   note "$name" FAILED $((SECONDS - begin)) "$text"
+  return 1
+}
+
+# built NAME PROGRAM: leaves the step out unless its program exists. ci/demo.sh builds only the binary.
+built() {
+  if [ -x "$2" ]; then return; fi
+  leave_out "$1" "needs the test programs: run ci/build.sh release gpu_checks"
   return 1
 }
 
@@ -184,7 +192,11 @@ show_rates() {
     }' "$scratch/rates.json"
 }
 
+step selftest 130 "$mergewise" selftest --python "${MERGEWISE_CUDA_TORCH_PYTHON:-python3}"
+selftest=$(sed -n '/^mergewise selftest/,$p' "$scratch/log")
+
 tests=("$programs"/contract_*_gpu)
+built contracts "${tests[0]}" || tests=()
 for test in "${tests[@]}"; do step "$(basename "$test")" 60 "$test" --gtest_brief=1; done
 
 # DDP's default bucket has 6.5 M elements, and some paths of the kernels begin at 16.8 M.
@@ -192,14 +204,13 @@ for elements in 6500000 20000000; do
   name="buckets of $elements elements"
   if $pretended; then
     leave_out "$name" "an emulated GPU would take too long"
-  else
+  elif built "$name" "$programs/contract_compressors_gpu"; then
     step "$name" 90 env MERGEWISE_BUCKET_ELEMENTS="$elements" "$programs/contract_compressors_gpu" --gtest_brief=1 \
       --gtest_filter='*LargeBucket*'
   fi
 done
 
-dtypes='compressors: [none, fp16, bf16, topk, dgc, int8]' # sums of each type, gathers of fixed and varying size, all-to-all
-verify dtypes "$count" "$dtypes"
+verify graphs "$count" 'graphs: true'
 nccl=$(grep -shoE 'NCCL [0-9]+\.[0-9]+\.[0-9]+' "$scratch"/nccl_*/result.json | head -n 1)
 registers=true
 printf '%s\n' 'NCCL 2.28' "${nccl:-NCCL 2.28}" | sort --version-sort --check=quiet || registers=false
@@ -208,13 +219,13 @@ if $registers; then
 else
   leave_out "nccl registered" "needs NCCL 2.28 or later"
 fi
-verify graphs "$count" 'graphs: true'
 registered=$(grep -shoE '[0-9]+ of [0-9]+ buffers registered' "$scratch/nccl_registered/result.json" | head -n 1)
 
 sizes=.
 if $pretended; then sizes='/(16|1000)/'; fi
 result=$scratch/rates.json
-step rates 60 "$programs/micro_gpu" --benchmark_out="$result" --benchmark_out_format=json --benchmark_filter="$sizes"
+built rates "$programs/micro_gpu" &&
+  step rates 60 "$programs/micro_gpu" --benchmark_out="$result" --benchmark_out_format=json --benchmark_filter="$sizes"
 result=
 
 replay resnet50 resnet50 64 'wfbp, single, ddp, mg_wfbp, optimal'
@@ -224,13 +235,6 @@ if [ "$count" -gt 1 ]; then
   if $registers; then replay registered resnet50 64 optimal 'nccl: {register_buffers: true}'; fi
   # Tests both ways to handle sizes that are not divisible by the number of ranks.
   for way in grouped padded; do replay "shards_$way" resnet50 64 dear "nccl: {uneven_shards: $way}"; done
-elif printf '%s\n' 'NCCL 2.30' "$nccl" | sort --version-sort --check=quiet; then
-  # NCCL hangs unless the GPU has room for the thread blocks of all ranks.
-  for ranks in 2 4; do
-    NCCL_MULTI_RANK_GPU_ENABLE=1 verify "$ranks ranks on one GPU" "$ranks" "$dtypes" 'nccl: {max_ctas: 2}'
-  done
-else
-  leave_out "nccl 2 and 4 ranks on one GPU" "needs NCCL 2.30 or later"
 fi
 
 sanitizer=$(command -v compute-sanitizer || echo /usr/local/cuda/bin/compute-sanitizer)
@@ -254,6 +258,7 @@ check_torch
   driver=$(timeout 5 nvidia-smi --query-gpu=driver_version --format=csv,noheader 2>/dev/null | head -n 1)
   echo "mergewise $("$mergewise" --version | head -n 1); driver ${driver:-unknown}; ${nccl:-NCCL unknown}${registered:+, $registered}"
   grep -oE 'GPU [0-9]+: [^,]*, [^,]*' <<<"$gpus" | cut -d ' ' -f 3- | uniq -c | sed -E 's/^ *([0-9]+)/\1 x/'
+  printf '\n%s\n' "$selftest"
   printf '\npassed: %s\n' "${passed:-nothing}" | fold -s -w 100
   cat "$problems"
   echo

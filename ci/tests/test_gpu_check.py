@@ -75,9 +75,8 @@ def test_every_step_is_in_the_table_and_in_the_json(bundle):
         assert figure in screen
     document = json.loads((bundle / "all.json").read_text())
     steps = {step["name"]: step for step in document["steps"]}
-    assert steps.pop("nccl 2 and 4 ranks on one GPU")["verdict"] == "left out"
-    assert list(steps) == ["contract_compressors_gpu", "contract_device_gpu", "buckets of 6500000 elements",
-                           "buckets of 20000000 elements", "nccl dtypes", "nccl registered", "nccl graphs",
+    assert list(steps) == ["selftest", "contract_compressors_gpu", "contract_device_gpu", "buckets of 6500000 elements",
+                           "buckets of 20000000 elements", "nccl graphs", "nccl registered",
                            "rates", "replay resnet50", "replay bert_base", "replay graphs",
                            "memcheck contract_compressors_gpu", "memcheck contract_device_gpu",
                            "racecheck contract_compressors_gpu", "racecheck contract_device_gpu"]
@@ -113,8 +112,14 @@ def test_a_step_that_fails_is_named_and_stops_no_other(bundle):
     row = next(line for line in done.stdout.splitlines() if line.startswith("contract_device_gpu"))
     assert "FAILED" in row and '"quoted" \\ reason' in row
     steps = json.loads((bundle / "gpu_check.json").read_text())["steps"]
-    assert [step["verdict"] for step in steps] == ["ok", "FAILED", *["ok"] * 9, "left out", *["ok"] * 4]
-    assert steps[1]["output"] == 'a "quoted" \\ reason'
+    assert [step["verdict"] for step in steps] == ["ok", "ok", "FAILED", *["ok"] * 12]
+    assert steps[2]["output"] == 'a "quoted" \\ reason'
+
+
+def test_programs_that_were_not_built_are_left_out(bundle):
+    shutil.rmtree(bundle / "libexec")
+    done = check(bundle)
+    assert done.returncode == 0 and done.stdout.count("run ci/build.sh release gpu_checks") == 4
 
 
 def test_no_gpu_is_one_sentence_and_status_2(bundle):

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """The wheel, installed into an environment of its own and used from an empty folder."""
 
+import json
+import os
 import re
 import shutil
 import subprocess
 import sys
 import sysconfig
 import tarfile
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -16,7 +19,7 @@ from .conftest import SOURCE
 from .test_install import assert_help_leads_to_the_cited_pages, output_of
 
 sys.path.insert(0, str(SOURCE / "tests/support"))
-from needs import NEW_TORCH_PYTHON, TORCH_PYTHON, skip_or_fail  # noqa: E402
+from needs import NEW_TORCH_PYTHON, TORCH_PYTHON, need_gpu_module, skip_or_fail  # noqa: E402
 
 COMPRESSED_STEP = """
 import mergewise, torch, torch.distributed as dist
@@ -28,16 +31,21 @@ print(ddp.module.weight.grad.tolist(), open("/proc/self/maps").read(), flush=Tru
 """
 
 
-def install_wheel(folder: Path, *options: str) -> Path:
+def make_environment(directory: Path) -> Path:
     """The environment borrows the libraries of the tests' environment, which saves installing them again."""
-    subprocess.run([SOURCE / "ci/wheel.sh", *options, folder], check=True)
-    (wheel,) = folder.glob("mergewise-*-py3-none-*.whl")
-    output_of(sys.executable, "-m", "venv", "--without-pip", folder / "venv")
-    output_of(sys.executable, "-m", "pip", "--python", folder / "venv/bin/python", "install", "--no-deps", wheel)
-    (site,) = folder.glob("venv/lib/*/site-packages")
+    output_of(sys.executable, "-m", "venv", "--without-pip", directory)
+    (site,) = directory.glob("lib/*/site-packages")
     for entry in Path(sysconfig.get_path("purelib")).iterdir():
         if not entry.name.startswith("mergewise"):
             (site / entry.name).symlink_to(entry)
+    return directory
+
+
+def install_wheel(folder: Path, *options: str) -> Path:
+    subprocess.run([SOURCE / "ci/wheel.sh", *options, folder], check=True)
+    (wheel,) = folder.glob("mergewise-*-py3-none-*.whl")
+    python = make_environment(folder / "venv") / "bin/python"
+    output_of(sys.executable, "-m", "pip", "--python", python, "install", "--no-deps", "--ignore-installed", wheel)
     return folder / "venv"
 
 
@@ -56,6 +64,55 @@ def assert_a_run_ends_in_a_report(environment: Path, tmp_path: Path) -> None:
 
 def test_a_run_ends_in_a_report_without_any_variable(environment: Path, tmp_path: Path) -> None:
     assert_a_run_ends_in_a_report(environment, tmp_path)
+
+
+def run_notebook(source: object, shell: Callable[[str], object], cells: int = 3) -> list[dict[str, str]]:
+    """Runs the first cells as IPython would, with `shell` for their commands. Returns what they display."""
+    shown: list[dict[str, str]] = []
+    names = {"shell": shell, "display": lambda data, raw: shown.append(data)}
+    for cell in json.loads((SOURCE / "examples/selftest.ipynb").read_text())["cells"][:cells]:
+        code = "".join(cell["source"]).replace('SOURCE = ""', f"SOURCE = {str(source)!r}")
+        exec(re.sub(r"(?m)^( *)[!%](.*)", lambda line: f"{line[1]}shell(f{line[2]!r})", code), names)
+    return shown
+
+
+def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(environment: Path, tmp_path: Path,
+                                                             monkeypatch: pytest.MonkeyPatch) -> None:
+    need_gpu_module(SOURCE / "build/release/lib/mergewise_gpu.so")
+    emulated = SOURCE / "build/release/pretended/lib/mergewise_gpu.so"
+    if not emulated.exists():
+        skip_or_fail(f"there is no {emulated}: run ci/build.sh release pretended")
+    own = make_environment(tmp_path / "venv")
+    monkeypatch.chdir(tmp_path)
+    said = []
+
+    def shell(command: str) -> None:
+        # A loaded machine needs a larger budget.
+        command = command.replace("pip ", "python -m pip --disable-pip-version-check ").replace(
+            "mergewise selftest", f"mergewise selftest --budget 10m --python {NEW_TORCH_PYTHON}")
+        said.append(output_of("env", "-i", f"PATH={own}/bin:{os.defpath}", "PIP_NO_INDEX=1", "PTX_GPUS=1",
+                              "PTX_NCCL_VERSION=23007", "sh", "-c", command))
+        shutil.copy(emulated, next(own.glob("lib/*/site-packages/mergewise/lib")))
+
+    (page,) = run_notebook(next(environment.parent.glob("*.whl")), shell)
+    assert "1 x Fake GPU" in said[1] and said[1].endswith("7 passed, 0 skipped\n"), said[1]
+    assert "Emulated GPUs." in page["text/html"]
+
+
+def test_the_notebook_builds_a_repository_with_the_packages_of_the_setup() -> None:
+    commands: list[str] = []
+    run_notebook("https://example.org/mergewise.git", commands.append, cells=1)
+    apt, pip = commands
+    assert set(apt.partition("install -qq")[2].split()) <= set((SOURCE / "ci/setup.sh").read_text().split())
+    assert pip.endswith('MERGEWISE_ONE_GPU_TARGET=ON "git+https://example.org/mergewise.git"')
+
+
+def test_neither_the_emulator_nor_googletest_nor_cudnn_ships(environment: Path) -> None:
+    (package,) = environment.glob("lib/*/site-packages/mergewise")
+    for file in (package / "bin/mergewise", *package.glob("lib/*.so*")):
+        content = file.read_bytes()
+        assert not any(mark in content for mark in (b"PTX_TROUBLE", b"fake_cuda", b"gtest_filter")), file
+        assert "cudnn" not in output_of("objdump", "-p", file)
 
 
 def link_packages(environment: Path, tmp_path: Path) -> Path:
