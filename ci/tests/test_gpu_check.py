@@ -16,7 +16,7 @@ if [ "$1" = list ]; then
 elif [ "$1" = run ]; then
   while [ "$1" != --out ]; do shift; done
   mkdir -p "$2" && echo '{"cases": []}' >"$2/result.json"
-  echo 'strategy  buckets  iteration [95 %%]'
+  echo 'strategy  buckets       step [95 %%]'
   echo 'wfbp  161  41.5 [41.2, 41.9]  3.0'
 fi
 """

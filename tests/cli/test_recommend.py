@@ -134,7 +134,7 @@ def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     cases = result_of(tmp_path)["cases"]
     assert {case["workload"]["times"] for case in cases} == {"measured"}
     for words in ("Predictions: ", "off by at most", "may not hold on your cluster", "(one_host)", "Next:",
-                  str(tmp_path / "plan.json"), str(tmp_path / "result.json"), "iteration [95 %]"):
+                  str(tmp_path / "plan.json"), str(tmp_path / "result.json"), "step [95 %]"):
         assert words in done.stdout
     verdicts = ["merge as ", "do not merge: ", "it makes no difference: "]
     if any(0 < len(case["samples_ns"]) < 5 for case in cases):  # too few for an interval

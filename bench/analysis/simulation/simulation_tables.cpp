@@ -376,7 +376,7 @@ std::string simulated_ranking(const std::vector<CaseRecord>& cases) {
     std::vector<std::vector<std::string>> rows;
     for (const std::size_t i : order) rows.push_back(row_of(set[i], labels[i], least));
     tables.push_back(memory_warning(set) + title_of(set.front()) +
-                     format_table({"strategy", "buckets", "iteration", "cost of comm.", "hidden",
+                     format_table({"strategy", "buckets", "step", "cost of comm.", "hidden",
                                    "over fastest", "over optimum", "remarks"},
                                   rows) +
                      topology_text(set));

@@ -111,10 +111,10 @@ std::string time_table(std::vector<CaseRecord> set) {
   for (const CaseRecord& record : set) rows.push_back(row_of(record));
   if (!set.empty() && sends_nothing(set[0].flags)) {
     for (std::vector<std::string>& row : rows) row.erase(row.begin() + 3, row.end() - 1);
-    return format_table({"strategy", "buckets", "iteration [95 %]", "remarks"}, rows);
+    return format_table({"strategy", "buckets", "step [95 %]", "remarks"}, rows);
   }
-  return format_table({"strategy", "buckets", "iteration [95 %]", "cost of comm.", "hidden",
-                       "predicted", "pred. error", "over optimum", "remarks"},
+  return format_table({"strategy", "buckets", "step [95 %]", "cost of comm.", "hidden", "predicted",
+                       "pred. error", "over optimum", "remarks"},
                       rows);
 }
 

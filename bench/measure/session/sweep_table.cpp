@@ -50,7 +50,7 @@ std::string sweep_table(const SweptRecords& records) {
   const CaseRecord& first = *records.front();
   const bool sends = first.ranks > 1;
   std::vector<std::string> head{"setting", "compute slowdown"};
-  if (sends) head.insert(head.end(), {"transfer", "iteration [95 %]"});
+  if (sends) head.insert(head.end(), {"transfer", "step [95 %]"});
   std::vector<std::vector<std::string>> rows;
   std::string remarks;
   for (const CaseRecord* record : records) {
