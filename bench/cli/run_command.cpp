@@ -169,7 +169,10 @@ ExitCode run(const RunArguments& arguments) {
   const bool alone = is_alone(identity);
   const int ranks = choose_ranks(arguments, identity, config);
   check_device_of(config, arguments.dry_run);
-  if (should_log && max_ranks(config) == 1 && !config.link) print_notes({kOneRankText});
+  // The result says so too, but a user who did not ask for one rank should not have to wait for it.
+  const bool takes_all = names_all_ranks(root) || arguments.device == "cuda";
+  if (should_log && takes_all && max_ranks(config) == 1 && !config.link)
+    print_notes({kOneRankText});
   if (!arguments.dry_run || config.device == "cpu") {
     const auto gpu_notes = fit_to_gpus(root, config);
     if (should_log) print_notes(gpu_notes);

@@ -25,7 +25,7 @@ from mergewise_report import cli as report_cli  # noqa: E402
 from mergewise_track import ab_command  # noqa: E402
 from mergewise_track import cli as track_cli  # noqa: E402
 
-GROUPS = {"measure": "run recommend check calibrate export", "predict": "simulate plan import reproduce",
+GROUPS = {"measure": "run recommend check selftest calibrate export", "predict": "simulate plan import reproduce",
           "explain": "diagnose describe report", "track": "compare ab history",
           "look up": "list version completion help"}
 COMMANDS = " ".join(GROUPS.values()).split()
