@@ -138,7 +138,7 @@ def test_the_defaults_are_those_of_a_run(program: Program, folder: Path) -> None
             found[key] = as_documented(value)
     defaults = {key: row["default"] for key, row in KEYS.items() if row["default"].startswith("`")}
     assert {key: value for key, value in defaults.items() if not key.startswith("nccl.")} == {
-        "search": "`replay`", "compute.convolutions": "`cudnn`", **found}  # A result has this key only where it is not the default.
+        "search": "`replay`", "compute.convolutions": "`cudnn`", **found}  # A result omits these two defaults.
 
 
 def test_the_defaults_of_nccl_change_nothing(refusal: Refusal) -> None:
