@@ -15,15 +15,16 @@ cd "$(dirname "$0")/.." || exit
 source ci/background.sh
 
 # The directories of tests/ that run under sanitizers. ASan and UBSan cover code with processes, sockets, pointers and
-# untrusted files. TSan covers code with threads and queues, except on Gloo, which is compiled without it.
+# untrusted files. TSan covers code with threads and queues, except on Gloo, which is compiled without it. The nightly
+# tier adds the computations of the analyses and the models to ASan.
 declare -A sanitized_directories=(
   [asan]="multirank contract/blocks contract/communicator contract/compressors contract/device unit/cli unit/kernels
-          unit/loaders unit/workloads unit/emulation/simt
+          unit/loaders unit/emulation/simt
           unit/runtime/backend unit/runtime/collective unit/runtime/device unit/runtime/replay
           unit/distributed/control unit/distributed/launch unit/distributed/net
-          unit/measure/calibration unit/measure/cluster_check unit/measure/session
-          unit/analysis/diagnose unit/analysis/framework_export unit/analysis/papers unit/analysis/recommend
-          unit/analysis/advice unit/analysis/simulation unit/analysis/torch_trace"
+          unit/measure/calibration unit/measure/cluster_check unit/measure/session unit/analysis/torch_trace"
+  [nightly]="unit/analysis/diagnose unit/analysis/framework_export unit/analysis/papers unit/analysis/recommend
+             unit/analysis/advice unit/analysis/simulation unit/workloads"
   [tsan]="contract/device unit/runtime/collective unit/runtime/device unit/runtime/replay unit/distributed/control
           unit/measure/calibration unit/analysis/simulation unit/emulation/simt"
 )
@@ -94,18 +95,18 @@ built() {
   echo "test: $1 waited $((SECONDS - begin)) s for its build"
 }
 
-# start_sanitized_build PRESET [TARGET...]: builds its directories of tests/ only, in parallel with the earlier parts.
+# start_sanitized_build PART PRESET [TARGET...]: builds its directories of tests/ only, in parallel with the earlier parts.
 start_sanitized_build() {
-  local directory targets=("${@:2}")
+  local directory targets=("${@:3}")
   for directory in ${sanitized_directories[$1]}; do targets+=("tests/$directory/all"); done
-  background "$1" ci/build.sh "$1" "${targets[@]}"
+  background "$1" ci/build.sh "$2" "${targets[@]}"
 }
 
-# sanitized PRESET: tests these directories. ctest counts each program as one test.
+# sanitized PART PRESET: tests these directories. ctest counts each program as one test.
 sanitized() {
   local directory names=''
   for directory in ${sanitized_directories[$1]}; do names+="${names:+|}$directory"; done
-  cpp_tests "$1" "$1" -L "^tests/($names)(/|\$)"
+  cpp_tests "$1" "$2" -L "^tests/($names)(/|\$)"
 }
 
 # The C++ tests are compiled in the time that the program's tests spend waiting.
@@ -132,12 +133,12 @@ integration_part() {
 # The sanitized program reads people's files, which no sanitized unit test does, and goes once through each kind of session.
 asan_part() {
   built asan await asan || return
-  sanitized asan
+  sanitized asan asan
   MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests asan -m 'sanitized and not nightly' tests/cli
 }
 tsan_part() {
   built tsan await tsan || return
-  sanitized tsan
+  sanitized tsan tsan
 }
 nightly_part() {
   built nightly ci/build.sh release all pretended || return
@@ -146,8 +147,10 @@ nightly_part() {
   # The training code relies on private names of PyTorch, which the newest release is the first to change.
   MERGEWISE_NEW_TORCH_PYTHON=${MERGEWISE_CUDA_TORCH_PYTHON:-$PWD/.venv-cuda-torch/bin/python} CUDA_VISIBLE_DEVICES='' \
     OMP_NUM_THREADS=1 python_tests nightly "${not_nightly[@]}" \
-    tests/torch/test_{tune,find_buckets,compression,out_of_step}*.py
-  built nightly ci/build.sh asan mergewise || return
+    tests/torch/test_{tune,find_buckets,compression,out_of_step,sharded}*.py
+  start_sanitized_build nightly asan mergewise
+  built nightly await nightly || return
+  sanitized nightly asan
   MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests nightly tests/cli
 }
 cuda12_part() {
@@ -211,8 +214,8 @@ case "${*:-cpu}" in
 esac
 ci/setup.sh --describe "$needs"
 ci/setup.sh "$needs" || exit
-if runs asan; then start_sanitized_build asan mergewise; fi
-if runs tsan; then start_sanitized_build tsan; fi
+if runs asan; then start_sanitized_build asan asan mergewise; fi
+if runs tsan; then start_sanitized_build tsan tsan; fi
 for part in "${parts[@]}"; do
   begin=$SECONDS
   "${part}_part"
