@@ -148,6 +148,12 @@ void check_device_of(const RunConfig& config, bool dry_run) {
   check_sweep_variables(config);
 }
 
+// The result says so too, but a user who did not ask for one rank should not have to wait for it.
+void note_single_rank(const RunArguments& arguments, const Node& root, const RunConfig& config) {
+  const bool takes_all = names_all_ranks(root) || arguments.device == "cuda";
+  if (takes_all && max_ranks(config) == 1 && !config.link) print_notes({kOneRankText});
+}
+
 ExitCode run(const RunArguments& arguments) {
   const RankIdentity identity = identity_of(arguments.rank);
   const auto local = local_launch();
@@ -169,10 +175,7 @@ ExitCode run(const RunArguments& arguments) {
   const bool alone = is_alone(identity);
   const int ranks = choose_ranks(arguments, identity, config);
   check_device_of(config, arguments.dry_run);
-  // The result says so too, but a user who did not ask for one rank should not have to wait for it.
-  const bool takes_all = names_all_ranks(root) || arguments.device == "cuda";
-  if (should_log && takes_all && max_ranks(config) == 1 && !config.link)
-    print_notes({kOneRankText});
+  if (should_log) note_single_rank(arguments, root, config);
   if (!arguments.dry_run || config.device == "cpu") {
     const auto gpu_notes = fit_to_gpus(root, config);
     if (should_log) print_notes(gpu_notes);
