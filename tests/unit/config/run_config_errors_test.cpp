@@ -290,9 +290,9 @@ INSTANTIATE_TEST_SUITE_P(
     Settings, RunConfigRefuses,
     ::testing::Values(
         Wrong{"Device",
-              with("device: gpu"),
+              with("device: tpu"),
               "4:9",
-              {"unknown device 'gpu', did you mean 'cpu'?", "Valid: cpu"}},
+              {"unknown device 'tpu', did you mean 'cpu'?", "Valid: cpu"}},
         Wrong{"Collective",
               with("collective: glo"),
               "4:13",
