@@ -171,7 +171,7 @@ void print_notes(const std::vector<std::string>& notes) {
 int run_program(int argc, const char* const* argv) {
   set_terminal_columns(detect_terminal_columns());
   return static_cast<int>(run_action([&] {
-    return run_words(with_help_flag({argv + 1, argv + argc}));
+    return run_words(normalize_help_request({argv + 1, argv + argc}));
   }));
 }
 

@@ -7,7 +7,7 @@
 #include "bench/analysis/recommend/explanation.hpp"
 #include "bench/analysis/simulation/assumptions.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
-#include "bench/analysis/simulation/simulation_tables.hpp"
+#include "bench/analysis/simulation/simulation_notes.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/compressor_option.hpp"
 #include "bench/cli/plan_document.hpp"

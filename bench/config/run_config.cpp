@@ -5,6 +5,7 @@
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/config/grad_dtype.hpp"
+#include "bench/core/nvtx_levels.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -150,7 +151,7 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
   if (auto node = root.find("graphs")) config.graphs = node->as_bool();
   if (auto node = root.find("activity")) config.activity = node->as_bool();
   if (auto node = root.find("nvtx")) {
-    config.nvtx = one_of(*node, "NVTX level", {"off", "groups", "layers"});
+    config.nvtx = one_of(*node, "NVTX level", nvtx_levels());
   }
 }
 

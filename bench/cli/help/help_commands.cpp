@@ -34,20 +34,19 @@ void add_help_commands(CLI::App& app, Action& action) {
   help->callback([&action, &app] { action = print_action(help_text(app)); });
 }
 
-std::vector<std::string> with_help_flag(std::vector<std::string> words) {
-  const auto is_flag = [](const std::string& word) { return word.starts_with('-'); };
-  if (words.size() > 3 && words[0] == kCompleteCommand && words[1] == "help") {
-    words.erase(words.begin() + 1);
-  }
-  auto asked = std::find_if(words.begin(), words.end(), is_flag);
-  if (!words.empty() && words[0] == kCompleteCommand) return words;
-  if (!words.empty() && words[0] == "help") {
-    asked = words.begin();
-  } else if (asked == words.end() || (*asked != "-h" && *asked != "--help")) {
+std::vector<std::string> normalize_help_request(std::vector<std::string> words) {
+  if (words.empty()) return words;
+  if (words[0] == kCompleteCommand) {
+    if (words.size() > 3 && words[1] == "help") words.erase(words.begin() + 1);
     return words;
   }
-  if (asked + 1 == words.end() || is_flag(asked[1])) return words;
-  words.erase(asked);
+  const auto is_flag = [](const std::string& word) { return word.starts_with('-'); };
+  const auto request =
+      words[0] == "help" ? words.begin() : std::find_if(words.begin(), words.end(), is_flag);
+  const bool names_command = words.end() - request >= 2 && !is_flag(request[1]);
+  if (!names_command || (*request != "help" && *request != "-h" && *request != "--help"))
+    return words;
+  words.erase(request);
   // Other flags are dropped, since one of them could take --help for its value.
   words.erase(std::find_if(words.begin(), words.end(), is_flag), words.end());
   words.emplace_back("--help");

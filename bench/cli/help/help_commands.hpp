@@ -17,6 +17,6 @@ void add_help_commands(CLI::App& app, Action& action);
 /// Rewrites `help COMMAND` and `--help COMMAND` as `COMMAND --help`, which the Python commands
 /// understand too. A completion after `help COMMAND` becomes that after COMMAND. Other command
 /// lines are returned unchanged.
-[[nodiscard]] std::vector<std::string> with_help_flag(std::vector<std::string> words);
+[[nodiscard]] std::vector<std::string> normalize_help_request(std::vector<std::string> words);
 
 }  // namespace mergewise

@@ -3,13 +3,12 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/case_from_json.hpp"
+#include "bench/measure/result/result_reader.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>
-#include <fstream>
 #include <map>
 #include <optional>
 #include <set>
@@ -191,9 +190,12 @@ void resume_from(Result& result, const std::filesystem::path& file) {
     return InputError(fmt::format("cannot resume {}: {}; {}leave out --resume to start anew",
                                   file.string(), why, advice));
   };
-  const json earlier = json::parse(std::ifstream(file), nullptr, false);
-  if (!earlier.is_object() || earlier.value("schema", json()) != kResultSchema)
-    throw reject(fmt::format("it is not a valid result, expected {}", kResultSchema), "");
+  json earlier;
+  try {
+    earlier = read_result_document(file);
+  } catch (const InputError& error) {
+    throw reject(fmt::format("it is not a valid result ({})", error.what()), "");
+  }
   if (!earlier.contains("setup"))
     throw reject("it has no `setup`, which `mergewise run` of this version writes", "");
   try {

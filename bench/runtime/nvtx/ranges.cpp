@@ -2,6 +2,7 @@
 #include "bench/runtime/nvtx/ranges.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/core/nvtx_levels.hpp"
 #include "bench/core/text.hpp"
 #include "bench/runtime/device/host/host_device.hpp"
 #include "bench/runtime/nvtx/nvtx.hpp"
@@ -55,11 +56,10 @@ void run_in_order(Stream& stream, HostTask task) {
 }  // namespace
 
 RangeLevel range_level(const std::string& word) {
-  static const std::vector<std::string> kWords{"off", "groups",
-                                               "layers"};  // in the order of RangeLevel
-  const auto found = std::find(kWords.begin(), kWords.end(), word);
-  if (found == kWords.end()) throw InputError(unknown_name("NVTX level", word, kWords));
-  const auto level = static_cast<RangeLevel>(found - kWords.begin());
+  const std::vector<std::string> words = nvtx_levels();  // They are in the order of RangeLevel.
+  const auto found = std::find(words.begin(), words.end(), word);
+  if (found == words.end()) throw InputError(unknown_name("NVTX level", word, words));
+  const auto level = static_cast<RangeLevel>(found - words.begin());
   if (level != RangeLevel::kOff && !nvtx::built_in()) {
     throw UnsupportedError(fmt::format(
         "NVTX ranges ({}) were asked for, but this program was built without NVTX: build it where "

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/simulation/simulation.hpp"
 
-#include "bench/analysis/simulation/simulation_tables.hpp"
+#include "bench/analysis/simulation/simulation_ranking.hpp"
+#include "bench/analysis/simulation/simulation_summary.hpp"
 #include "bench/core/error.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/plan/timeline.hpp"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/result/case_from_json.hpp"
 #include "bench/measure/result/comparisons.hpp"
+#include "bench/measure/result/result_reader.hpp"
 #include "bench/measure/session/plan_sensitivity.hpp"
 #include "bench/measure/session/ranking.hpp"
 #include "bench/measure/session/records.hpp"

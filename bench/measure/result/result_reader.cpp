@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/result/case_from_json.hpp"
+#include "bench/measure/result/result_reader.hpp"
+
+#include "bench/config/node.hpp"
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+
+#include <fmt/format.h>
 
 #include <limits>
 
@@ -87,7 +93,74 @@ void read_measurements(CaseRecord& record, const json& document) {
   }
 }
 
+// Reads enough of the plan to identify each span. A plan that overlaps with the next forward pass
+// is not read in full, and cannot be predicted again.
+MergePlan stored_plan(const json& plan, const std::string& strategy) {
+  if (!plan.contains("sends")) {
+    return plan_from_ends(strategy, plan.at("groups").get<std::vector<std::size_t>>(),
+                          collective_from(plan.value("collective", "all_reduce")));
+  }
+  MergePlan read{strategy, {}, {}, plan.value("sharded", false)};
+  if (plan.contains("sharding")) read.sharding.emplace();
+  for (const json& send : plan.at("sends")) {
+    Group group{send.at("begin"), send.at("end"), collective_from(send.at("collective")), {}};
+    const json& release = send.at("release");
+    if (release.contains("not_before_ns")) {
+      group.release = NotBefore{release.at("not_before_ns")};
+    } else if (release != "when_ready") {
+      group.release = BeforeForward{};
+    }
+    group.again_in_backward = send.value("again_in_backward", false);
+    read.groups.push_back(group);
+  }
+  return read;
+}
+
+std::vector<MeasuredSpan> stored_spans(const json& spans, const MergePlan& plan) {
+  std::vector<MeasuredSpan> read;
+  for (const json& span : spans) {
+    Lane lane = span.at("lane") == "compute" ? Lane::kCompute : Lane::kCommunication;
+    if (span.at("lane") == "replicas") lane = Lane::kReplicas;
+    const MeasuredSpan one{span.at("rank"),     lane,
+                           span.at("activity"), span.at("group"),
+                           span.at("begin_ns"), span.at("end_ns")};
+    const bool work = one.activity == "forward" || one.activity == "backward";
+    if (!work && one.group >= plan.groups.size()) {
+      throw InputError(fmt::format("a span refers to bucket {}, which its plan lacks", one.group));
+    }
+    if (one.rank == 0) read.push_back(one);
+  }
+  return read;
+}
+
+Span predicted_span(const MeasuredSpan& span) {
+  for (const Activity activity : {Activity::kForward, Activity::kBackward, Activity::kPack,
+                                  Activity::kTransfer, Activity::kUnpack}) {
+    if (span.activity == name_of(activity)) {
+      return {span.lane, activity, span.group, span.begin, span.end};
+    }
+  }
+  throw InputError(fmt::format("a span has the unknown activity '{}'", excerpt(span.activity)));
+}
+
 }  // namespace
+
+json read_result_document(const std::filesystem::path& file) {
+  const auto shallow = [](int depth, json::parse_event_t, const json&) {
+    if (depth > kDataLimits.max_depth) throw InputError("it is nested too deeply");
+    return true;
+  };
+  json document;
+  try {
+    document = json::parse(read_file(file, kDataLimits), shallow);
+  } catch (const json::exception& error) {
+    throw InputError(excerpt(error.what(), 200));
+  }
+  if (!document.is_object() || document.value("schema", json()) != kResultSchema) {
+    throw InputError(fmt::format("its schema is not {}", kResultSchema));
+  }
+  return document;
+}
 
 CaseRecord case_from_json(const json& document) {
   CaseRecord record;
@@ -129,6 +202,28 @@ CaseRecord case_from_json(const json& document) {
                                found.at("remedy")});
   }
   read_measurements(record, document);
+  return record;
+}
+
+CaseRecord case_with_timeline(json& document, bool simulated) {
+  // Older files of the same schema lack these keys.
+  for (const char* key : {"account", "compression", "launches", "cluster", "accelerator", "gbps"}) {
+    document.emplace(key, nullptr);
+  }
+  document.erase("diagnosis");
+  CaseRecord record = case_from_json(document);
+  if (!document["cluster"].is_null()) record.cluster = document["cluster"];
+  if (!document["accelerator"].is_null()) record.accelerator = document["accelerator"];
+  if (!document["gbps"].is_null()) record.gbps = document["gbps"];
+  if (record.plan.groups.empty()) return record;
+  record.plan = stored_plan(document.at("plan"), record.strategy);
+  if (simulated) {
+    for (const MeasuredSpan& span : stored_spans(document.at("predicted_spans"), record.plan)) {
+      record.predicted.spans.push_back(predicted_span(span));
+    }
+  } else {
+    record.spans = stored_spans(document.at("spans"), record.plan);
+  }
   return record;
 }
 

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/analysis/simulation/simulation_notes.hpp"
+
+#include "bench/analysis/simulation/memory_fit.hpp"
+#include "bench/core/table.hpp"
+#include "bench/core/terminal.hpp"
+#include "bench/core/text.hpp"
+#include "bench/measure/result/case_labels.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <set>
+
+namespace mergewise {
+namespace {
+
+bool is_wasteful(const CaseRecord& record) {
+  return std::count(record.flags.begin(), record.flags.end(), "sends_more") > 0;
+}
+
+bool has_scaled_costs(const CaseRecord& record) {
+  return std::count(record.flags.begin(), record.flags.end(), "costs_scaled") > 0;
+}
+
+// A reason ends in its advice, after a colon. Reasons with the same advice share one footnote.
+std::string skipped_text(SimulatedCases cases) {
+  std::map<std::string, std::size_t> reasons;
+  for (const CaseRecord& record : cases) {
+    if (record.predicted_ns) continue;
+    // A reason that holds for all workloads is then given once.
+    const std::string own = fmt::format("profile '{}'", record.workload);
+    ++reasons[record.reason.starts_with(own) ? "the workload" + record.reason.substr(own.size())
+                                             : record.reason];
+  }
+  std::vector<std::string> causes;
+  std::vector<std::string> advice;
+  for (const auto& [reason, count] : reasons) {
+    const std::size_t colon = reason.rfind(": ");
+    const std::size_t begin = colon == std::string::npos ? reason.size() : colon + 2;
+    causes.push_back(
+        fmt::format("Skipped {}: {}", counted(count, "case"), reason.substr(0, begin)));
+    advice.push_back(reason.substr(begin));
+  }
+  const std::string footnotes = extract_footnotes(advice);
+  std::string text;
+  for (std::size_t i = 0; i < causes.size(); ++i) text += wrapped_line(causes[i] + advice[i]);
+  return text + footnotes;
+}
+
+}  // namespace
+
+std::string scenario_text(const CaseRecord& record) {
+  return fmt::format("{}{}, compressor {}", setting_label(record),
+                     record.cluster.empty() ? ", the profile's own costs" : "", record.compressor);
+}
+
+std::string case_remarks(const CaseRecord& record) {
+  std::vector<std::string> remarks;
+  if (exceeds_memory(record)) remarks.emplace_back("exceeds memory");
+  if (!is_ranked(record)) remarks.emplace_back("not ranked");
+  if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
+  if (is_wasteful(record)) remarks.emplace_back("sends more than none");
+  return join(remarks);
+}
+
+std::string topology_text(SimulatedCases cases) {
+  const auto flat = std::ranges::count(cases, "flat", &CaseRecord::topology);
+  const auto hierarchical = std::ranges::count(cases, "hierarchical", &CaseRecord::topology);
+  if (flat + hierarchical == 0) return "";
+  if (hierarchical == 0) return "The quantized exchange is flat, among all ranks.\n";
+  return wrapped_line(fmt::format(
+      "The quantized exchange is hierarchical: the GPUs of a node first sum their gradients.{}",
+      flat == 0 ? "" : fmt::format(" In {} it is flat, among all ranks.", counted(flat, "case"))));
+}
+
+std::string scaled_costs_text(SimulatedCases cases) {
+  const auto count = std::count_if(cases.begin(), cases.end(), has_scaled_costs);
+  if (count == 0) return "";
+  return wrapped_line(
+      fmt::format("In {} the costs are scaled: a size, rank count or collective was not measured, "
+                  "so it is a formula scaled to the nearest measurement.",
+                  counted(count, "case")));
+}
+
+std::string modeled_costs_text(SimulatedCases cases) {
+  std::set<std::string> compressors;
+  std::set<std::string> accelerators;
+  for (const CaseRecord& record : cases) {
+    if (record.compression_modelled_on.empty()) continue;
+    compressors.insert(record.compressor);
+    accelerators.insert(record.compression_modelled_on);
+  }
+  if (compressors.empty()) return "";
+  return wrapped_line(fmt::format(
+      "The costs of {} are modeled, not measured: our kernels' launches and bytes on {}.",
+      fmt::join(compressors, ", "), fmt::join(accelerators, ", ")));
+}
+
+std::string remarks_text(SimulatedCases cases) {
+  std::string text = modeled_costs_text(cases) + topology_text(cases) + scaled_costs_text(cases);
+  if (const auto count = std::count_if(cases.begin(), cases.end(), is_wasteful); count > 0) {
+    text +=
+        wrapped_line(fmt::format("In {}, the compressor sends more bytes than no compression does.",
+                                 counted(count, "case")));
+  }
+  return text + skipped_text(cases);
+}
+
+std::string skipped_scenarios(const std::vector<CaseRecord>& cases) {
+  std::vector<CaseRecord> unanswered;
+  for (const SimulatedCases set : split_into_scenarios(cases)) {
+    if (!std::isfinite(fastest_time(set))) unanswered.push_back(set.front());
+  }
+  return skipped_text(unanswered);
+}
+
+std::string simulated_assumptions(const CaseRecord& record) {
+  const SimulatedCases one(&record, 1);
+  return wrapped_line("Simulated: " + scenario_text(record)) + memory_warning(one) +
+         modeled_costs_text(one) + scaled_costs_text(one);
+}
+
+}  // namespace mergewise
