@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 cmake_minimum_required(VERSION 3.25)
 project(mergewise VERSION 0.1.0 LANGUAGES CXX
-        DESCRIPTION "Benchmark suite for gradient merging in data-parallel training")
+        DESCRIPTION "Benchmark suite for gradient bucketing and compression in data-parallel training")
 
 option(MERGEWISE_TESTS "Build the tests" ON)
 option(MERGEWISE_BENCHMARKS "Build the Google Benchmark programs in bench/micro" ON)

@@ -49,8 +49,8 @@ touch "$steps" "$problems" "$scratch/rates.json" "$scratch/replays"
 cp "$configs/models/tiny.yaml" "$scratch" || die "keep share/ next to this script"
 failed=no separator='' passed=''
 # Emulated GPUs use the smallest sizes, and their times are not shown.
-pretended=false
-if [[ "$gpus" == *"Fake GPU"* ]]; then pretended=true; fi
+emulated=false
+if [[ "$gpus" == *"Fake GPU"* ]]; then emulated=true; fi
 
 # Standard input as a JSON string.
 quoted() {
@@ -139,7 +139,7 @@ replay() {
   if [ -n "${5:-}" ]; then budget=20; fi
   if [ "$count" -eq 1 ]; then link='link: {a_us: 20, gbps: 400, ranks: 8}'; fi
   if ldd "$cupti" 2>/dev/null | grep -q 'libcupti.*=> /'; then activity=true; fi
-  if $pretended; then workload='file: tiny.yaml' most=5; fi
+  if $emulated; then workload='file: tiny.yaml' most=5; fi
   run_config "replay $1" 90 "workloads: [{$workload}]" "strategies: [$4]" "ranks: [$count]" 'compute: {mode: gemm}' \
     "${5:-}" "$link" "activity: $activity" "iterations: {block: 5, max: $most, target: 0.02}" "budget: ${budget}s" || return
   awk -v name="$1" '$4 ~ /^\[/ && $3 ~ /^[0-9.]+$/ {times = times "  " $1 " " $3}
@@ -151,7 +151,7 @@ check_torch() {
   local python=${MERGEWISE_CUDA_TORCH_PYTHON:-python3} cases one
   local probe='import sys, torch; sys.exit(not (torch.cuda.is_available() and torch.__version__ >= "2.11"))'
   limit=$((SECONDS + torch_limit))
-  if $pretended; then
+  if $emulated; then
     leave_out torch "PyTorch does not run on emulated GPUs"
   elif ! [ -f "$torch_cases" ]; then
     echo "PyTorch was not checked: there is no $torch_cases" >>"$problems"
@@ -202,7 +202,7 @@ for test in "${tests[@]}"; do step "$(basename "$test")" 60 "$test" --gtest_brie
 # DDP's default bucket has 6.5 M elements, and some paths of the kernels begin at 16.8 M.
 for elements in 6500000 20000000; do
   name="buckets of $elements elements"
-  if $pretended; then
+  if $emulated; then
     leave_out "$name" "an emulated GPU would take too long"
   elif built "$name" "$programs/contract_compressors_gpu"; then
     step "$name" 90 env MERGEWISE_BUCKET_ELEMENTS="$elements" "$programs/contract_compressors_gpu" --gtest_brief=1 \
@@ -222,7 +222,7 @@ fi
 registered=$(grep -shoE '[0-9]+ of [0-9]+ buffers registered' "$scratch/nccl_registered/result.json" | head -n 1)
 
 sizes=.
-if $pretended; then sizes='/(16|1000)/'; fi
+if $emulated; then sizes='/(16|1000)/'; fi
 result=$scratch/rates.json
 built rates "$programs/micro_gpu" &&
   step rates 60 "$programs/micro_gpu" --benchmark_out="$result" --benchmark_out_format=json --benchmark_filter="$sizes"
@@ -241,7 +241,7 @@ sanitizer=$(command -v compute-sanitizer || echo /usr/local/cuda/bin/compute-san
 for tool in memcheck racecheck; do
   for test in "${tests[@]}"; do
     name="$tool $(basename "$test")"
-    if $pretended; then
+    if $emulated; then
       leave_out "$name" "an emulated GPU makes these checks itself"
     elif [ -x "$sanitizer" ]; then
       # Some tests provoke errors of the API.
@@ -262,7 +262,7 @@ check_torch
   printf '\npassed: %s\n' "${passed:-nothing}" | fold -s -w 100
   cat "$problems"
   echo
-  if $pretended; then
+  if $emulated; then
     echo "The GPUs are emulated, so no speed is shown."
   else
     show_rates
@@ -274,7 +274,7 @@ check_torch
 } >"$scratch/screen"
 {
   printf '{"schema": "mergewise/gpu_check/1", "gpus": %s, "pretended": %s, "seconds": %s,\n' \
-    "$(quoted <<<"$gpus")" "$pretended" "$SECONDS"
+    "$(quoted <<<"$gpus")" "$emulated" "$SECONDS"
   printf '"screen": %s, "steps": [\n' "$(quoted <"$scratch/screen")"
   cat "$steps"
   printf '\n]}\n'

@@ -160,7 +160,7 @@ install_training_frameworks() {
   cp "$list" "$copy"
 }
 
-# The newest PyTorch, as most people install it. Its CUDA code runs on a stand-in for the driver.
+# The newest PyTorch, as most people install it. Its CUDA code runs on a mock of the driver.
 install_cuda_torch() {
   local directory=$PWD/.venv-cuda-torch list=tests/torch/requirements.txt
   if [ -n "${MERGEWISE_CUDA_TORCH_PYTHON:-}" ]; then return; fi

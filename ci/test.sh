@@ -9,7 +9,7 @@
 #        ci/test.sh all          all three tiers
 #        ci/test.sh quick        between commits: the unit tests for the CPU, and the commands that start no ranks
 #        ci/test.sh release      the C++ tests of the first two tiers; python: their Python tests
-#        ci/test.sh pretended    the tests of those tiers that run on the emulated GPUs of tests/emulation/ptx
+#        ci/test.sh emulated    the tests of those tiers that run on the emulated GPUs of tests/emulation/ptx
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 source ci/background.sh
@@ -119,7 +119,7 @@ cpu_part() {
   run cpu "$pytest_verdict" await reports
 }
 gpu_part() {
-  built gpu ci/build.sh release all pretended || return
+  built gpu ci/build.sh release all emulated || return
   cpp_tests gpu release -L '^extended\.'
   python_tests gpu "${not_nightly[@]}" tests/emulation/cli
 }
@@ -141,7 +141,7 @@ tsan_part() {
   sanitized tsan tsan
 }
 nightly_part() {
-  built nightly ci/build.sh release all pretended || return
+  built nightly ci/build.sh release all emulated || return
   cpp_tests nightly release -L '^nightly\.'
   OMP_NUM_THREADS=1 python_tests nightly -m nightly tests python/tests reports/tests ci/tests
   # The training code relies on private names of PyTorch, which the newest release is the first to change.
@@ -155,8 +155,8 @@ nightly_part() {
 }
 cuda12_part() {
   built cuda12 ci/conda.sh build/cuda12-env ci/environment-cuda.yml || return
-  built cuda12 ci/build.sh cuda12 mergewise mergewise_capi pretended || return
-  cpp_tests cuda12 cuda12 -L '^extended\.pretended'
+  built cuda12 ci/build.sh cuda12 mergewise mergewise_capi emulated || return
+  cpp_tests cuda12 cuda12 -L '^extended\.emulated'
   MERGEWISE_EMULATED_BUILD=$PWD/build/cuda12 python_tests cuda12 "${not_nightly[@]}" \
     tests/emulation/cli/test_{older_gpus,one_gpu,setup}.py
 }
@@ -166,15 +166,15 @@ release_part() {
   cpp_tests release release -LE '^nightly\.'
 }
 python_part() {
-  built python ci/build.sh release mergewise micro_planners pretended || return
+  built python ci/build.sh release mergewise micro_planners emulated || return
   python_tests python "${first_tier[@]}" "${overlapped[@]}" tests/cli tests/tracking
   python_tests python -m 'extended and not nightly' tests/cli tests/tracking
   OMP_NUM_THREADS=1 python_tests python "${not_nightly[@]}" python/tests reports/tests tests ci/tests --ignore=tests/{cli,tracking}
 }
-pretended_part() {
-  built pretended ci/build.sh release pretended || return
-  cpp_tests pretended release -L '^extended\.pretended'
-  python_tests pretended "${not_nightly[@]}" tests/emulation/cli
+emulated_part() {
+  built emulated ci/build.sh release emulated || return
+  cpp_tests emulated release -L '^extended\.emulated'
+  python_tests emulated "${not_nightly[@]}" tests/emulation/cli
 }
 quick_part() {
   built quick ci/build.sh release mergewise cpu_tests || return
@@ -196,7 +196,7 @@ done
 mapfile -t parts < <(printf '%s\n' "${asked[@]}" | awk '!seen[$0]++')
 for part in "${parts[@]}"; do
   declare -F "${part}_part" >/dev/null || {
-    echo "test: no part '$part'; there are: cpu extended nightly all, and release asan tsan python quick pretended" \
+    echo "test: no part '$part'; there are: cpu extended nightly all, and release asan tsan python quick emulated" \
       "gpu integration cuda12 no_cuda" >&2
     exit 2
   }

@@ -93,9 +93,9 @@ target_include_directories(mergewise_cuda_headers SYSTEM INTERFACE
 
 # mergewise_cuda_library(NAME SOURCES a.cpp b.cu ... [DEPENDS mergewise::device ...] [PRIVATE fmt::fmt ...]
 #                        [VENDOR CUDA::cublas ...])
-# Declares mergewise::NAME if nvcc is found, and mergewise::NAME_faked for tests. The host compiler builds the latter from
+# Declares mergewise::NAME if nvcc is found, and mergewise::NAME_mocked for tests. The host compiler builds the latter from
 # the same sources, against tests/emulation/mocks/cuda instead of the CUDA runtime. It needs the headers of the VENDOR
-# libraries but does not link them. Dependencies that this function declared are replaced by their _faked variants.
+# libraries but does not link them. Dependencies that this function declared are replaced by their _mocked variants.
 # Sanitized builds omit it to save CI time. They check the kernels through tests/emulation/simt.
 function(mergewise_cuda_library name)
   cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS;PRIVATE;VENDOR" ${ARGN})
@@ -110,7 +110,7 @@ function(mergewise_cuda_library name)
     set(depends "")
     foreach(library ${arg_DEPENDS})
       if(library IN_LIST cuda_libraries)
-        string(APPEND library _faked)
+        string(APPEND library _mocked)
       endif()
       list(APPEND depends ${library})
     endforeach()
@@ -123,8 +123,8 @@ function(mergewise_cuda_library name)
       endif()
       list(APPEND sources ${source})
     endforeach()
-    mergewise_library(${name}_faked SOURCES ${sources} DEPENDS ${depends} mergewise::fake_cuda PRIVATE ${arg_PRIVATE})
-    mergewise_untimed(mergewise_${name}_faked)
+    mergewise_library(${name}_mocked SOURCES ${sources} DEPENDS ${depends} mergewise::fake_cuda PRIVATE ${arg_PRIVATE})
+    mergewise_untimed(mergewise_${name}_mocked)
   endif()
 endfunction()
 

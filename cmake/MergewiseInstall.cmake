@@ -10,7 +10,7 @@ install(FILES README.md DESTINATION share/mergewise)
 
 install(PROGRAMS ci/gpu_check.sh DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL)
 install(DIRECTORY tests/emulation/cuda_torch DESTINATION share/mergewise COMPONENT bundle EXCLUDE_FROM_ALL
-        FILES_MATCHING PATTERN "*.py" REGEX "/(stand_in|__pycache__|conftest.py|test_[a-z_]*.py)$" EXCLUDE)
+        FILES_MATCHING PATTERN "*.py" REGEX "/(mock_cuda|__pycache__|conftest.py|test_[a-z_]*.py)$" EXCLUDE)
 install(FILES LICENSE DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL)
 install(FILES ci/packaging/bundle_readme.md DESTINATION . RENAME README.md COMPONENT bundle EXCLUDE_FROM_ALL)
 

@@ -33,11 +33,11 @@ endfunction()
 # mergewise_test(NAME SOURCES a.cpp ... DEPENDS mergewise::core ... LABELS unit [TIMEOUT 60] [PROCESSORS 1]
 #                [FILTER GTEST_FILTER] [TIER cpu|extended|nightly])
 # Its ctest label is TIER.LABELS, since discovered tests can have only one; `ctest -L unit` matches that too. A test that
-# links CUDA code or a stand-in for it is in the tier `extended` unless it names another. cpu_tests builds the first tier.
+# links CUDA code or a mock of it is in the tier `extended` unless it names another. cpu_tests builds the first tier.
 add_custom_target(cpu_tests)
 function(mergewise_test name)
   cmake_parse_arguments(arg "" "TIMEOUT;PROCESSORS;FILTER;TIER" "SOURCES;DEPENDS;LABELS" ${ARGN})
-  if(NOT arg_TIER AND arg_DEPENDS MATCHES "_cuda|_faked|::fake_|::ptx")
+  if(NOT arg_TIER AND arg_DEPENDS MATCHES "_cuda|_mocked|::fake_|::ptx")
     set(arg_TIER extended)
   elseif(NOT arg_TIER)
     set(arg_TIER cpu)
@@ -69,14 +69,15 @@ function(mergewise_test name)
   endif()
 endfunction()
 
-# mergewise_pretend(NAME [LIBRARY...]): NAME_pretended, the objects of the program NAME on the emulated GPU of tests/emulation/ptx.
-add_custom_target(pretended)
+# mergewise_emulate(NAME [LIBRARY...]): NAME_emulated, the objects of the program NAME on the emulated GPU of tests/emulation/ptx.
+add_custom_target(emulated)
+add_custom_target(pretended DEPENDS emulated)  # Scripts may still use this older name.
 function(mergewise_pretend name)
-  add_executable(${name}_pretended $<TARGET_OBJECTS:${name}>)
-  target_link_libraries(${name}_pretended PRIVATE mergewise_pretended ${ARGN})
-  set_target_properties(${name}_pretended PROPERTIES
-    OUTPUT_NAME ${name} LINKER_LANGUAGE CXX RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/pretended/libexec)
-  add_dependencies(pretended ${name}_pretended)
+  add_executable(${name}_emulated $<TARGET_OBJECTS:${name}>)
+  target_link_libraries(${name}_emulated PRIVATE mergewise_emulated ${ARGN})
+  set_target_properties(${name}_emulated PROPERTIES
+    OUTPUT_NAME ${name} LINKER_LANGUAGE CXX RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/emulated/libexec)
+  add_dependencies(emulated ${name}_emulated)
 endfunction()
 
 # mergewise_gpu_test(NAME SOURCES a.cpp ... [SUITES device_contract ...] DEPENDS mergewise::device_cuda ...): tests that
@@ -85,13 +86,13 @@ function(mergewise_gpu_test name)
   cmake_parse_arguments(arg "" "" "SOURCES;SUITES;DEPENDS" ${ARGN})
   mergewise_test(${name} SOURCES ${arg_SOURCES} DEPENDS ${arg_SUITES} ${arg_DEPENDS} LABELS gpu TIER extended)
   mergewise_gpu_check(${name})
-  if(TARGET mergewise_pretended)
-    mergewise_pretend(${name} ${arg_SUITES} GTest::gmock GTest::gtest_main)
+  if(TARGET mergewise_emulated)
+    mergewise_emulate(${name} ${arg_SUITES} GTest::gmock GTest::gtest_main)
     set(orders forward reverse)
     set(tiers extended nightly)
     foreach(order tier IN ZIP_LISTS orders tiers)
-      gtest_discover_tests(${name}_pretended DISCOVERY_TIMEOUT 60 TEST_PREFIX Pretended.${order}. PROPERTIES
-        LABELS ${tier}.pretended TIMEOUT 300 ENVIRONMENT PTX_ORDER=${order})
+      gtest_discover_tests(${name}_emulated DISCOVERY_TIMEOUT 60 TEST_PREFIX Emulated.${order}. PROPERTIES
+        LABELS ${tier}.emulated TIMEOUT 300 ENVIRONMENT PTX_ORDER=${order})
     endforeach()
   endif()
 endfunction()

@@ -77,7 +77,7 @@ Nanoseconds update_time(const PublishedThroughput& published, const Model& model
          (accelerator.memory_bytes_per_s * accelerator.bandwidth_fraction);
 }
 
-double modelled_throughput(const PublishedThroughput& published, const Accelerator& accelerator) {
+double modeled_throughput(const PublishedThroughput& published, const Accelerator& accelerator) {
   const Model model = build_model(published.model, published.arguments);
   return 1e9 * static_cast<double>(published.batch) /
          (compute_time(published, model, accelerator) + update_time(published, model, accelerator));

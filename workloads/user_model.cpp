@@ -103,7 +103,7 @@ void divide_forward(const Node& root, const std::vector<Node>& nodes, Workload& 
 
 TimesKind times_kind_from(const Node& node) {
   std::vector<std::string> names;
-  for (const TimesKind kind : {TimesKind::kMeasured, TimesKind::kModelled, TimesKind::kGiven}) {
+  for (const TimesKind kind : {TimesKind::kMeasured, TimesKind::kModeled, TimesKind::kGiven}) {
     names.emplace_back(name_of(kind));
     if (as_id(node.text()) == names.back()) {
       return kind;

@@ -91,7 +91,7 @@ const Accelerator& in_arithmetic(const Accelerator& device, const Model& model,
 
 const char* name_of(TimesKind kind) {
   switch (kind) {
-    case TimesKind::kModelled:
+    case TimesKind::kModeled:
       return "modelled";
     case TimesKind::kMeasured:
       return "measured";
@@ -130,7 +130,7 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
   workload.backward_layers = assign_backward_layers(model);
   const LayerTimes times = roofline(model, workload.layers, accelerator);
   const Scale scale = scale_to_published(model, batch, accelerator);
-  workload.times = TimesKind::kModelled;
+  workload.times = TimesKind::kModeled;
   workload.times_from =
       fmt::format("roofline {} ({}){}", accelerator.name, accelerator.arithmetic, scale.note);
 

@@ -88,7 +88,7 @@ struct WorkloadTensor {
 
 /// Where layer times come from.
 enum class TimesKind {
-  kModelled,  ///< a roofline of the shapes
+  kModeled,   ///< a roofline of the shapes
   kMeasured,  ///< a trace of a real training, or our own replay
   kGiven      ///< a user's file that does not say
 };
@@ -133,8 +133,8 @@ void set_grad_dtype(Workload& workload, DType dtype);
 
 /// Returns the samples per second that the unscaled roofline model predicts for a published
 /// training run, with that run's input, batch, layers and optimizer step.
-[[nodiscard]] double modelled_throughput(const PublishedThroughput& published,
-                                         const Accelerator& accelerator);
+[[nodiscard]] double modeled_throughput(const PublishedThroughput& published,
+                                        const Accelerator& accelerator);
 
 /// A model from a file. Where the file has no layers, `model` has none either, and its tensors
 /// are in ready order.

@@ -79,9 +79,9 @@ def run_notebook(source: object, shell: Callable[[str], object], cells: int = 3)
 def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(environment: Path, tmp_path: Path,
                                                              monkeypatch: pytest.MonkeyPatch) -> None:
     need_gpu_module(SOURCE / "build/release/lib/mergewise_gpu.so")
-    emulated = SOURCE / "build/release/pretended/lib/mergewise_gpu.so"
+    emulated = SOURCE / "build/release/emulated/lib/mergewise_gpu.so"
     if not emulated.exists():
-        skip_or_fail(f"there is no {emulated}: run ci/build.sh release pretended")
+        skip_or_fail(f"there is no {emulated}: run ci/build.sh release emulated")
     own = make_environment(tmp_path / "venv")
     monkeypatch.chdir(tmp_path)
     said = []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One config for `run` and `simulate`: `strategies: all`, the keys of each, modelled costs, and the suite."""
+"""One config for `run` and `simulate`: `strategies: all`, the keys of each, modeled costs, and the suite."""
 
 import json
 
@@ -84,7 +84,7 @@ def test_device_cuda_needs_a_gpu(program):
     assert done.returncode == 2 and "no GPU can be used" in done.stderr
 
 
-def test_modelled_costs_are_marked_and_given_ones_go_first(program, make_config):
+def test_modeled_costs_are_marked_and_given_ones_go_first(program, make_config):
     config = make_config(strategies=["wfbp"], compressors=["none", "topk", "qsgd"], accelerators=["a100"],
                          compressor_costs={"qsgd": {"compress": LINE, "decompress": LINE}}, **OF_SIMULATE)
     result = simulated(program, config)
@@ -94,7 +94,7 @@ def test_modelled_costs_are_marked_and_given_ones_go_first(program, make_config)
     assert program.run("simulate", config).stdout.count("are modeled, not measured") == 1
 
 
-def test_modelled_costs_follow_the_accelerator_the_ranks_and_the_gradients_type(program, make_config):
+def test_modeled_costs_follow_the_accelerator_the_ranks_and_the_gradients_type(program, make_config):
     def costs(dtype):
         result = simulated(program, make_config(
             workloads=[{"model": "resnet18", "batch": 1}], strategies=["single"], accelerators=["v100", "h100"],
@@ -115,7 +115,7 @@ def test_modelled_costs_follow_the_accelerator_the_ranks_and_the_gradients_type(
     assert (longest - 27000) / most == pytest.approx(19 / 2 / 2345, rel=0.01)
 
 
-def test_every_compressor_has_modelled_costs(program, make_config):
+def test_every_compressor_has_modeled_costs(program, make_config):
     config = make_config(strategies=["single"], compressors=["topk"], accelerators=["h100"], **OF_SIMULATE)
     cases = simulated(program, config, "--compressor", "all")["cases"]
     assert len(cases) == len(program.json("list", "compressors", "--format", "json")["compressors"]) - 1

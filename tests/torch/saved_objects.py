@@ -27,7 +27,7 @@ FUNCTIONS = ("tune", "find_buckets", "compression", "load_plan")
 # With a strategy, the result of tune() does not depend on timings.
 SEARCHES = {"dense": {"steps": 10, "strategy": "single"},
             "compressed": {"steps": 12, "strategy": "omgs", "compress": TOP_K}}
-QUANTIZED = ("int8", "int4")  # Release 7c0bb17 has neither these nor compress_gradients().
+QUANTIZED = ("int8", "int4")  # The oldest saved objects have neither these nor compress_gradients().
 
 
 def new_model():

@@ -7,8 +7,8 @@
 
 namespace mergewise {
 
-Nanoseconds BaselineStep::gain(Nanoseconds other_modelled_ns) const {
-  return std::min(scale * (modelled_ns - other_modelled_ns), cost_ns);
+Nanoseconds BaselineStep::gain(Nanoseconds other_modeled_ns) const {
+  return std::min(scale * (modeled_ns - other_modeled_ns), cost_ns);
 }
 
 bool BaselineStep::worth(Nanoseconds gain_ns) const {

@@ -18,8 +18,8 @@ inline constexpr double kMinGain = 0.02;
 
 /// The step with its current buckets. Every proposed change is compared with it.
 struct BaselineStep {
-  Nanoseconds step_ns = 0;      ///< the observed step time
-  Nanoseconds modelled_ns = 0;  ///< the predicted step time with the same buckets
+  Nanoseconds step_ns = 0;     ///< the observed step time
+  Nanoseconds modeled_ns = 0;  ///< the predicted step time with the same buckets
   /// The time that communication adds to the step. No gain can be larger.
   Nanoseconds cost_ns = std::numeric_limits<double>::infinity();
   /// A positive factor for all gains. It is below 1 if the model overestimates the step.
@@ -27,7 +27,7 @@ struct BaselineStep {
 
   /// Returns the gain of a plan with this predicted step time, which is negative for a loss. It
   /// compares two predictions, and never a prediction with a measurement.
-  [[nodiscard]] Nanoseconds gain(Nanoseconds other_modelled_ns) const;
+  [[nodiscard]] Nanoseconds gain(Nanoseconds other_modeled_ns) const;
   /// Returns whether the gain is positive and at least kMinGain of the step.
   [[nodiscard]] bool worth(Nanoseconds gain_ns) const;
 };

@@ -29,8 +29,8 @@ BaselineStep baseline_step(const CaseRecord& record, const CaseExposure& exposed
   if (exposed.measured) {
     baseline.cost_ns = exposed.exposure.exposed_ns - exposed.exposure.of(Cause::kLateRank);
     // A model that overestimates this plan would promise a step that no plan reaches.
-    if (baseline.modelled_ns > baseline.step_ns && baseline.step_ns > 0) {
-      baseline.scale = baseline.step_ns / baseline.modelled_ns;
+    if (baseline.modeled_ns > baseline.step_ns && baseline.step_ns > 0) {
+      baseline.scale = baseline.step_ns / baseline.modeled_ns;
     }
   }
   return baseline;

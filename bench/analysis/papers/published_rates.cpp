@@ -59,23 +59,22 @@ CsvRows from_header(std::string_view text, const std::string& name) {
   return best;
 }
 
-struct Modelled {
+struct Modeled {
   const char* id;
   const char* published;  // by ddl-benchmarks
   std::optional<PublishedRates::Rate> PublishedRates::*rate;
 };
 // In the order in which their rows of one GPU are preferred.
-constexpr std::array<Modelled, 3> kModelled{{{"single", "BSP-A2A", &PublishedRates::single},
-                                             {"wfbp", "WFBP-A2A", &PublishedRates::wfbp},
-                                             {"mg_wfbp", "MG-WFBP", &PublishedRates::mg_wfbp}}};
+constexpr std::array<Modeled, 3> kModeled{{{"single", "BSP-A2A", &PublishedRates::single},
+                                           {"wfbp", "WFBP-A2A", &PublishedRates::wfbp},
+                                           {"mg_wfbp", "MG-WFBP", &PublishedRates::mg_wfbp}}};
 
-// Returns the method's index in kModelled, or kModelled.size() if it is not modelled.
+// Returns the method's index in kModeled, or kModeled.size() if it is not modeled.
 std::size_t rank_of(const std::string& method) {
-  const auto found =
-      std::find_if(kModelled.begin(), kModelled.end(), [&](const Modelled& modelled) {
-        return as_id(method) == modelled.id || as_id(method) == as_id(modelled.published);
-      });
-  return static_cast<std::size_t>(found - kModelled.begin());
+  const auto found = std::find_if(kModeled.begin(), kModeled.end(), [&](const Modeled& modeled) {
+    return as_id(method) == modeled.id || as_id(method) == as_id(modeled.published);
+  });
+  return static_cast<std::size_t>(found - kModeled.begin());
 }
 
 class Reader {
@@ -95,11 +94,11 @@ class Reader {
   // The best row of one GPU on an interconnect.
   struct OneGpuRow {
     std::string method;  // as the table writes it
-    std::size_t rank = kModelled.size();
+    std::size_t rank = kModeled.size();
     double samples_per_s = 0;
   };
   // The one-GPU rows of a model and batch size. `first` is the interconnect that others fall back
-  // to: the first one with a modelled method, or else the first in the table.
+  // to: the first one with a modeled method, or else the first in the table.
   struct OneGpuRows {
     std::map<std::string, OneGpuRow> by_network;
     std::string first;
@@ -198,28 +197,28 @@ class Reader {
     }
     const CsvField& method = *field("method");
     const std::size_t rank = rank_of(method.text);
-    const bool modelled = rank < kModelled.size();
-    const std::string name = modelled ? kModelled[rank].id : method.text;
+    const bool modeled = rank < kModeled.size();
+    const std::string name = modeled ? kModeled[rank].id : method.text;
     if (!rows_.emplace(model, batch, network, gpus, name).second) {
       fail(method.column, fmt::format("there is a row of '{}' for this model, interconnect and "
                                       "number of GPUs already",
                                       excerpt(method.text)));
     }
-    if (!modelled && methods_.insert(method.text).second) {
+    if (!modeled && methods_.insert(method.text).second) {
       table_.other_methods.push_back(method.text);
     }
     if (gpus == 1) {
       add_one_gpu_row(one_gpu_rows_[{model, batch}], network,
                       {method.text, rank, rate.samples_per_s});
-    } else if (modelled) {
-      entry(model, batch, network, gpus).*kModelled[rank].rate = rate;
+    } else if (modeled) {
+      entry(model, batch, network, gpus).*kModeled[rank].rate = rate;
     }
   }
 
   static void add_one_gpu_row(OneGpuRows& rows, const std::string& network, const OneGpuRow& row) {
-    const bool modelled = row.rank < kModelled.size();
+    const bool modeled = row.rank < kModeled.size();
     const auto first = rows.by_network.find(rows.first);
-    if (first == rows.by_network.end() || (modelled && !(first->second.rank < kModelled.size()))) {
+    if (first == rows.by_network.end() || (modeled && !(first->second.rank < kModeled.size()))) {
       rows.first = network;
     }
     const auto [place, is_new] = rows.by_network.try_emplace(network, row);
@@ -233,7 +232,7 @@ class Reader {
     const auto& by_network = found->second.by_network;
     const auto first = by_network.find(found->second.first);
     auto taken = by_network.find(entry.network);
-    const auto other = kModelled.size();
+    const auto other = kModeled.size();
     if (taken == by_network.end() || (taken->second.rank == other && first->second.rank != other)) {
       taken = first;
     }
@@ -252,7 +251,7 @@ class Reader {
   std::set<std::tuple<std::string, std::int64_t, std::string, int, std::string>> rows_;
   std::map<std::tuple<std::string, std::int64_t, std::string, int>, std::size_t> entries_;
   std::map<std::pair<std::string, std::int64_t>, OneGpuRows> one_gpu_rows_;
-  std::set<std::string> methods_;  // that are not modelled
+  std::set<std::string> methods_;  // that are not modeled
   PublishedTable table_;
 };
 

@@ -23,7 +23,7 @@ struct PublishedRates {
   int gpus = 1;         ///< > 1
   /// The samples/s of one GPU, which does not communicate, or 0 if the table has no such row. It
   /// comes from `single`, `wfbp` or `mg_wfbp` on this interconnect, else on the first other
-  /// interconnect that has one, else from a method that is not modelled.
+  /// interconnect that has one, else from a method that is not modeled.
   double one_gpu = 0;
   /// The source of `one_gpu` if it is one of the fallbacks, such as "BSP-A2A on IB". Otherwise "".
   std::string one_gpu_from{};
@@ -34,8 +34,8 @@ struct PublishedRates {
 };
 
 struct PublishedTable {
-  std::vector<PublishedRates> cases;       ///< in the order of their first modelled row
-  std::vector<std::string> other_methods;  ///< names of methods that are not modelled here
+  std::vector<PublishedRates> cases;       ///< in the order of their first modeled row
+  std::vector<std::string> other_methods;  ///< names of methods that are not modeled here
 };
 
 /// Reads a table with the columns model, batch_size, method, gpus or nodes, samples_per_s, and

@@ -43,7 +43,7 @@ struct RatePrediction {
 /// Loads a table of the reference directory that has at least one case. Otherwise it adds the
 /// reason why `part` is not run to `paper.not_run` and returns nothing. It adds a sentence to
 /// `paper.assumptions` for each case whose one-GPU rate comes from another interconnect or from a
-/// method that is not modelled.
+/// method that is not modeled.
 [[nodiscard]] std::optional<PublishedTable> find_published_rates(const PaperInputs& inputs,
                                                                  const std::string& file,
                                                                  const std::string& part,

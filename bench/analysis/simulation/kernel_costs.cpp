@@ -108,8 +108,8 @@ CompressorCost block_kernels_cost(int bits, Bytes element, int ranks, const Kern
 
 }  // namespace
 
-CompressorCost modelled_cost(const CompressorSpec& compressor, DType grad_dtype, int ranks,
-                             const KernelDevice& device) {
+CompressorCost modeled_cost(const CompressorSpec& compressor, DType grad_dtype, int ranks,
+                            const KernelDevice& device) {
   const Bytes element = size_of(grad_dtype);
   if (compressor.bits != 0) return block_kernels_cost(compressor.bits, element, ranks, device);
   const Kernels& counted = kernels_of(compressor.id);

@@ -27,7 +27,7 @@ inline constexpr Nanoseconds kLaunchNs = 3000;
 /// also have the cost of the kernel between their rounds. The compressor must not be "none". The
 /// costs are linear, except that compression by topk and dgc is a table, because small buckets take
 /// fewer launches.
-[[nodiscard]] CompressorCost modelled_cost(const CompressorSpec& compressor, DType grad_dtype,
-                                           int ranks, const KernelDevice& device);
+[[nodiscard]] CompressorCost modeled_cost(const CompressorSpec& compressor, DType grad_dtype,
+                                          int ranks, const KernelDevice& device);
 
 }  // namespace mergewise

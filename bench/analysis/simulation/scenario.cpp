@@ -19,8 +19,8 @@ bool has_kernel_costs(const Scenario& scenario) {
   return found != costs.end() && !(found->second.rounds && scenario.network != nullptr);
 }
 
-// Returns the GPU on which the compressor's costs are modelled, or null if they are given.
-const KernelDevice* modelled_on(const Scenario& scenario) {
+// Returns the GPU on which the compressor's costs are modeled, or null if they are given.
+const KernelDevice* modeled_on(const Scenario& scenario) {
   const bool given = scenario.compressor->id == "none" || has_kernel_costs(scenario);
   return given ? nullptr : gpu_of(scenario);
 }
@@ -49,9 +49,9 @@ bool has_compressor_costs(const Scenario& scenario) {
 Profile profile_of(const Scenario& scenario, std::set<int> meshes) {
   Profile profile = scenario.workload->profile;
   set_compressor(profile, scenario.compressor->id, scenario.compressor->options);
-  if (const KernelDevice* device = modelled_on(scenario)) {
+  if (const KernelDevice* device = modeled_on(scenario)) {
     profile.compressors[profile.compressor] =
-        modelled_cost(compressor_of(profile), profile.grad_dtype, scenario.ranks, *device);
+        modeled_cost(compressor_of(profile), profile.grad_dtype, scenario.ranks, *device);
   } else if (profile.compressors.contains(profile.compressor) && !has_kernel_costs(scenario) &&
              profile.compressor != "none") {
     throw InputError(fmt::format(
@@ -68,7 +68,7 @@ Profile profile_of(const Scenario& scenario, std::set<int> meshes) {
   }
   for (const int shard_ranks : meshes) {
     add_mesh(profile, *scenario.workload, scenario.network->cluster, shard_ranks,
-             modelled_on(scenario));
+             modeled_on(scenario));
   }
   return profile;
 }
@@ -93,7 +93,7 @@ CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) 
     record.gbps = scenario.network->gbps;
     record.one_node = scenario.ranks <= scenario.network->cluster.gpus_per_node;
   }
-  if (const KernelDevice* device = modelled_on(scenario)) {
+  if (const KernelDevice* device = modeled_on(scenario)) {
     record.compression_modelled_on = device->name;
     record.flags.emplace_back("compression_modelled");
   }

@@ -22,7 +22,7 @@ struct Scenario {
 /// Returns the scenario's GPU, or null if neither the config nor the cluster names one.
 [[nodiscard]] const KernelDevice* gpu_of(const Scenario& scenario);
 
-/// Returns whether the compressor's costs are given, or can be modelled.
+/// Returns whether the compressor's costs are given, or can be modeled.
 [[nodiscard]] bool has_compressor_costs(const Scenario& scenario);
 
 /// The profile has the costs of HSDP for the shard ranks in `meshes` and for those of the

@@ -25,7 +25,7 @@ void add_mesh(Profile& profile, const SimulatedWorkload& workload, const Cluster
   const CompressorSpec compressor = compressor_of(profile);
   if (compressor.bits == 0 || !profile.compressors.contains(compressor.id)) return;
   const CompressorCost kernels =
-      gpu != nullptr ? modelled_cost(compressor, profile.grad_dtype, ranks / shard_ranks, *gpu)
+      gpu != nullptr ? modeled_cost(compressor, profile.grad_dtype, ranks / shard_ranks, *gpu)
                      : workload.profile.compressors.at(compressor.id);
   if (const auto cost = quantized_all_reduce(profile, kernels, cluster, shard_ranks)) {
     mesh.quantized[compressor.id] = *cost;
@@ -34,12 +34,12 @@ void add_mesh(Profile& profile, const SimulatedWorkload& workload, const Cluster
 
 void require_arithmetic(const Sharding& sharding, const SimulatedWorkload& workload) {
   if (!workload.model) return;
-  const DType modelled = workload.profile.param_dtype.value();
-  if (size_of(modelled) == size_of(sharding.param_dtype)) return;
+  const DType modeled = workload.profile.param_dtype.value();
+  if (size_of(modeled) == size_of(sharding.param_dtype)) return;
   throw UnsupportedError(
       fmt::format("strategy 'fsdp' has param_dtype={}, but the layer times of '{}' are those of {} "
                   "tensors: set the workload's `arithmetic` instead",
-                  name_of(sharding.param_dtype), workload.profile.name, name_of(modelled)));
+                  name_of(sharding.param_dtype), workload.profile.name, name_of(modeled)));
 }
 
 bool sends_unmeasured_units(const MergePlan& plan, const TimeModel& model, const Cluster& cluster) {

@@ -31,8 +31,8 @@ struct SimulatedWorkload {
   std::int64_t batch = 1;
   std::string times = "given";  ///< how the layer times were obtained
   std::string times_from;
-  std::string accelerator;  ///< "" where none was modelled
-  /// The GPU on which compressor costs are modelled if the profile lacks them.
+  std::string accelerator;  ///< "" where none was modeled
+  /// The GPU on which compressor costs are modeled if the profile lacks them.
   std::optional<KernelDevice> kernels{};
   /// The indices of the `networks` whose cluster has this workload's accelerator. If it is empty,
   /// the workload is simulated on all of them.

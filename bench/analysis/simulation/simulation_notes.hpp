@@ -22,7 +22,7 @@ namespace mergewise {
 [[nodiscard]] std::string skipped_scenarios(const std::vector<CaseRecord>& cases);
 
 /// Names the model, GPU and cluster of one case, and says if it exceeds the GPU's memory or if its
-/// costs are modelled or scaled.
+/// costs are modeled or scaled.
 [[nodiscard]] std::string simulated_assumptions(const CaseRecord& record);
 
 }  // namespace mergewise

@@ -133,9 +133,9 @@ struct CaseRecord {
   std::vector<std::string> hosts;  ///< host names by rank; empty in a simulation
   std::string communicator;        ///< a description for display; "" in a simulation
   std::string cluster;             ///< the simulated cluster's id; "" for a run
-  std::string accelerator;  ///< whose layer times these are; "" where no accelerator was modelled
+  std::string accelerator;  ///< whose layer times these are; "" where no accelerator was modeled
   double gbps = 0;          ///< simulated: bandwidth of the cluster's network; 0 where unknown
-  /// Simulated: the accelerator for which the compressor's costs were modelled; "" for given ones.
+  /// Simulated: the accelerator for which the compressor's costs were modeled; "" for given ones.
   std::string compression_modelled_on;
   CaseStatus status = CaseStatus::kSkipped;
   std::string reason;  ///< why not ok; "" when ok

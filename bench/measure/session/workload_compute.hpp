@@ -20,7 +20,7 @@ namespace mergewise {
 /// Describes an iteration of make_compute() for the replayer. A tensor is first used by its own
 /// layer, as in the performance model.
 [[nodiscard]] Iteration make_iteration(const Workload& workload, bool timed, int accumulation);
-/// Replaces the workload's modelled layer times with measured ones.
+/// Replaces the workload's modeled layer times with measured ones.
 void use_measured_times(Workload& workload, const Replayer::LayerTimes& times);
 
 /// Returns the memory that each of `ranks` ranks needs for the workload's gradients and their

@@ -76,11 +76,11 @@ class HostEmulatedLink : public EmulatedLink {
       sent += peers[peer].sent.count;
       received += peers[peer].received.count;
     }
-    const Nanoseconds modelled =
+    const Nanoseconds modeled =
         link_time(link_, static_cast<Bytes>(std::max(sent, received)), 1, size());
     const std::int64_t sequence = arrive(stream);
     inner_.all_to_all(from, to, peers, stream);
-    as_host(stream).enqueue([this, sequence, modelled] { hold(sequence, modelled); });
+    as_host(stream).enqueue([this, sequence, modeled] { hold(sequence, modeled); });
   }
 
   [[nodiscard]] LinkCounts counts() const override {
@@ -99,19 +99,19 @@ class HostEmulatedLink : public EmulatedLink {
   }
 
   template <typename Call>
-  void emulate(Bytes bytes, Stream& stream, Nanoseconds modelled, const Call& call) {
+  void emulate(Bytes bytes, Stream& stream, Nanoseconds modeled, const Call& call) {
     if (bytes == 0) return;
     const std::int64_t sequence = arrive(stream);
     call();
-    as_host(stream).enqueue([this, sequence, modelled] { hold(sequence, modelled); });
+    as_host(stream).enqueue([this, sequence, modeled] { hold(sequence, modeled); });
   }
 
-  void hold(std::int64_t sequence, Nanoseconds modelled) {
-    const Stamp end = arrivals_.last_arrival(sequence) + std::llround(modelled);
+  void hold(std::int64_t sequence, Nanoseconds modeled) {
+    const Stamp end = arrivals_.last_arrival(sequence) + std::llround(modeled);
     collectives_.fetch_add(1, std::memory_order_relaxed);
-    // Nothing is modelled for a single rank, so there is nothing to overrun.
-    if (modelled > 0 && now() > end) overran_.fetch_add(1, std::memory_order_relaxed);
-    if (modelled > 0) sleep_until(end);
+    // Nothing is modeled for a single rank, so there is nothing to overrun.
+    if (modeled > 0 && now() > end) overran_.fetch_add(1, std::memory_order_relaxed);
+    if (modeled > 0) sleep_until(end);
   }
 
   Communicator& inner_;

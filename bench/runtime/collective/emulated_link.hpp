@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Emulates a network that is slower than the real one. Each collective really runs, and its stream
-// then waits until the modelled time has passed.
+// then waits until the modeled time has passed.
 #pragma once
 
 #include "bench/distributed/control/control_plane.hpp"
@@ -35,7 +35,7 @@ struct LinkCounts {
 };
 
 /// A communicator whose collectives end at the later of two times: when the real one is done, and
-/// the last rank's arrival plus the modelled time.
+/// the last rank's arrival plus the modeled time.
 class EmulatedLink : public Communicator {
  public:
   [[nodiscard]] virtual LinkCounts counts() const = 0;

@@ -123,7 +123,7 @@ def in_state_dict(saved: object, tuning: object) -> Source:
 def _counters_in(state: State) -> Counters:
     if "counters" in state:
         return Counters(**state["counters"])
-    # Release 7c0bb17 counted no bytes, and no dense steps after the search.
+    # Older checkpoints count no bytes, and no dense steps after the search.
     compression = state["compression"] or {}
     lossy = compression.get("earlier_steps", 0) + (compression.get("hook") or {}).get("lossy_steps", 0)
     return Counters(max(state["steps"], lossy), lossy, 0)

@@ -3,7 +3,7 @@
 
 from mergewise_torch.errors import BucketError
 
-# Pickles of release 7c0bb17 look for BucketError in this module.
+# Older pickles look for BucketError in this module.
 __all__ = ["BucketError", "TrialSkipped"]
 
 

@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pickles of release 7c0bb17 look for CompressionError in this module."""
+"""Older pickles look for CompressionError in this module."""
 
 from mergewise_torch.errors import CompressionError as CompressionError

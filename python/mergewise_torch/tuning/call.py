@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pickles of release 7c0bb17 look for these names in this module."""
+"""Older pickles look for these names in this module."""
 
 from mergewise_torch.moved import public_names
 

@@ -9,10 +9,10 @@ mergewise_test(contract_blocks
   DEPENDS blocks_contract mergewise::kernels mergewise::cost
   LABELS contract)
 
-if(TARGET mergewise_kernels_cuda_faked)
+if(TARGET mergewise_kernels_cuda_mocked)
   mergewise_test(contract_blocks_simt
     SOURCES simt.cpp
-    DEPENDS blocks_contract mergewise::kernels_cuda_faked
+    DEPENDS blocks_contract mergewise::kernels_cuda_mocked
     LABELS contract)
 endif()
 if(TARGET mergewise_capi_cuda)
@@ -20,7 +20,7 @@ if(TARGET mergewise_capi_cuda)
     SOURCES gpu_test.cpp ${capi}/codec.cpp ${capi}/mergewise.cpp
     SUITES blocks_contract mergewise_capi_cuda
     DEPENDS mergewise::kernels_cuda)
-  if(TARGET mergewise_pretended)
-    mergewise_test(contract_blocks_counts SOURCES counts_test.cpp DEPENDS mergewise_pretended LABELS contract TIER extended)
+  if(TARGET mergewise_emulated)
+    mergewise_test(contract_blocks_counts SOURCES counts_test.cpp DEPENDS mergewise_emulated LABELS contract TIER extended)
   endif()
 endif()

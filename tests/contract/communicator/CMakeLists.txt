@@ -10,10 +10,10 @@ mergewise_test(contract_communicator
   PROCESSORS 2)
 
 # The same for GPUs, on mocks of CUDA and NCCL.
-if(TARGET mergewise::collective_nccl_faked)
+if(TARGET mergewise::collective_nccl_mocked)
   mergewise_test(contract_communicator_cuda
     SOURCES nccl_communicator.cpp single_gpu_emulated_link.cpp
-    DEPENDS communicator_contract mergewise::collective_nccl_faked mergewise::collective_cuda_link_faked
+    DEPENDS communicator_contract mergewise::collective_nccl_mocked mergewise::collective_cuda_link_mocked
             mergewise::fake_nccl
     LABELS contract
     TIMEOUT 120

@@ -25,13 +25,13 @@ mergewise_test(contract_compressors_simt
   FILTER "${filter}")
 
 # The GPU tests, on a mock GPU. A few cases suffice, since same_bits_test.cpp has them all.
-if(TARGET mergewise_kernels_cuda_faked)
-  mergewise_test(contract_compressors_gpu_faked
+if(TARGET mergewise_kernels_cuda_mocked)
+  mergewise_test(contract_compressors_gpu_mocked
     SOURCES gpu_test.cpp
-    DEPENDS mergewise::kernels_cuda_faked
+    DEPENDS mergewise::kernels_cuda_mocked
     LABELS contract
     FILTER "*AwkwardGroups/onebit*:*AwkwardGroups/randk_none")
-  target_compile_definitions(contract_compressors_gpu_faked PRIVATE MERGEWISE_FAKED_GPU)
+  target_compile_definitions(contract_compressors_gpu_mocked PRIVATE MERGEWISE_MOCKED_GPU)
 endif()
 if(TARGET mergewise_kernels_cuda)
   mergewise_test(contract_compressors_cuda
@@ -46,10 +46,10 @@ if(TARGET mergewise_kernels_cuda)
     SOURCES gpu_test.cpp ${capi_sources}
     SUITES ${capi_objects}
     DEPENDS mergewise::kernels_cuda)
-  if(TARGET mergewise_capi_cuda AND TARGET mergewise_pretended)
+  if(TARGET mergewise_capi_cuda AND TARGET mergewise_emulated)
     mergewise_test(contract_compressors_counts
       SOURCES capi_counts_test.cpp ${capi}/codec.cpp ${capi}/mergewise.cpp
-      DEPENDS mergewise_capi_cuda mergewise_pretended
+      DEPENDS mergewise_capi_cuda mergewise_emulated
       LABELS contract
       TIER extended)
   endif()

@@ -117,7 +117,7 @@ Group random_group(std::uint64_t seed) {
 template <typename Base>
 class WithGpu : public Base {
  protected:
-#ifndef MERGEWISE_FAKED_GPU  // which is always there: where it is not, the tests fail
+#ifndef MERGEWISE_MOCKED_GPU  // which is always there: where it is not, the tests fail
   void SetUp() override {
     const GpuList list = list_gpus();
     if (list.gpus.empty()) GTEST_SKIP() << list.reason;

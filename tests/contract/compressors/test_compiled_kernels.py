@@ -56,7 +56,7 @@ def test_qsgd_adds_a_square_with_one_fp64_instruction(ptx):
 
 
 @pytest.mark.parametrize("target", ["sm_75", "sm_80", "sm_90"])
-def test_the_stand_in_for_nccl_takes_as_many_registers(tmp_path, target):
+def test_the_emulated_nccl_kernel_takes_as_many_registers(tmp_path, target):
     """Registers are allocated in units of 8, so more than 88 are NCCL's 96."""
     report = nvcc("-std=c++20", f"-I{ROOT}", f"-arch={target}", "-cubin", "-Xptxas=-v", "-o", tmp_path / "occupy.cubin",
                   ROOT / "bench/runtime/collective/cuda_link/occupy.cu")

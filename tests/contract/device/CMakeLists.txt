@@ -6,10 +6,10 @@ mergewise_test(contract_device
   LABELS contract)
 
 # The CUDA device: in ordinary tests on a mock runtime, and on the GPU where there is one.
-if(TARGET mergewise::device_cuda_faked)
+if(TARGET mergewise::device_cuda_mocked)
   mergewise_test(contract_device_cuda
     SOURCES cuda_device.cpp
-    DEPENDS device_contract mergewise::device_cuda_faked
+    DEPENDS device_contract mergewise::device_cuda_mocked
     LABELS contract)
 endif()
 if(TARGET mergewise_device_cuda)

@@ -8,10 +8,10 @@
 namespace mergewise {
 namespace {
 
-std::unique_ptr<Device> make_faked_gpu() { return make_cuda_device(); }
+std::unique_ptr<Device> make_mocked_gpu() { return make_cuda_device(); }
 
 }  // namespace
 
-INSTANTIATE_TEST_SUITE_P(Cuda, DeviceContract, testing::Values(&make_faked_gpu));
+INSTANTIATE_TEST_SUITE_P(Cuda, DeviceContract, testing::Values(&make_mocked_gpu));
 
 }  // namespace mergewise

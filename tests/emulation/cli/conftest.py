@@ -16,7 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli"))
 from needs import need_gpu_module
 
 ROOT = Path(__file__).resolve().parents[3]
-EMULATED_DIRECTORY = Path(os.environ.get("MERGEWISE_EMULATED_BUILD", ROOT / "build/release"), "pretended")
+EMULATED_DIRECTORY = Path(os.environ.get("MERGEWISE_EMULATED_BUILD", ROOT / "build/release"), "emulated")
 
 
 class Machine:
@@ -84,5 +84,5 @@ class Machine:
 @pytest.fixture
 def machine(tmp_path: Path) -> Machine:
     need_gpu_module(EMULATED_DIRECTORY.parent / "lib/mergewise_gpu.so")
-    assert Machine.program.exists(), "run ci/setup.sh --tests and ci/build.sh release pretended"
+    assert Machine.program.exists(), "run ci/setup.sh --tests and ci/build.sh release emulated"
     return Machine(tmp_path)

@@ -24,8 +24,8 @@ def line_at(cost, size):
     return round(low - slope * left), slope
 
 
-def modelled_and_counted(machine, compressors, ranks, elements):
-    """For each compressor and direction: its name, its modelled line, and its counts."""
+def modeled_and_counted(machine, compressors, ranks, elements):
+    """For each compressor and direction: its name, its modeled line, and its counts."""
     # One byte takes one nanosecond.
     (machine.directory / "unit.yaml").write_text(json.dumps({
         "schema": "mergewise/accelerator/1", "name": "unit", "arithmetic": "fp32", "peak_flops": 1e12,
@@ -43,9 +43,9 @@ def modelled_and_counted(machine, compressors, ranks, elements):
 
 @pytest.mark.parametrize(("ranks", "options"), [
     (9, []), *(pytest.param(ranks, OPTIONS, marks=pytest.mark.nightly) for ranks in (1, 4))])
-def test_modelled_costs_are_the_counted_launches_and_bytes(machine, ranks, options):
+def test_modeled_costs_are_the_counted_launches_and_bytes(machine, ranks, options):
     compressors = [name for name in machine.compressors() if name != "none"] + options
-    for name, (start, slope), count in modelled_and_counted(machine, compressors, ranks, ELEMENTS):
+    for name, (start, slope), count in modeled_and_counted(machine, compressors, ranks, ELEMENTS):
         assert start == count["launches"] * LAUNCH_NS, count
         # Only the selections depend on the data, dgc's on its random sample too.
         tolerance = {"dgc": 0.08, "topk": 0.05}.get(name.split(",")[0], 0.03)
@@ -54,6 +54,6 @@ def test_modelled_costs_are_the_counted_launches_and_bytes(machine, ranks, optio
 
 def test_small_buckets_are_selected_in_few_launches(machine):
     compressors = ["topk", "topk,memory=none", "topk,entries=compact", "dgc"]
-    for name, (start, _), count in modelled_and_counted(machine, compressors, 4, 32768):
+    for name, (start, _), count in modeled_and_counted(machine, compressors, 4, 32768):
         assert start == count["launches"] * LAUNCH_NS, count
         assert name == "dgc" or count["launches"] <= 3, count

@@ -7,7 +7,7 @@ from unittest import mock
 
 import torch
 import torch.distributed as dist
-from gpus import STAND_IN, load_kernels_lazily, stamp, work
+from gpus import MOCK_CUDA, load_kernels_lazily, stamp, work
 from mergewise_torch import compression
 from mergewise_torch.compressing import Codec
 from mergewise_torch.kernels import library
@@ -150,7 +150,7 @@ def uploads_the_layout_into_pytorchs_memory(rank):
     rank.join()
     codec, kernels = Codec(TOPK, [(size,) for size in SIZES], 2, device=rank.gpu), library.load("cuda")
     sizes, layout = codec._format(0), kernels.mw_layout(codec._handle)
-    if STAND_IN:  # Its library is that for CPUs, which has no layout.
+    if MOCK_CUDA:  # Its library is that for CPUs, which has no layout.
         made_up = ctypes.create_string_buffer(bytes(range(64)))
         sizes.layout_bytes, sizes.scratch_bytes, layout = 64, 64 + sizes.scratch_bytes, ctypes.addressof(made_up)
     before = torch.cuda.memory_allocated()

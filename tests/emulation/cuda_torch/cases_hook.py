@@ -230,7 +230,7 @@ def gives_the_bits_of_the_cpu_at_real_sizes(rank):
     rank.join()
     gloo = dist.new_group(backend="gloo")
     # The stand-in runs the CPU's kernels on both sides, where the size shows nothing more.
-    sizes = (65_001, 200_003) if gpus.STAND_IN else (6_500_001, 20_000_003)
+    sizes = (65_001, 200_003) if gpus.MOCK_CUDA else (6_500_001, 20_000_003)
     for spec in ("topk,density=0.01", "qsgd"):
         gpu, cpu = (_Training(rank, device, spec, group=group, scaled=True, sizes=sizes)
                     for device, group in [(rank.gpu, None), ("cpu", gloo)])

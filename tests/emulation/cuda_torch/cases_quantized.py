@@ -50,7 +50,7 @@ def gives_the_bits_of_the_cpu(rank):
     _join(rank)
     _compare_with_the_cpu(rank, [("int8", {"scaled": True}), ("int4", {"dtype": torch.float16}), (HIERARCHICAL, {}),
                                  (HIERARCHICAL, {"sizes": (3,)}),
-                                 ("int8", {"sizes": (65_001,) if gpus.STAND_IN else (6_500_001, 20_000_003)})])
+                                 ("int8", {"sizes": (65_001,) if gpus.MOCK_CUDA else (6_500_001, 20_000_003)})])
 
 
 def gives_the_bits_of_the_cpu_over_gloo(rank):

@@ -28,13 +28,13 @@ def cuda_headers():
 
 
 @pytest.fixture(scope="session")
-def stand_in(cuda_headers, tmp_path_factory):
+def mock_cuda(cuda_headers, tmp_path_factory):
     """The environment in which that PyTorch finds four GPUs."""
     # PyTorch opens the driver by this name.
-    library = tmp_path_factory.mktemp("stand_in") / "libcuda.so.1"
+    library = tmp_path_factory.mktemp("mock_cuda") / "libcuda.so.1"
     subprocess.run([os.environ.get("CXX", "c++"), "-std=c++20", "-O2", "-shared", "-fPIC", "-Wall", "-Wextra",
-                    f"-I{ROOT}", f"-I{HERE / 'stand_in'}", "-isystem", cuda_headers,
-                    *sorted(HERE.glob("stand_in/*.cpp")), "-o", library], timeout=300, check=True)
+                    f"-I{ROOT}", f"-I{HERE / 'mock_cuda'}", "-isystem", cuda_headers,
+                    *sorted(HERE.glob("mock_cuda/*.cpp")), "-o", library], timeout=300, check=True)
     program = os.environ.get("MERGEWISE_PROGRAM", str(ROOT / "build/release/bin/mergewise"))
     # The stand-in runs no kernels, but its GPUs' memory is the host's, where the hook's library for CPUs can work.
     built = Path(os.environ.get("MERGEWISE_LIBRARIES") or Path(program).parent.parent / "lib")

@@ -11,19 +11,19 @@ from host_operators import HostOperators
 from torch import nn
 
 _process = ctypes.CDLL(None)
-STAND_IN = hasattr(_process, "stand_in_work")
+MOCK_CUDA = hasattr(_process, "mock_cuda_work")
 # A real GPU also spends memory outside of PyTorch's allocator, against which the gradients must be large.
-LARGE_LAYER = 3 << 20 if STAND_IN else 64 << 20
+LARGE_LAYER = 3 << 20 if MOCK_CUDA else 64 << 20
 
 
 def operators():
-    return HostOperators() if STAND_IN else contextlib.nullcontext()
+    return HostOperators() if MOCK_CUDA else contextlib.nullcontext()
 
 
 def work(seconds):
     """Keeps the current stream busy, and returns at once."""
-    if STAND_IN:
-        _process.stand_in_work(ctypes.c_void_p(torch.cuda.current_stream().cuda_stream), ctypes.c_double(seconds))
+    if MOCK_CUDA:
+        _process.mock_cuda_work(ctypes.c_void_p(torch.cuda.current_stream().cuda_stream), ctypes.c_double(seconds))
     else:
         torch.cuda._sleep(int(seconds * _cycles_per_second()))
 
@@ -47,23 +47,23 @@ def stamp():
 
 def expect_missing_peer():
     """The stand-in's collectives wait for their peers on the host. From now on they soon return, as NCCL's do."""
-    if STAND_IN:
-        _process.stand_in_set_timeout(ctypes.c_double(3))
+    if MOCK_CUDA:
+        _process.mock_cuda_set_timeout(ctypes.c_double(3))
 
 
 @contextlib.contextmanager
 def expect_peers(peers):
     """The block sends to or receives from exactly these ranks, and makes no communicator. Only the stand-in knows."""
-    if not STAND_IN:
+    if not MOCK_CUDA:
         yield
         return
-    _process.stand_in_take_peers()
-    communicators = _process.stand_in_communicators()
+    _process.mock_cuda_take_peers()
+    communicators = _process.mock_cuda_communicators()
     yield
-    bits = _process.stand_in_take_peers()
+    bits = _process.mock_cuda_take_peers()
     found = {peer for peer in range(bits.bit_length()) if bits >> peer & 1}
     assert found == set(peers), f"NCCL connects the ranks {found}, expected {peers}"
-    assert _process.stand_in_communicators() == communicators
+    assert _process.mock_cuda_communicators() == communicators
 
 
 def load_kernels_lazily():
@@ -74,16 +74,16 @@ def load_kernels_lazily():
 @contextlib.contextmanager
 def capturing():
     """The current stream is captured in a CUDA graph. The stand-in only says so, and still runs the work."""
-    if not STAND_IN:
+    if not MOCK_CUDA:
         with torch.cuda.graph(torch.cuda.CUDAGraph(), capture_error_mode="thread_local"):
             yield
         return
     stream = ctypes.c_void_p(torch.cuda.current_stream().cuda_stream)
-    _process.stand_in_set_capturing(stream, ctypes.c_bool(True))
+    _process.mock_cuda_set_capturing(stream, ctypes.c_bool(True))
     try:
         yield
     finally:
-        _process.stand_in_set_capturing(stream, ctypes.c_bool(False))
+        _process.mock_cuda_set_capturing(stream, ctypes.c_bool(False))
 
 
 def ballast(gpu, room):

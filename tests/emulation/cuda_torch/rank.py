@@ -60,7 +60,7 @@ class Rank:
 def main(case, index, size, directory):
     faulthandler.enable()
     faulthandler.dump_traceback_later(SECONDS, exit=True)
-    os.environ["MERGEWISE_CACHE"] = os.environ["STAND_IN_DIRECTORY"] = directory
+    os.environ["MERGEWISE_CACHE"] = os.environ["MOCK_CUDA_DIRECTORY"] = directory
     module, _, name = case.partition(".")
     status = 0
     try:

@@ -21,13 +21,13 @@ def run(case, environment):
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_with_a_gpu_for_each_rank(stand_in, case):
-    status, output = run(case, stand_in)
+def test_with_a_gpu_for_each_rank(mock_cuda, case):
+    status, output = run(case, mock_cuda)
     assert status == 0, output
 
 
-def test_ranks_share_a_single_gpu_or_say_why_not(stand_in):
-    one_gpu = {**stand_in, "STAND_IN_GPUS": "1"}
+def test_ranks_share_a_single_gpu_or_say_why_not(mock_cuda):
+    one_gpu = {**mock_cuda, "MOCK_CUDA_GPUS": "1"}
     status, output = run("find_buckets.measures_the_gpu_and_leaves_no_trace", one_gpu)
     assert status == 0, output
     status, output = run("find_buckets.refuses_a_model_on_two_gpus", one_gpu)

@@ -33,38 +33,41 @@ if(NOT mergewise_cuda OR NOT virtual_targets OR NOT ZSTD_FOUND)
 endif()
 
 # A program that links this target runs Mergewise's own CUDA objects on the interpreter.
-add_library(mergewise_pretended INTERFACE)
-target_link_libraries(mergewise_pretended INTERFACE mergewise::kernels mergewise::ptx_runtime mergewise::fake_cublas fmt::fmt)
+add_library(mergewise_emulated INTERFACE)
+target_link_libraries(mergewise_emulated INTERFACE mergewise::kernels mergewise::ptx_runtime mergewise::fake_cublas fmt::fmt)
 foreach(part device_cuda kernels_cuda kernels_compute_cuda)
-  target_sources(mergewise_pretended INTERFACE $<TARGET_OBJECTS:mergewise_${part}>)
+  target_sources(mergewise_emulated INTERFACE $<TARGET_OBJECTS:mergewise_${part}>)
 endforeach()
 
 add_executable(ptx_count count.cpp)
-target_link_libraries(ptx_count PRIVATE mergewise_pretended)
+target_link_libraries(ptx_count PRIVATE mergewise_emulated)
 mergewise_untimed(ptx_count)
 
 # The binary and its checks on emulated GPUs, laid out as in a bundle.
 if(TARGET mergewise_gpu)
-  set(directory ${PROJECT_BINARY_DIR}/pretended)
-  add_library(mergewise_gpu_pretended MODULE $<TARGET_OBJECTS:mergewise_gpu>)
+  set(directory ${PROJECT_BINARY_DIR}/emulated)
+  add_library(mergewise_gpu_emulated MODULE $<TARGET_OBJECTS:mergewise_gpu>)
   foreach(part device_cuda collective_nccl collective_cuda_link kernels_cuda kernels_compute_cuda
                ptx ptx_machine ptx_runtime simt fake_cuda fake_cublas fake_cudnn fake_nccl fake_nvml)
     set_target_properties(mergewise_${part} PROPERTIES POSITION_INDEPENDENT_CODE ON)
-    target_sources(mergewise_gpu_pretended PRIVATE $<TARGET_OBJECTS:mergewise_${part}>)
+    target_sources(mergewise_gpu_emulated PRIVATE $<TARGET_OBJECTS:mergewise_${part}>)
   endforeach()
   target_compile_options(mergewise_ptx PRIVATE -fno-semantic-interposition)
-  target_link_libraries(mergewise_gpu_pretended PRIVATE fmt::fmt PkgConfig::ZSTD)
-  set_target_properties(mergewise_gpu_pretended PROPERTIES
+  target_link_libraries(mergewise_gpu_emulated PRIVATE fmt::fmt PkgConfig::ZSTD)
+  set_target_properties(mergewise_gpu_emulated PROPERTIES
     PREFIX "" OUTPUT_NAME mergewise_gpu LINKER_LANGUAGE CXX LIBRARY_OUTPUT_DIRECTORY ${directory}/lib)
   # A symbolic link would not work, because the binary looks for its modules next to its own file.
   add_custom_command(OUTPUT ${directory}/bin/mergewise DEPENDS mergewise
                      COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:mergewise> ${directory}/bin/mergewise)
-  add_custom_target(pretended_program ALL DEPENDS ${directory}/bin/mergewise mergewise_gpu_pretended)
-  add_dependencies(pretended pretended_program ptx_count)
+  add_custom_target(emulated_program ALL DEPENDS ${directory}/bin/mergewise mergewise_gpu_emulated)
+  add_dependencies(emulated emulated_program ptx_count)
   file(MAKE_DIRECTORY ${directory}/share/mergewise)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/configs ${directory}/share/mergewise/configs SYMBOLIC)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/ci/gpu_check.sh ${directory}/gpu_check.sh SYMBOLIC)
+  # Scripts may still use the directory's older name, under which an earlier build may have left a stale binary.
+  file(REMOVE_RECURSE ${PROJECT_BINARY_DIR}/pretended)
+  file(CREATE_LINK emulated ${PROJECT_BINARY_DIR}/pretended SYMBOLIC)
   if(TARGET micro_gpu)
-    mergewise_pretend(micro_gpu benchmark::benchmark)
+    mergewise_emulate(micro_gpu benchmark::benchmark)
   endif()
 endif()

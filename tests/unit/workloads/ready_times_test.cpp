@@ -25,16 +25,16 @@ const std::filesystem::path kShippedAccelerators = MERGEWISE_SOURCE_DIR "/config
 using ReadyTimes = std::map<std::string, double>;
 
 struct Deviation {
-  double value = 0;  ///< measured - modelled, the largest in size
+  double value = 0;  ///< measured - modeled, the largest in size
   std::string where;
 };
 
-Deviation largest_deviation(const ReadyTimes& measured, const ReadyTimes& modelled) {
+Deviation largest_deviation(const ReadyTimes& measured, const ReadyTimes& modeled) {
   Deviation largest;
   for (const auto& [name, fraction] : measured) {
-    const auto found = modelled.find(name);
-    EXPECT_NE(found, modelled.end()) << name;
-    if (found != modelled.end() && std::abs(fraction - found->second) > std::abs(largest.value)) {
+    const auto found = modeled.find(name);
+    EXPECT_NE(found, modeled.end()) << name;
+    if (found != modeled.end() && std::abs(fraction - found->second) > std::abs(largest.value)) {
       largest = {fraction - found->second, name};
     }
   }
@@ -122,8 +122,8 @@ void compare(const Workload& measured, const Model& model, const std::string& no
              std::optional<double> limit) {
   for (const std::string& id : accelerator_ids(kShippedAccelerators)) {
     const Accelerator device = load_accelerator(id, kShippedAccelerators);
-    const Workload modelled = make_workload(model, measured.batch, device);
-    const Deviation deviation = largest_deviation(ready_times(measured), ready_times(modelled));
+    const Workload modeled = make_workload(model, measured.batch, device);
+    const Deviation deviation = largest_deviation(ready_times(measured), ready_times(modeled));
     const std::string line =
         fmt::format("{:<19} {:<5} batch {:>3}  largest deviation of R_i/R_L {:>6.3f} at {}{}",
                     measured.name, id, measured.batch, deviation.value, deviation.where, note);

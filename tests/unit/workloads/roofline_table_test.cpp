@@ -35,12 +35,12 @@ std::string documentation() {
 }
 
 std::string table_row(const Accelerator& device, const PublishedThroughput& published,
-                      double modelled) {
+                      double modeled) {
   const std::vector<std::int64_t> input =
       build_model(published.model, published.arguments).input_shape;
   return fmt::format("| {} | `{}` | {} | {} | {} | {:.1f} | {:.2f} | {} |", device.name,
                      published.model, published.batch, fmt::join(input, " x "),
-                     published.samples_per_s, modelled, modelled / published.samples_per_s,
+                     published.samples_per_s, modeled, modeled / published.samples_per_s,
                      published.source);
 }
 
@@ -50,16 +50,16 @@ class RooflineTable : public testing::TestWithParam<std::string> {
 };
 
 TEST_P(RooflineTable, MeetsPublishedTrainingsWithinAQuarterUnscaled) {
-  fmt::print("| device | network | batch | input | published | modelled | ratio | source |\n");
+  fmt::print("| device | network | batch | input | published | modeled | ratio | source |\n");
   const std::set<std::string>& must_hold = kHeld.at(GetParam());
   std::set<std::string> published_models;
   for (const PublishedThroughput& published : device_.throughput) {
-    const double modelled = modelled_throughput(published, device_);
-    const std::string row = table_row(device_, published, modelled);
+    const double modeled = modeled_throughput(published, device_);
+    const std::string row = table_row(device_, published, modeled);
     const bool held = must_hold.count(published.model) > 0;
     fmt::print("{}{}\n", row, held ? "" : " (not held)");
     if (held) {
-      EXPECT_NEAR(modelled / published.samples_per_s, 1, kTolerance) << row;
+      EXPECT_NEAR(modeled / published.samples_per_s, 1, kTolerance) << row;
     }
     published_models.insert(published.model);
   }
@@ -79,7 +79,7 @@ TEST_P(RooflineTable, IsTheOneOfTheDocumentation) {
   std::vector<double> ratios;
   for (const PublishedThroughput& published : device_.throughput) {
     EXPECT_FALSE(published.source.empty()) << published.model << " batch " << published.batch;
-    ratios.push_back(modelled_throughput(published, device_) / published.samples_per_s);
+    ratios.push_back(modeled_throughput(published, device_) / published.samples_per_s);
   }
   ASSERT_FALSE(ratios.empty());
   std::sort(ratios.begin(), ratios.end());

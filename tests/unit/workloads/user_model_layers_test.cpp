@@ -134,7 +134,7 @@ TEST_P(WrittenModel, ReadsBackTheSame) {
 
   EXPECT_EQ(user_model_yaml(read), user_model_yaml(written));
   EXPECT_EQ(read.model.total_macs(), written.model.total_macs());
-  EXPECT_EQ(read.workload.times, TimesKind::kModelled);
+  EXPECT_EQ(read.workload.times, TimesKind::kModeled);
   EXPECT_EQ(read.workload.times_from, written.workload.times_from);
   EXPECT_EQ(read.workload.backward_layers, written.workload.backward_layers);
   ASSERT_EQ(read.workload.layers.size(), written.workload.layers.size());

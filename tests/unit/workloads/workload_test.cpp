@@ -182,11 +182,11 @@ TEST(Workload, SaysWhichLayersTookNoPartInThePublishedTraining) {
   const Nanoseconds plain = pass_sum(make_workload(model, 32, device));
   PublishedThroughput published{"bert_base", 90, {}};
   published.without = "cls.";
-  const double modelled = modelled_throughput(published, device);
+  const double modeled = modeled_throughput(published, device);
   device.throughput.push_back(published);
   const Workload workload = make_workload(model, 32, device);
   EXPECT_EQ(workload.times_from, "roofline simple (fp32), scaled to 90 samples/s without cls.");
-  EXPECT_NEAR(pass_sum(workload) / plain / (modelled / 90), 1, 1e-12);
+  EXPECT_NEAR(pass_sum(workload) / plain / (modeled / 90), 1, 1e-12);
   EXPECT_THAT(make_workload(model, 8, device).times_from,
               EndsWith("scaled to 90 samples/s without cls. at batch 32"));
 }
@@ -217,20 +217,19 @@ TEST(Workload, LeavesTheUpdateOutOfThePublishedTime) {
   EXPECT_NEAR((workload.forward_ns + backward_sum(workload)) / 1e9, 2 - update_s, 1e-9);
 }
 
-TEST(ModelledThroughput, IsWhatTheUnscaledTimesGive) {
+TEST(ModeledThroughput, IsWhatTheUnscaledTimesGive) {
   const Accelerator device = simple_device();
   PublishedThroughput published{"resnet18", 1, {.image_size = 64}};
   published.batch = 5;
   const Workload workload = make_workload(build_model("resnet18", {.image_size = 64}), 5, device);
-  const double plain = modelled_throughput(published, device);
+  const double plain = modeled_throughput(published, device);
   EXPECT_NEAR(plain, 5e9 / (workload.forward_ns + backward_sum(workload)), 1e-9 * plain);
 
   published.without = "layer";
-  EXPECT_GT(modelled_throughput(published, device), 5 * plain)
-      << "only the stem and the end remain";
+  EXPECT_GT(modeled_throughput(published, device), 5 * plain) << "only the stem and the end remain";
   published.without = "";
   published.update_passes = 1e30 / 1e9;  // memory costs nothing on this device, but this many do
-  EXPECT_LT(modelled_throughput(published, device), plain);
+  EXPECT_LT(modeled_throughput(published, device), plain);
 }
 
 /// A device on which a flop takes 1 ns, 2 ns in a convolution, half a one in a square convolution.

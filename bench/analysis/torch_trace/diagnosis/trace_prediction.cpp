@@ -170,12 +170,12 @@ Profile with_line(Profile profile, const LinearCost& line) {
 }
 
 /// The performance model for one linear cost, and the traced step as that model predicts it.
-struct ModelledTrace {
+struct ModeledTrace {
   TimeModel model;
   BaselineStep baseline;
 
-  ModelledTrace(const Profile& profile, const std::vector<std::size_t>& ends,
-                const RunMetrics& metrics)
+  ModeledTrace(const Profile& profile, const std::vector<std::size_t>& ends,
+               const RunMetrics& metrics)
       : model(profile), baseline{metrics.step, predict_iteration(model, ends), metrics.cost} {}
 };
 
@@ -185,7 +185,7 @@ struct ModelledTrace {
 void propose_buckets(const std::vector<std::size_t>& traced_ends, const RunMetrics& metrics,
                      TracePrediction& prediction) {
   const Profile& profile = *prediction.profile;
-  std::vector<ModelledTrace> models{{profile, traced_ends, metrics}};
+  std::vector<ModeledTrace> models{{profile, traced_ends, metrics}};
   if (const auto& line = prediction.fit->with_max_latency) {
     models.emplace_back(with_line(profile, *line), traced_ends, metrics);
   }
@@ -196,10 +196,10 @@ void propose_buckets(const std::vector<std::size_t>& traced_ends, const RunMetri
   prediction.gain = 0;
   std::vector<Candidate> candidates{{"the traced buckets", "none", metrics.step}};
   const DdpSetting traced{shortest_caps(pessimistic, traced_ends)};
-  for (const ModelledTrace& planned : models) {
+  for (const ModeledTrace& planned : models) {
     for (Candidate& one : predicted_candidates(planned.model, "none", traced)) {
       Nanoseconds gain = metrics.cost;
-      for (const ModelledTrace& evaluated : models) {
+      for (const ModeledTrace& evaluated : models) {
         gain =
             std::min(gain, evaluated.baseline.gain(predict_iteration(evaluated.model, one.ends)));
       }
@@ -245,7 +245,7 @@ Nanoseconds gain_of_line(const RankTrace& rank, const RunMetrics& metrics, bool 
   // Where compute waits for the buckets, the cost shrinks as the transfers do.
   const Nanoseconds gain =
       serial ? std::min(before, metrics.cost) * (before > 0 ? 1 - after / before : 0)
-             : ModelledTrace(with_line(profile, line), ends, metrics)
+             : ModeledTrace(with_line(profile, line), ends, metrics)
                    .baseline.gain(predict_iteration(TimeModel(with_line(profile, other)), ends));
   return std::max(gain, 0.0);
 }

@@ -86,7 +86,7 @@ class SingleGpuLink : public EmulatedLink {
     return static_cast<Bytes>(count) * size_of(dtype);
   }
 
-  // Occupies the GPU for the modelled `time` of a collective of `bytes`, working on the `size`
+  // Occupies the GPU for the modeled `time` of a collective of `bytes`, working on the `size`
   // bytes at `data`.
   void emulate(Time time, Bytes bytes, std::byte* data, Bytes size, Stream& stream) {
     if (size == 0) return;

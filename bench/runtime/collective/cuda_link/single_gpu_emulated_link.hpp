@@ -12,7 +12,7 @@ namespace mergewise {
 
 /// Returns a one-rank communicator whose collectives cost what they would among `ranks` GPUs. Each
 /// runs a kernel of `blocks` thread blocks, as NCCL would. The kernel reads and writes as many
-/// bytes as a rank of a ring sends, and then waits until the modelled time has passed since its
+/// bytes as a rank of a ring sends, and then waits until the modeled time has passed since its
 /// start.
 /// The results are those of one rank, so that they can be verified: a sum leaves the data
 /// unchanged, and a compressor receives one message. The device must outlive the link. Call

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Tests link this mock instead of NCCL, together with mergewise::collective_nccl_faked.
+# Tests link this mock instead of NCCL, together with mergewise::collective_nccl_mocked.
 mergewise_library(fake_nccl
   SOURCES fake_nccl.cpp process_ranks.cpp request.cpp
   DEPENDS mergewise::fake_cuda

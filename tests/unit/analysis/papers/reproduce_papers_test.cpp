@@ -119,7 +119,7 @@ TEST(Papers, AnInterconnectWithoutARowOfOneGpuTakesAnothersAndSaysSo) {
                                                 HasSubstr("BSP-A2A on IB"))));
 }
 
-TEST(Papers, ATableWithoutAModelledRowIsNotRun) {
+TEST(Papers, ATableWithoutAModeledRowIsNotRun) {
   const TemporaryDirectory directory;
   directory.write("published/ddl_benchmarks_2020.csv",
                   "model,batch_size,network,method,gpus,samples_per_s,stddev\n"

@@ -70,7 +70,7 @@ TEST_F(PublishedRatesFile, TakesOurNamesNodesAndAnyOrderOfColumns) {
   EXPECT_TRUE(table.cases[0].single && table.cases[0].mg_wfbp);
 }
 
-TEST_F(PublishedRatesFile, OneGpuIsThatOfTheFirstModelledMethodWhateverTheOrder) {
+TEST_F(PublishedRatesFile, OneGpuIsThatOfTheFirstModeledMethodWhateverTheOrder) {
   const PublishedTable table = load(kHeader +
                                     "R,64,n,ByteScheduler-A2A,1,111,\nR,64,n,mg_wfbp,1,333,\n"
                                     "R,64,n,single,1,250,\nR,64,n,wfbp,1,222,\n"
@@ -81,7 +81,7 @@ TEST_F(PublishedRatesFile, OneGpuIsThatOfTheFirstModelledMethodWhateverTheOrder)
   EXPECT_THAT(table.other_methods, ElementsAre("ByteScheduler-A2A"));
 }
 
-TEST_F(PublishedRatesFile, OneGpuOfAnotherInterconnectIsTakenBeforeAMethodThatIsNotModelled) {
+TEST_F(PublishedRatesFile, OneGpuOfAnotherInterconnectIsTakenBeforeAMethodThatIsNotModeled) {
   const PublishedTable table =
       load(kHeader +
            "R,64,a,Pigeons,1,111,\nR,64,b,wfbp,1,222,\nR,64,c,single,1,333,\n"

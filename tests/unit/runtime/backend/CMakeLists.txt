@@ -6,11 +6,11 @@ mergewise_test(unit_backend
   LABELS unit)
 
 # The GPU backend, on mocks of NVIDIA's libraries.
-if(TARGET mergewise::collective_nccl_faked)
+if(TARGET mergewise::collective_nccl_mocked)
   mergewise_test(unit_backend_cuda
     SOURCES cudnn_library_test.cpp gpu_backend_test.cpp ${PROJECT_SOURCE_DIR}/bench/runtime/backend/gpu_backend.cpp
-    DEPENDS mergewise::session mergewise::collective_nccl_faked mergewise::collective_cuda_link_faked
-            mergewise::kernels_cuda_faked mergewise::kernels_compute_cuda_faked
+    DEPENDS mergewise::session mergewise::collective_nccl_mocked mergewise::collective_cuda_link_mocked
+            mergewise::kernels_cuda_mocked mergewise::kernels_compute_cuda_mocked
             mergewise::fake_nccl mergewise::fake_cublas
     LABELS unit)
 endif()

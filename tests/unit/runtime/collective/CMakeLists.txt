@@ -5,9 +5,9 @@ mergewise_test(unit_collective
   LABELS unit
   TIMEOUT 120)
 
-if(TARGET mergewise::collective_nccl_faked)
+if(TARGET mergewise::collective_nccl_mocked)
   mergewise_test(unit_collective_cuda
     SOURCES nccl_choices_test.cpp nccl_communicator_test.cpp single_gpu_emulated_link_test.cpp
-    DEPENDS mergewise::collective_nccl_faked mergewise::collective_cuda_link_faked mergewise::fake_nccl
+    DEPENDS mergewise::collective_nccl_mocked mergewise::collective_cuda_link_mocked mergewise::fake_nccl
     LABELS unit)
 endif()

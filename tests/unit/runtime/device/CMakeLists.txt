@@ -9,9 +9,9 @@ mergewise_test(unit_device
   DEPENDS allocation_counter mergewise::device
   LABELS unit)
 
-if(TARGET mergewise::device_cuda_faked)
+if(TARGET mergewise::device_cuda_mocked)
   mergewise_test(unit_device_cuda
     SOURCES cuda_device_test.cpp cuda_failures_test.cpp cuda_graph_test.cpp
-    DEPENDS mergewise::device_cuda_faked
+    DEPENDS mergewise::device_cuda_mocked
     LABELS unit)
 endif()

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Mocks the CUDA runtime's streams and events.
-#include "tests/emulation/cuda_torch/stand_in/streams.hpp"
+#include "tests/emulation/cuda_torch/mock_cuda/streams.hpp"
 
 #include <cuda_runtime_api.h>
 
@@ -14,7 +14,7 @@
 #include <mutex>
 #include <thread>
 
-using mergewise::stand_in::Seconds;
+using mergewise::mock_cuda::Seconds;
 
 // CUDA's header leaves these two types incomplete.
 struct CUstream_st {
@@ -28,7 +28,7 @@ struct CUevent_st {
   std::atomic<Seconds> time = 0;
 };
 
-namespace mergewise::stand_in {
+namespace mergewise::mock_cuda {
 namespace {
 
 /// No clock reaches this time. What is added to it counts the aborts before the stall.
@@ -108,7 +108,7 @@ void unsupported(const char* what) {
 extern "C" {
 
 /// For gpus.py: it takes the place of a kernel that runs so long.
-void stand_in_work(cudaStream_t stream, Seconds takes) {
+void mock_cuda_work(cudaStream_t stream, Seconds takes) {
   keep_busy_until(stream, idle_at(stream) + takes);
 }
 
@@ -143,7 +143,7 @@ cudaError_t cudaDeviceSynchronize() {
 }
 
 /// For gpus.py: the stream reports that it is being captured.
-void stand_in_set_capturing(cudaStream_t stream, bool capturing) {
+void mock_cuda_set_capturing(cudaStream_t stream, bool capturing) {
   const std::lock_guard lock(streams().mutex);
   resolve(stream).capturing = capturing;
 }
@@ -199,4 +199,4 @@ cudaError_t cudaEventElapsedTime(float* milliseconds, cudaEvent_t start, cudaEve
 }
 
 }  // extern "C"
-}  // namespace mergewise::stand_in
+}  // namespace mergewise::mock_cuda

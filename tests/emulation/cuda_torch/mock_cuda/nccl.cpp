@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Mocks NCCL between processes, through a file in STAND_IN_DIRECTORY that all ranks map. nccl.h
+// Mocks NCCL between processes, through a file in MOCK_CUDA_DIRECTORY that all ranks map. nccl.h
 // needs the CUDA toolkit, so the few types of NCCL's stable interface are declared here.
-#include "tests/emulation/cuda_torch/stand_in/streams.hpp"
+#include "tests/emulation/cuda_torch/mock_cuda/streams.hpp"
 
 #include <fcntl.h>
 #include <sys/mman.h>
@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-namespace mergewise::stand_in {
+namespace mergewise::mock_cuda {
 
 enum class Result { kSuccess = 0, kSystemError = 2 };
 enum class Type {
@@ -207,12 +207,12 @@ thread_local Group group;
 extern "C" {
 
 /// For gpus.py.
-void stand_in_set_timeout(Seconds seconds) { timeout = seconds; }
-unsigned stand_in_take_peers() { return connected.exchange(0); }
-int stand_in_communicators() { return communicators; }
+void mock_cuda_set_timeout(Seconds seconds) { timeout = seconds; }
+unsigned mock_cuda_take_peers() { return connected.exchange(0); }
+int mock_cuda_communicators() { return communicators; }
 
 Result ncclGetUniqueId(UniqueId* id) {
-  const char* const directory = std::getenv("STAND_IN_DIRECTORY");
+  const char* const directory = std::getenv("MOCK_CUDA_DIRECTORY");
   if (directory == nullptr) return Result::kSystemError;
   const std::size_t length = std::snprintf(id->path.data(), id->path.size(), "%s/nccl-%u",
                                            directory, std::random_device()());
@@ -356,4 +356,4 @@ Result ncclBcast(void* data, std::size_t count, Type type, int root, Communicato
 }
 
 }  // extern "C"
-}  // namespace mergewise::stand_in
+}  // namespace mergewise::mock_cuda

@@ -8,7 +8,7 @@
 struct CUstream_st;
 using cudaStream_t = CUstream_st*;
 
-namespace mergewise::stand_in {
+namespace mergewise::mock_cuda {
 
 using Seconds = double;
 
@@ -28,4 +28,4 @@ void end_stalled_work();
 /// Ends the process. Carrying on without the work would give results that only look right.
 [[noreturn]] void unsupported(const char* what);
 
-}  // namespace mergewise::stand_in
+}  // namespace mergewise::mock_cuda

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Mocks the CUDA runtime's devices and their memory. STAND_IN_GPUS sets the number of devices.
-#include "tests/emulation/cuda_torch/stand_in/streams.hpp"
+// Mocks the CUDA runtime's devices and their memory. MOCK_CUDA_GPUS sets the number of devices.
+#include "tests/emulation/cuda_torch/mock_cuda/streams.hpp"
 
 #include <cuda_runtime_api.h>
 
@@ -10,7 +10,7 @@
 #include <map>
 #include <mutex>
 
-namespace mergewise::stand_in {
+namespace mergewise::mock_cuda {
 namespace {
 
 constexpr std::size_t kDeviceBytes = std::size_t{1} << 30;
@@ -50,7 +50,7 @@ cudaError_t allocate(void** pointer, std::size_t bytes, int device) {
 extern "C" {
 
 cudaError_t cudaGetDeviceCount(int* count) {
-  const char* const given = std::getenv("STAND_IN_GPUS");
+  const char* const given = std::getenv("MOCK_CUDA_GPUS");
   *count = given != nullptr ? std::atoi(given) : 4;
   return cudaSuccess;
 }
@@ -176,4 +176,4 @@ int cuCtxGetCurrent(void** context) {
 }
 
 }  // extern "C"
-}  // namespace mergewise::stand_in
+}  // namespace mergewise::mock_cuda
