@@ -45,7 +45,7 @@ ALLOWED = {
     "kernels": ["bench/core", DEVICE, "workloads"],
     "kernels/capi": ["bench/core", "kernels"],
     REPLAY: ["bench/core", "bench/stats", "bench/cost", "bench/plan", DEVICE, NVTX, CONTROL, COLLECTIVE, "kernels"],
-    RESULT: ["bench/core", "bench/stats", "bench/cost", "bench/plan"],
+    RESULT: ["bench/core", "bench/config", "bench/stats", "bench/cost", "bench/plan"],
     "bench/loaders": PLANNING,
     ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
     "bench/analysis/describe": [*PLANNING, "bench/loaders"],
@@ -67,7 +67,7 @@ ALLOWED = {
     CLUSTER_CHECK: ["bench/core", "bench/stats", *REPLAYING, RESULT, BACKEND],
     CALIBRATION: [
         "bench/core", "bench/stats", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, BACKEND,
-        CLUSTER_CHECK,
+        CLUSTER_CHECK, "bench/config/json_member.hpp",
     ],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
@@ -134,6 +134,8 @@ def lies_in(path, folders):
 
 
 def check_include(path, user, quote, name):
+    if name == "nlohmann/json.hpp" and path.endswith(".hpp"):
+        yield f"includes {name}, which is slow to compile: use nlohmann/json_fwd.hpp, or JsonMember for a member"
     for vendor, (header, _, folders) in VENDORS.items():
         if re.match(header, name):
             if not lies_in(path, folders):

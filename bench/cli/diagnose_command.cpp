@@ -99,7 +99,7 @@ ExitCode diagnose_result_file(const std::filesystem::path& result,
         result.string()));
   }
   const auto print = [&](const DiagnosedResult& found) {
-    fmt::print("{}", arguments.format == "json" ? found.diagnosis.dump() + "\n" : found.text);
+    fmt::print("{}", arguments.format == "json" ? found.diagnosis->dump() + "\n" : found.text);
   };
   if (arguments.only_advice) {
     print(stored_advice(result));
@@ -109,7 +109,7 @@ ExitCode diagnose_result_file(const std::filesystem::path& result,
   check_not_input(copy, "--out:", {result});
   const DiagnosedResult found = diagnose_result(result);
   prepare_output_directory(arguments.out);
-  write_file(copy, found.result.dump() + "\n");
+  write_file(copy, found.result->dump() + "\n");
   print(found);
   replace_report(copy, arguments);
   return ExitCode::kOk;

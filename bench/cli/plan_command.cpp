@@ -216,7 +216,7 @@ ExitCode plan(const PlanArguments& arguments) {
     const SizeExport best = export_size(arguments.export_for, profile, cases.strategies[0].options);
     print_notes(cases.notes);
     print_notes(best.notes);
-    print(arguments, best.options, best.planned, TimeModel(profile), profile, best.document);
+    print(arguments, best.options, best.planned, TimeModel(profile), profile, *best.document);
     return ExitCode::kOk;
   }
   if (plans_for_ddp(arguments, profile, cases.strategies[0].options)) {

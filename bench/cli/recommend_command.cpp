@@ -143,7 +143,8 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   const Result result = writer.snapshot();
   const RecommendationFiles files{writer.file("plan"), writer.file("profile"),
                                   writer.file("result")};
-  Recommendation found = recommend(result.cases, options.local_launch, advised_case(result.advice));
+  Recommendation found =
+      recommend(result.cases, options.local_launch, advised_case(*result.advice));
   if (found.advised) {
     found.caps = caps_for_ddp(found.advised->plan, result.profiles.at(found.advised->profile));
   }
@@ -168,7 +169,7 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     const std::string text =
         fmt::format("{}\n{}{}\n{}\n", device_line(result), ranking(result.cases),
                     placement_summary(result.cases), recommendation_text(found, files));
-    fmt::print("{}{}{}", fit_to_terminal(text), advice_text(result.advice), writer.files_text());
+    fmt::print("{}{}{}", fit_to_terminal(text), advice_text(*result.advice), writer.files_text());
   }
   return exit_code_of(result.cases);
 }

@@ -22,6 +22,7 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <memory>
@@ -65,7 +66,7 @@ std::string simulation_text(const Result& result, const SimulateArguments& argum
     return !record.predicted_ns && record.reason == cases.front().reason;
   };
   if (std::ranges::all_of(cases, skipped_alike)) return "";
-  const std::string advice = advice_text(result.advice);
+  const std::string advice = advice_text(*result.advice);
   if (!arguments.all && arguments.config.empty() && arguments.query.strategies.empty() &&
       !advice.empty()) {
     return skipped_scenarios(cases) + advice;
@@ -93,7 +94,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   std::string caps_line;
   try {
     directory.save(result);
-    caps_line = write_caps_file(result.advice, directory.file(kCapsFile));
+    caps_line = write_caps_file(*result.advice, directory.file(kCapsFile));
   } catch (const BackendError& error) {
     failure = error.what();
   }

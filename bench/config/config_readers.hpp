@@ -7,7 +7,7 @@
 #include "bench/config/run_config.hpp"
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -94,10 +94,9 @@ auto read_distinct(const Node& node, std::string_view what, const Read& read) {
 /// These functions serialize values in the form that a config file uses.
 [[nodiscard]] nlohmann::json workload_json(const WorkloadConfig& workload);
 [[nodiscard]] nlohmann::json choice_json(const ChoiceConfig& choice);
-template <typename Value>
-[[nodiscard]] nlohmann::json json_list(const std::vector<Value>& values,
-                                       nlohmann::json (*to_json)(const Value&)) {
-  nlohmann::json list = nlohmann::json::array();
+template <typename Value, typename Json>
+[[nodiscard]] Json json_list(const std::vector<Value>& values, Json (*to_json)(const Value&)) {
+  Json list = Json::array();
   for (const Value& value : values) list.push_back(to_json(value));
   return list;
 }

@@ -22,6 +22,7 @@ def problems(root, name, text):
 
 
 FORBIDDEN = [
+    ("bench/measure/result/x.hpp", "#include <nlohmann/json.hpp>"),
     ("bench/core/x.cpp", '#include "bench/stats/summary.hpp"'),
     ("bench/stats/x.cpp", '#include "bench/config/node.hpp"'),
     ("bench/config/x.cpp", '#include "workloads/model.hpp"'),

@@ -11,6 +11,7 @@
 #include "bench/measure/result/untimed.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <map>
@@ -20,7 +21,7 @@ namespace {
 
 // A resumed case has only its boundaries in `plan`, and keeps the rest as it was stored.
 bool is_settable(const CaseRecord& record) {
-  return !record.plan.groups.empty() && record.stored_sends.is_null() &&
+  return !record.plan.groups.empty() && record.stored_sends->is_null() &&
          suits_training(record.plan, record.compressor != "none") &&
          (record.sweep.empty() || record.sweep == kUnswept);
 }
@@ -29,7 +30,7 @@ bool is_settable(const CaseRecord& record) {
 Profile profile_of_case(const Result& result, const CaseRecord& record) {
   if (const auto found = result.profiles.find(record.profile); found != result.profiles.end())
     return found->second;
-  return profile_from(parse_text(result.earlier.at("profiles").at(record.profile).dump(),
+  return profile_from(parse_text(result.earlier->at("profiles").at(record.profile).dump(),
                                  record.profile, kDataLimits));
 }
 

@@ -7,6 +7,7 @@
 #include "bench/measure/result/json_values.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <tuple>
@@ -180,7 +181,7 @@ void diagnose_cases(std::span<CaseRecord> cases, const std::map<std::string, Pro
     for (const CasesOfProfile& set : sets) {
       const CompressorChoices choices = choices_of(set, sets, simulated);
       for (CaseRecord* record : set.cases) {
-        record->diagnosis = diagnosis_of(*record, choices, simulated);
+        *record->diagnosis = diagnosis_of(*record, choices, simulated);
       }
     }
   }

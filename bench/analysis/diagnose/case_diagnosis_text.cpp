@@ -8,6 +8,7 @@
 #include "bench/measure/result/case_labels.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -29,7 +30,7 @@ struct NamedCase {
   const CaseRecord* record;
 
   [[nodiscard]] const nlohmann::json& at(const char* key) const {
-    return record->diagnosis.at(key);
+    return record->diagnosis->at(key);
   }
   [[nodiscard]] std::string remedy() const { return at("remedy").at("text"); }
   /// `advice` is the remedy, or the mark of its footnote.
@@ -65,7 +66,7 @@ std::vector<std::vector<NamedCase>> diagnosed_sets(std::span<const CaseRecord> c
     const std::vector<std::string> labels = labels_of(cases.subspan(begin, end - begin));
     std::vector<NamedCase> set;
     for (std::size_t i = begin; i < end; ++i) {
-      if (cases[i].diagnosis.is_null()) continue;
+      if (cases[i].diagnosis->is_null()) continue;
       const bool swept = !cases[i].sweep.empty() && cases[i].sweep != kUnswept;
       set.push_back({labels[i - begin] + (swept ? " " + cases[i].sweep : ""), &cases[i]});
     }
@@ -110,8 +111,8 @@ std::string remedy_counts(std::span<const CaseRecord> cases) {
   std::int64_t by_buckets = 0;
   std::int64_t by_compressor = 0;
   for (const CaseRecord& record : cases) {
-    if (record.diagnosis.is_null()) continue;
-    const nlohmann::json& remedy = record.diagnosis.at("remedy");
+    if (record.diagnosis->is_null()) continue;
+    const nlohmann::json& remedy = record.diagnosis->at("remedy");
     ++all;
     if (remedy.at("kind") == "none") continue;
     ++(remedy.at("compressor") == record.compressor ? by_buckets : by_compressor);

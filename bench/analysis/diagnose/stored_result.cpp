@@ -12,6 +12,7 @@
 #include "bench/measure/result/trust.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <fstream>
@@ -73,16 +74,16 @@ DiagnosedResult diagnosed(nlohmann::json document) {
   std::int64_t without = 0;
   for (std::size_t i = 0; i < result.cases.size(); ++i) {
     nlohmann::json& stored = document["cases"][i];
-    nlohmann::json named{{"diagnosis", result.cases[i].diagnosis}};
+    nlohmann::json named{{"diagnosis", *result.cases[i].diagnosis}};
     for (const char* key : {"workload", "strategy", "options", "compressor", "ranks", "cluster",
                             "accelerator", "gbps", "status"}) {
       named[key] = stored.at(key);
     }
     cases.push_back(std::move(named));
-    if (result.cases[i].diagnosis.is_null()) {
+    if (result.cases[i].diagnosis->is_null()) {
       ++without;
     } else {
-      stored["diagnosis"] = result.cases[i].diagnosis;
+      stored["diagnosis"] = *result.cases[i].diagnosis;
     }
   }
   std::string text = diagnosis_tables(result.cases);
@@ -95,7 +96,10 @@ DiagnosedResult diagnosed(nlohmann::json document) {
   for (const char* key : {"step_ns", "late_rank", "bucket_cap_mb_list", "predicted_step_ns"}) {
     diagnosis[key] = nullptr;
   }
-  return {std::move(document), std::move(diagnosis), std::move(text)};
+  DiagnosedResult found{{}, {}, std::move(text)};
+  *found.result = std::move(document);
+  *found.diagnosis = std::move(diagnosis);
+  return found;
 }
 
 }  // namespace
@@ -129,7 +133,9 @@ DiagnosedResult stored_advice(const std::filesystem::path& file) {
     const nlohmann::json& advice = document["advice"];
     std::string text = advice_text(advice);
     if (text.empty()) text = advice.at("headline").get<std::string>() + "\n";
-    return DiagnosedResult{{}, advice, std::move(text)};
+    DiagnosedResult found{{}, {}, std::move(text)};
+    *found.diagnosis = advice;
+    return found;
   });
 }
 

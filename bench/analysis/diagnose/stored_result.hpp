@@ -3,7 +3,7 @@
 // diagnoses its cases again.
 #pragma once
 
-#include <nlohmann/json.hpp>
+#include "bench/config/json_member.hpp"
 
 #include <filesystem>
 #include <optional>
@@ -17,9 +17,9 @@ namespace mergewise {
     const std::filesystem::path& path);
 
 struct DiagnosedResult {
-  nlohmann::json result;     ///< the file's document, with a new diagnosis in each case
-  nlohmann::json diagnosis;  ///< for `--format json`: the cases' names and diagnoses
-  std::string text;          ///< for the terminal
+  JsonMember result;     ///< the file's document, with a new diagnosis in each case
+  JsonMember diagnosis;  ///< for `--format json`: the cases' names and diagnoses
+  std::string text;      ///< for the terminal
 };
 
 /// Throws an InputError that names the file if it is unreadable, is not a result, is damaged, or

@@ -8,6 +8,7 @@
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <limits>
@@ -178,7 +179,7 @@ SizeExport export_size(const std::string& framework, const Profile& profile, con
   exported.options = search.with(best.size);
   Optima optima(model);
   exported.planned = plan_case(framework, exported.options, model, optima);
-  nlohmann::json& document = exported.document = facts(best);
+  nlohmann::json& document = *exported.document = facts(best);
   document["schema"] = fmt::format("mergewise/{}/1", framework);
   document["default"] = facts(standard);
   if (given.contains(search.key())) document["given"] = facts(search.of_given());

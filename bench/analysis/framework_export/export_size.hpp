@@ -3,10 +3,9 @@
 // single bucket size, so the export searches for the best size under the framework's own rule.
 #pragma once
 
+#include "bench/config/json_member.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/planning.hpp"
-
-#include <nlohmann/json.hpp>
 
 #include <string>
 #include <vector>
@@ -19,7 +18,7 @@ namespace mergewise {
 struct SizeExport {
   Options options;  ///< of the framework's strategy, with the best size
   PlannedCase planned;
-  nlohmann::json document;  ///< the exported JSON
+  JsonMember document;  ///< the exported JSON
   std::vector<std::string> notes;
 };
 

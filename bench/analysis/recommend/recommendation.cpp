@@ -6,6 +6,8 @@
 #include "bench/measure/result/trust.hpp"
 #include "bench/measure/result/untimed.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include <algorithm>
 #include <limits>
 
@@ -143,7 +145,7 @@ Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host,
     if (record.strategy == kDdpBaseline) compare_with_baseline(found, record.plan);
   }
   found.low_power = low_power_text(cases, compare_plans(cases));
-  found.trust = trust_json(cases);
+  *found.trust = trust_json(cases);
   found.flags = distrusted_flags(found.measured, one_host);
   return found;
 }

@@ -3,10 +3,11 @@
 // with which strategy, by how much, and how certain that is. Formats the verdict as text and JSON.
 #pragma once
 
+#include "bench/config/json_member.hpp"
 #include "bench/measure/result/result.hpp"
 #include "bench/stats/comparison.hpp"
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <filesystem>
 #include <optional>
@@ -54,7 +55,7 @@ struct Recommendation {
   /// The measured case that has DDP's default buckets, whichever strategy produced them.
   std::optional<CaseRecord> baseline;
   std::optional<Difference> saved_against_baseline;  ///< the saving of `advised`
-  nlohmann::json trust;                              ///< the result's `trust`
+  JsonMember trust;                                  ///< the result's `trust`
   std::string low_power;           ///< the result's sentence on inconclusive comparisons, or ""
   std::vector<std::string> flags;  ///< reasons why the numbers may not hold on a cluster
   /// The bucket size limits that make DDP build the advised plan. The caller sets them, because it

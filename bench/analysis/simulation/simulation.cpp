@@ -15,6 +15,7 @@
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -323,8 +324,8 @@ Result simulate(const Simulation& simulation, int threads) {
   Result result;
   result.name = simulation.name;
   result.simulated = true;
-  result.environment = describe_program();
-  result.config = simulation.config;
+  *result.environment = describe_program();
+  *result.config = *simulation.config;
   for (std::size_t i = 0; i < scenarios.size(); ++i) {
     if (compact) {
       result.profiles.try_emplace(workload_key(*scenarios[i].workload),
@@ -336,7 +337,7 @@ Result simulate(const Simulation& simulation, int threads) {
               std::back_inserter(result.cases));
   }
   if (simulation.advises)
-    result.advice = advice_of(simulation, scenarios, std::move(simulated), result.cases, threads);
+    *result.advice = advice_of(simulation, scenarios, std::move(simulated), result.cases, threads);
   result.complete = true;
   return result;
 }

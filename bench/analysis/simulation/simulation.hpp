@@ -5,14 +5,13 @@
 
 #include "bench/analysis/simulation/kernel_costs.hpp"
 #include "bench/analysis/simulation/simulation_query.hpp"
+#include "bench/config/json_member.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/config/simulate_config.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/measure/result/result.hpp"
 #include "workloads/model.hpp"
-
-#include <nlohmann/json.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -60,7 +59,7 @@ struct SimulatedNetwork {
 /// each workload uses the number of ranks of its own profile, and `ranks` is empty.
 struct Simulation {
   std::string name;
-  nlohmann::json config;  ///< for the result
+  JsonMember config;  ///< for the result
   std::vector<SimulatedWorkload> workloads;
   std::vector<SimulatedNetwork> networks;
   std::vector<int> ranks;

@@ -15,6 +15,7 @@
 #include "workloads/gpu_memory.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cmath>
@@ -158,7 +159,7 @@ Accelerators choose_accelerators(const SimulateConfig& config, Simulation& simul
         throw InputError(fmt::format("cluster '{}': {}", network.cluster.name, error.what()));
       }
       // If the stored config were run again, this list would put its accelerators on every cluster.
-      if (id != config.accelerators.front()) simulation.config.erase("accelerators");
+      if (id != config.accelerators.front()) simulation.config->erase("accelerators");
     } else if (!network.cluster.measurements.empty() && has_model(config)) {
       simulation.notes.push_back(
           fmt::format("cluster '{}' names no accelerator, so the layer times are those of {}: "
@@ -276,7 +277,7 @@ Simulation load_simulation(const SimulateConfig& config) {
   const GivenCosts costs = given_costs(config);
   Simulation simulation;
   simulation.name = config.name;
-  simulation.config = config_json(config, costs);
+  *simulation.config = config_json(config, costs);
   simulation.networks = load_networks(config);
   const Accelerators accelerators = choose_accelerators(config, simulation);
   const std::vector<Node>& entries = config.root->at("workloads").as_list();
@@ -300,7 +301,7 @@ Simulation load_simulation(const SimulateConfig& config) {
   for (const SimulatedWorkload& workload : simulation.workloads) {
     if (!named && workload.profile.compressor != "none") {
       simulation.compressors.clear();
-      simulation.config.erase("compressors");
+      simulation.config->erase("compressors");
     }
     for (const std::string& note : cases_of(workload.profile, config.strategies, {}).notes) {
       simulation.notes.push_back(fmt::format("workload '{}': {}", workload.profile.name, note));

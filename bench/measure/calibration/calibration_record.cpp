@@ -7,6 +7,7 @@
 #include "bench/measure/result/json_values.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cmath>
@@ -155,7 +156,7 @@ json to_json(const CalibrationRecord& record) {
   return {{"schema", kCalibrationSchema},
           {"name", record.name},
           {"started", record.started},
-          {"environment", record.environment},
+          {"environment", *record.environment},
           {"complete", record.complete},
           {"ranks", record.ranks},
           {"hosts", record.hosts},

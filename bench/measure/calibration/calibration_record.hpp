@@ -3,11 +3,12 @@
 // docs/reference/formats.md describes the JSON.
 #pragma once
 
+#include "bench/config/json_member.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
 #include "bench/measure/result/result.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <cstdint>
 #include <optional>
@@ -30,7 +31,7 @@ struct LayerRecord {
 struct CalibrationRecord {
   std::string name;
   std::string started;  ///< UTC, ISO 8601
-  nlohmann::json environment;
+  JsonMember environment;
   bool complete = false;
   int ranks = 1;
   std::vector<std::string> hosts;  ///< of each rank

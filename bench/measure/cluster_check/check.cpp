@@ -13,6 +13,7 @@
 #include "bench/runtime/backend/connectivity_check.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 

@@ -7,7 +7,7 @@
 #include "bench/measure/result/host_records.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <functional>
 #include <optional>

@@ -7,6 +7,7 @@
 #include "bench/measure/result/cpu_info.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cmath>

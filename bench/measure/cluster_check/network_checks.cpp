@@ -5,6 +5,7 @@
 #include "bench/measure/result/text_file.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cstdlib>

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <nlohmann/json.hpp>
 
 #include <chrono>
 #include <memory>

@@ -5,7 +5,7 @@
 
 #include "bench/runtime/backend/backend.hpp"
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <string>
 #include <vector>

@@ -7,6 +7,7 @@
 #include "bench/measure/result/untimed.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <array>
@@ -21,7 +22,7 @@ using CaseIndices = std::vector<std::size_t>;
 
 bool ran_same_plan(const CaseRecord& a, const CaseRecord& b) {
   return a.compressor == b.compressor && a.sweep == b.sweep && a.plan.groups == b.plan.groups &&
-         a.stored_sends == b.stored_sends;
+         *a.stored_sends == *b.stored_sends;
 }
 
 // A case with too few samples counts only if no other case ran its plan with enough.

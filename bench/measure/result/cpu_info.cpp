@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 #include <hwloc.h>
+#include <nlohmann/json.hpp>
 #include <sched.h>
 #include <unistd.h>
 

@@ -9,6 +9,7 @@
 #include "bench/measure/result/text_file.hpp"
 
 #include <gnu/libc-version.h>
+#include <nlohmann/json.hpp>
 #include <sys/utsname.h>
 #include <unistd.h>
 

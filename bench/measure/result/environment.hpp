@@ -3,7 +3,7 @@
 // allow-list only, so that no secret ends up in a result.
 #pragma once
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 namespace mergewise {
 

@@ -2,21 +2,23 @@
 // Converts optional values to JSON. All our documents write an unknown value as null.
 #pragma once
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <optional>
 #include <string_view>
 
 namespace mergewise {
 
-template <typename T>
-[[nodiscard]] nlohmann::json or_null(const std::optional<T>& value) {
-  return value ? nlohmann::json(*value) : nlohmann::json(nullptr);
+// The parameter Json defers the need for the complete type to the caller's source.
+template <typename T, typename Json = nlohmann::json>
+[[nodiscard]] Json or_null(const std::optional<T>& value) {
+  return value ? Json(*value) : Json(nullptr);
 }
 
 /// Returns null for an empty string.
-[[nodiscard]] inline nlohmann::json text_or_null(std::string_view text) {
-  return text.empty() ? nlohmann::json(nullptr) : nlohmann::json(text);
+template <typename Json = nlohmann::json>
+[[nodiscard]] Json text_or_null(std::string_view text) {
+  return text.empty() ? Json(nullptr) : Json(text);
 }
 
 }  // namespace mergewise

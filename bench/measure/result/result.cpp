@@ -6,6 +6,8 @@
 #include "bench/measure/result/json_values.hpp"
 #include "bench/measure/result/trust.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include <cmath>
 #include <limits>
 
@@ -250,7 +252,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
   if (record.arrivals) out["arrivals"] = *record.arrivals;
   if (!record.neighbours.empty()) out["neighbours"] = record.neighbours;
   if (!record.findings.empty()) out["findings"] = record.findings;
-  if (!record.diagnosis.is_null()) out["diagnosis"] = record.diagnosis;
+  if (!record.diagnosis->is_null()) out["diagnosis"] = *record.diagnosis;
   if (const auto& other = record.other_plan) {
     out["other_plan"] = {
         {"costs", other->costs}, {"groups", other->ends}, {"predicted_ns", other->predicted_ns}};
@@ -382,15 +384,15 @@ json to_json(const Result& result) {
            {"seed", result.seed},
            {"simulated", result.simulated},
            {"complete", result.complete},
-           {"environment", result.environment},
-           {"config", result.config},
+           {"environment", *result.environment},
+           {"config", *result.config},
            {"profiles", std::move(profiles)},
            {"calibrations", std::move(calibrations)},
            {"order", result.order},
            {"cases", std::move(cases)}};
-  if (!result.advice.is_null()) out["advice"] = result.advice;
-  if (!result.setup.is_null()) out["setup"] = result.setup;
-  if (!result.earlier.is_null()) add_earlier(out, result.earlier);
+  if (!result.advice->is_null()) out["advice"] = *result.advice;
+  if (!result.setup->is_null()) out["setup"] = *result.setup;
+  if (!result.earlier->is_null()) add_earlier(out, *result.earlier);
   if (!result.simulated) add_verdicts(out, result.cases);
   return out;
 }

@@ -3,6 +3,7 @@
 // docs/reference/formats.md describes the schema, mergewise/result/1.
 #pragma once
 
+#include "bench/config/json_member.hpp"
 #include "bench/core/options.hpp"
 #include "bench/core/units.hpp"
 #include "bench/cost/fit.hpp"
@@ -15,7 +16,7 @@
 #include "bench/plan/timeline.hpp"
 #include "bench/stats/summary.hpp"
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <cstdint>
 #include <filesystem>
@@ -142,7 +143,7 @@ struct CaseRecord {
   bool verified = false;
   MergePlan plan;
   /// The stored `sends` of a case that was read back, whose `plan` has only bucket boundaries.
-  nlohmann::json stored_sends;
+  JsonMember stored_sends;
   std::optional<OtherPlan> other_plan;
   std::optional<PeakMemory> memory;  ///< of a simulated case; a lower bound only if it is too much
   std::map<Collective, Traffic> traffic;  ///< only for a plan with a Sharding
@@ -175,8 +176,8 @@ struct CaseRecord {
   std::vector<std::string> flags;    ///< see docs/reference/formats.md
   /// In an NCCL sweep, this is kUnswept or the changed settings. Otherwise it is "".
   std::string sweep;
-  std::string not_used;      ///< a setting that had no effect, and why; else ""
-  nlohmann::json diagnosis;  ///< why communication is exposed; null until it is diagnosed
+  std::string not_used;  ///< a setting that had no effect, and why; else ""
+  JsonMember diagnosis;  ///< why communication is exposed; null until it is diagnosed
   /// The buckets of the profile's optimum where they are known, so that the diagnosis need not
   /// search again. They are not written.
   std::vector<std::size_t> optimal_ends;
@@ -188,21 +189,21 @@ struct CaseRecord {
 struct Result {
   std::string name;
   bool simulated = false;
-  nlohmann::json environment;  ///< the software and hardware of the run
-  nlohmann::json config;       ///< the parsed config, including defaults
-  std::string started;         ///< UTC, ISO 8601
+  JsonMember environment;  ///< the software and hardware of the run
+  JsonMember config;       ///< the parsed config, including defaults
+  std::string started;     ///< UTC, ISO 8601
   std::uint64_t seed = 0;
   bool complete = false;  ///< all cases that were asked for are here
   std::map<std::string, Profile> profiles;
   std::vector<Calibration> calibrations;
   std::vector<CaseRecord> cases;
   std::vector<std::string> order;  ///< the recorded random order in which blocks ran
-  nlohmann::json setup;  ///< what a resumed run must have in common with this one; else null
+  JsonMember setup;  ///< what a resumed run must have in common with this one; else null
   /// This is null unless the run was resumed. It then holds started, environment, resumed,
   /// profiles, calibrations and cases from the earlier file. Those cases are also the first ones in
   /// `cases`, but they are written from this JSON.
-  nlohmann::json earlier;
-  nlohmann::json advice;  ///< which setting to train with; null until the run has ended
+  JsonMember earlier;
+  JsonMember advice;  ///< which setting to train with; null until the run has ended
 };
 
 /// These convert to JSON. NaN and infinity become null.

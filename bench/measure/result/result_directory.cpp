@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -128,7 +129,7 @@ void ResultDirectory::use_unique_names() {
 }
 
 void ResultDirectory::back_up_older(const Result& result) {
-  same_config_ = config_in(file("result")) == result.config &&
+  same_config_ = config_in(file("result")) == *result.config &&
                  (result.simulated || !is_foreign_trace(file("trace")));
   std::vector<fs::path> files{file("result"), report_file(file("result"))};
   if (!result.simulated) files.push_back(file("trace"));

@@ -6,6 +6,7 @@
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <limits>
 
@@ -187,11 +188,11 @@ CaseRecord case_from_json(const json& document) {
   record.one_node = document.value("one_node", false);
   record.sweep = document.value("sweep", "");
   record.not_used = document.value("not_used", "");
-  record.diagnosis = document.value("diagnosis", json());
+  *record.diagnosis = document.value("diagnosis", json());
   if (const json& plan = document.at("plan"); !plan.is_null()) {
     record.plan =
         plan_from_ends(record.strategy, plan.at("groups").get<std::vector<std::size_t>>());
-    record.stored_sends = plan.value("sends", json());
+    *record.stored_sends = plan.value("sends", json());
   }
   if (const json other = document.value("other_plan", json()); !other.is_null()) {
     record.other_plan = OtherPlan{other.at("costs"), other.at("groups"), other.at("predicted_ns")};

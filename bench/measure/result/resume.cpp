@@ -6,6 +6,7 @@
 #include "bench/measure/result/result_reader.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cmath>
@@ -97,14 +98,14 @@ json earlier_ranks_per_host(const json& earlier) {
 
 std::optional<Change> change_since(const json& earlier, const Result& result) {
   const json& before = earlier.at("setup");
-  const json& now = result.setup;
+  const json& now = *result.setup;
   if (before.at("ranks") != now.at("ranks"))
     return Change{"the number of ranks", before.at("ranks"), now.at("ranks")};
   const json layout = earlier_ranks_per_host(earlier);
   if (!layout.is_null() && layout != now.value("ranks_per_host", layout))
     return Change{"the number of ranks on each host", layout, now["ranks_per_host"]};
   auto change =
-      first_change("", comparable_config(earlier.at("config")), comparable_config(result.config));
+      first_change("", comparable_config(earlier.at("config")), comparable_config(*result.config));
   if (change) return change;
   for (std::size_t i = 0; i < now.at("networks").size(); ++i) {
     if (before.at("networks").at(i) != now["networks"][i])
@@ -151,7 +152,7 @@ void take_finished_sets(Result& result, const json& earlier) {
   // overwrite the complete file.
   result.order = std::move(order);
   result.cases = std::move(cases);
-  result.earlier = std::move(kept);
+  *result.earlier = std::move(kept);
 }
 
 }  // namespace
@@ -172,7 +173,7 @@ std::vector<int> ranks_per_host(const std::vector<std::string>& hosts) {
 
 void check_same_convolutions(const Result& result, const std::string& workload, std::int64_t batch,
                              const GpuCompute& compute) {
-  const std::size_t kept = result.earlier.is_null() ? 0 : result.earlier.at("cases").size();
+  const std::size_t kept = result.earlier->is_null() ? 0 : result.earlier->at("cases").size();
   for (const CaseRecord& record : std::span(result.cases).first(kept)) {
     const int before = record.compute ? record.compute->cudnn_convolutions : 0;
     if (record.workload != workload || record.batch != batch ||

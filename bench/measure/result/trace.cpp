@@ -3,6 +3,7 @@
 #include "bench/measure/result/trace.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <fstream>

@@ -5,7 +5,7 @@
 
 #include "bench/measure/result/result.hpp"
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <filesystem>
 #include <string>
@@ -22,7 +22,7 @@ struct TraceCase {
 };
 /// `earlier` holds the trace events of a resumed run, which come first.
 [[nodiscard]] nlohmann::json to_chrome_trace(const std::vector<TraceCase>& cases,
-                                             const nlohmann::json& earlier = nullptr);
+                                             const nlohmann::json& earlier);
 /// Returns the events of a trace that to_chrome_trace() made, or null for any other file.
 [[nodiscard]] nlohmann::json read_trace_events(const std::filesystem::path& file);
 

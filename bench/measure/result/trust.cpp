@@ -5,6 +5,7 @@
 #include "bench/measure/result/untimed.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <string_view>

@@ -22,6 +22,7 @@
 #include "kernels/compute/background_load.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cstdio>
@@ -110,7 +111,7 @@ CalibrationSession::CalibrationSession(const CalibrationRequest& request, Contro
       started_(now()) {
   record_.name = request.workload ? request.workload->name : "collectives";
   record_.started = utc_now();
-  record_.environment = environment_of(backend);
+  *record_.environment = environment_of(backend);
   record_.ranks = control.size();
   record_.seed = request.seed;
   record_.budget_ns = request.budget_ns;
@@ -132,7 +133,7 @@ std::string CalibrationSession::connect(NetworkOptions network) {
   group_.connection =
       backend_.connect(control_, group_.ranks, network, request_.link, group_.ranks);
   record_.communicator = group_.communicator()->description();
-  record_.environment = environment_of(backend_);  // NCCL has chosen its network by now.
+  *record_.environment = environment_of(backend_);  // NCCL has chosen its network by now.
   record_.link_gbps = group_.connection.gbps;
   record_.untimed = why_untimed(group_.connection.flags);
   if (record_.untimed) record_.notes.push_back(*record_.untimed);
@@ -340,7 +341,7 @@ void print(const CalibrationRequest& request, const CalibrationRecord& record) {
     return;
   }
   const std::string text = fmt::format("{}{}\nHosts:   {} on {}\nVerdict: {}.\n",
-                                       device_line(record.environment, record.communicator),
+                                       device_line(*record.environment, record.communicator),
                                        calibration_text(record), counted(record.ranks, "rank"),
                                        hosts_text(record.hosts), calibration_verdict(record));
   fmt::print("{}", fit_to_terminal(text));

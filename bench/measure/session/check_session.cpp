@@ -7,6 +7,7 @@
 #include "bench/measure/session/shutdown.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 #include <sys/stat.h>
 
 #include <cstdio>

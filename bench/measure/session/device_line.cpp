@@ -31,7 +31,7 @@ std::string device_line(const nlohmann::json& environment, const std::string& co
 }
 
 std::string device_line(const Result& result) {
-  std::string line = device_line(result.environment,
+  std::string line = device_line(*result.environment,
                                  result.cases.empty() ? "" : result.cases.front().communicator);
   // The full sentences stand above the tables that they concern, which may be far below.
   const auto timed = std::ranges::count_if(result.cases, is_timed);

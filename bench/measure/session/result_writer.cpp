@@ -9,6 +9,8 @@
 #include "bench/measure/result/resume.hpp"
 #include "bench/measure/result/untimed.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include <algorithm>
 #include <chrono>
 
@@ -27,9 +29,9 @@ void ResultWriter::write() {
   try {
     directory_.save(result_);
     current_ = directory_.saved();
-    if (current_) caps_line_ = write_caps_file(result_.advice, file(kCapsFile));
+    if (current_) caps_line_ = write_caps_file(*result_.advice, file(kCapsFile));
     if (current_ && trace_ != file("trace")) {
-      write_file(file("trace"), to_chrome_trace(traces_, earlier_events_).dump());
+      write_file(file("trace"), to_chrome_trace(traces_, *earlier_events_).dump());
       trace_ = file("trace");
     }
   } catch (const std::exception& error) {
@@ -104,18 +106,18 @@ void ResultWriter::resume() {
   if (std::filesystem::exists(directory / "result.json"))
     resume_from(result_, directory / "result.json");
   if (result_.cases.empty()) return;
-  earlier_events_ = read_trace_events(directory / "trace.json");
+  *earlier_events_ = read_trace_events(directory / "trace.json");
   write();
 }
 
 void ResultWriter::set_setup(nlohmann::json setup) {
   const std::scoped_lock lock(mutex_);
-  result_.setup = std::move(setup);
+  *result_.setup = std::move(setup);
 }
 
 void ResultWriter::set_environment(nlohmann::json environment) {
   const std::scoped_lock lock(mutex_);
-  result_.environment = std::move(environment);
+  *result_.environment = std::move(environment);
 }
 
 void ResultWriter::finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase> traces,
@@ -139,9 +141,9 @@ void ResultWriter::complete() {
   // Only now can every set be compared with those of all other compressors.
   diagnose_cases(result_.cases, result_.profiles, false);
   const std::vector<SettingAdvice> settings = advise_on(result_);
-  result_.advice = advice_json(settings);
+  *result_.advice = advice_json(settings);
   if (settings.empty() && std::ranges::all_of(result_.cases, sends_nothing, &CaseRecord::flags)) {
-    result_.advice["headline"] = "There is no advice, since one rank sends nothing.";
+    (*result_.advice)["headline"] = "There is no advice, since one rank sends nothing.";
   }
   write();
 }

@@ -74,7 +74,7 @@ class ResultWriter {
   Result result_;
   std::vector<CaseRecord> partial_;
   std::vector<TraceCase> traces_;
-  nlohmann::json earlier_events_;  // the trace events of the resumed run
+  JsonMember earlier_events_;  // the trace events of the resumed run
 };
 
 }  // namespace mergewise

@@ -6,6 +6,8 @@
 #include "bench/measure/result/resume.hpp"
 #include "bench/runtime/backend/machines.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include <cstdio>
 
 namespace mergewise {

@@ -17,6 +17,7 @@
 #include "bench/runtime/backend/backend.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 #include <unistd.h>
 
 #include <algorithm>
@@ -30,8 +31,8 @@ namespace {
 Result base_result(const RunConfig& config, const Backend& backend) {
   Result result;
   result.name = config.name;
-  result.environment = environment_of(backend);
-  result.config = to_json(config);
+  *result.environment = environment_of(backend);
+  *result.config = to_json(config);
   result.started = utc_now();
   result.seed = config.seed;
   return result;
@@ -46,7 +47,7 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     const std::string details = placement_summary(result.cases) +
                                 costs_text(config, workloads, result, options.local_launch);
     fmt::print("{}\n{}{}\n{}{}", fit_to_terminal(device_line(result)), ranking(result.cases),
-               fit_to_terminal(details), advice_text(result.advice), writer.files_text());
+               fit_to_terminal(details), advice_text(*result.advice), writer.files_text());
   }
   writer.check_saved();
   const bool skipped =

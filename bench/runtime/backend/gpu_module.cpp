@@ -149,7 +149,8 @@ Function* load(const Purpose& purpose, const std::filesystem::path& file, const 
                       purpose.consequence, file.string(), purpose.left_out));
     }
     throw UnsupportedError(fmt::format(
-        "{}: there is no {}: build mergewise {}, and keep lib/ beside bin/ when you move it",
+        "{}: there is no {}: run `ci/build.sh release mergewise` or `pip install .` in a clone {}, "
+        "and keep lib/ beside bin/ when you move it",
         purpose.consequence, file.string(), purpose.made));
   }
   if (kUnlinked) open_unlinked_libraries(purpose.consequence, file);

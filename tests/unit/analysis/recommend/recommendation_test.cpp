@@ -152,7 +152,7 @@ TEST(Recommendation, HasTheDoubtsOfTheResult) {
   EXPECT_THAT(of(cases).low_power, ::testing::StartsWith("Too noisy to rank"));
   EXPECT_TRUE(recommendation_json(of(cases), kFiles)["low_power"].is_string());
   cases[0].flags = {"unstable"};
-  EXPECT_THAT(of(cases).trust.value("text", ""),
+  EXPECT_THAT(of(cases).trust->value("text", ""),
               AllOf(::testing::StartsWith("Do not trust these times"), HasSubstr("run again")));
   EXPECT_EQ(recommendation_json(of(cases), kFiles)["trust"]["level"], "distrusted");
 }

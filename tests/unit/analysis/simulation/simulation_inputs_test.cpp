@@ -6,6 +6,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
 namespace mergewise {
 namespace {
@@ -87,8 +88,8 @@ TEST_F(SimulationInputs, TheConfigBeatsTheProfile) {
   EXPECT_EQ(profile.accumulation, 3);
   EXPECT_EQ(profile.update(1), 1);
   EXPECT_EQ(profile.compressors.at("topk").decompress(1), 3);
-  EXPECT_EQ(simulation.config["update"]["a_ns"], 1);
-  EXPECT_EQ(simulation.config["compressor_costs"]["topk"]["compress"]["a_ns"], 2);
+  EXPECT_EQ((*simulation.config)["update"]["a_ns"], 1);
+  EXPECT_EQ((*simulation.config)["compressor_costs"]["topk"]["compress"]["a_ns"], 2);
 }
 
 TEST_F(SimulationInputs, AModelIsAWorkloadOnEachAccelerator) {

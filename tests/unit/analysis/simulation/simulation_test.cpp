@@ -11,6 +11,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
 #include <filesystem>
 
@@ -57,7 +58,7 @@ Cluster lines() {
 Simulation simulation(std::vector<std::string> strategies = {"wfbp", "single", "optimal"}) {
   Simulation simulation;
   simulation.name = "demo";
-  simulation.config = {{"name", "demo"}};
+  *simulation.config = {{"name", "demo"}};
   simulation.workloads = {workload()};
   simulation.networks = {{links(), 8}};
   simulation.ranks = {2, 4};
@@ -93,7 +94,7 @@ TEST(Simulation, ACaseSaysWhatWasSimulatedAndThatNothingRan) {
   EXPECT_TRUE(result.simulated);
   EXPECT_TRUE(result.complete);
   EXPECT_EQ(result.started, "");
-  EXPECT_EQ(result.config["name"], "demo");
+  EXPECT_EQ((*result.config)["name"], "demo");
   const CaseRecord& record = result.cases[0];
   EXPECT_EQ(record.workload, "small");
   EXPECT_EQ(record.batch, 8);
@@ -131,7 +132,7 @@ TEST(Simulation, IsTheSameForAnyNumberOfThreads) {
 }
 
 TEST(Simulation, SaysNothingOfTheMachine) {
-  const nlohmann::json environment = simulate(simulation(), 1).environment;
+  const nlohmann::json environment = *simulate(simulation(), 1).environment;
   EXPECT_TRUE(environment.contains("mergewise"));
   EXPECT_EQ(environment.size(), 1U);
 }

@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
 #include <fstream>
 #include <iterator>
@@ -19,8 +20,8 @@ using nlohmann::json;
 Result sample_result() {
   Result result;
   result.name = std::string("quickstart");
-  result.environment = {{"host", {{"name", "h"}}}};
-  result.config = {{"name", "quickstart"}};
+  *result.environment = {{"host", {{"name", "h"}}}};
+  *result.config = {{"name", "quickstart"}};
   result.started = std::string("2026-01-02T03:04:05Z");
   result.seed = 7;
   result.complete = true;

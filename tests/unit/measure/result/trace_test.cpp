@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
 #include <map>
 
@@ -33,14 +34,14 @@ std::map<int, std::string> process_names(const json& trace) {
 
 TEST(ChromeTrace, HasAProcessPerCaseAndRankAndOneForThePrediction) {
   EXPECT_THAT(
-      process_names(to_chrome_trace({two_ranks(), two_ranks()})),
+      process_names(to_chrome_trace({two_ranks(), two_ranks()}, nullptr)),
       ElementsAre(Pair(1, "tiny ddp, 2 ranks, rank 0"), Pair(2, "tiny ddp, 2 ranks, rank 1"),
                   Pair(3, "tiny ddp, 2 ranks, predicted"), Pair(4, "tiny ddp, 2 ranks, rank 0"),
                   Pair(5, "tiny ddp, 2 ranks, rank 1"), Pair(6, "tiny ddp, 2 ranks, predicted")));
 }
 
 TEST(ChromeTrace, HasAThreadPerLane) {
-  const json trace = to_chrome_trace({two_ranks()});
+  const json trace = to_chrome_trace({two_ranks()}, nullptr);
   std::map<int, std::string> lanes;
   for (const json& event : trace["traceEvents"]) {
     if (event["name"] == "thread_name" && event["pid"] == 1) {
@@ -52,7 +53,7 @@ TEST(ChromeTrace, HasAThreadPerLane) {
 
 TEST(ChromeTrace, GivesSpansInMicroseconds) {
   std::vector<json> spans;
-  const json trace = to_chrome_trace({two_ranks()});
+  const json trace = to_chrome_trace({two_ranks()}, nullptr);
   for (const json& event : trace["traceEvents"]) {
     if (event["ph"] == "X") spans.push_back(event);
   }
@@ -76,8 +77,8 @@ TEST(ChromeTrace, GivesSpansInMicroseconds) {
 }
 
 TEST(ChromeTrace, OfNothingIsAnEmptyTrace) {
-  EXPECT_EQ(to_chrome_trace({})["traceEvents"], json::array());
-  EXPECT_EQ(to_chrome_trace({TraceCase{}})["traceEvents"], json::array());
+  EXPECT_EQ(to_chrome_trace({}, nullptr)["traceEvents"], json::array());
+  EXPECT_EQ(to_chrome_trace({TraceCase{}}, nullptr)["traceEvents"], json::array());
 }
 
 }  // namespace

@@ -125,7 +125,7 @@ TEST(GpuBackend, RunsOnNcclAsTheConfigSays) {
   ASSERT_THAT(result.cases, SizeIs(2));
   EXPECT_TRUE(result.cases[0].verified) << result.cases[0].reason;
   EXPECT_FALSE(result.cases[0].link.has_value());
-  EXPECT_TRUE(result.environment.at("nccl_choices").is_array());
+  EXPECT_TRUE(result.environment->at("nccl_choices").is_array());
   EXPECT_THAT(
       result.cases[0].communicator,
       AllOf(StartsWith("NCCL "), HasSubstr("at least 2 CTAs, at most 4 CTAs"), HasSubstr("no CTAs"),
