@@ -183,7 +183,7 @@ def own_code(directory):
 
 def own_all_reduce(directory):
     if not hasattr(FSDPModule, "set_custom_all_reduce"):
-        return {}
+        return {"unsupported": True}
     return compared(directory, with_each_unit(lambda unit: unit.set_custom_all_reduce(
         lambda tensor, group, op: dist.all_reduce(tensor, op, group))))
 
