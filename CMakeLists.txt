@@ -6,6 +6,7 @@ project(mergewise VERSION 0.1.0 LANGUAGES CXX
 option(MERGEWISE_TESTS "Build the tests" ON)
 option(MERGEWISE_BENCHMARKS "Build the Google Benchmark programs in bench/micro" ON)
 option(MERGEWISE_WERROR "Treat warnings as errors" ON)
+option(MERGEWISE_QUICK_BUILD "In a unity build, merge the libraries that no benchmark times, and optimize them less" OFF)
 set(MERGEWISE_SANITIZE "" CACHE STRING "Sanitizers to build with, e.g. address,undefined or thread")
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
@@ -23,6 +24,9 @@ include(MergewiseNvtx)          # NVTX's headers, where they are
 if(MERGEWISE_TESTS)
   include(MergewiseTests)       # mergewise_test()
 endif()
+
+# This target builds the binary with all that it and the Python packages load.
+add_custom_target(mergewise)
 
 # In layer order: a directory may use only those above it (checked by ci/check_layers.py).
 add_subdirectory(bench/core)
@@ -62,6 +66,10 @@ add_subdirectory(bench/measure/calibration)
 add_subdirectory(bench/measure/session)
 add_subdirectory(bench/measure/selftest)
 add_subdirectory(bench/cli)
+# The thread sanitizer's tests need only a few of the libraries.
+if(MERGEWISE_QUICK_BUILD AND CMAKE_UNITY_BUILD AND NOT MERGEWISE_SANITIZE STREQUAL "thread")
+  include(MergewiseQuickBuild)
+endif()
 if(MERGEWISE_BENCHMARKS)
   add_subdirectory(bench/micro)
 endif()

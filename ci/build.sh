@@ -3,6 +3,7 @@
 # Configures and builds one preset of CMakePresets.json into build/PRESET; the program is build/PRESET/bin/mergewise.
 # Usage: ci/build.sh [PRESET] [TARGET...]     (default: release, everything)
 # With MERGEWISE_ONE_GPU_TARGET=ON, CUDA code is compiled for this machine alone instead of for all GPUs.
+# With MERGEWISE_QUICK_BUILD=OFF, the code that no benchmark times is fully optimized too.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

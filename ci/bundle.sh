@@ -25,7 +25,7 @@ scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 bundle=$scratch/mergewise
 
-ci/build.sh release mergewise gpu_checks
+MERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-OFF} ci/build.sh release mergewise gpu_checks
 for component in Unspecified gpu_checks bundle; do
   cmake --install build/release --prefix "$bundle" --strip --component "$component" >/dev/null
 done

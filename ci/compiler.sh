@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # Sourced in the checkout by build.sh and wheel.sh, so that they share the compiler cache. Sets `options`, for CMake.
-options=("-DMERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-OFF}")
+options=("-DMERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-OFF}" "-DMERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-ON}")
 # Warnings are errors with the compilers we build with every day; a newer one may well warn of more.
 case "$("${CXX:-c++}" -dumpversion 2>/dev/null)" in
   12 | 14.0.*) options+=(-DMERGEWISE_WERROR=ON) ;; # g++ 12, clang 14

@@ -33,7 +33,7 @@ if [ "$portable" = yes ]; then
   build=build/portable python=(ci/conda.sh "$environment" -- python)
 else
   [ -x .venv/bin/python ] || ci/setup.sh
-  source ci/compiler.sh
+  MERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-OFF} source ci/compiler.sh
   export CXX=${CXX:-c++} # Python's name for the compiler is another one, which the cache would not know.
   build=build/wheel python=(.venv/bin/python)
 fi

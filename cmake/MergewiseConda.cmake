@@ -49,7 +49,7 @@ function(mergewise_link_portable)
   # The GPU modules use the binary's libstdc++, so it is there in full. NCCL loads the system's: a symbol version of our
   # own keeps the two from calling into each other.
   file(CONFIGURE OUTPUT portable.map CONTENT "MERGEWISE { global: *; };\n")
-  foreach(program mergewise mergewise_installed)
+  foreach(program mergewise_program mergewise_installed)
     target_link_libraries(${program} PRIVATE -Wl,--whole-archive,-l:libstdc++.a,--no-whole-archive)
     target_link_options(${program} PRIVATE LINKER:--version-script=${PROJECT_BINARY_DIR}/portable.map)
   endforeach()

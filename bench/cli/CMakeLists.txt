@@ -37,30 +37,22 @@ mergewise_library(cli
           mergewise::framework_export mergewise::launch mergewise::papers mergewise::session mergewise::simulation
           mergewise::recommend mergewise::diagnose mergewise::torch_trace_diagnosis mergewise::torch_trace_reader
   PRIVATE fmt::fmt CLI11::CLI11)
-mergewise_untimed(mergewise_cli)
 
 # The binary is linked twice, because the installed one must not contain the checkout's path.
-add_executable(mergewise main.cpp)
+add_executable(mergewise_program main.cpp)
 add_executable(mergewise_installed main.cpp ../loaders/source_directory.cpp)
 target_compile_definitions(mergewise_installed PRIVATE MERGEWISE_SOURCE_DIRECTORY="")
-set_target_properties(mergewise_installed PROPERTIES
-  OUTPUT_NAME mergewise RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-add_dependencies(mergewise mergewise_installed)
-add_dependencies(mergewise_installed mergewise_capi)  # The compression hook's libraries are built with the binary.
+set_target_properties(mergewise_program mergewise_installed PROPERTIES OUTPUT_NAME mergewise)
+set_target_properties(mergewise_installed PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+target_link_libraries(mergewise_program PRIVATE mergewise::cli)
+target_link_libraries(mergewise_installed PRIVATE mergewise::cli)
+add_dependencies(mergewise mergewise_program mergewise_installed)
+add_dependencies(mergewise_installed mergewise_capi)  # The compression hook's libraries are installed with the binary.
 
-foreach(program mergewise mergewise_installed)
-  target_link_libraries(${program} PRIVATE mergewise::cli)
-  # The linker keeps the first copy of a template that several libraries use, and that copy must be optimized.
-  foreach(library kernels strategies plan cost stats collective replay device control result workloads config simulation
-                  calibration torch_trace_reader torch_trace_steps net backend)
-    target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
-  endforeach()
-
-  # The modules of bench/runtime/backend resolve all non-CUDA symbols from the binary.
-  foreach(module mergewise_gpu mergewise_cupti)
-    if(TARGET ${module})
-      set_target_properties(${program} PROPERTIES ENABLE_EXPORTS ON)
-      add_dependencies(${program} ${module})
-    endif()
-  endforeach()
+# The modules of bench/runtime/backend resolve all non-CUDA symbols from the binary.
+foreach(module mergewise_gpu mergewise_cupti)
+  if(TARGET ${module})
+    set_target_properties(mergewise_program mergewise_installed PROPERTIES ENABLE_EXPORTS ON)
+    add_dependencies(mergewise_installed ${module})
+  endif()
 endforeach()

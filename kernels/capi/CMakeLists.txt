@@ -17,7 +17,6 @@ add_library(mergewise_capi_common OBJECT
   ${kernels}/compress/compressor.cpp ${kernels}/primitives/bucket_layout.cpp)
 target_link_libraries(mergewise_capi_common PRIVATE mergewise_options fmt::fmt-header-only)
 set_target_properties(mergewise_capi_common PROPERTIES POSITION_INDEPENDENT_CODE ON)
-mergewise_untimed(mergewise_capi_common)
 
 # mergewise_capi_library(NAME SOURCE...): lib/libNAME.so, which exports the functions of mergewise.h and nothing else.
 function(mergewise_capi_library name)

@@ -4,4 +4,3 @@ mergewise_library(advice
           training_code.cpp
   DEPENDS mergewise::loaders mergewise::result
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_advice)

@@ -3,4 +3,3 @@ mergewise_library(describe
   SOURCES describe.cpp
   DEPENDS mergewise::loaders
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_describe)

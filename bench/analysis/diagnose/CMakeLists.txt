@@ -4,4 +4,3 @@ mergewise_library(diagnose
           stored_result.cpp
   DEPENDS mergewise::advice mergewise::loaders mergewise::result
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_diagnose)

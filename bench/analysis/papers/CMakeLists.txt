@@ -4,4 +4,3 @@ mergewise_library(papers
           reproduce_mergecomp.cpp reproduce_mg_wfbp.cpp reproduce_omgs.cpp reproduction.cpp sort_cost.cpp
   DEPENDS mergewise::loaders
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_papers)

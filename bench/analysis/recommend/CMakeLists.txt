@@ -3,4 +3,3 @@ mergewise_library(recommend
   SOURCES explanation.cpp recommendation.cpp recommendation_text.cpp
   DEPENDS mergewise::advice mergewise::loaders mergewise::result
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_recommend)

@@ -3,4 +3,3 @@ mergewise_library(sharding
   SOURCES fsdp_code.cpp mesh_costs.cpp peak_memory.cpp sharded_advice.cpp switches.cpp
   DEPENDS mergewise::advice mergewise::result mergewise::strategies mergewise::workloads
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_sharding)

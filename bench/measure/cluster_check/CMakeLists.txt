@@ -4,4 +4,3 @@ mergewise_library(cluster_check
           pair_probe.cpp rank_facts.cpp probe_rounds.cpp slow_links.cpp gpu_pairs.cpp network_checks.cpp
   DEPENDS mergewise::backend
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_cluster_check)

@@ -7,4 +7,3 @@ mergewise_library(session
           verdict_text.cpp
   DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check
   PRIVATE fmt::fmt mergewise::advice mergewise::diagnose)
-mergewise_untimed(mergewise_session)

@@ -57,8 +57,8 @@ if(TARGET mergewise_gpu)
   set_target_properties(mergewise_gpu_emulated PROPERTIES
     PREFIX "" OUTPUT_NAME mergewise_gpu LINKER_LANGUAGE CXX LIBRARY_OUTPUT_DIRECTORY ${directory}/lib)
   # A symbolic link would not work, because the binary looks for its modules next to its own file.
-  add_custom_command(OUTPUT ${directory}/bin/mergewise DEPENDS mergewise
-                     COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:mergewise> ${directory}/bin/mergewise)
+  add_custom_command(OUTPUT ${directory}/bin/mergewise DEPENDS mergewise mergewise_program
+                     COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:mergewise_program> ${directory}/bin/mergewise)
   add_custom_target(emulated_program ALL DEPENDS ${directory}/bin/mergewise mergewise_gpu_emulated)
   add_dependencies(emulated emulated_program ptx_count)
   file(MAKE_DIRECTORY ${directory}/share/mergewise)

@@ -6,4 +6,3 @@ mergewise_library(torch_trace_diagnosis
   DEPENDS mergewise::diagnose mergewise::framework_export mergewise::loaders mergewise::torch_trace_fsdp
           mergewise::torch_trace_run
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_torch_trace_diagnosis)

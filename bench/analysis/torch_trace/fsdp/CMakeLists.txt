@@ -2,4 +2,3 @@
 mergewise_library(torch_trace_fsdp
   SOURCES traced_settings.cpp
   DEPENDS mergewise::sharding mergewise::torch_trace_steps)
-mergewise_untimed(mergewise_torch_trace_fsdp)

@@ -3,4 +3,3 @@ mergewise_library(torch_trace_run
   SOURCES trace_clocks.cpp trace_files.cpp trace_matches.cpp trace_run.cpp
   DEPENDS mergewise::torch_trace_steps
   PRIVATE fmt::fmt)
-mergewise_untimed(mergewise_torch_trace_run)
