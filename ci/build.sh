@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 
 preset=${1:-release}
 if [ $# -gt 0 ]; then shift; fi
-source ci/compiler.sh
+source ci/support/compiler.sh
 if [ "$preset" = clang ]; then options+=(-DMERGEWISE_WERROR=ON); fi
 targets=()
 if [ $# -gt 0 ]; then targets=(--target "$@"); fi

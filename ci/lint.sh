@@ -58,7 +58,7 @@ check_layers() {
   $python ci/check_imports.py || status=1
   return "$status"
 }
-check_spelling() { listed ':!tests/golden' ':!*.svg' | xargs -0 codespell --ignore-words ci/spelling.txt; }
+check_spelling() { listed ':!tests/golden' ':!*.svg' | xargs -0 codespell --ignore-words ci/support/spelling.txt; }
 check_shell() { listed '*.sh' '*.sbatch' .ci/run | xargs -0 shellcheck --format=gcc; }
 check_ruff() { listed '*.py' | new_python ruff check --quiet --output-format concise; }
 check_headers() { configure && $python ci/check_cpp.py headers; }

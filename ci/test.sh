@@ -12,7 +12,7 @@
 #        ci/test.sh emulated    the tests of those tiers that run on the emulated GPUs of tests/emulation/ptx
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-source ci/background.sh
+source ci/support/background.sh
 
 # The directories of tests/ that run under sanitizers. ASan and UBSan cover code with processes, sockets, pointers and
 # untrusted files. TSan covers code with threads and queues, except on Gloo, which is compiled without it. The nightly
@@ -33,7 +33,7 @@ export MERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-ON}
 export MERGEWISE_REPORT=off
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1:strict_string_checks=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
-export TSAN_OPTIONS=${TSAN_OPTIONS:-suppressions=$PWD/ci/tsan.supp:second_deadlock_stack=1}
+export TSAN_OPTIONS=${TSAN_OPTIONS:-suppressions=$PWD/ci/support/tsan.supp:second_deadlock_stack=1}
 
 jobs=$(nproc)
 pytest=(env "PATH=$PWD/.venv/bin:$PATH" .venv/bin/python -m pytest -c pytest.ini -q -rfEs)
@@ -224,7 +224,7 @@ done
 
 echo
 printf '%s\n' "${summary[@]}"
-python3 ci/count_skips.py "$logs"
+python3 ci/support/count_skips.py "$logs"
 echo "test: took $SECONDS s"
 if [ "$failed" = yes ]; then
   echo "test: FAILED"

@@ -27,13 +27,13 @@ if [ "$portable" = yes ]; then
   ci/conda.sh "$environment" "${files[@]}"
   # Flags from outside, such as -march=native, would make the wheel depend on this machine.
   unset CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH CMAKE_ARGS
-  PATH=$environment/bin:$PATH source ci/compiler.sh
+  PATH=$environment/bin:$PATH source ci/support/compiler.sh
   options=("-DMERGEWISE_CUDA=$gpu" -DMERGEWISE_ONE_GPU_TARGET=OFF)
   export MERGEWISE_REQUIRE_LICENSES=1
   build=build/portable python=(ci/conda.sh "$environment" -- python)
 else
   [ -x .venv/bin/python ] || ci/setup.sh
-  MERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-OFF} source ci/compiler.sh
+  MERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-OFF} source ci/support/compiler.sh
   export CXX=${CXX:-c++} # Python's name for the compiler is another one, which the cache would not know.
   build=build/wheel python=(.venv/bin/python)
 fi

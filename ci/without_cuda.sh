@@ -27,7 +27,7 @@ mount --bind build/without-cuda build/release
 unset CUDACXX CUDA_HOME CUDA_PATH CUDAToolkit_ROOT
 
 # A toolkit in another place, such as among the system's headers, would make this an ordinary build.
-source ci/compiler.sh
+source ci/support/compiler.sh
 cmake --preset release "${options[@]}" >/dev/null || die "configuring without the toolkit failed"
 found=$(sed -nE 's/^MERGEWISE_(NVCC|NCCL|(CUDA|NCCL|CUPTI)_HEADERS|NVTX_INCLUDE):[A-Z]+=\//\//p' build/release/CMakeCache.txt)
 if [ -n "$found" ]; then

@@ -140,7 +140,7 @@ def test_continuous_integration_shows_and_counts_lint_and_both_tiers(stubbed, li
 
 def test_work_in_the_background_ends_with_its_script(repository):
     """The job's child holds the pipe open: the output ends only when that has ended."""
-    script = "source ci/background.sh; background job bash -c '(echo started; sleep 100) >&3; exit' 3>&1; read -r"
+    script = "source ci/support/background.sh; background job bash -c '(echo started; sleep 100) >&3; exit' 3>&1; read -r"
     with subprocess.Popen(["bash", "-c", script], cwd=repository.root, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           text=True) as process:
         assert process.stdout.readline() == "started\n"

@@ -102,7 +102,7 @@ def nsys() -> str:
     """conda-forge has it only inside Nsight Compute."""
     if installed := shutil.which("nsys"):
         return installed
-    subprocess.run([ROOT / "ci/conda.sh", ROOT / "build/nsys-env", ROOT / "ci/environment-nsys.yml"], check=True)
+    subprocess.run([ROOT / "ci/conda.sh", ROOT / "build/nsys-env", ROOT / "ci/support/environment-nsys.yml"], check=True)
     return str(next(ROOT.glob("build/nsys-env/nsight-compute*/host/target-linux-*/nsys")))
 
 
