@@ -1,15 +1,24 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # From a clone to a report: installs what is missing, builds, measures configs/demo.yaml with 2 ranks on this machine.
-# Leaves result.json, trace.json and report.html in out/demo.
+# Leaves result.json, trace.json and report.html in out/demo. The binary is for CPUs; `ci/build.sh release mergewise` adds GPUs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 out=out/demo
 echo "demo: this compiles Mergewise and measures when bucketing and compression pay. It takes about 7 minutes on two cores the first time."
 ci/setup.sh --describe
-ci/setup.sh
-MERGEWISE_ONE_GPU_TARGET=ON ci/build.sh release mergewise
+ci/setup.sh --packages-only
+source ci/support/background.sh
+# Importing the report's modules compiles them, and lets matplotlib index the fonts.
+alongside python bash -c 'ci/setup.sh && .venv/bin/python -c "import mergewise_report.page"'
+# The second target has the CPU's kernels for the examples. GPU code of an earlier build must stay in step with the binary.
+targets=(mergewise_program mergewise_compress)
+if [ -e build/release/lib/mergewise_gpu.so ] || [ -e build/release/lib/libmergewise_compress_cuda.so ]; then
+  targets=(mergewise)
+fi
+MERGEWISE_ONE_GPU_TARGET=ON ci/build.sh release "${targets[@]}"
+await python
 MERGEWISE_REPORT=on build/release/bin/mergewise run configs/demo.yaml --out "$PWD/$out"
 # `mergewise` succeeds even if the report fails, but the report is the point of the demo.
 test -s "$out/report.html"

@@ -1,22 +1,24 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs what is missing on Debian or Ubuntu, and the report's Python environment in .venv.
-# Usage: ci/setup.sh [--describe] [--cpu-tests | --tests | --nightly]
+# Usage: ci/setup.sh [--describe] [--packages-only] [--cpu-tests | --tests | --nightly]
 # Each option adds to the one before it, for a tier of ci/test.sh. --describe says what that is, and installs nothing.
+# --packages-only stops after the system packages, which are all that the compiler needs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 say() { echo "setup: $*"; }
 die() { echo "setup: $*" >&2; exit 1; }
 
-describe=no tests=no nightly=no extra=''
+describe=no packages_only=no tests=no nightly=no extra=''
 for argument in "$@"; do
   case $argument in
     --describe) describe=yes ;;
+    --packages-only) packages_only=yes ;;
     --cpu-tests) extra=${extra:-[cpu-test]} ;;
     --tests) tests=yes extra='[test]' ;;
     --nightly) tests=yes nightly=yes extra='[test]' ;;
-    *) die "unknown argument '$argument'; usage: ci/setup.sh [--describe] [--cpu-tests | --tests | --nightly]" ;;
+    *) die "unknown argument '$argument'; usage: ci/setup.sh [--describe] [--packages-only] [--cpu-tests | --tests | --nightly]" ;;
   esac
 done
 
@@ -129,7 +131,8 @@ install_reports() {
   # From a copy: setuptools leaves its build directory next to the sources, and would install what was deleted since.
   copy=$(mktemp -d)
   cp -rL reports "$copy"
-  .venv/bin/python -m pip --quiet --disable-pip-version-check install "$copy/reports$extra"
+  # Python compiles the few modules that are used when it first imports them.
+  .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-compile "$copy/reports$extra"
   rm -rf "$copy"
   echo "$hash" >"$stamp"
 }
@@ -167,7 +170,7 @@ install_cuda_torch() {
   if [ "$(cat "$directory/stamp" 2>/dev/null)" = "$directory" ] && cmp -s "$list" "$directory/requirements.txt"; then return; fi
   say "installing PyTorch's CUDA wheel into .venv-cuda-torch (5.5 GB)"
   /usr/bin/python3 -m venv --clear "$directory"
-  "$directory/bin/python" -m pip --quiet --disable-pip-version-check install torch torchvision numpy -r "$list"
+  "$directory/bin/python" -m pip --quiet --disable-pip-version-check install --no-compile torch torchvision numpy -r "$list"
   cp "$list" "$directory/requirements.txt"
   echo "$directory" >"$directory/stamp"
 }
@@ -199,6 +202,7 @@ if command -v apt-get >/dev/null; then
 else
   say "no apt-get here; expected to be installed by hand, under their Debian names: ${packages[*]}"
 fi
+if [ "$packages_only" = yes ]; then exit; fi
 # An environment that has more than was asked for keeps it.
 if [ -e '.venv/reports[test].stamp' ]; then
   extra='[test]'

@@ -5,6 +5,7 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
+#include "bench/loaders/data_directory.hpp"
 #include "bench/measure/result/environment.hpp"
 #include "bench/measure/result/git_revision.hpp"
 #include "bench/runtime/backend/cuda_build.hpp"
@@ -22,12 +23,23 @@ constexpr const char* kOneTarget =
     "This build is for one GPU target. Older GPUs cannot run it, and its PTX needs a driver as new "
     "as its CUDA.\n";
 
+// The demo builds the binary without its module for GPUs.
+bool lacks_gpu_module(const CudaBuild& cuda) {
+  return cuda.gpu_module && !std::filesystem::exists(modules_directory() / "mergewise_gpu.so");
+}
+
 std::string version_text(const CudaBuild& cuda) {
   const GitRevision& git = git_revision();
   std::string text = fmt::format("mergewise {}\nCommit:  {}{}\n", MERGEWISE_VERSION,
                                  git.revision.empty() ? "unknown" : git.revision,
                                  git.dirty ? ", with uncommitted changes" : "");
   if (cuda.version.empty()) return text + "CUDA:    none; this build measures only CPUs\n";
+  if (lacks_gpu_module(cuda)) {
+    return text + fmt::format(
+                      "CUDA:    {}, but the module for GPUs is missing: run `ci/build.sh release "
+                      "mergewise`\n",
+                      cuda.version);
+  }
   return text + fmt::format("CUDA:    {}{}\nTargets: {}\n{}", cuda.version,
                             cuda.gpu_module ? "" : ", but without NCCL, so only for the hook",
                             join(cuda.targets, " "), cuda.has_one_target() ? kOneTarget : "");
@@ -37,8 +49,9 @@ nlohmann::json version_json(const CudaBuild& cuda) {
   nlohmann::json document = describe_program().at("mergewise");
   document["cuda"] = nullptr;
   if (!cuda.version.empty()) {
-    document["cuda"] = {
-        {"version", cuda.version}, {"targets", cuda.targets}, {"gpu_module", cuda.gpu_module}};
+    document["cuda"] = {{"version", cuda.version},
+                        {"targets", cuda.targets},
+                        {"gpu_module", cuda.gpu_module && !lacks_gpu_module(cuda)}};
   }
   return document;
 }

@@ -7,15 +7,18 @@
 background_logs=$(mktemp -d)
 declare -A background_jobs=()
 
-# background NAME COMMAND...: starts it and keeps its output. It has a process group of its own, so that all of it
+# alongside NAME COMMAND...: starts it and keeps its output. It has a process group of its own, so that all of it
 # can be ended with the script.
-background() {
+alongside() {
   : >"$background_logs/$1"
   set -m
-  chrt --idle 0 "${@:2}" >"$background_logs/$1" 2>&1 </dev/null &
+  "${@:2}" >"$background_logs/$1" 2>&1 </dev/null &
   background_jobs[$1]=$!
   set +m
 }
+
+# background NAME COMMAND...: does the same in the idle class.
+background() { alongside "$1" chrt --idle 0 "${@:2}"; }
 
 # await NAME: prints its output, also what is still to come, and returns its status. Not for use in a pipeline or subshell.
 await() {
@@ -29,7 +32,7 @@ await() {
 
 end_background_jobs() {
   local job
-  for job in "${background_jobs[@]}"; do kill -- "-$job" 2>/dev/null; done
+  for job in "${background_jobs[@]}"; do kill -- "-$job" 2>/dev/null || true; done
   rm -rf "$background_logs"
 }
 trap end_background_jobs EXIT
