@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# On a tag such as v0.1.0: builds the portable wheel, runs it on Rocky Linux 8, and attaches it to a draft release.
+# On a tag such as v0.1.0: builds the portable wheel, tests it, and attaches it to a draft release. It also publishes
+# the wheel to PyPI if the repository is set up for that (CONTRIBUTING.md).
 name: release
 on:
   push:
@@ -25,14 +26,12 @@ jobs:
           [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "pyproject.toml has version $version: tag v$version"; exit 1; }
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       - run: ci/wheel.sh --portable out/wheel
-      - name: The quickstart on Rocky Linux 8
+      - name: The self-test and the demo on Rocky Linux 8
         run: |
-          docker run --rm --volume "$PWD/out/wheel:/wheel:ro" --workdir /root rockylinux/rockylinux:8 bash -ec '
+          docker run --rm --volume "$PWD/out/wheel:/wheel:ro" --volume "$PWD/ci/packaging:/packaging:ro" \
+            rockylinux/rockylinux:8 bash -ec '
             dnf --quiet --assumeyes install python3.12
-            python3.12 -m venv venv
-            venv/bin/pip --quiet install /wheel/*.whl
-            venv/bin/mergewise run quickstart
-            test -s out/quickstart/report.html'
+            /packaging/try_wheel.sh /wheel/*.whl python3.12'
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:
           name: wheel
@@ -42,3 +41,19 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes out/wheel/*.whl
+
+  # Only this job, which runs none of our code, can get PyPI's token.
+  pypi:
+    needs: wheel
+    if: github.ref_type == 'tag' && vars.PUBLISH_TO_PYPI == 'true'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    environment: pypi
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@37930b1c2abaa49bbe596cd826c3c89aef350131 # v7.0.0
+        with:
+          name: wheel
+          path: dist
+      - uses: pypa/gh-action-pypi-publish@ed0c53931b1dc9bd32cbe73a98c7f6766f8a527e # v1.13.0
