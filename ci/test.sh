@@ -3,13 +3,11 @@
 # Installs what is missing, builds, and runs a tier of tests (ci/README.md). All parts run before the verdict is given.
 # Usage: ci/test.sh              the first tier: C++ for the CPU, the program, reports and tracking (also called cpu)
 #        ci/test.sh extended     emulated GPUs, PyTorch, the browser, launchers, sanitizers (gpu integration asan tsan)
-#        ci/test.sh nightly      the long seeded and exhaustive runs, and the next two parts
-#        ci/test.sh cuda12       a build with conda-forge's nvcc 12, whose code for the V100 runs on the emulated GPUs
-#        ci/test.sh no_cuda      the first tier, built and run with the CUDA toolkit hidden
+#        ci/test.sh nightly      the long runs, other toolchains and the portable wheel; ci/README.md lists its parts
 #        ci/test.sh all          all three tiers
 #        ci/test.sh quick        between commits: the unit tests for the CPU, and the commands that start no ranks
 #        ci/test.sh release      the C++ tests of the first two tiers; python: their Python tests
-#        ci/test.sh emulated    the tests of those tiers that run on the emulated GPUs of tests/emulation/ptx
+#        ci/test.sh emulated     the tests of those tiers that run on the emulated GPUs of tests/emulation/ptx
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 source ci/support/background.sh
@@ -23,13 +21,15 @@ declare -A sanitized_directories=(
           unit/runtime/backend unit/runtime/collective unit/runtime/device unit/runtime/replay
           unit/distributed/control unit/distributed/launch unit/distributed/net
           unit/measure/calibration unit/measure/cluster_check unit/measure/session unit/analysis/torch_trace"
-  [nightly]="unit/analysis/diagnose unit/analysis/framework_export unit/analysis/papers unit/analysis/recommend
-             unit/analysis/advice unit/analysis/simulation unit/workloads"
+  [asan_long]="unit/analysis/diagnose unit/analysis/framework_export unit/analysis/papers unit/analysis/recommend
+               unit/analysis/advice unit/analysis/simulation unit/workloads"
   [tsan]="contract/device unit/runtime/collective unit/runtime/device unit/runtime/replay unit/distributed/control
           unit/measure/calibration unit/analysis/simulation unit/emulation/simt"
 )
 
 export MERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-ON}
+# The second tier's wheel and bundle then come from the compiler cache. The portable wheel is always fully optimized.
+export MERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-ON}
 export MERGEWISE_REPORT=off
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1:strict_string_checks=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
@@ -51,7 +51,7 @@ failed=no
 
 # report PART STATUS LINE: keeps a test runner's summary line for the final report.
 report() {
-  summary+=("$(printf '%-11s %s' "$1" "$3")")
+  summary+=("$(printf '%-14s %s' "$1" "$3")")
   if [ "$2" -ne 0 ]; then failed=yes; fi
 }
 
@@ -140,19 +140,43 @@ tsan_part() {
   built tsan await tsan || return
   sanitized tsan tsan
 }
-nightly_part() {
-  built nightly ci/build.sh release all emulated || return
-  cpp_tests nightly release -L '^nightly\.'
-  OMP_NUM_THREADS=1 python_tests nightly -m nightly tests python/tests reports/tests ci/tests
-  # The training code relies on private names of PyTorch, which the newest release is the first to change.
-  MERGEWISE_NEW_TORCH_PYTHON=${MERGEWISE_CUDA_TORCH_PYTHON:-$PWD/.venv-cuda-torch/bin/python} CUDA_VISIBLE_DEVICES='' \
-    OMP_NUM_THREADS=1 python_tests nightly "${not_nightly[@]}" \
-    tests/torch/test_{tune,find_buckets,compression,out_of_step,sharded}*.py
-  start_sanitized_build nightly asan mergewise
-  built nightly await nightly || return
-  sanitized nightly asan
-  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests nightly tests/cli
+# This part has every nightly test of Python that no other part names.
+commands_part() {
+  built commands ci/build.sh release mergewise || return
+  OMP_NUM_THREADS=1 python_tests commands -m nightly tests python/tests reports/tests ci/tests \
+    --ignore=tests/{contract,emulation/cli,emulation/cuda_torch,torch} --ignore=ci/tests/test_wheel_portable.py
 }
+kernels_part() {
+  built kernels ci/build.sh release mergewise emulated nightly_tests || return
+  cpp_tests kernels release -L '^nightly\.'
+  python_tests kernels -m nightly tests/contract tests/emulation/cli
+}
+training_part() {
+  built training ci/build.sh release mergewise || return
+  OMP_NUM_THREADS=1 python_tests training -m nightly tests/torch
+}
+cuda_torch_part() {
+  built cuda_torch ci/build.sh release mergewise || return
+  OMP_NUM_THREADS=1 python_tests cuda_torch -m nightly tests/emulation/cuda_torch
+}
+# The training code relies on private names of PyTorch, which the newest release is the first to change.
+newest_torch_part() {
+  built newest_torch ci/build.sh release mergewise || return
+  MERGEWISE_NEW_TORCH_PYTHON=${MERGEWISE_CUDA_TORCH_PYTHON:-$PWD/.venv-cuda-torch/bin/python} CUDA_VISIBLE_DEVICES='' \
+    OMP_NUM_THREADS=1 python_tests newest_torch "${not_nightly[@]}" \
+    tests/torch/test_{tune,find_buckets,compression,out_of_step,sharded}*.py
+}
+asan_cli_part() {
+  built asan_cli ci/build.sh asan mergewise || return
+  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests asan_cli "${not_nightly[@]}" tests/cli
+}
+asan_long_part() {
+  start_sanitized_build asan_long asan mergewise
+  built asan_long await asan_long || return
+  sanitized asan_long asan
+  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests asan_long -m nightly tests/cli
+}
+portable_wheel_part() { python_tests portable_wheel ci/tests/test_wheel_portable.py; }
 cuda12_part() {
   built cuda12 ci/conda.sh build/cuda12-env ci/environment-cuda.yml || return
   built cuda12 ci/build.sh cuda12 mergewise mergewise_capi emulated || return
@@ -183,13 +207,14 @@ quick_part() {
 }
 
 extended=(gpu integration asan tsan)
-nightly=(nightly cuda12 no_cuda)
+nightly=(commands kernels training cuda_torch newest_torch asan_cli asan_long cuda12 no_cuda portable_wheel)
 asked=()
 for part in "${@:-cpu}"; do
   case $part in
     extended) asked+=("${extended[@]}") ;;
     nightly) asked+=("${nightly[@]}") ;;
     all) asked+=(cpu "${extended[@]}" "${nightly[@]}") ;;
+    pretended) asked+=(emulated) ;; # Scripts may still use this older name.
     *) asked+=("$part") ;;
   esac
 done
@@ -197,7 +222,7 @@ mapfile -t parts < <(printf '%s\n' "${asked[@]}" | awk '!seen[$0]++')
 for part in "${parts[@]}"; do
   declare -F "${part}_part" >/dev/null || {
     echo "test: no part '$part'; there are: cpu extended nightly all, and release asan tsan python quick emulated" \
-      "gpu integration cuda12 no_cuda" >&2
+      "gpu integration ${nightly[*]}" >&2
     exit 2
   }
 done
@@ -207,7 +232,7 @@ needs=--cpu-tests
 for part in "${parts[@]}"; do
   if [[ $part != @(cpu|quick|no_cuda) ]]; then needs=--tests; fi
 done
-if runs nightly; then needs=--nightly; fi
+if runs commands || runs training || runs cuda_torch || runs newest_torch || runs portable_wheel; then needs=--nightly; fi
 case "${*:-cpu}" in
   cpu) echo "test: this is the first tier of tests (ci/README.md). It takes about 15 minutes on two cores the first time." ;;
   extended) echo "test: this is the second tier of tests (ci/README.md). After the first tier it takes about 30 minutes on two cores." ;;

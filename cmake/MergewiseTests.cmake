@@ -33,8 +33,10 @@ endfunction()
 # mergewise_test(NAME SOURCES a.cpp ... DEPENDS mergewise::core ... LABELS unit [TIMEOUT 60] [PROCESSORS 1]
 #                [FILTER GTEST_FILTER] [TIER cpu|extended|nightly])
 # Its ctest label is TIER.LABELS, since discovered tests can have only one; `ctest -L unit` matches that too. A test that
-# links CUDA code or a mock of it is in the tier `extended` unless it names another. cpu_tests builds the first tier.
-add_custom_target(cpu_tests)
+# links CUDA code or a mock of it is in the tier `extended` unless it names another. The target TIER_tests builds a tier.
+foreach(tier cpu extended nightly)
+  add_custom_target(${tier}_tests)
+endforeach()
 function(mergewise_test name)
   cmake_parse_arguments(arg "" "TIMEOUT;PROCESSORS;FILTER;TIER" "SOURCES;DEPENDS;LABELS" ${ARGN})
   if(NOT arg_TIER AND arg_DEPENDS MATCHES "_cuda|_mocked|::fake_|::ptx")
@@ -51,9 +53,7 @@ function(mergewise_test name)
   endif()
   add_executable(${name} ${arg_SOURCES})
   mergewise_compile_as_test(${name} ${arg_DEPENDS} GTest::gtest_main)
-  if(arg_TIER STREQUAL "cpu")
-    add_dependencies(cpu_tests ${name})
-  endif()
+  add_dependencies(${arg_TIER}_tests ${name})
   if(NOT arg_FILTER)
     set(arg_FILTER *)
   endif()

@@ -9,22 +9,40 @@ permissions:
 
 jobs:
   tests:
+    name: ${{ matrix.part }}
     runs-on: ubuntu-24.04
     container:
       image: debian:12
       options: --privileged # network namespaces of the emulated cluster
-    timeout-minutes: 300
+    timeout-minutes: 60 # A part has 30 minutes, and its installation and an empty cache add to that.
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [commands, kernels, training, cuda_torch, newest_torch, asan_cli, asan_long, cuda12, no_cuda, portable_wheel]
+    env:
+      CCACHE_DIR: /var/cache/ccache
+      CCACHE_MAXSIZE: 1G
     steps:
-      - run: apt-get -qq update && apt-get -qq install -y --no-install-recommends ca-certificates git
+      - run: apt-get -qq update && apt-get -qq install -y --no-install-recommends ca-certificates git zstd
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          path: /var/cache/ccache
+          key: nightly-${{ matrix.part }}-${{ github.run_id }}
+          restore-keys: nightly-${{ matrix.part }}-
       # The portable wheel and the build with nvcc 12 take their compilers from conda-forge.
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
-      - run: ci/test.sh nightly
+      - run: ci/test.sh ${{ matrix.part }}
+      - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        if: always() # A part that fails keeps what it compiled.
+        with:
+          path: /var/cache/ccache
+          key: nightly-${{ matrix.part }}-${{ github.run_id }}
 
   micro:
     runs-on: ubuntu-24.04
@@ -33,7 +51,7 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           fetch-depth: 0
-      - run: ci/nightly.sh
+      - run: bench/micro/compare_commits.sh
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         if: always()
         with:

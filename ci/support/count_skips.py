@@ -26,9 +26,9 @@ def count(directory: Path) -> Counter[str]:
 
 def main() -> None:
     reasons = count(Path(sys.argv[1]))
-    print(f"{'skipped':<11} {sum(reasons.values())}")
+    print(f"{'skipped':<14} {sum(reasons.values())}")
     for reason, number in reasons.most_common():
-        print(f"{number:>11} {reason}")
+        print(f"{number:>14} {reason}")
 
 
 if __name__ == "__main__":

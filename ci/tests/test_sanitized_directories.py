@@ -12,9 +12,9 @@ NOT_SANITIZED = {"contract/strategies", "unit/config", "unit/core", "unit/cost",
 
 
 def test_every_directory_of_cpp_tests_is_sanitized_or_named_here() -> None:
-    lists = dict(re.findall(r'\[(asan|nightly|tsan)\]="([^"]+)"', (SOURCE / "ci/test.sh").read_text()))
+    lists = dict(re.findall(r'\[(asan|asan_long|tsan)\]="([^"]+)"', (SOURCE / "ci/test.sh").read_text()))
     tests = SOURCE / "tests"
     directories = {file.parent.relative_to(tests).as_posix() for file in tests.rglob("CMakeLists.txt")
                    if "mergewise_test(" in file.read_text() and file.parent.name != "cuda"} | {"multirank"}
-    assert {*lists["asan"].split(), *lists["nightly"].split()} == directories - NOT_SANITIZED
+    assert {*lists["asan"].split(), *lists["asan_long"].split()} == directories - NOT_SANITIZED
     assert set(lists["tsan"].split()) < directories

@@ -10,6 +10,7 @@ import pytest
 from .conftest import SOURCE
 
 RUNNER = "#!/usr/bin/env bash\n"
+NIGHTLY_JOBS = set(re.search(r"part: \[(.*)\]", (SOURCE / ".github/workflows/nightly.yml").read_text())[1].split(", "))
 
 
 @pytest.fixture
@@ -41,10 +42,10 @@ def summary(done):
 @pytest.mark.parametrize("asked, parts, needs", [
     ([], {"cpu"}, "--cpu-tests"),
     (["extended"], {"gpu", "integration", "asan", "tsan"}, "--tests"),
-    (["nightly"], {"nightly", "cuda12", "no_cuda"}, "--nightly"),
-    (["all"], {"cpu", "gpu", "integration", "asan", "tsan", "nightly", "cuda12", "no_cuda"}, "--nightly"),
+    (["nightly"], NIGHTLY_JOBS, "--nightly"),
+    (["all"], {"cpu", "gpu", "integration", "asan", "tsan", *NIGHTLY_JOBS}, "--nightly"),
     (["release", "python", "asan", "tsan"], {"release", "python", "asan", "tsan"}, "--tests"),
-    (["quick", "pretended"], {"quick", "pretended"}, "--tests"),
+    (["quick", "pretended"], {"quick", "emulated"}, "--tests"),
 ])
 def test_a_tier_runs_its_parts_and_installs_only_what_they_need(stubbed, asked, parts, needs):
     done = run_tests(stubbed, *asked)
@@ -72,7 +73,7 @@ def test_a_part_that_fails_fails_all_but_the_rest_runs(stubbed, name, body, line
     done = run_tests(stubbed, "all")
     assert done.returncode == 1
     assert line in summary(done)
-    assert "test: nightly took" in done.stdout
+    assert "test: portable_wheel took" in done.stdout
     assert done.stdout.endswith("test: FAILED\n")
 
 

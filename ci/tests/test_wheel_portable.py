@@ -33,9 +33,11 @@ int cuDeviceGetAttribute(int* value, int which, int gpu) { *value = which == 75 
 def environment(tmp_path_factory: pytest.TempPathFactory) -> Path:
     if not any(map(shutil.which, ("micromamba", "mamba", "conda"))):
         skip_or_fail("the portable wheel needs micromamba, mamba or conda")
-    if not (os.environ.get("FETCHCONTENT_SOURCE_DIR_GLOO") or os.environ.get("GITHUB_ACTIONS")):
-        pytest.skip("the portable wheel needs Gloo's source: set FETCHCONTENT_SOURCE_DIR_GLOO (docs/install.md)")
-    return install_wheel(tmp_path_factory.mktemp("portable"), "--portable")
+    with pytest.MonkeyPatch.context() as patch:
+        if not (os.environ.get("FETCHCONTENT_SOURCE_DIR_GLOO") or os.environ.get("GITHUB_ACTIONS")):
+            output_of(SOURCE / "ci/packaging/debian_gloo.sh", SOURCE / "build/gloo-source")
+            patch.setenv("FETCHCONTENT_SOURCE_DIR_GLOO", str(SOURCE / "build/gloo-source"))
+        return install_wheel(tmp_path_factory.mktemp("portable"), "--portable")
 
 
 @pytest.fixture
@@ -71,6 +73,12 @@ def test_the_build_found_nothing_of_the_system() -> None:
     headers = output_of(CONDA / "bin/ninja", "-C", SOURCE / "build/portable", "-t", "deps")
     assert "cblas.h" in headers
     assert re.findall(r"(?:\s|-I|-L|-isystem=)(/usr/\S+)", commands + headers) == []
+
+
+@pytest.mark.usefixtures("environment")
+def test_all_of_it_is_fully_optimized() -> None:
+    commands = output_of(CONDA / "bin/ninja", "-C", SOURCE / "build/portable", "-t", "commands", "mergewise_installed")
+    assert {re.findall(r" -O(\w)", line)[-1] for line in commands.splitlines() if " -c " in line} == {"3"}
 
 
 def test_it_multiplies_and_communicates_on_glibc_2_28(package: Path, tmp_path: Path) -> None:
