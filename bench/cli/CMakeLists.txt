@@ -44,8 +44,9 @@ add_executable(mergewise_installed main.cpp ../loaders/source_directory.cpp)
 target_compile_definitions(mergewise_installed PRIVATE MERGEWISE_SOURCE_DIRECTORY="")
 set_target_properties(mergewise_program mergewise_installed PROPERTIES OUTPUT_NAME mergewise)
 set_target_properties(mergewise_installed PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-target_link_libraries(mergewise_program PRIVATE mergewise::cli)
-target_link_libraries(mergewise_installed PRIVATE mergewise::cli)
+foreach(program mergewise_program mergewise_installed)
+  target_link_libraries(${program} PRIVATE mergewise::cli)
+endforeach()
 add_dependencies(mergewise mergewise_program mergewise_installed)
 add_dependencies(mergewise_installed mergewise_capi)  # The compression hook's libraries are installed with the binary.
 
