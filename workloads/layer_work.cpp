@@ -35,7 +35,7 @@ void append_backward(const Gemm& forward, bool first, std::vector<Gemm>& backwar
   }
 }
 
-struct Traffic {
+struct MemoryTraffic {
   std::int64_t forward = 0;  // elements
   std::int64_t backward = 0;
 };
@@ -43,8 +43,8 @@ struct Traffic {
 /// Elements moved by a layer's passes over a batch. `activations` counts what its forward pass
 /// reads and writes, `outputs` what it outputs, `parameters` what it uses of its own and shared
 /// tensors.
-Traffic traffic(const Layer& layer, std::int64_t activations, std::int64_t outputs,
-                std::int64_t parameters) {
+MemoryTraffic traffic(const Layer& layer, std::int64_t activations, std::int64_t outputs,
+                      std::int64_t parameters) {
   switch (layer.kind) {
     case LayerKind::kConv:
     case LayerKind::kLinear: {
@@ -111,7 +111,7 @@ std::vector<LayerWork> layer_work(const Model& model, std::int64_t batch) {
         work.parameters += model.tensors[index].elements();
       }
     }
-    const Traffic moved =
+    const MemoryTraffic moved =
         traffic(layer, batch * layer.activations, work.output_elements, work.parameters);
     work.forward_bytes = kElementBytes * moved.forward;
     work.backward_bytes = kElementBytes * moved.backward;

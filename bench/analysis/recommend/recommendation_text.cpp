@@ -184,7 +184,7 @@ nlohmann::json difference_json(const std::optional<Difference>& difference) {
 }
 
 nlohmann::json plan_json(const CaseRecord& record) {
-  nlohmann::json json{{"strategy", record.strategy},
+  nlohmann::json plan{{"strategy", record.strategy},
                       {"groups", record.plan.ends().size()},
                       {"status", name_of(record.status)},
                       {"reason", record.reason},
@@ -195,11 +195,11 @@ nlohmann::json plan_json(const CaseRecord& record) {
                       {"prediction_error", or_null(prediction_error(record))},
                       {"flags", record.flags}};
   if (record.summary) {
-    json["median_ns"] = record.summary->median;
-    json["low_ns"] = record.summary->interval.low;
-    json["high_ns"] = record.summary->interval.high;
+    plan["median_ns"] = record.summary->median;
+    plan["low_ns"] = record.summary->interval.low;
+    plan["high_ns"] = record.summary->interval.high;
   }
-  return json;
+  return plan;
 }
 
 }  // namespace

@@ -89,7 +89,7 @@ void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
   const std::vector<Round> inside =
       record.device == "cpu" ? std::vector<Round>() : pairs_inside_hosts(hosts);
   const LinkSurvey between =
-      survey(hosts, all_pairs(hosts.names.size()), inside.empty() ? 1 : kPartBetweenHosts);
+      survey(hosts, all_host_pairs(hosts.names.size()), inside.empty() ? 1 : kPartBetweenHosts);
   const LinkSurvey gpus = survey(gpu_endpoints(hosts), inside, 1);
   record.gpu_pairs_tested = gpus.links.size();
   if (record.untimed) return;
@@ -110,7 +110,7 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
   record.started = utc_now();
   record.device = backend.device().id();
   record.hosts = list_hosts(control, control.size());
-  const std::vector<Round> rounds = all_pairs(record.hosts.names.size());
+  const std::vector<Round> rounds = all_host_pairs(record.hosts.names.size());
   const Connectivity paths = try_all_paths(control, network, record, rounds);
   control.set_phase("describing its host");
   record.ranks =

@@ -24,7 +24,7 @@ std::vector<Round> pairs_inside_hosts(const HostList& hosts) {
   }
   std::vector<Round> rounds;
   for (const std::vector<std::size_t>& ranks : ranks_of) {
-    const std::vector<Round> own = all_pairs(ranks.size());
+    const std::vector<Round> own = all_host_pairs(ranks.size());
     rounds.resize(std::max(rounds.size(), own.size()));
     for (std::size_t round = 0; round < own.size(); ++round) {
       for (const auto& [a, b] : own[round]) rounds[round].emplace_back(ranks[a], ranks[b]);

@@ -21,7 +21,7 @@ std::vector<std::size_t> shuffled_numbers(std::size_t count, SplitMix64& random)
 
 // This is the circle method of tournaments: one seat stays, and the others move on by one in each
 // round. Where the hosts are odd, one seat is empty, and who faces it rests.
-std::vector<Round> all_pairs(std::size_t hosts) {
+std::vector<Round> all_host_pairs(std::size_t hosts) {
   if (hosts < 2) return {};
   const std::size_t seats = hosts + hosts % 2;
   const std::size_t moving = seats - 1;

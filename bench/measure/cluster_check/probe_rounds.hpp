@@ -16,7 +16,7 @@ inline constexpr std::size_t kMaxRounds = 64;
 
 /// Schedules every pair once for up to kMaxRounds hosts. For more hosts it returns kMaxRounds
 /// rounds of distinct random pairs, which are the same on every rank.
-[[nodiscard]] std::vector<Round> all_pairs(std::size_t hosts);
+[[nodiscard]] std::vector<Round> all_host_pairs(std::size_t hosts);
 
 /// Schedules each pair of hosts that have adjacent ranks in the ring, once.
 [[nodiscard]] std::vector<Round> neighbour_pairs(const std::vector<std::size_t>& host_of_rank);

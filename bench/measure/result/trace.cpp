@@ -67,7 +67,7 @@ class TraceWriter {
 
 }  // namespace
 
-json read_trace_events(const std::filesystem::path& file) {
+json read_chrome_events(const std::filesystem::path& file) {
   const json trace = json::parse(std::ifstream(file), nullptr, false);
   if (!trace.contains("traceEvents")) return nullptr;
   const json& events = trace["traceEvents"];

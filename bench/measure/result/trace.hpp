@@ -24,6 +24,6 @@ struct TraceCase {
 [[nodiscard]] nlohmann::json to_chrome_trace(const std::vector<TraceCase>& cases,
                                              const nlohmann::json& earlier);
 /// Returns the events of a trace that to_chrome_trace() made, or null for any other file.
-[[nodiscard]] nlohmann::json read_trace_events(const std::filesystem::path& file);
+[[nodiscard]] nlohmann::json read_chrome_events(const std::filesystem::path& file);
 
 }  // namespace mergewise

@@ -106,7 +106,7 @@ void ResultWriter::resume() {
   if (std::filesystem::exists(directory / "result.json"))
     resume_from(result_, directory / "result.json");
   if (result_.cases.empty()) return;
-  *earlier_events_ = read_trace_events(directory / "trace.json");
+  *earlier_events_ = read_chrome_events(directory / "trace.json");
   write();
 }
 

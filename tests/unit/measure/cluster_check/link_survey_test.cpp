@@ -27,7 +27,7 @@ struct DescribedNetwork {
   std::vector<std::string> findings() {
     std::vector<std::string> names;
     for (std::size_t host = 0; host < hosts; ++host) names.push_back(fmt::format("n{:02}", host));
-    const LinkSurvey survey = survey_links(names, all_pairs(hosts), [&](const Round& round) {
+    const LinkSurvey survey = survey_links(names, all_host_pairs(hosts), [&](const Round& round) {
       measured.push_back(round);
       RoundTimes times{{}, time_of_a_round * static_cast<double>(measured.size())};
       for (const auto& [a, b] : round) {

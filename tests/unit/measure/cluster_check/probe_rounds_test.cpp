@@ -26,7 +26,7 @@ std::set<HostPair> distinct_pairs(const std::vector<Round>& rounds, std::size_t 
 
 TEST(Rounds, UpTo64HostsMeetAllOthersOnce) {
   for (std::size_t hosts = 1; hosts <= 64; ++hosts) {
-    const auto rounds = all_pairs(hosts);
+    const auto rounds = all_host_pairs(hosts);
     EXPECT_LE(rounds.size(), hosts);
     EXPECT_EQ(distinct_pairs(rounds, hosts).size(), hosts * (hosts - 1) / 2) << hosts;
   }
@@ -34,10 +34,10 @@ TEST(Rounds, UpTo64HostsMeetAllOthersOnce) {
 
 TEST(Rounds, MoreHostsHave64FullRounds) {
   for (const std::size_t hosts : {65U, 66U, 301U}) {
-    const auto rounds = all_pairs(hosts);
+    const auto rounds = all_host_pairs(hosts);
     EXPECT_EQ(rounds.size(), 64U);
     EXPECT_EQ(distinct_pairs(rounds, hosts).size(), 64 * (hosts / 2));
-    EXPECT_EQ(rounds, all_pairs(hosts));
+    EXPECT_EQ(rounds, all_host_pairs(hosts));
   }
 }
 
