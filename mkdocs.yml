@@ -48,8 +48,8 @@ nav:
   - Guides:
       - tutorial.md
       - install.md
-      - clusters.md
       - advice.md
+      - clusters.md
       - report.md
       - tracking.md
       - pytorch.md

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the manual's tables against the binary: the run config and the commands."""
+"""Checks the manual's run config, commands and diagram of buckets against the binary."""
 
 from __future__ import annotations
 
 import json
 import re
 from collections.abc import Callable
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -187,3 +188,19 @@ def test_the_page_has_the_commands_that_the_program_accepts(program: Program) ->
 def test_the_exit_codes_are_those_of_the_help(program: Program) -> None:
     sentence = program.run("--help").stdout.partition("Exit codes:")[2].partition(".")[0]
     assert list(rows_of(COMMANDS_PAGE, "code")) == re.findall(r"\d+", sentence)
+
+
+def test_the_diagram_of_buckets_shows_the_planners_times(program: Program, tmp_path: Path) -> None:
+    labels = re.findall(r">([^<]+)</text>", (ROOT / "docs/images/buckets.svg").read_text())
+    backward, latency, transfer = (int(label.split()[-2]) * 10**6 for label in labels if ": " in label)
+    (tmp_path / "toy.json").write_text(json.dumps({
+        "schema": "mergewise/profile/1", "name": "toy", "forward_ns": 0,
+        "tensors": [{"name": f"t{index}", "bytes": transfer, "backward_ns": backward} for index in range(6)],
+        "all_reduce": {"model": "linear", "a_ns": latency, "b_ns_per_byte": 1}}))
+    planned = []
+    for strategy in ("wfbp", "single", "optimal"):
+        done = program.run("plan", "--profile", tmp_path / "toy.json", "--strategy", strategy, "--json")
+        plan = json.loads(done.stdout)
+        planned += [", ".join(map(str, range(begin + 1, end + 1))) for begin, end in pairwise([0, *plan["groups"]])]
+        planned.append(f"{plan['iteration_ns'] / 1e6:g} ms")
+    assert [label for label in labels[labels.index("one bucket per tensor"):] if label[0].isdigit()] == planned
