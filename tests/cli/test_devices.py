@@ -2,9 +2,11 @@
 """What the commands say about the device that they measure, and about the build."""
 
 import re
+import shutil
 import subprocess
 
 import pytest
+from needs import need_gpu_module
 from processes import ROOT
 
 TINY = ROOT / "configs/models/tiny.yaml"
@@ -48,3 +50,12 @@ def test_version_describes_the_build(program):
     assert re.search(rf"^CUDA: +{build['cuda']['version']}", text, re.MULTILINE)
     assert re.search(r"^Targets:( (sm|compute)_\d+\w?| all[\w-]*| native)+$", text, re.MULTILINE)
     assert ("for one GPU target" in text) == (len(set(re.findall(r"(?:sm|compute)_(\w+)", text))) == 1)
+
+
+@pytest.mark.parametrize("words", [["version"], ["list", "devices"]])
+def test_the_demos_binary_says_how_to_build_its_module_for_gpus(tmp_path, words):
+    need_gpu_module(ROOT / "build/release/lib/mergewise_gpu.so")
+    (tmp_path / "bin").mkdir()
+    alone = shutil.copy(ROOT / "build/release/bin/mergewise", tmp_path / "bin")
+    said = subprocess.run([alone, *words], capture_output=True, text=True, check=True).stdout
+    assert "ci/build.sh release mergewise" in " ".join(said.split())
