@@ -10,7 +10,7 @@ echo "demo: this compiles Mergewise and measures when bucketing and compression 
 ci/setup.sh --describe
 ci/setup.sh --packages-only
 source ci/support/background.sh
-# Importing the report's modules compiles them, and lets matplotlib index the fonts.
+# The first import lets matplotlib index the fonts.
 alongside python bash -c 'ci/setup.sh && .venv/bin/python -c "import mergewise_report.page"'
 # The second target has the CPU's kernels for the examples. GPU code of an earlier build must stay in step with the binary.
 targets=(mergewise_program mergewise_compress)

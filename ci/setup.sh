@@ -131,8 +131,7 @@ install_reports() {
   # From a copy: setuptools leaves its build directory next to the sources, and would install what was deleted since.
   copy=$(mktemp -d)
   cp -rL reports "$copy"
-  # Python compiles the few modules that are used when it first imports them.
-  .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-compile "$copy/reports$extra"
+  .venv/bin/python -m pip --quiet --disable-pip-version-check install "$copy/reports$extra"
   rm -rf "$copy"
   echo "$hash" >"$stamp"
 }
@@ -170,7 +169,7 @@ install_cuda_torch() {
   if [ "$(cat "$directory/stamp" 2>/dev/null)" = "$directory" ] && cmp -s "$list" "$directory/requirements.txt"; then return; fi
   say "installing PyTorch's CUDA wheel into .venv-cuda-torch (5.5 GB)"
   /usr/bin/python3 -m venv --clear "$directory"
-  "$directory/bin/python" -m pip --quiet --disable-pip-version-check install --no-compile torch torchvision numpy -r "$list"
+  "$directory/bin/python" -m pip --quiet --disable-pip-version-check install torch torchvision numpy -r "$list"
   cp "$list" "$directory/requirements.txt"
   echo "$directory" >"$directory/stamp"
 }

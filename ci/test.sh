@@ -31,6 +31,7 @@ export MERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-ON}
 # The second tier's wheel and bundle then come from the compiler cache. The portable wheel is always fully optimized.
 export MERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-ON}
 export MERGEWISE_REPORT=off
+unset PYTHONDONTWRITEBYTECODE # Otherwise each of thousands of processes compiles our modules again.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1:strict_string_checks=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-suppressions=$PWD/ci/support/tsan.supp:second_deadlock_stack=1}

@@ -11,7 +11,7 @@ fi
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 "${2:-python3}" -m venv "$scratch/venv"
-"$scratch/venv/bin/pip" --quiet --disable-pip-version-check install --no-compile "$1"
+"$scratch/venv/bin/pip" --quiet --disable-pip-version-check install "$1"
 cd "$scratch"
 venv/bin/mergewise selftest
 MERGEWISE_REPORT=on venv/bin/mergewise run demo
