@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Installs what is missing, builds, and runs a tier of tests (ci/README.md). All parts run before the verdict is given.
 # Usage: ci/test.sh              the first tier: C++ for the CPU, the program, reports and tracking (also called cpu)
-#        ci/test.sh extended     emulated GPUs, PyTorch, the browser, launchers, sanitizers (gpu integration asan tsan)
+#        ci/test.sh extended     slow tests, emulated GPUs, PyTorch, launchers, sanitizers (units gpu integration asan tsan)
 #        ci/test.sh nightly      the long runs, other toolchains and the portable wheel; ci/README.md lists its parts
 #        ci/test.sh all          all three tiers
 #        ci/test.sh quick        between commits: the unit tests for the CPU, and the commands that start no ranks
@@ -119,6 +119,10 @@ cpu_part() {
   if built cpu await cpu_build; then cpp_tests cpu release -L '^cpu\.'; fi
   run cpu "$pytest_verdict" await reports
 }
+units_part() {
+  built units ci/build.sh release slow_tests || return
+  cpp_tests units release -L '^slow\.'
+}
 gpu_part() {
   built gpu ci/build.sh release all emulated || return
   cpp_tests gpu release -L '^extended\.'
@@ -185,7 +189,7 @@ cuda12_part() {
   MERGEWISE_EMULATED_BUILD=$PWD/build/cuda12 python_tests cuda12 "${not_nightly[@]}" \
     tests/emulation/cli/test_{older_gpus,one_gpu,setup}.py
 }
-no_cuda_part() { run no_cuda '^(test: (took|FAILED)|without_cuda:)' ci/without_cuda.sh ci/test.sh cpu; }
+no_cuda_part() { run no_cuda '^(test: (took|FAILED)|without_cuda:)' ci/without_cuda.sh ci/test.sh cpu units; }
 release_part() {
   built release ci/build.sh release || return
   cpp_tests release release -LE '^nightly\.'
@@ -202,12 +206,12 @@ emulated_part() {
   python_tests emulated "${not_nightly[@]}" tests/emulation/cli
 }
 quick_part() {
-  built quick ci/build.sh release mergewise cpu_tests || return
-  cpp_tests quick release -L '^cpu\.unit'
+  built quick ci/build.sh release mergewise cpu_tests slow_tests || return
+  cpp_tests quick release -L '^(cpu|slow)\.unit'
   python_tests quick "${first_tier[@]}" tests/cli/test_{commands,manual,plan_export,simulate}.py
 }
 
-extended=(gpu integration asan tsan)
+extended=(units gpu integration asan tsan)
 nightly=(commands kernels training cuda_torch newest_torch asan_cli asan_long cuda12 no_cuda portable_wheel)
 asked=()
 for part in "${@:-cpu}"; do
@@ -223,7 +227,7 @@ mapfile -t parts < <(printf '%s\n' "${asked[@]}" | awk '!seen[$0]++')
 for part in "${parts[@]}"; do
   declare -F "${part}_part" >/dev/null || {
     echo "test: no part '$part'; there are: cpu extended nightly all, and release asan tsan python quick emulated" \
-      "gpu integration ${nightly[*]}" >&2
+      "units gpu integration ${nightly[*]}" >&2
     exit 2
   }
 done
@@ -231,7 +235,7 @@ runs() { [[ " ${parts[*]} " == *" $1 "* ]]; }
 
 needs=--cpu-tests
 for part in "${parts[@]}"; do
-  if [[ $part != @(cpu|quick|no_cuda) ]]; then needs=--tests; fi
+  if [[ $part != @(cpu|units|quick|no_cuda) ]]; then needs=--tests; fi
 done
 if runs commands || runs training || runs cuda_torch || runs newest_torch || runs portable_wheel; then needs=--nightly; fi
 case "${*:-cpu}" in

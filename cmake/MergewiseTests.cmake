@@ -31,10 +31,11 @@ function(mergewise_test_suite name)
 endfunction()
 
 # mergewise_test(NAME SOURCES a.cpp ... DEPENDS mergewise::core ... LABELS unit [TIMEOUT 60] [PROCESSORS 1]
-#                [FILTER GTEST_FILTER] [TIER cpu|extended|nightly])
+#                [FILTER GTEST_FILTER] [TIER cpu|slow|extended|nightly])
 # Its ctest label is TIER.LABELS, since discovered tests can have only one; `ctest -L unit` matches that too. A test that
 # links CUDA code or a mock of it is in the tier `extended` unless it names another. The target TIER_tests builds a tier.
-foreach(tier cpu extended nightly)
+# `slow` has the second tier's tests for the CPU, which take long to compile or to run.
+foreach(tier cpu slow extended nightly)
   add_custom_target(${tier}_tests)
 endforeach()
 function(mergewise_test name)

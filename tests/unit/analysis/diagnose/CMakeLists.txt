@@ -2,4 +2,4 @@
 mergewise_test(unit_diagnose
   SOURCES causes_test.cpp whole_trace_test.cpp
   DEPENDS mergewise::torch_trace_diagnosis
-  LABELS unit)
+  LABELS unit TIER slow)

@@ -2,4 +2,4 @@
 mergewise_test(unit_framework_export
   SOURCES export_ddp_test.cpp export_horovod_test.cpp
   DEPENDS mergewise::framework_export
-  LABELS unit)
+  LABELS unit TIER slow)

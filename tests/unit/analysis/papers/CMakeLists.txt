@@ -2,4 +2,4 @@
 mergewise_test(unit_papers
   SOURCES reproduce_fit_test.cpp reproduce_papers_test.cpp reproduce_rates_test.cpp
   DEPENDS mergewise::papers
-  LABELS unit)
+  LABELS unit TIER slow)

@@ -2,4 +2,4 @@
 mergewise_test(unit_recommend
   SOURCES recommendation_test.cpp
   DEPENDS mergewise::recommend mergewise::session
-  LABELS unit)
+  LABELS unit TIER slow)

@@ -2,4 +2,4 @@
 mergewise_test(unit_torch_trace_reader
   SOURCES faults_test.cpp names_test.cpp import_test.cpp training_loops_test.cpp
   DEPENDS mergewise::torch_trace_reader nlohmann_json::nlohmann_json
-  LABELS unit)
+  LABELS unit TIER slow)

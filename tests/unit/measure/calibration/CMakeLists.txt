@@ -4,4 +4,4 @@ mergewise_test(unit_calibration
           compression_error_test.cpp
           compute_load_test.cpp rank_group_test.cpp
   DEPENDS mergewise::calibration mergewise::session
-  LABELS unit)
+  LABELS unit TIER slow)

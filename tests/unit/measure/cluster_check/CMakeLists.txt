@@ -2,4 +2,4 @@
 mergewise_test(unit_cluster_check
   SOURCES stragglers_test.cpp host_checks_test.cpp link_survey_test.cpp probe_rounds_test.cpp network_checks_test.cpp
   DEPENDS mergewise::cluster_check
-  LABELS unit)
+  LABELS unit TIER slow)

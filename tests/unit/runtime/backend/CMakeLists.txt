@@ -3,7 +3,7 @@ mergewise_test(unit_backend
   SOURCES backend_test.cpp gpu_module_test.cpp link_speed_test.cpp connectivity_findings_test.cpp
           vendor_libraries_test.cpp ../../measure/selftest/selftest_test.cpp
   DEPENDS mergewise::backend mergewise::selftest
-  LABELS unit)
+  LABELS unit TIER slow)
 
 # The GPU backend, on mocks of NVIDIA's libraries.
 if(TARGET mergewise::collective_nccl_mocked)
