@@ -10,7 +10,7 @@ from page_text import page_of
 from processes import ROOT, result_of
 
 DEMO_PROFILE = ROOT / "configs/profiles/demo.json"
-DEMO_COMPRESSORS = ["none", "int8", {"topk": {"density": 0.01}}]
+PINNED_COMPRESSORS = ["none", "int8", {"topk": {"density": 0.01}}]
 
 
 def simulated(program: Any, directory: Path, **config: object) -> tuple[str, list[dict[str, Any]]]:
@@ -59,10 +59,10 @@ def test_activations_count_and_an_accelerator_need_not_state_its_memory(program:
 
 
 def test_the_demos_profile_is_its_model_and_promises_clear_gains(program: Any, tmp_path: Path) -> None:
-    _, (built_in,) = simulated(program, tmp_path, workloads=[{"model": "densenet121", "batch": 64}],
+    _, (built_in,) = simulated(program, tmp_path, workloads=[{"model": "densenet121", "batch": 96}],
                                strategies=["ddp"], clusters=["ethernet_1g"], ranks=[2])
     _, (ddp, optimal, int8, _, topk, _) = simulated(program, tmp_path, workloads=[{"profile": str(DEMO_PROFILE)}],
-                                                    strategies=["ddp", "optimal"], compressors=DEMO_COMPRESSORS)
+                                                    strategies=["ddp", "optimal"], compressors=PINNED_COMPRESSORS)
     assert ddp["plan"]["group_bytes"] == built_in["plan"]["group_bytes"]
     assert ddp["compute_alone_ns"] == pytest.approx(built_in["compute_alone_ns"], rel=1e-4)
     assert max(int8["predicted_ns"], topk["predicted_ns"]) < 0.8 * optimal["predicted_ns"]
@@ -72,7 +72,7 @@ def test_the_demos_profile_is_its_model_and_promises_clear_gains(program: Any, t
 @pytest.mark.nightly
 def test_the_demo_measures_the_plans_that_its_profile_predicts(program: Any, tmp_path: Path) -> None:
     _, predicted = simulated(program, tmp_path, workloads=[{"profile": str(DEMO_PROFILE)}],
-                             strategies=["single", "ddp", "mg_wfbp", "optimal"], compressors=DEMO_COMPRESSORS)
+                             strategies=["ddp", "optimal"], compressors=["none", "int8"])
     done = program.run("run", "demo", "--budget", "60s", "--no-report", "--out", tmp_path / "demo")
     assert done.returncode in (0, 3) and "pinned by the profile" in done.stdout, done.stderr
     measured = result_of(tmp_path / "demo")["cases"]

@@ -19,7 +19,7 @@ PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mer
 SHORTER_PAGE = {"budget=30": "budget=1", "--batch 8": "--batch 2 --passes 2", "(8, 3, 64, 64)": "(2, 3, 32, 32)",
                 "(8,)": "(2,)"}
 SHORTER_DEMO = {"profile: profiles/": f"profile: {ROOT}/configs/profiles/",
-                "a_us: 1000, gbps: 1}": "a_us: 100, gbps: 20}", "block: 3, max: 15": "block: 1, max: 2"}
+                "a_us: 1000, gbps: 0.9}": "a_us: 100, gbps: 20}", "block: 1, max: 15": "block: 1, max: 2"}
 # Lines that no measurement changes, apart from their numbers.
 STEADY = re.compile(r"strategy |Result:|Report:|wrote |next: |  forward |  backward |Trained ")
 
@@ -59,7 +59,7 @@ def test_the_tutorial_with_less_to_measure(tmp_path):
     demo = substituted((ROOT / "configs/demo.yaml").read_text(), SHORTER_DEMO)
     (tmp_path / "demo.yaml").write_text(demo)
     table = follow(substituted(tutorial_page.PAGE.read_text(), SHORTER_PAGE), tmp_path)
-    assert table.splitlines()[2].startswith("Do not trust these times: 4 of 4 cases got only 2 samples")
+    assert table.splitlines()[2].startswith("Do not trust these times: 2 of 2 cases got only 2 samples")
 
 
 @pytest.mark.nightly
