@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures the published figures on this machine, and rewrites docs/report.png and the generated parts of README.md,
-# docs/results.md and docs/tutorial.md. Rejects a disturbed run with exit code 3 and then changes no page.
-# Usage: ci/figures.sh [--demo DIR] [STEP...]
-# The steps are demo, tutorial, compressors, ddp, step_times, time_to_loss, predictions, write and picture (default: all).
+# Measures the published figures on this machine, and rewrites the README's pictures, the sample report, and the generated
+# parts of README.md, docs/results.md and docs/tutorial.md. Rejects a disturbed run with exit code 3 and then changes no page.
+# Usage: ci/figures.sh [--demo DIR] [--busy] [--no-build] [STEP...]
+# The steps are demo, tutorial, compressors, examples, ddp, hooks, step_times, time_to_loss, predictions, write and picture
+# (default: all). --busy measures next to other work, and labels the figures so. --no-build takes build/release as it is.
 # --demo takes the result that `mergewise run demo` left in DIR (out/demo) instead of measuring it again.
 # Needs root, an idle machine for about 35 minutes, TCP BBR, what `ci/setup.sh --nightly` installs, and the published
 # layer times that ci/beside_ddp.sh names.
 # The measurements stay in out/figures, so a step that was rejected can be repeated alone, followed by `write`.
+# `write` keeps the parts that have no measurement there, and simulates the simulated ones again with the built binary.
 # `picture` needs only the built binary and Chromium.
 set -euo pipefail
 cd "$(dirname "$0")/.."

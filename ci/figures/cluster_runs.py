@@ -4,21 +4,23 @@
 import json
 import os
 import subprocess
+import sys
+import tempfile
 from pathlib import Path
 
-from figure_runs import PROGRAM, TORCH_PYTHON, RunRejected, recording
+from figure_runs import PROGRAM, TORCH_PYTHON, Json, RunRejected, check_undisturbed
 from tutorial_page import ROOT
 
 # Each cluster has its hosts, its ranks per host, its link, its TCP, and the rows of ci/compression_steps.sh to time.
 CLUSTERS = {
-    "4 hosts": (4, 1, "100mbit", "reno", "ddp fp16 powersgd int8 tuned-int8 int4 tuned-int4 compact"),
+    "4 hosts": (4, 1, "100mbit", "reno", "ddp fp16 powersgd int8 int4 compact"),
     "4 hosts, BBR": (4, 1, "100mbit", "bbr", "fp16 int8 int4"),
-    "8 hosts": (8, 1, "100mbit", "reno", "fp16 int8 tuned-int8 int4 tuned-int4 compact"),
+    "8 hosts": (8, 1, "100mbit", "reno", "fp16 int8 int4 compact"),
     "8 hosts, BBR": (8, 1, "100mbit", "bbr", "fp16 int8 int4"),
-    "2 hosts of 4 ranks": (2, 4, "100mbit", "reno", "fp16 flat-int8 int8 tuned-int8"),
-    "4 hosts, 1 Gbit/s": (4, 1, "1gbit", "reno", "ddp fp16 powersgd int8 tuned-int8 int4 tuned-int4 compact"),
+    "2 hosts of 4 ranks": (2, 4, "100mbit", "reno", "fp16 flat-int8 int8"),
+    "4 hosts, 1 Gbit/s": (4, 1, "1gbit", "reno", "ddp fp16 powersgd int8 int4 compact"),
 }
-SEARCH_STEPS = 32
+HOOK_CLUSTERS = {f"{hosts} hosts": (hosts, 1, "100mbit", "reno", "fp16 powersgd int8 int4") for hosts in (4, 8)}
 TRAINED = ("PyTorch fp16", "PyTorch PowerSGD rank 2", "int8", "int4", "topk 0.01 compact")
 
 
@@ -33,37 +35,56 @@ def _run(*command: object, allowed: tuple[int, ...] = (0,), **variables: object)
     return done.stdout
 
 
-def ddp(out: Path) -> None:
+def ddp(record: Json) -> None:
     command = ("ci/beside_ddp.sh", "", "--turns", 1, "--budget", 45)  # The empty name selects the default trace.
-    with recording(out, "ddp") as record:
-        record["find_buckets"] = _run(*command, HOSTS=8, SLOWDOWNS=3)
-        record["tune"] = _run(*command, TUNE=1, HOSTS=4, SLOWDOWNS=3)
+    record["find_buckets"] = _run(*command, HOSTS=8, SLOWDOWNS=3)
+    record["tune"] = _run(*command, TUNE=1, HOSTS=4, SLOWDOWNS=3)
 
 
-def step_times(out: Path) -> None:
-    with recording(out, "step_times") as record:
-        record["clusters"] = {}
-        for name, (hosts, ranks, rate, tcp, rows) in CLUSTERS.items():
-            directory = out / f"steps-{hosts}x{ranks}-{tcp}"
-            _run("ci/compression_steps.sh", "resnet", "--rounds", 3, "--search-steps", SEARCH_STEPS,
-                 *(f"--variant={row}" for row in rows.split()), HOSTS=hosts, RANKS_PER_HOST=ranks, RATES=rate,
-                 CONGESTION_CONTROL=tcp, OUT=directory)
-            record["clusters"][name] = json.loads((directory / f"resnet-{rate}.json").read_text())
+def _timed(out: Path, hosts: int, ranks: int, rate: str, tcp: str, rows: str) -> Json:
+    directory = out / f"steps-{hosts}x{ranks}-{tcp}"
+    _run("ci/compression_steps.sh", "resnet", "--rounds", 3, *(f"--variant={row}" for row in rows.split()),
+         HOSTS=hosts, RANKS_PER_HOST=ranks, RATES=rate, CONGESTION_CONTROL=tcp, OUT=directory)
+    return dict(json.loads((directory / f"resnet-{rate}.json").read_text()))
 
 
-def time_to_loss(out: Path) -> None:
+def hooks(out: Path, record: Json) -> None:
+    record["clusters"] = {name: _timed(out, *cluster) for name, cluster in HOOK_CLUSTERS.items()}
+
+
+def step_times(out: Path, record: Json) -> None:
+    record["clusters"] = {name: _timed(out, *cluster) for name, cluster in CLUSTERS.items()}
+
+
+def examples(record: Json) -> None:
+    """Records what `run` and `compare` print for the README."""
+
+    def run(config: str, rate: str, results: Path) -> str:
+        printed = _run("ci/cluster.sh", 2, rate, "--", PROGRAM, "run", f"ci/figures/{config}.yaml",
+                       "--interface", "eth0", "--no-report", "--out", results)
+        check_undisturbed(json.loads((results / "result.json").read_text()))
+        return printed
+
+    with tempfile.TemporaryDirectory() as name:
+        record["run"] = run("bench", "1gbit", Path(name, "bench"))
+        for launch in "123":
+            run("regression", "1gbit", Path(name, "base", launch))
+            run("regression", "800mbit", Path(name, "new", launch))
+        record["compare"] = _run(sys.executable, "-m", "mergewise_track", "compare", Path(name, "base"),
+                                 Path(name, "new"), allowed=(1,))
+
+
+def time_to_loss(out: Path, record: Json) -> None:
     """The losses do not depend on the machine's speed, so those in out/convergence are used again."""
     chosen = [f"--variant={name}" for name in TRAINED]
-    with recording(out, "time_to_loss") as record:
-        _run("ci/compression_steps.sh", "convergence", "--rounds", 3, *chosen, RATES="100mbit", OUT=out)
-        record["tables"] = _run(TORCH_PYTHON, "-m", "mergewise_torch.convergence", *chosen, "--step-times",
-                                out / "step-times-100mbit.json")
+    _run("ci/compression_steps.sh", "convergence", "--rounds", 3, *chosen, RATES="100mbit", OUT=out)
+    record["tables"] = _run(TORCH_PYTHON, "-m", "mergewise_torch.convergence", *chosen, "--step-times",
+                            out / "step-times-100mbit.json")
 
 
-def predictions(out: Path) -> None:
-    with recording(out, "predictions") as record:
-        # A prediction that misses its goal makes the script exit with 1, and is published all the same.
-        record["diagnose"] = _run("ci/diagnose_ddp.sh", allowed=(0, 1))
-        _run("ci/cluster.sh", 4, "200mbit", "--", PROGRAM, "run", "ci/figures/two_rounds.yaml", "--interface", "eth0",
-             "--no-report", "--out", out / "two_rounds")
-        record["replayed"] = json.loads((out / "two_rounds/result.json").read_text())
+def predictions(out: Path, record: Json) -> None:
+    # A prediction that misses its goal makes the script exit with 1, and is published all the same.
+    record["diagnose"] = _run("ci/diagnose_ddp.sh", allowed=(0, 1))
+    _run("ci/cluster.sh", 4, "200mbit", "--", PROGRAM, "run", "ci/figures/two_rounds.yaml", "--interface", "eth0",
+         "--no-report", "--out", out / "two_rounds")
+    record["replayed"] = json.loads((out / "two_rounds/result.json").read_text())

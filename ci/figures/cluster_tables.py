@@ -5,31 +5,42 @@ import re
 from statistics import median
 
 from figure_runs import Json
-from markdown_text import table, tables_in, wrapped
+from markdown_text import console, table, tables_in, wrapped
 from mergewise_report import units
 
 INT8_BYTES = 130 / 128  # A block of 128 elements also has a step of two bytes.
-HEADLINE_CLUSTERS = ("4 hosts", "4 hosts, BBR", "8 hosts", "8 hosts, BBR")
+HOOKS_HEAD = "step at 100 Mbit/s, ms (of the fp16 hook's)"
+LOSSES_HEAD = "loss against dense (range of seeds)"
+# The names of the hooks in the table of step times, and in that of the losses.
+HOOKS = {"PyTorch's fp16 hook": "PyTorch fp16", "PyTorch's PowerSGD hook, rank 2": "PyTorch PowerSGD rank 2",
+         "`int8`, DDP's buckets": "int8", "`int4`, DDP's buckets": "int4"}
 
 
 def _of_fp16(cluster: Json, row: str) -> str:
     return f"{median(cluster['rows'][row]['ms']) / median(cluster['rows']['fp16']['ms']):.2f}"
 
 
-def step_times(clusters: Json) -> str:
+def _timed(head: str, clusters: Json) -> str:
     rows = [(key, row) for cluster in clusters.values() for key, row in cluster["rows"].items()]
     names = {key: row["name"] for key, row in rows}
     cells = [[name, *(f"{median(cluster['rows'][key]['ms']):.0f} ({_of_fp16(cluster, key)})"
                       if key in cluster["rows"] else "" for cluster in clusters.values())]
              for key, name in names.items()]
     spreads = [(max(row["ms"]) - min(row["ms"])) / median(row["ms"]) for _, row in rows]
+    return f"{table([head, *clusters], cells)}\n\nA cell's blocks differ by at most {units.percent(max(spreads))}."
+
+
+def hooks(clusters: Json) -> str:
+    return f"{_timed(HOOKS_HEAD, clusters)} PyTorch is {clusters['4 hosts']['torch']}."
+
+
+def step_times(clusters: Json) -> str:
     shared = clusters["2 hosts of 4 ranks"]
     sent = {key: f"{row['sent_bytes'] / 1e6:.1f}{units.NBSP}MB" for key, row in shared["rows"].items()}
-    text = (f"The range of a cell's blocks is {units.percent(median(spreads))} of its time in the median, and at most "
-            f"{units.percent(max(spreads))}. On 2 hosts of 4 ranks, a host sends {sent['int8']} in a step with `int8`, "
+    text = (f"On 2 hosts of 4 ranks, a host sends {sent['int8']} in a step with `int8`, "
             f"including headers. The formula gives {INT8_BYTES * shared['elements'] / 1e6:.1f}{units.NBSP}MB. With "
             f"`topology=flat` it sends {sent['flat-int8']}, and with the fp16 hook {sent['fp16']}.")
-    return table(["step, ms (of the fp16 hook's)", *clusters], cells) + "\n\n" + wrapped(text)
+    return _timed("step, ms (of the fp16 hook's)", clusters) + "\n" + wrapped(text)
 
 
 def _experiments(time_to_loss: Json) -> dict[str, list[dict[str, str]]]:
@@ -49,7 +60,7 @@ def losses(time_to_loss: Json) -> str:
     changes = [[rows[0]["variant"], *map(_change, rows)] for rows in by_variant[1:]]
     times = [[rows[0]["variant"], *(f"{row['time at 100 Mbit/s (a step)'].partition(' (')[0]} "
                                     f"({row['steps to the dense result']})" for row in rows)] for rows in by_variant]
-    return "\n\n".join([table(["loss against dense (range of seeds)", *experiments], changes),
+    return "\n\n".join([table([LOSSES_HEAD, *experiments], changes),
                         table(["time (steps) to the dense loss", *experiments], times)])
 
 
@@ -79,17 +90,20 @@ def replayed(predictions: Json) -> str:
                    f"{units.percent(max(errors), signed=True)} in {len(cases)} cases (`ci/figures/two_rounds.yaml`).")
 
 
-def headline(clusters: Json, time_to_loss: Json) -> str:
-    def span(variant: str) -> str:
-        changes = sorted((_change(row).partition(" (")[0] for rows in _experiments(time_to_loss).values()
-                          for row in rows if row["variant"] == variant), key=lambda cell: float(cell.split()[0]))
-        return f"{changes[0]} to {changes[-1]}".replace(" %", f"{units.NBSP}%")
+def headline(results_page: str) -> str:
+    """Reads the page, because only one of its two tables may have been measured again."""
+    tables = {next(iter(rows[0])): rows for rows in tables_in(results_page)}
+    changes = {name: sorted((cell.partition(" (")[0] for cell in cells), key=lambda cell: float(cell.split()[0]))
+               for name, *cells in (row.values() for row in tables[LOSSES_HEAD])}
+    rows = [[name.removesuffix(", DDP's buckets"), *cells, f"{changes[HOOKS[name]][0]} to {changes[HOOKS[name]][-1]}"]
+            for name, *cells in (row.values() for row in tables[HOOKS_HEAD])]
+    machine = re.findall(r"^Machine: .*", results_page.partition(HOOKS_HEAD)[2], re.MULTILINE)[0]
+    return f"{table([*tables[HOOKS_HEAD][0], 'held-out loss'], rows)}\n\n{machine}"
 
-    def shares(row: str) -> str:
-        found = sorted((_of_fp16(clusters[name], row) for name in HEADLINE_CLUSTERS), key=float)
-        return " to ".join(dict.fromkeys((found[0], found[-1])))
 
-    return (f"**Compression.** With ResNet-18's gradients on 4 and 8 emulated hosts at 100{units.NBSP}Mbit/s, under "
-            f"TCP Reno and BBR, a step takes {shares('int8')} of the time of PyTorch's fp16 hook with `int8`, and "
-            f"{shares('int4')} with `int4`. After equal steps, the held-out loss of two small models "
-            f"changes by {span('int8')} with `int8`, and by {span('int4')} with `int4`.")
+def examples(record: Json) -> dict[str, str]:
+    run = re.sub(r"(?m)^\[0\] ", "", record["run"])
+    strategies = run[run.index("\nstrategy "):].partition("\n\n")[0]
+    verdict = record["compare"][record["compare"].index("\nverdict "):]
+    return {"run": console("srun -K -N2 mergewise run ci/figures/bench.yaml", f"...{strategies}"),
+            "compare": console("mergewise compare base new", f"...{verdict}")}

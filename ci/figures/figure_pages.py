@@ -2,62 +2,81 @@
 """The writing step of ci/figures.sh. No sentence here depends on which way a measurement falls."""
 
 import json
+import re
+from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 
 import cluster_tables
-from figure_runs import Json, RunRejected, check_undisturbed
+import demo_files
+import simulated_parts
+from figure_runs import DEMO, PROGRAM, Json, RunRejected, check_undisturbed
 from markdown_text import table, wrapped
 from mergewise_report import units
-from tutorial_page import with_outputs
+from tutorial_page import steps_of, with_outputs
 
-MEASURING_STEPS = ("demo", "tutorial", "compressors", "ddp", "step_times", "time_to_loss", "predictions")
+MEASURING_STEPS = ("demo", "tutorial", "compressors", "examples", "ddp", "hooks", "step_times", "time_to_loss",
+                   "predictions")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
+# The tutorial leaves these lines out.
+OMITTED = re.compile(r"^Making the report page.*\n|^  slowest tensors.*\n(    .*\n)+", re.MULTILINE)
 
 
 def write(out: Path, root: Path) -> None:
-    records = [_read(out, step) for step in MEASURING_STEPS]
-    demo, tutorial, compressors, ddp, step_times, time_to_loss, predictions = records
-    machine, result = demo["machine"], demo["result"]
-    if any(record["machine"] != machine for record in records):
-        raise RunRejected(f"the measurements in {out} come from different machines: run all steps again")
-    check_undisturbed(result)
-    compression = cluster_tables.headline(step_times["clusters"], time_to_loss)
-    pages = {
-        "README.md": _filled(root / "README.md", {"headline": _headline(demo, compression)}),
-        "docs/results.md": _filled(root / "docs/results.md", {
-            "machine": wrapped(f"All timings come from one idle machine: {_machine(machine)}, with PyTorch "
-                               f"{compressors['compressors']['torch']}."),
-            "measured": _measured(result),
-            "simulated": _simulated(demo["simulated"]),
-            "compressors": _compressors(compressors["compressors"]),
-            "blocks": _blocks(compressors["blocks"]),
-            "top-k": _top_k(compressors["top_k"]),
-            "ddp": cluster_tables.real_ddp(ddp),
-            "step times": cluster_tables.step_times(step_times["clusters"]),
-            "losses": cluster_tables.losses(time_to_loss),
-            "diagnosed": cluster_tables.diagnosed(predictions),
-            "replayed": cluster_tables.replayed(predictions),
-        }),
-    }
-    try:
-        outputs = {command: printed.replace(f"{root}/", "")
-                   for command, printed in {**demo["outputs"], **tutorial["outputs"]}.items()}
-        pages["docs/tutorial.md"] = with_outputs((root / "docs/tutorial.md").read_text(), outputs)
-    except KeyError as error:
-        raise RunRejected(f"the tutorial's command {error} was not run: repeat the step `tutorial`") from error
+    """Rewrites the simulated parts, and those whose step has a record in `out`. The others stay as they are."""
+    records = {step: json.loads(file.read_text()) for step in MEASURING_STEPS
+               if (file := out / f"{step}.json").is_file()}
+    simulated = json.loads(simulated_parts.simulate(PROGRAM, "configs/simulate.yaml --json"))
+    results = {"simulated": _simulated(simulated)}
+    for name, (step, make) in _measured_parts().items():
+        if step in records:
+            results[name] = f"{make(records[step])}\n\n{_machine(records[step])}"
+    pages = {"docs/results.md": _filled(root / "docs/results.md", results),
+             "docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records)}
+    readme = {"question": simulated_parts.question(PROGRAM), "expectations": simulated_parts.expectations(PROGRAM),
+              "simulated": _simulated_gap(simulated), "compression": cluster_tables.headline(pages["docs/results.md"])}
+    if "examples" in records:
+        readme |= cluster_tables.examples(records["examples"])
+        readme["compare"] += f"\n\n{_machine(records['examples'])}"
+    if "demo" in records:
+        result = records["demo"]["result"]
+        check_undisturbed(result)
+        readme["measured"] = f"{_measured_gap(result)}\n{_machine(records['demo'])}"
+        pages |= demo_files.files(result, _setup(result))
+    pages["README.md"] = _filled(root / "README.md", readme)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
     print(f"figures: wrote {', '.join(pages)}")
+    if kept := [step for step in MEASURING_STEPS if step not in records]:
+        print(f"figures: kept the figures of these steps, which have no measurement in {out}: {' '.join(kept)}")
 
 
-def _read(out: Path, step: str) -> Json:
-    if not (out / f"{step}.json").is_file():
-        raise RunRejected(f"there is no undisturbed measurement of the step `{step}` in {out}: run that step first")
-    return dict(json.loads((out / f"{step}.json").read_text()))
+def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
+    """Each part of docs/results.md is made from the record of one step, so none mixes machines."""
+    return {
+        "measured": ("demo", lambda record: _measured(record["result"])),
+        "compressors": ("compressors", lambda record: _compressors(record["compressors"])),
+        "blocks": ("compressors", lambda record: _blocks(record["blocks"])),
+        "top-k": ("compressors", lambda record: _top_k(record["top_k"])),
+        "ddp": ("ddp", cluster_tables.real_ddp),
+        "hooks": ("hooks", lambda record: cluster_tables.hooks(record["clusters"])),
+        "step times": ("step_times", lambda record: cluster_tables.step_times(record["clusters"])),
+        "losses": ("time_to_loss", cluster_tables.losses),
+        "diagnosed": ("predictions", cluster_tables.diagnosed),
+        "replayed": ("predictions", cluster_tables.replayed),
+    }
+
+
+def _tutorial(page: Path, records: Json) -> str:
+    outputs = {command: demo_files.with_short_paths(OMITTED.sub("", printed))
+               for record in records.values() for command, printed in record.get("outputs", {}).items()}
+    text = _filled(page, {"machine": _machine(records["tutorial"])} if "tutorial" in records else {})
+    if "tutorial" in records and (missing := {step.command for step in steps_of(text)} - {DEMO, *outputs}):
+        raise RunRejected(f"the tutorial's command {min(missing)!r} was not run: repeat the step `tutorial`")
+    return with_outputs(text, outputs)
 
 
 def _filled(page: Path, blocks: dict[str, str]) -> str:
@@ -81,9 +100,11 @@ def _relative(time: float, optimal: float) -> str:
     return str(units.percent(time / optimal - 1, signed=True))
 
 
-def _machine(machine: Json) -> str:
-    kind = "virtual core" if machine["virtual"] else "core"
-    return f"{machine['cpu']}, {units.plural(machine['cores'], kind)}, {ISA_NAMES[machine['isa']]}"
+def _machine(record: Json) -> str:
+    machine = record["machine"]
+    cores = units.plural(machine["cores"], "virtual core" if machine["virtual"] else "core")
+    isa = f", {ISA_NAMES[machine['isa']]}" if "isa" in machine else ""
+    return f"Machine: {machine['cpu']}, {cores}{isa}, {'next to other work' if record.get('busy') else 'idle'}."
 
 
 def _setup(result: Json) -> str:
@@ -142,7 +163,7 @@ def _compressors(measured: Json) -> str:
             "decompress, ms (share of bandwidth)", "plain PyTorch, ms"]
     return (table(head, ([name, *figures] for name, figures in cells.items())) + "\n\n" +
             wrapped(f"Each figure is from a single run, so it is approximate. The median memory bandwidth was "
-                    f"{triad / 1e9:.1f} GB/s."))
+                    f"{triad / 1e9:.1f} GB/s. PyTorch is {measured['torch']}."))
 
 
 def _blocks(benchmarks: list[Json]) -> str:
@@ -165,22 +186,21 @@ def _top_k(top_k: Json) -> str:
                   ([name, *_top_k_figures(top_k, method)] for method, name in names.items()))
 
 
-def _headline(demo: Json, compression: str) -> str:
-    medians, predictions = _medians(demo["result"]), _predictions(demo["simulated"])
-    gap = {strategy: _relative(time, medians["optimal"]) for strategy, time in medians.items()}
+def _measured_gap(result: Json) -> str:
+    medians = _medians(result)
+    return wrapped(f"**Measured gap to the optimum.** The demo runs {_setup(result)}. An iteration takes "
+                   f"{_ms(medians['optimal'])} with the optimal buckets. The gap to that time is "
+                   f"{_relative(medians['ddp'], medians['optimal'])} for DDP's default.")
+
+
+def _simulated_gap(simulated: Json) -> str:
+    predictions = _predictions(simulated)
     ranks = sorted(count for _, count in predictions)
 
     def span(strategy: str, model: str) -> str:
         ratios = [times[strategy] / times["optimal"] for (name, _), times in predictions.items() if name == model]
         return " to ".join(dict.fromkeys(_relative(ratio, 1) for ratio in (min(ratios), max(ratios))))
 
-    bullets = [
-        f"**Measured gap to the optimum.** The demo runs {_setup(demo['result'])}. An iteration takes "
-        f"{_ms(medians['optimal'])} with the optimal buckets. The gap to that time is {gap['ddp']} for DDP's default, "
-        f"{gap['mg_wfbp']} for MG-WFBP, and {gap['single']} for a single bucket.",
-        f"**Simulated gap to the optimum.** On 10{units.NBSP}Gbit/s Ethernet with {ranks[0]} to {ranks[-1]} ranks, "
-        f"DDP's gap is {span('ddp', 'resnet50')} for ResNet-50 and {span('ddp', 'bert_base')} for BERT-base.",
-        compression,
-    ]
-    return "\n".join([*(wrapped(f"- {bullet}", "  ") for bullet in bullets), "",
-                      wrapped(f"The machine for these figures and the picture: {_machine(demo['machine'])}.")])
+    return wrapped(f"**Simulated gap.** For {ranks[0]} to {ranks[-1]} V100s in fp32 on 10{units.NBSP}Gbit/s Ethernet, "
+                   f"DDP's gap is {span('ddp', 'resnet50')} for ResNet-50 and {span('ddp', 'bert_base')} for "
+                   "BERT-base.")

@@ -39,11 +39,12 @@ def output_of(*command: object) -> str:
     return done.stdout
 
 
-def prepare(out: Path) -> None:
+def prepare(out: Path, build: bool) -> None:
     if not shutil.which(TORCH_PYTHON):
         raise RunRejected(f"there is no {TORCH_PYTHON}: name a Python with PyTorch in MERGEWISE_NEW_TORCH_PYTHON")
-    subprocess.run([ROOT / "ci/build.sh", "release", PROGRAM.name, MICRO.name], check=True,
-                   env={"MERGEWISE_ONE_GPU_TARGET": "ON", **os.environ})
+    if build:
+        subprocess.run([ROOT / "ci/build.sh", "release", PROGRAM.name, MICRO.name], check=True,
+                       env={"MERGEWISE_ONE_GPU_TARGET": "ON", **os.environ})
     out.mkdir(parents=True, exist_ok=True)
 
 
@@ -53,9 +54,7 @@ def machine() -> Json:
     name = cpu.get("model name", platform.machine())
     if "cpu family" in cpu:  # Virtual machines often hide the exact model in the name.
         name += f" (family {cpu['cpu family']}, model {cpu['model']})"
-    best = output_of(MICRO, "--benchmark_list_tests", "--benchmark_filter=^top_k/").split()[-1]
-    return {"cpu": name, "cores": len(os.sched_getaffinity(0)), "isa": best.split("/")[1],
-            "virtual": "hypervisor" in text.split()}
+    return {"cpu": name, "cores": len(os.sched_getaffinity(0)), "virtual": "hypervisor" in text.split()}
 
 
 def check_idle() -> None:
@@ -76,7 +75,7 @@ def check_undisturbed(result: Json) -> None:
         faults = sorted(DISTURBED.intersection(case["flags"])) + [case["status"]] * (case["status"] != "ok")
         if faults:
             raise RunRejected(
-                f"the demo was disturbed ({case['strategy']}: {', '.join(faults)}): measure it again "
+                f"the run was disturbed ({case['strategy']}: {', '.join(faults)}): measure it again "
                 "on an idle machine")
 
 
@@ -87,13 +86,15 @@ def check_had_a_core(benchmarks: list[Json]) -> None:
 
 
 @contextmanager
-def recording(out: Path, step: str) -> Iterator[Json]:
+def recording(out: Path, step: str, busy: bool) -> Iterator[Json]:
     """An older record goes first, so that `write` cannot mistake it for the outcome of a step that was rejected."""
     (out / f"{step}.json").unlink(missing_ok=True)
-    record = {"machine": machine()}
-    check_idle()
+    record = {"machine": machine(), "busy": busy}
+    if not busy:
+        check_idle()
     yield record
-    check_idle()
+    if not busy:
+        check_idle()
     (out / f"{step}.json").write_text(json.dumps(record, indent=1) + "\n")
 
 
@@ -105,8 +106,8 @@ def _users_directory() -> Iterator[tuple[Path, dict[str, str]]]:
         yield directory, tutorial_page.installation(directory, PROGRAM, TORCH_PYTHON)
 
 
-def demo(out: Path, existing: Path | None) -> None:
-    with recording(out, "demo") as record, _users_directory() as (directory, environment):
+def demo(existing: Path | None, record: Json) -> None:
+    with _users_directory() as (directory, environment):
         command, results = DEMO, directory / "out/demo"
         if existing:
             check_undisturbed(json.loads((existing / "result.json").read_text()))
@@ -120,22 +121,21 @@ def demo(out: Path, existing: Path | None) -> None:
         for host in {host for case in record["result"]["cases"] for host in case["hosts"]}:
             printed = re.sub(rf"(?<= on ){re.escape(host)}$", "localhost", printed, flags=re.MULTILINE)
         record["outputs"] = {DEMO: printed}
-        record["simulated"] = json.loads(output_of(PROGRAM, "simulate", "configs/simulate.yaml", "--no-report",
-                                                   "--format", "json", "--out", directory / "simulate"))
 
 
-def tutorial(out: Path) -> None:
-    with recording(out, "tutorial") as record, _users_directory() as (directory, environment):
+def tutorial(record: Json) -> None:
+    with _users_directory() as (directory, environment):
         commands = [step.command for step in tutorial_page.steps_of(PAGE.read_text()) if step.command != DEMO]
         record["outputs"] = {command: tutorial_page.run(command, directory, environment) for command in commands}
 
 
-def compressors(out: Path) -> None:
-    with recording(out, "compressors") as record:
-        record["compressors"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_compressors.py", "--program",
-                                                     MICRO, "--format", "json"))
-        check_had_a_core([row["one_thread"] for row in record["compressors"]["rows"]])
-        stages = f"--benchmark_filter=^int[48]/.*/{record['machine']['isa']}/"
-        record["blocks"] = json.loads(output_of(MICRO, stages, "--benchmark_format=json"))["benchmarks"]
-        record["top_k"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_top_k.py", "--program", MICRO,
-                                               "--format", "json"))
+def compressors(record: Json) -> None:
+    record["compressors"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_compressors.py", "--program",
+                                                 MICRO, "--format", "json"))
+    check_had_a_core([row["one_thread"] for row in record["compressors"]["rows"]])
+    best = output_of(MICRO, "--benchmark_list_tests", "--benchmark_filter=^top_k/").split()[-1]
+    record["machine"]["isa"] = best.split("/")[1]
+    stages = f"--benchmark_filter=^int[48]/.*/{record['machine']['isa']}/"
+    record["blocks"] = json.loads(output_of(MICRO, stages, "--benchmark_format=json"))["benchmarks"]
+    record["top_k"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_top_k.py", "--program", MICRO,
+                                           "--format", "json"))

@@ -4,6 +4,7 @@
 import argparse
 import subprocess
 import sys
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
@@ -20,30 +21,38 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="ci/figures.sh", description=__doc__)
     parser.add_argument("steps", nargs="*", metavar="STEP", help=f"{', '.join(STEPS)} (default: all)")
     parser.add_argument("--demo", type=Path, metavar="DIR", help="reuse the result of the demo there")
+    parser.add_argument("--busy", action="store_true", help="measure next to other work, and label the figures so")
+    parser.add_argument("--no-build", action="store_true", help="measure with build/release as it is")
     options = parser.parse_args()
     if unknown := set(options.steps) - set(STEPS):
         parser.error(f"there is no step '{min(unknown)}', expected some of {', '.join(STEPS)}")
     if options.demo and not (options.demo / "result.json").is_file():
         parser.error(f"--demo: {options.demo} has no result.json: run `mergewise run demo` first")
     out = ROOT / "out/figures"
-    actions = {
-        "demo": partial(figure_runs.demo, out, options.demo),
-        "tutorial": partial(figure_runs.tutorial, out),
-        "compressors": partial(figure_runs.compressors, out),
-        "ddp": partial(cluster_runs.ddp, out),
+    measurements: dict[str, Callable[[figure_runs.Json], None]] = {
+        "demo": partial(figure_runs.demo, options.demo),
+        "tutorial": figure_runs.tutorial,
+        "compressors": figure_runs.compressors,
+        "examples": cluster_runs.examples,
+        "ddp": cluster_runs.ddp,
+        "hooks": partial(cluster_runs.hooks, out),
         "step_times": partial(cluster_runs.step_times, out),
         "time_to_loss": partial(cluster_runs.time_to_loss, out),
         "predictions": partial(cluster_runs.predictions, out),
-        "write": partial(figure_pages.write, out, ROOT),
-        "picture": partial(picture.draw, ROOT / "docs/report.png"),
     }
     steps = [step for step in STEPS if step in (options.steps or STEPS)]
     for index, step in enumerate(steps):
         try:
-            if index == 0 and step in figure_pages.MEASURING_STEPS:
-                figure_runs.prepare(out)
+            if index == 0 and step in measurements:
+                figure_runs.prepare(out, build=not options.no_build)
             print(f"figures: {step}", flush=True)
-            actions[step]()
+            if step in measurements:
+                with figure_runs.recording(out, step, options.busy) as record:
+                    measurements[step](record)
+            elif step == "write":
+                figure_pages.write(out, ROOT)
+            else:
+                picture.draw(ROOT / "docs/report.png")
         except (figure_runs.RunRejected, StepFailed, OSError, subprocess.SubprocessError) as error:
             print(f"figures: {error}", file=sys.stderr)
             print(f"figures: this step changed no page; still to do: {' '.join(steps[index:])}", file=sys.stderr)

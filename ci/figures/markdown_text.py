@@ -21,3 +21,8 @@ def tables_in(text: str) -> list[list[dict[str, str]]]:
         head, _, *rows = ([cell.strip() for cell in line[1:-1].split("|")] for line in block.splitlines())
         found.append([dict(zip(head, row, strict=True)) for row in rows])
     return found
+
+
+def console(command: str, printed: str) -> str:
+    lines = (wrapped(line, "    ") if len(line) > 140 else line.rstrip() for line in printed.strip().splitlines())
+    return "\n".join(["```console", f"$ {command}", *lines, "```"])

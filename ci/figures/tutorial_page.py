@@ -36,10 +36,11 @@ def steps_of(page: str) -> list[Step]:
 
 
 def with_outputs(page: str, outputs: Mapping[str, str]) -> str:
-    """The page with the output of each command replaced. Raises KeyError for a command without one."""
+    """The page with the output of each command replaced. A command without one keeps what it has."""
 
     def replaced(found: re.Match[str]) -> str:
-        return found[0] if found[2] is None else f"```sh\n{found[1]}```\n\n```text\n{outputs[found[1]]}```"
+        printed = outputs.get(found[1], found[2])
+        return found[0] if found[2] is None else f"```sh\n{found[1]}```\n\n```text\n{printed}```"
 
     start = page.index(FIRST_SECTION)
     return page[:start] + _STEP.sub(replaced, page[start:])

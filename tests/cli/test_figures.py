@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The README, the tutorial and docs/results.md show the same run. ci/figures.sh rejects noisy runs."""
 
+import json
 import re
+import shutil
 import sys
 
 import pytest
@@ -10,6 +12,7 @@ from processes import ROOT
 
 sys.path.insert(0, str(ROOT / "ci/figures"))
 
+import figure_pages  # noqa: E402
 import figure_runs  # noqa: E402
 import picture  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
@@ -30,9 +33,8 @@ def number(cell):
 def test_the_readme_has_the_measured_figures():
     rows = {row["strategy"]: row for row in table("strategy")}
     assert f"takes {rows['optimal']['median iteration']} with the optimal buckets" in README
-    for words, strategy in (("DDP's default", "ddp"), ("MG-WFBP", "mg_wfbp"), ("a single bucket", "single")):
-        assert f" {rows[strategy]['relative to optimal']} for {words}" in README
-    for said in (r"The run measured (.*? latency)", r"from one idle machine: (.*?), with PyTorch"):
+    assert set(rows) == {"optimal", "ddp"} and f" {rows['ddp']['relative to optimal']} for DDP's default" in README
+    for said in (r"The run measured (.*? latency)", r"(Machine: .*?) <!--"):
         assert re.search(said, " ".join(FIGURES.split()))[1] in README
 
 
@@ -45,17 +47,44 @@ def test_the_readme_has_the_simulated_figures():
 
 
 def test_the_readme_has_the_figures_of_compression():
-    def shares(compressor):
-        rows = table("step, ms (of the fp16 hook's)")
-        (row,) = (row for row in rows if f"{compressor}, DDP's buckets" in row.values())
-        cells = sorted({row[f"{hosts} hosts{tcp}"].split()[1].strip("()") for hosts in (4, 8) for tcp in ("", ", BBR")})
-        return cells[0] if len(cells) == 1 else f"{cells[0]} to {cells[-1]}"
-
-    int8, int4 = shares("int8"), shares("int4")
-    assert f"takes {int8} of the time of PyTorch's fp16 hook with `int8`, and {int4} with `int4`" in README
-    for name, *cells in map(dict.values, table("loss against dense (range of seeds)")):
+    steps = table("step at 100 Mbit/s, ms (of the fp16 hook's)")
+    for hook in ("fp16", "PowerSGD", "int8", "int4"):
+        ((_, four, eight),) = (row.values() for row in steps if hook in next(iter(row.values())))
+        ((_, *cells),) = (row.values() for row in table("loss against dense (range of seeds)")
+                          if hook in next(iter(row.values())))
         changes = sorted((cell.partition(" (")[0] for cell in cells), key=number)
-        assert (f"by {changes[0]} to {changes[-1]} with `{name}`" in README) == (name in ("int8", "int4"))
+        assert re.search(f"{hook}[^|]*" + re.escape(f"| {four} | {eight} | {changes[0]} to {changes[-1]} |"), README)
+
+
+def test_what_the_readme_says_of_powersgd_follows_from_the_tables():
+    def beats_int8(head):
+        power, int8 = (row for name in ("PowerSGD", "int8") for row in table(head) if name in row[head])
+        return [column for column in list(power)[1:] if number(power[column]) < number(int8[column])]
+
+    assert beats_int8("step at 100 Mbit/s, ms (of the fp16 hook's)") == ["4 hosts", "8 hosts"]
+    assert beats_int8("time (steps) to the dense loss") == ["images, AdamW", "images, SGD"]
+
+
+def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(program, tmp_path, monkeypatch):
+    monkeypatch.setattr(figure_pages, "PROGRAM", program.path)
+    pages = ("README.md", "docs/results.md", "docs/tutorial.md")
+    (tmp_path / "docs").mkdir()
+    for name in pages:
+        shutil.copy(ROOT / name, tmp_path / name)
+    (tmp_path / "ddp.json").write_text(json.dumps({
+        "machine": {"cpu": "Z80", "cores": 1, "virtual": False}, "busy": True, "find_buckets": "A", "tune": "B"}))
+    figure_pages.write(tmp_path, tmp_path)
+    for name in pages:
+        expected = re.sub(r"(?s)(?<=: ddp -->\n\n).*?(?=\n\n<!-- end)",
+                          "A\n\nB\n\nMachine: Z80, 1 core, next to other work.", (ROOT / name).read_text("utf-8"))
+        assert (tmp_path / name).read_text("utf-8") == expected, "run ci/figures.sh write"
+
+
+def test_the_timeline_and_the_sample_report_show_the_same_run():
+    timeline, report = (" ".join((ROOT / "docs" / name).read_text("utf-8").split())
+                        for name in ("images/timeline.svg", "sample-report.html"))
+    for row in table("strategy"):
+        assert f"buckets: {number(row['median iteration']):.0f} ms" in timeline and row["median iteration"] in report
 
 
 def test_the_picture_is_todays(program, tmp_path):
