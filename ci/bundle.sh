@@ -33,6 +33,7 @@ ci/packaging/copy_libraries.sh "$bundle" "$(sed -n 's/^BLAS_openblas_LIBRARY:FIL
 
 # The wheel is built from a copy, because setuptools leaves a build directory next to the sources.
 cp -rL reports "$scratch"
+rm -rf "$scratch/reports/build"
 .venv/bin/python -m pip --quiet wheel --no-deps --wheel-dir "$bundle" "$scratch/reports"
 
 size=$(du --summarize --apparent-size --block-size=1M "$bundle" | cut -f 1)

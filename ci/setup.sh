@@ -131,6 +131,7 @@ install_reports() {
   # From a copy: setuptools leaves its build directory next to the sources, and would install what was deleted since.
   copy=$(mktemp -d)
   cp -rL reports "$copy"
+  rm -rf "$copy/reports/build"
   .venv/bin/python -m pip --quiet --disable-pip-version-check install "$copy/reports$extra"
   rm -rf "$copy"
   echo "$hash" >"$stamp"
