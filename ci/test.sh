@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Installs what is missing, builds, and runs a tier of tests (ci/README.md). All parts run before the verdict is given.
 # Usage: ci/test.sh              the first tier: C++ for the CPU, the program, reports and tracking (also called cpu)
-#        ci/test.sh extended     slow tests, emulated GPUs, PyTorch, launchers, sanitizers (units gpu integration asan tsan)
+#        ci/test.sh extended     slow tests, emulated GPUs, PyTorch, launchers, sanitizers (slow gpu integration asan tsan)
 #        ci/test.sh nightly      the long runs, other toolchains and the portable wheel; ci/README.md lists its parts
 #        ci/test.sh all          all three tiers
 #        ci/test.sh quick        between commits: the unit tests for the CPU, and the commands that start no ranks
@@ -41,7 +41,7 @@ pytest=(env "PATH=$PWD/.venv/bin:$PATH" .venv/bin/python -m pytest -c pytest.ini
 # The program's tests mostly wait for budgets and timeouts, so more of them run at once than there are cores. A file
 # stays in one worker, which shares its fixtures.
 overlapped=(-n 4 --dist loadfile)
-first_tier=(-m 'not extended and not nightly')
+first_tier=(-m 'not slow and not extended and not nightly')
 not_nightly=(-m 'not nightly')
 pytest_verdict='(passed|failed|error).* in '
 ctest_verdict='% tests passed'
@@ -119,9 +119,11 @@ cpu_part() {
   if built cpu await cpu_build; then cpp_tests cpu release -L '^cpu\.'; fi
   run cpu "$pytest_verdict" await reports
 }
-units_part() {
-  built units ci/build.sh release slow_tests || return
-  cpp_tests units release -L '^slow\.'
+slow_part() {
+  built slow ci/build.sh release mergewise micro_planners || return
+  background slow_build ci/build.sh release slow_tests
+  python_tests slow -m 'slow and not extended and not nightly' "${overlapped[@]}" tests/{cli,tracking} {python,reports}/tests
+  if built slow await slow_build; then cpp_tests slow release -L '^slow\.'; fi
 }
 gpu_part() {
   built gpu ci/build.sh release all emulated || return
@@ -189,14 +191,14 @@ cuda12_part() {
   MERGEWISE_EMULATED_BUILD=$PWD/build/cuda12 python_tests cuda12 "${not_nightly[@]}" \
     tests/emulation/cli/test_{older_gpus,one_gpu,setup}.py
 }
-no_cuda_part() { run no_cuda '^(test: (took|FAILED)|without_cuda:)' ci/without_cuda.sh ci/test.sh cpu units; }
+no_cuda_part() { run no_cuda '^(test: (took|FAILED)|without_cuda:)' ci/without_cuda.sh ci/test.sh cpu slow; }
 release_part() {
   built release ci/build.sh release || return
   cpp_tests release release -LE '^nightly\.'
 }
 python_part() {
   built python ci/build.sh release mergewise micro_planners emulated || return
-  python_tests python "${first_tier[@]}" "${overlapped[@]}" tests/cli tests/tracking
+  python_tests python -m 'not extended and not nightly' "${overlapped[@]}" tests/cli tests/tracking
   python_tests python -m 'extended and not nightly' tests/cli tests/tracking
   OMP_NUM_THREADS=1 python_tests python "${not_nightly[@]}" python/tests reports/tests tests ci/tests --ignore=tests/{cli,tracking}
 }
@@ -211,7 +213,7 @@ quick_part() {
   python_tests quick "${first_tier[@]}" tests/cli/test_{commands,manual,plan_export,simulate}.py
 }
 
-extended=(units gpu integration asan tsan)
+extended=(slow gpu integration asan tsan)
 nightly=(commands kernels training cuda_torch newest_torch asan_cli asan_long cuda12 no_cuda portable_wheel)
 asked=()
 for part in "${@:-cpu}"; do
@@ -227,7 +229,7 @@ mapfile -t parts < <(printf '%s\n' "${asked[@]}" | awk '!seen[$0]++')
 for part in "${parts[@]}"; do
   declare -F "${part}_part" >/dev/null || {
     echo "test: no part '$part'; there are: cpu extended nightly all, and release asan tsan python quick emulated" \
-      "units gpu integration ${nightly[*]}" >&2
+      "slow gpu integration ${nightly[*]}" >&2
     exit 2
   }
 done
@@ -235,7 +237,7 @@ runs() { [[ " ${parts[*]} " == *" $1 "* ]]; }
 
 needs=--cpu-tests
 for part in "${parts[@]}"; do
-  if [[ $part != @(cpu|units|quick|no_cuda) ]]; then needs=--tests; fi
+  if [[ $part != @(cpu|slow|quick|no_cuda) ]]; then needs=--tests; fi
 done
 if runs commands || runs training || runs cuda_torch || runs newest_torch || runs portable_wheel; then needs=--nightly; fi
 case "${*:-cpu}" in

@@ -24,7 +24,7 @@ jobs:
         include:
           - {name: lint, command: ci/lint.sh}
           - {name: cpu, command: ci/test.sh}
-          - {name: gpu, command: ci/test.sh units gpu}
+          - {name: gpu, command: ci/test.sh slow gpu}
           - {name: cuda12, command: ci/test.sh cuda12} # the job that compiles with nvcc
           - {name: integration, command: ci/test.sh integration}
           - {name: asan, command: ci/test.sh asan}

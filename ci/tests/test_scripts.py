@@ -41,9 +41,9 @@ def summary(done):
 
 @pytest.mark.parametrize("asked, parts, needs", [
     ([], {"cpu"}, "--cpu-tests"),
-    (["extended"], {"units", "gpu", "integration", "asan", "tsan"}, "--tests"),
+    (["extended"], {"slow", "gpu", "integration", "asan", "tsan"}, "--tests"),
     (["nightly"], NIGHTLY_JOBS, "--nightly"),
-    (["all"], {"cpu", "units", "gpu", "integration", "asan", "tsan", *NIGHTLY_JOBS}, "--nightly"),
+    (["all"], {"cpu", "slow", "gpu", "integration", "asan", "tsan", *NIGHTLY_JOBS}, "--nightly"),
     (["release", "python", "asan", "tsan"], {"release", "python", "asan", "tsan"}, "--tests"),
     (["quick", "pretended"], {"quick", "emulated"}, "--tests"),
 ])
@@ -81,7 +81,7 @@ def test_the_nightly_tier_builds_with_nvcc_12_and_without_the_toolkit(stubbed):
     said = run_tests(stubbed, "nightly").stdout
     assert "conda build/cuda12-env ci/environment-cuda.yml\n" in said and "built cuda12 mergewise" in said
     assert "ctest --preset cuda12" in said and "test_older_gpus.py" in said
-    assert (stubbed.root / "hidden").read_text() == "hidden ci/test.sh cpu units\n"
+    assert (stubbed.root / "hidden").read_text() == "hidden ci/test.sh cpu slow\n"
 
 
 @pytest.mark.parametrize("left", ["MERGEWISE_NVCC-NOTFOUND", "/usr/bin/nvcc"])

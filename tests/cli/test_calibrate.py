@@ -64,6 +64,7 @@ def check_rising(used, measured):
         assert time_used == pytest.approx(math.exp(sum(logs) / len(logs)))
 
 
+@pytest.mark.slow
 def test_every_collective_is_measured_under_every_condition(program, tmp_path, model):
     profile = tmp_path / "new" / "profile.json"
     # The first odd size is the sixth. A trial beside compute may take 0.3 s, and all of them get 1/18 of the budget.

@@ -14,6 +14,7 @@ GOLDEN = ROOT / "tests/golden/d3b4bf1"
 OLD = result_of(GOLDEN)
 
 
+@pytest.mark.slow
 def test_its_quickstart_is_understood_and_measured_as_then(program: Any, tmp_path: Path) -> None:
     """With the fewest iterations there can be, since all of them take minutes."""
     config = tmp_path / "quickstart.yaml"

@@ -62,6 +62,7 @@ def check_compression(case):
     assert compression["planned_compress_ns"] > 0 and compression["planned_decompress_ns"] > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("strategies", [["omgs"], pytest.param(STRATEGIES, marks=pytest.mark.nightly)], ids=["one", "all"])
 def test_every_compressor_is_verified_and_measured_by_every_strategy(program, config, tmp_path, strategies):
     out = tmp_path / "out"
@@ -95,6 +96,7 @@ def test_every_strategy_is_verified_with_a_gathered_and_a_summed_compressor(prog
     assert verified == {(compressor, strategy) for compressor in ("topk", "fp16") for strategy in STRATEGIES}
 
 
+@pytest.mark.slow
 def test_options_make_cases_of_their_own(program, config, tmp_path):
     out = tmp_path / "out"
     topk = {"topk": {"density": 0.01, "memory": "none", "messages": 2}}
@@ -150,6 +152,7 @@ def test_the_command_line_beats_the_configs_compressors(program, config, tmp_pat
     assert [case["compressor"] for case in result_of(out)["cases"]] == ["fp16", "randk density=0.1 indices=sent"]
 
 
+@pytest.mark.slow
 def test_other_strategies_copies_and_micro_batches_are_verified_with_compressors(program, config, tmp_path):
     out = tmp_path / "out"
     done = program.run("run", config(

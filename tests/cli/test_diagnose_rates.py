@@ -92,6 +92,7 @@ def check_bounds(found: Document) -> None:
     assert largest_gain(found) <= found["ranks"][found["reference_rank"]]["exposed_ns"] + 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("runs", [56, pytest.param(560, marks=pytest.mark.nightly)])
 def test_the_goals_are_met(program: Any, tmp_path: Path, runs: int) -> None:
     seen: dict[str, list[bool]] = defaultdict(list)

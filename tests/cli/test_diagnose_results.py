@@ -224,6 +224,7 @@ def test_a_predicted_gain_is_what_simulating_the_remedy_gives(
         assert time <= 0.98 * case["predicted_ns"] * (1 + 1e-12)
 
 
+@pytest.mark.slow
 def test_the_causes_add_up_in_every_measured_case(program: Any, make_config: Any, tmp_path: Path) -> None:
     # The profile has all costs, so nothing is calibrated.
     costs = {"topk": {"compress": line(0.1), "decompress": line(0.1)}}

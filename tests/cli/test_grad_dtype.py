@@ -112,6 +112,7 @@ def test_a_described_model_keeps_its_type(program: Any, tmp_path: Path) -> None:
     assert "11689512 parameters (22.3 MiB of bf16 gradients)" in program.run("describe", file).stdout
 
 
+@pytest.mark.slow
 def test_the_report_names_the_type_and_compare_tells_types_apart(program: Any, tmp_path: Path) -> None:
     for dtype in ("fp32", "bf16"):
         run(program, tmp_path / dtype, workloads=files(tmp_path, "fp32"), grad_dtype=dtype)

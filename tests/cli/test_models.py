@@ -14,6 +14,7 @@ def described(program, *arguments: object) -> str:
     return done.stdout
 
 
+@pytest.mark.slow
 def test_every_network_describes_itself_in_every_format(program, tmp_path):
     for entry in program.json("list", "models", "--format", "json")["models"]:
         network = entry["id"]
@@ -60,6 +61,7 @@ def test_what_a_model_file_says_cannot_be_chosen_again(program, tmp_path):
     assert "--batch" in done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["timed", "gemm"])
 def test_a_described_network_runs(program, make_config, tmp_path, mode):
     (tmp_path / "mine.yaml").write_text(described(program, "resnet18", "--batch", 1, "--image-size", 32))

@@ -83,6 +83,7 @@ def test_two_runs_into_one_folder_both_keep_theirs(program, make_config, long_co
     assert f"{tmp_path}/result-" in (done.stdout if on_this_host else errors)
 
 
+@pytest.mark.slow
 def test_an_older_profile_is_kept_until_a_calibration_is_whole(program, tmp_path):
     (tmp_path / "p.json").write_text("older")
     command = ["calibrate", "--file", ROOT / "configs/models/tiny.yaml", "--out", tmp_path / "p.json"]
@@ -112,6 +113,7 @@ def test_a_reproduction_spares_the_published_files(program, tmp_path):
     assert done.returncode == 2 and "is the file to read" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_profilers_trace_and_an_older_plan_are_kept(program, make_config, tmp_path):
     make_config()
     for older in ("alone", "beside a result"):

@@ -19,6 +19,7 @@ def simulated(program, folder, **config):
     return page_of(folder / "out/result.json")
 
 
+@pytest.mark.slow
 def test_the_advice_covers_a_compressor_that_a_strategy_lacks(program, tmp_path):
     text = simulated(program, tmp_path, strategies=["ddp", "dear"], compressors=["none", "topk"],
                      compressor_costs={"topk": {"compress": LINE, "decompress": LINE}})

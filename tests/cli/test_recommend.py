@@ -111,6 +111,7 @@ def test_the_files_are_what_plan_writes_and_reads(program, slow_link):
                         "horovod")["groups"] == [plan["tensors"]]
 
 
+@pytest.mark.slow
 def test_no_plan_is_measured_less_long_but_for_the_budget(program, tmp_path, model):
     """Else those that end early are measured on another machine, so to speak."""
     done = program.run("recommend", "--file", model, "--ranks", "2", "--link", "5000,10", "--budget", "60s", "--out",
@@ -150,6 +151,7 @@ def test_an_accelerators_times_are_held(program, tmp_path):
     assert {case["workload"]["times"] for case in result_of(tmp_path)["cases"]} == {"modelled"}
 
 
+@pytest.mark.slow
 def test_four_ranks_started_by_hand_come_to_the_same(program, tmp_path, model):
     (tmp_path / "meet").mkdir()
     processes = [program.start("recommend", "--file", model, "--link", LINK, "--budget", "20s", "--format", "json",

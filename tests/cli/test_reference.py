@@ -33,6 +33,7 @@ def reference(program: Program, root: Path, *arguments: str) -> subprocess.Compl
                           env={**os.environ, "MERGEWISE_PROGRAM": str(program.path)}, timeout=300, check=False)
 
 
+@pytest.mark.slow
 def test_the_pages_are_current(program: Program) -> None:
     done = reference(program, ROOT, "--check")
     assert done.returncode == 0, done.stdout + done.stderr

@@ -144,6 +144,7 @@ def test_odd_models_run(program, make_config, tmp_path, tensors):
     assert all(case["verified"] for case in result_of(out)["cases"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("buffers", ["slice", "copy"])
 def test_gemm_measures_real_work_and_its_tax(program, make_config, tmp_path, buffers):
     out = tmp_path / "out"

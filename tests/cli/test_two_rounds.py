@@ -52,6 +52,7 @@ def stages_of(case: dict[str, Any]) -> list[str]:
     return [stage["name"] for stage in transfer["stages"]]
 
 
+@pytest.mark.slow
 def test_two_hosts_of_two_ranks_are_hierarchical_unless_told_otherwise(
         program: Any, make_config: Any, tmp_path: Path) -> None:
     config = make_config(tensors=TENSORS, ranks=[4], strategies=["single"], iterations=SHORT,

@@ -20,6 +20,7 @@ def simulated(program: Any, directory: Path, **config: object) -> tuple[str, lis
     return done.stdout, result_of(directory)["cases"]
 
 
+@pytest.mark.slow
 def test_distrust_reaches_the_file_and_the_page_but_not_the_exit_code(program: Any, tmp_path: Path) -> None:
     line = {"model": "linear", "a_ns": 5e8, "b_ns_per_byte": 8}
     (tmp_path / "p.json").write_text(json.dumps({

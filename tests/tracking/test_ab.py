@@ -67,6 +67,7 @@ def test_earlier_launches_and_strangers_folders_are_kept(mergewise):
     assert mergewise("ab -o . --base", BASE, "--new", NEW).code == 2
 
 
+@pytest.mark.slow
 def test_simulated_sessions_find_what_is_slower_and_little_else():
     sessions = [false_alarms.session(seed, 0.02, 5)[0] for seed in range(10)]
     assert sum(verdicts[:5].count("slower") for verdicts in sessions) >= 48

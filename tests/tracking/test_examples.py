@@ -91,6 +91,7 @@ def test_every_recipe_says_what_it_detects_and_has_a_test():
         assert f"({recipe.name})" in (RECIPES / "README.md").read_text()
 
 
+@pytest.mark.slow
 def test_a_slower_nccl_turns_the_gitlab_job_red(mergewise):
     def logs(night, factor, version):
         for number in (1, 2, 3):

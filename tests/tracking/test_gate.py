@@ -5,6 +5,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import pytest
 from samples import ROOT
 
 
@@ -13,6 +14,7 @@ def test_plans_and_predictions_are_the_accepted_ones():
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_accepting_says_what_it_changes(monkeypatch):
     for directory in ("ci", "configs", "tests/golden/exact"):
         shutil.copytree(ROOT / directory, directory)

@@ -163,6 +163,7 @@ def test_bad_input_is_one_sentence_and_changes_nothing(mergewise, add, words):
     assert (done.code, done.err.count("\n"), (DB.read_bytes(), Path("r").read_bytes())) == (2, 1, before)
 
 
+@pytest.mark.slow
 def test_simulated_nights_find_steps_and_little_else():
     assert false_alarms.false_nights(0, false_alarms.heavy, 90) <= 1
     assert np.mean([false_alarms.steps_found(seed, false_alarms.heavy, 40)[2] for seed in range(10)]) >= 0.95
