@@ -160,7 +160,11 @@ kernels_part() {
 }
 training_part() {
   built training ci/build.sh release mergewise || return
-  OMP_NUM_THREADS=1 python_tests training -m nightly tests/torch
+  OMP_NUM_THREADS=1 python_tests training -m nightly tests/torch --ignore=tests/torch/test_tune_sequences.py
+}
+sequences_part() {
+  built sequences ci/build.sh release mergewise || return
+  OMP_NUM_THREADS=1 python_tests sequences -m nightly tests/torch/test_tune_sequences.py
 }
 cuda_torch_part() {
   built cuda_torch ci/build.sh release mergewise || return
@@ -214,7 +218,7 @@ quick_part() {
 }
 
 extended=(slow gpu integration asan tsan)
-nightly=(commands kernels training cuda_torch newest_torch asan_cli asan_long cuda12 no_cuda portable_wheel)
+nightly=(commands kernels training sequences cuda_torch newest_torch asan_cli asan_long cuda12 no_cuda portable_wheel)
 asked=()
 for part in "${@:-cpu}"; do
   case $part in
