@@ -3,7 +3,7 @@
 # Compares the microbenchmarks of planners and kernels with those of an older commit, using `mergewise ab`.
 # Usage: bench/micro/compare_commits.sh [COMMIT]     (default: this branch a week ago). Leaves out/nightly/report.html.
 set -euo pipefail
-cd "$(dirname "$(realpath "$0")")/../.."
+cd "$(dirname "$0")/../.."
 
 old=${1:-$(git rev-list -1 --first-parent --before='1 week ago' HEAD)}
 if [ -z "$old" ]; then
