@@ -6,8 +6,9 @@ from collections import Counter
 import pytest
 from scenarios import scenarios_of
 
-FIRST = (*range(14), "hsdp0", "hsdp1")
-MORE = (*range(14, 300), *(f"hsdp{seed}" for seed in range(2, 30)))
+# In 291, a call arrives before the last one's reducer has its final buckets. One rank then makes a forward pass alone.
+FIRST = (*range(14), 291, "hsdp0", "hsdp1")
+MORE = (*range(14, 291), *range(292, 300), *(f"hsdp{seed}" for seed in range(2, 30)))
 
 of = scenarios_of("train_tuned_sequences.py")
 

@@ -99,6 +99,7 @@ class Attachment:
         self._reducers: weakref.WeakKeyDictionary[DistributedDataParallel, _Reducer] = weakref.WeakKeyDictionary()
         self._device = torch.device("cpu")  # of the current DDP
         self._change: _Change | None = None
+        self._rebuild_watch: StepWatch | None = None  # It outlasts its change if a new call ends that early.
         self._parameter_ids: set[int] = set()
         _attachments.append(self)
         weakref.finalize(model, self._on_model_deleted).atexit = False
@@ -150,6 +151,8 @@ class Attachment:
     def before_forward(self, ddp: DistributedDataParallel, _inputs: object) -> None:
         if torch.is_grad_enabled():
             self._begin_pass(ddp)
+            if self._rebuild_watch is not None and ddp is self._ddp():
+                self._rebuild_watch.before_forward(ddp)
             if (change := self._change) is not None and ddp is self._ddp():
                 change.confirmation.is_idle = False
                 if change.watch is not None:
@@ -163,6 +166,8 @@ class Attachment:
     def after_joined_step(self, ddp: DistributedDataParallel) -> None:
         if ddp is self._ddp() and self._change is not None and self._change.watch is not None:
             self._after_step(ddp)
+        elif ddp is self._ddp():
+            self._rebuild(ddp)
 
     def _begin_pass(self, ddp: DistributedDataParallel) -> None:
         is_new = self.phase is Phase.DETACHED or ddp is not self._ddp()
@@ -190,9 +195,8 @@ class Attachment:
             self.calls.end_latest(error)
 
     def _after_step(self, ddp: DistributedDataParallel) -> None:
-        if self.phase is Phase.REBUILDING and reducer_internals.rebuild_buckets(ddp):
-            self._end_change()
-        elif self.phase is Phase.CONFIRMING and (change := self._change) is not None:
+        self._rebuild(ddp)  # Its collective comes first, whichever of two watches ends the step first.
+        if self.phase is Phase.CONFIRMING and (change := self._change) is not None:
             if not self._confirm():
                 change.is_confirmed = None
             elif self._needs_reducer():
@@ -311,7 +315,21 @@ class Attachment:
             hook.wrappers.pin(ddp)
             hook.state.keep_buckets()
         # DDP would rebuild in a forward pass, with a collective that plain DDP does not have there.
-        self.phase = Phase.REBUILDING
+        self._close_rebuild_watch()
+        self.phase, self._rebuild_watch, change.watch = Phase.REBUILDING, change.watch, None
+        assert self._rebuild_watch is not None
+        self._rebuild_watch.call_only(self._rebuild)
+
+    def _rebuild(self, ddp: DistributedDataParallel) -> None:
+        if self._rebuild_watch is not None and reducer_internals.rebuild_buckets(ddp):
+            self._close_rebuild_watch()
+            if self.phase is Phase.REBUILDING:
+                self._end_change()
+
+    def _close_rebuild_watch(self) -> None:
+        watch, self._rebuild_watch = self._rebuild_watch, None
+        if watch is not None:
+            watch.close()
 
     def adopt(self, ddp: DistributedDataParallel, setup: Setup, guard: Guard | None) -> None:
         """Notes that a search has given the current DDP a reducer with this setup."""
@@ -364,6 +382,8 @@ class Attachment:
         is_settled = self.phase is Phase.RUNNING and self.running == self.wanted
         self._reducer.left_at = self._position() if is_settled else None
         self._leave_wrapper()
+        if ddp is not self._ddp():
+            self._close_rebuild_watch()
         if ddp not in self._reducers:
             self._reducers[ddp] = _Reducer(reducer_internals.bucket_settings(ddp), [])
             weakref.finalize(ddp, self._on_ddp_deleted).atexit = False
@@ -398,6 +418,7 @@ class Attachment:
         SpareReducer(ddp, self._reducers[ddp].own_buckets).keep(ddp)
         if ddp is self._ddp():
             self._end_change()
+            self._close_rebuild_watch()
             self.running = Setup()
             self._give_up("DDP got a communication hook of yours", ddp.process_group.rank() == 0)
         self._note_reducer(ddp, [], None)
@@ -431,6 +452,7 @@ class Attachment:
         if self._ddp() is None:
             with contextlib.suppress(Exception):  # The garbage collector may call this anywhere.
                 self.traffic.release()
+                self._close_rebuild_watch()
                 if (change := self._change) is not None and change.confirmation.problem:
                     self._reject(change, change.confirmation.problem, change.confirmation.is_first)
                 self._leave_wrapper()

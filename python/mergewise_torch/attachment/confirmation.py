@@ -57,6 +57,10 @@ class StepWatch(BackwardHooks):
     def before_forward(self, ddp: DistributedDataParallel) -> None:
         self._arm(ddp)
 
+    def call_only(self, on_step: Callable[[DistributedDataParallel], None]) -> None:
+        """Gives the hooks another job. Registering new ones could fail on one rank alone."""
+        self._on_backward, self._on_step = lambda: None, on_step
+
     def _on_output(self, _gradients: object) -> None:
         self._on_backward()
         super()._on_output(_gradients)
