@@ -45,7 +45,7 @@ def test_the_users_reduce_scatter_and_hook_run_as_they_did():
 
 @pytest.mark.parametrize(("scenario", "words"), [("goes around", "went around"), ("own all-reduce", "of yours")])
 def test_a_step_that_fsdp_sends_dense_is_told_and_not_counted_as_lossy(scenario, words):
-    if of(scenario)[0] == {"unsupported": True}:
+    if of(scenario)[0].get("unsupported"):
         pytest.skip("this PyTorch has no set_custom_all_reduce(); the nightly tier's has")
     first = warned_once(of(scenario), words)
     assert first["steps"] == [2, 0] and not first["compressed"] and max(first["errors"]) == 0
