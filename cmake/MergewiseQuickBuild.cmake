@@ -38,8 +38,8 @@ mergewise_merge_libraries(analysis -Og advice sharding papers framework_export r
 mergewise_merge_libraries(sessions -Og launch backend cluster_check session selftest)
 mergewise_merge_libraries(commands -Og describe cli)
 # The linker keeps the first copy of a template that several libraries use, and that copy must be optimized.
-foreach(library kernels strategies plan cost stats collective replay device control config simulation calibration net
-                merged_files)
+foreach(library kernels strategies plan cost stats collective replay torch_trace_reader device control config
+                simulation calibration net merged_files)
   foreach(program mergewise_program mergewise_installed)
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
   endforeach()
