@@ -6,7 +6,7 @@ import re
 from collections import Counter
 
 import pytest
-from needs import skip_or_fail
+from needs import need_nvtx_recorder
 
 RANGE = re.compile(r"(?P<what>[\w ,]*?) of (?P<plan>\w+)(, (?P<bytes>\d+) bytes)?, rank (?P<rank>\d)")
 TENSORS = [(4000, 0.5), (400, 0.2), (40000, 1.0)]
@@ -15,9 +15,7 @@ TENSORS = [(4000, 0.5), (400, 0.2), (40000, 1.0)]
 @pytest.fixture
 def profiled(program, tmp_path):
     """Runs a config with a profiler that writes down its ranges (tests/emulation/nvtx); returns a list of events for each rank."""
-    recorder = program.path.parent / "nvtx_recorder.so"
-    if not recorder.exists():
-        skip_or_fail("this build has no NVTX ranges: install the CUDA toolkit's headers")
+    recorder = need_nvtx_recorder(program.path)
 
     def run(config, level):
         done = program.run("run", config, "--out", tmp_path / "out", "--nvtx", level,

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from needs import skip_or_fail
+from needs import need_nvtx_recorder
 from processes import ROOT, result_of
 
 # As Nsight Systems exports them, but for the columns that the query does not read.
@@ -108,8 +108,7 @@ def nsys() -> str:
 
 @pytest.mark.nightly
 def test_a_real_profile_names_each_case_and_phase(program: Any, make_config: Any, nsys: str, tmp_path: Path) -> None:
-    if not (program.path.parent / "nvtx_recorder.so").exists():
-        skip_or_fail("this build has no NVTX ranges: install the CUDA toolkit's headers")
+    need_nvtx_recorder(program.path)
     config = make_config(strategies=["ddp", "wfbp"], compressors=["none", "int8"])
     subprocess.run([nsys, "profile", "--trace=nvtx", "--sample=none", "--cpuctxsw=none", "--export=sqlite", "--output=run",
                     program.path, "run", config, "--out", "out", "--nvtx", "groups"], cwd=tmp_path, check=True, timeout=600)

@@ -3,6 +3,7 @@
 
 import os
 import re
+import shutil
 from pathlib import Path
 from typing import NoReturn
 
@@ -32,6 +33,16 @@ def need_gpu_module(module: Path) -> None:
     if all(re.search(rf"^MERGEWISE_{name}:\w+=/", cache, re.MULTILINE) for name in ("NVCC", "NCCL")):
         skip_or_fail(f"nvcc and NCCL were found, but there is no {module}: see what ci/build.sh release says")
     pytest.skip("the program was built without nvcc or NCCL")
+
+
+def need_nvtx_recorder(program: Path) -> Path:
+    """Skips where there is no CUDA toolkit, which ci/setup.sh does not install. With one, missing ranges are a loss."""
+    recorder = program.parent / "nvtx_recorder.so"
+    if recorder.exists():
+        return recorder
+    if shutil.which("nvcc"):
+        skip_or_fail(f"nvcc is on PATH, but there is no {recorder}: install the toolkit's NVTX headers, and build again")
+    pytest.skip("this build has no NVTX ranges: install the CUDA toolkit's headers")
 
 
 def reference_or_skip(*files: str) -> Path:
