@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import subprocess
@@ -37,7 +38,14 @@ class Program:
 
     path = PROGRAM
 
+    @functools.cached_property
+    def sanitized(self) -> bool:
+        return b"AddressSanitizer" in subprocess.run([PROGRAM, "--version"], capture_output=True, timeout=120,
+                                                     env=clean_environment(ASAN_OPTIONS="help=1"), check=False).stderr
+
     def run(self, *arguments: object, timeout: float = 120, **environment: str) -> subprocess.CompletedProcess:
+        if self.sanitized:
+            timeout *= 5  # That program is instrumented and mostly not optimized.
         return subprocess.run(
             [str(PROGRAM), *map(str, arguments)],
             capture_output=True, text=True, timeout=timeout, env=clean_environment(**environment), check=False)

@@ -247,9 +247,10 @@ def test_a_small_file_that_unpacks_to_much_takes_little_memory(program: Any, tmp
                                                               repeated: bytes, cause: str) -> None:
     file = tmp_path / "\x1b[2Jrank0.json.gz"
     file.write_bytes(gzip.compress(head) + 256 * gzip.compress(repeated * MIB))
+    limit = resource.RLIM_INFINITY if program.sanitized else 250 * MIB  # ASan reserves terabytes when it starts.
     done = subprocess.run([program.path, "diagnose", file, "--out", tmp_path], capture_output=True, text=True,
                           check=False, timeout=120,
-                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (250 * MIB, 250 * MIB)))
+                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, limit)))
     assert done.returncode == 2, done.stderr
     assert cause in done.stderr
     assert "\\x1b[2Jrank0" in done.stderr

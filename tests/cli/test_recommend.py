@@ -130,7 +130,8 @@ def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     description = program.run("describe", "resnet18", "--image-size", "32", "--format", "yaml")
     assert description.returncode == 0, description.stderr
     model.write_text(description.stdout)
-    done = program.run("recommend", "--file", model, "--ranks", "2", "--out", tmp_path, "--budget", "12s")
+    budget = "60s" if program.sanitized else "12s"
+    done = program.run("recommend", "--file", model, "--ranks", "2", "--out", tmp_path, "--budget", budget)
     assert done.returncode == 0, done.stderr
     cases = result_of(tmp_path)["cases"]
     assert {case["workload"]["times"] for case in cases} == {"measured"}
