@@ -77,6 +77,7 @@ run() {
 }
 
 python_tests() { run "$1" "$pytest_verdict" "${pytest[@]}" "${@:2}"; }
+asan_python_tests() { MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests "$@"; }
 
 # cpp_tests PART PRESET ARGUMENT...: only ctest's own log has the reasons for which tests were skipped.
 cpp_tests() {
@@ -141,16 +142,20 @@ integration_part() {
 asan_part() {
   built asan await asan || return
   sanitized asan asan
-  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests asan -m 'sanitized and not nightly' tests/cli
+  asan_python_tests asan -m 'sanitized and not nightly' tests/cli
 }
 tsan_part() {
   built tsan await tsan || return
   sanitized tsan tsan
 }
+# nightly_python_tests PART ARGUMENT...: runs nightly tests of Python that need only the program.
+nightly_python_tests() {
+  built "$1" ci/build.sh release mergewise || return
+  OMP_NUM_THREADS=1 python_tests "$1" -m nightly "${@:2}"
+}
 # This part has every nightly test of Python that no other part names.
 commands_part() {
-  built commands ci/build.sh release mergewise || return
-  OMP_NUM_THREADS=1 python_tests commands -m nightly tests python/tests reports/tests ci/tests \
+  nightly_python_tests commands tests python/tests reports/tests ci/tests \
     --ignore=tests/{contract,emulation/cli,emulation/cuda_torch,torch} --ignore=ci/tests/test_wheel_portable.py
 }
 kernels_part() {
@@ -158,18 +163,9 @@ kernels_part() {
   cpp_tests kernels release -L '^nightly\.'
   python_tests kernels -m nightly tests/contract tests/emulation/cli
 }
-training_part() {
-  built training ci/build.sh release mergewise || return
-  OMP_NUM_THREADS=1 python_tests training -m nightly tests/torch --ignore=tests/torch/test_tune_sequences.py
-}
-sequences_part() {
-  built sequences ci/build.sh release mergewise || return
-  OMP_NUM_THREADS=1 python_tests sequences -m nightly tests/torch/test_tune_sequences.py
-}
-cuda_torch_part() {
-  built cuda_torch ci/build.sh release mergewise || return
-  OMP_NUM_THREADS=1 python_tests cuda_torch -m nightly tests/emulation/cuda_torch
-}
+training_part() { nightly_python_tests training tests/torch --ignore=tests/torch/test_tune_sequences.py; }
+sequences_part() { nightly_python_tests sequences tests/torch/test_tune_sequences.py; }
+cuda_torch_part() { nightly_python_tests cuda_torch tests/emulation/cuda_torch; }
 # The training code relies on private names of PyTorch, which the newest release is the first to change.
 newest_torch_part() {
   built newest_torch ci/build.sh release mergewise || return
@@ -177,15 +173,28 @@ newest_torch_part() {
     OMP_NUM_THREADS=1 python_tests newest_torch "${not_nightly[@]}" \
     tests/torch/test_{tune,find_buckets,compression,out_of_step,sharded}*.py
 }
+# Some tests of this part and of asan_long need the release build too, because Python cannot load sanitized kernels.
 asan_cli_part() {
+  built asan_cli ci/build.sh release mergewise || return
   built asan_cli ci/build.sh asan mergewise || return
-  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests asan_cli "${not_nightly[@]}" tests/cli
+  local files=(tests/cli --ignore-glob='*/test_diagnose*')
+  asan_python_tests asan_cli -m 'not extended and not nightly' -n "$jobs" --dist loadfile "${files[@]}"
+  asan_python_tests asan_cli -m 'extended and not nightly' "${files[@]}"
+}
+asan_diagnose_part() {
+  built asan_diagnose ci/build.sh asan mergewise || return
+  asan_python_tests asan_diagnose "${not_nightly[@]}" -n "$jobs" --dist loadfile tests/cli/test_diagnose*.py
 }
 asan_long_part() {
+  built asan_long ci/build.sh release mergewise || return
   start_sanitized_build asan_long asan mergewise
   built asan_long await asan_long || return
   sanitized asan_long asan
-  MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests asan_long -m nightly tests/cli
+  asan_python_tests asan_long -m nightly tests/cli --ignore=tests/cli/test_diagnose_rates.py
+}
+asan_rates_part() {
+  built asan_rates ci/build.sh asan mergewise || return
+  asan_python_tests asan_rates -m nightly -n "$jobs" tests/cli/test_diagnose_rates.py
 }
 portable_wheel_part() { python_tests portable_wheel ci/tests/test_wheel_portable.py; }
 cuda12_part() {
@@ -218,7 +227,8 @@ quick_part() {
 }
 
 extended=(slow gpu integration asan tsan)
-nightly=(commands kernels training sequences cuda_torch newest_torch asan_cli asan_long cuda12 no_cuda portable_wheel)
+nightly=(commands kernels training sequences cuda_torch newest_torch asan_cli asan_diagnose asan_rates asan_long
+         cuda12 no_cuda portable_wheel)
 asked=()
 for part in "${@:-cpu}"; do
   case $part in

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [commands, kernels, training, sequences, cuda_torch, newest_torch, asan_cli, asan_long, cuda12, no_cuda, portable_wheel]
+        part: [commands, kernels, training, sequences, cuda_torch, newest_torch, asan_cli, asan_diagnose, asan_rates, asan_long, cuda12, no_cuda, portable_wheel]
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 1G
