@@ -190,7 +190,8 @@ asan_long_part() {
   start_sanitized_build asan_long asan mergewise
   built asan_long await asan_long || return
   sanitized asan_long asan
-  asan_python_tests asan_long -m nightly tests/cli --ignore=tests/cli/test_diagnose_rates.py
+  asan_python_tests asan_long -m nightly -n "$jobs" tests/cli/test_advice.py
+  asan_python_tests asan_long -m nightly tests/cli --ignore=tests/cli/test_{advice,diagnose_rates}.py
 }
 asan_rates_part() {
   built asan_rates ci/build.sh asan mergewise || return
