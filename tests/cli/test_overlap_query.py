@@ -98,8 +98,9 @@ def test_a_collective_on_the_copy_engines_counts() -> None:
 
 
 @pytest.fixture
-def nsys() -> str:
+def nsys(program: Any) -> str:
     """conda-forge has it only inside Nsight Compute."""
+    need_nvtx_recorder(program.path)
     if installed := shutil.which("nsys"):
         return installed
     subprocess.run([ROOT / "ci/conda.sh", ROOT / "build/nsys-env", ROOT / "ci/support/environment-nsys.yml"], check=True)
@@ -108,7 +109,6 @@ def nsys() -> str:
 
 @pytest.mark.nightly
 def test_a_real_profile_names_each_case_and_phase(program: Any, make_config: Any, nsys: str, tmp_path: Path) -> None:
-    need_nvtx_recorder(program.path)
     config = make_config(strategies=["ddp", "wfbp"], compressors=["none", "int8"])
     subprocess.run([nsys, "profile", "--trace=nvtx", "--sample=none", "--cpuctxsw=none", "--export=sqlite", "--output=run",
                     program.path, "run", config, "--out", "out", "--nvtx", "groups"], cwd=tmp_path, check=True, timeout=600)
