@@ -257,7 +257,7 @@ done
 if runs commands || runs training || runs cuda_torch || runs newest_torch || runs portable_wheel; then needs=--nightly; fi
 case "${*:-cpu}" in
   cpu) echo "test: this is the first tier of tests (ci/README.md). After the demo it takes about 9 minutes on two 2 GHz cores." ;;
-  extended) echo "test: this is the second tier of tests (ci/README.md). After the first tier it takes 30 to 60 minutes on two cores." ;;
+  extended) echo "test: this is the second tier of tests (ci/README.md). After the first tier it takes 30 to 75 minutes on two cores." ;;
 esac
 ci/setup.sh --describe "$needs"
 ci/setup.sh "$needs" || exit
