@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # unit/<directory> mirrors the source directories; contract/ holds one suite for every implementation of an interface;
-# multirank/ starts real ranks. All find files of the source tree below MERGEWISE_SOURCE_DIR.
-add_compile_definitions(MERGEWISE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+# multirank/ starts real ranks.
+add_library(mergewise_test_paths STATIC support/paths.cpp)
+target_link_libraries(mergewise_test_paths PRIVATE mergewise_options)
+target_compile_definitions(mergewise_test_paths PRIVATE
+  MERGEWISE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" MERGEWISE_BINARY_DIR="${PROJECT_BINARY_DIR}")
 if(MERGEWISE_SANITIZE STREQUAL "thread")
   add_compile_definitions(__SANITIZE_THREAD__=1)  # Some tests depend on it, and clang 14 does not define it.
 endif()

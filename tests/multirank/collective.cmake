@@ -10,5 +10,3 @@ mergewise_test(multirank_collective
   TIMEOUT 120
   PROCESSORS 2)
 add_dependencies(multirank_collective collective_rank)
-target_compile_definitions(multirank_collective PRIVATE
-  MERGEWISE_COLLECTIVE_RANK="$<TARGET_FILE:collective_rank>")

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/multirank/collective_processes.hpp"
 
+#include "tests/support/paths.hpp"
+
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
@@ -35,16 +37,16 @@ RankProcess::RankProcess(int rank, int size, const std::string& rendezvous, doub
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_adddup2(&actions, in.read.get(), STDIN_FILENO);
   posix_spawn_file_actions_adddup2(&actions, out.write.get(), STDOUT_FILENO);
-  std::vector<std::string> words{MERGEWISE_COLLECTIVE_RANK, std::to_string(rank),
-                                 std::to_string(size),      rendezvous,
-                                 std::to_string(timeout_s), mode};
+  const std::string program = test::build_path("bin/collective_rank");
+  std::vector<std::string> words{program,    std::to_string(rank),      std::to_string(size),
+                                 rendezvous, std::to_string(timeout_s), mode};
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
-  const int error = posix_spawn(&process_.id, MERGEWISE_COLLECTIVE_RANK, &actions, nullptr,
-                                arguments.data(), environ);
+  const int error =
+      posix_spawn(&process_.id, program.c_str(), &actions, nullptr, arguments.data(), environ);
   posix_spawn_file_actions_destroy(&actions);
-  if (error != 0) throw std::runtime_error("cannot start " MERGEWISE_COLLECTIVE_RANK);
+  if (error != 0) throw std::runtime_error("cannot start " + program);
   input_ = std::move(in.write);
   from_ = std::move(out.read);
 }

@@ -3,6 +3,8 @@
 // the reason where they are absent.
 #pragma once
 
+#include "tests/support/paths.hpp"
+
 #include <cstdlib>
 #include <filesystem>
 #include <string>
@@ -13,7 +15,7 @@ namespace mergewise::test {
 inline std::filesystem::path reference_file(const std::string& name) {
   const char* given = std::getenv("MERGEWISE_REFERENCE");
   const std::filesystem::path directory =
-      given != nullptr ? given : MERGEWISE_SOURCE_DIR "/../shared/reference";
+      given != nullptr ? given : source_path("../shared/reference");
   return directory / name;
 }
 

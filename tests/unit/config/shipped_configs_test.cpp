@@ -5,6 +5,7 @@
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/wire.hpp"
 #include "bench/strategies/registry.hpp"
+#include "tests/support/paths.hpp"
 #include "workloads/model.hpp"
 #include "workloads/workload.hpp"
 
@@ -20,7 +21,7 @@ namespace {
 namespace fs = std::filesystem;
 using ::testing::Contains;
 
-const fs::path kConfigs = fs::path(MERGEWISE_SOURCE_DIR) / "configs";
+const fs::path kConfigs = test::source_path("configs");
 
 ConfigVocabulary vocabulary() {
   ConfigVocabulary words;

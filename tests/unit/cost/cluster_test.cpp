@@ -2,6 +2,7 @@
 #include "bench/cost/cluster.hpp"
 
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
@@ -20,8 +21,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::ThrowsMessage;
 
-const std::filesystem::path kShipped =
-    std::filesystem::path(MERGEWISE_SOURCE_DIR) / "configs/clusters";
+const std::filesystem::path kShipped = test::source_path("configs/clusters");
 
 Cluster flat(const LinkCosts& network) {
   Cluster cluster;

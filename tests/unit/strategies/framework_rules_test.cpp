@@ -3,6 +3,7 @@
 #include "bench/core/error.hpp"
 #include "bench/plan/timeline.hpp"
 #include "bench/strategies/registry.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/unit/strategies/profiles.hpp"
 
 #include <gmock/gmock.h>
@@ -19,7 +20,7 @@ using ::testing::ElementsAre;
 
 nlohmann::json recorded_model(const std::string& name) {
   return nlohmann::json::parse(
-      std::ifstream(MERGEWISE_SOURCE_DIR "/tests/golden/networks/" + name + ".json"));
+      std::ifstream(test::source_path("tests/golden/networks/" + name + ".json")));
 }
 
 /// With a line whose 9 a / b is 93,960,000 bytes.

@@ -5,6 +5,7 @@
 #include "bench/core/error.hpp"
 #include "bench/plan/blocks.hpp"
 #include "bench/plan/timeline.hpp"
+#include "tests/support/paths.hpp"
 
 #include <gmock/gmock.h>
 
@@ -19,7 +20,7 @@ using ::testing::ElementsAre;
 using FsdpSpan = std::tuple<std::size_t, double, double>;  // group, begin, end
 
 Profile fsdp_example() {
-  return load_profile(MERGEWISE_SOURCE_DIR "/tests/golden/planner/edge_fsdp.json");
+  return load_profile(test::source_path("tests/golden/planner/edge_fsdp.json"));
 }
 
 Timeline fsdp_timeline(const Profile& profile, const Options& options = {}) {

@@ -2,6 +2,7 @@
 // Every profile of tests/golden/planner, against every strategy it has an expectation for.
 #include "bench/plan/timeline.hpp"
 #include "bench/strategies/registry.hpp"
+#include "tests/support/paths.hpp"
 
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
@@ -19,8 +20,7 @@ constexpr double kTolerance = 1e-9;
 constexpr std::size_t kFewestFiles = 50;
 
 std::vector<std::string> golden_files() {
-  const std::filesystem::path directory =
-      std::filesystem::path(MERGEWISE_SOURCE_DIR) / "tests" / "golden" / "planner";
+  const std::filesystem::path directory = test::source_path("tests/golden/planner");
   std::vector<std::string> files;
   for (const auto& entry : std::filesystem::directory_iterator(directory)) {
     if (entry.path().extension() == ".json") files.push_back(entry.path().string());

@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/strategies/optimal.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/unit/strategies/profiles.hpp"
 #include "tests/unit/strategies/searching.hpp"
 
@@ -27,8 +28,7 @@ TimeModel equal_tensors(std::size_t count) {
 }
 
 TimeModel golden(int index) {
-  const std::filesystem::path directory =
-      std::filesystem::path(MERGEWISE_SOURCE_DIR) / "tests" / "golden" / "planner";
+  const std::filesystem::path directory = test::source_path("tests/golden/planner");
   return TimeModel(load_profile(directory / ("linear_161_" + std::to_string(index) + ".json")));
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reading accelerator descriptions.
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 #include "workloads/workload.hpp"
 
 #include <gmock/gmock.h>
@@ -16,7 +17,7 @@ using testing::AllOf;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
-const std::filesystem::path kShipped = MERGEWISE_SOURCE_DIR "/configs/accelerators";
+const std::filesystem::path kShipped = test::source_path("configs/accelerators");
 
 class AcceleratorFile : public testing::Test {
  protected:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The built models against what real models were recorded to be (tests/golden/models).
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 #include "workloads/model.hpp"
 
 #include <gmock/gmock.h>
@@ -21,7 +22,7 @@ namespace {
 /// Every recorded model; whatever else is put into the directory is compared as well.
 std::vector<std::string> golden_files() {
   std::vector<std::string> names;
-  const std::filesystem::path directory = MERGEWISE_SOURCE_DIR "/tests/golden/models";
+  const std::filesystem::path directory = test::source_path("tests/golden/models");
   for (const auto& entry : std::filesystem::directory_iterator(directory)) {
     if (entry.path().extension() == ".json") {
       names.push_back(entry.path().stem());
@@ -32,7 +33,7 @@ std::vector<std::string> golden_files() {
 }
 
 nlohmann::json golden(const std::string& name) {
-  std::ifstream file(MERGEWISE_SOURCE_DIR "/tests/golden/models/" + name + ".json");
+  std::ifstream file(test::source_path("tests/golden/models/" + name + ".json"));
   return nlohmann::json::parse(file);
 }
 
@@ -169,7 +170,7 @@ INSTANTIATE_TEST_SUITE_P(Models, GoldenTies, testing::ValuesIn(golden_files_with
                          test_name);
 
 TEST(BuildModel, GivesEveryNetworkTheSizeThatSourcesStates) {
-  std::ifstream file(MERGEWISE_SOURCE_DIR "/workloads/SOURCES.md");
+  std::ifstream file(test::source_path("workloads/SOURCES.md"));
   const std::regex row(R"(\| `(\w+)` \| .* \| (\d+) \|)");
   std::vector<std::string> ids;
   for (std::string line; std::getline(file, line);) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // When gradients become ready: the roofline against backward passes that were measured. The traces
 // are of other machines (one CPU thread, a K80), so only the shape R_i / R_L is compared.
+#include "tests/support/paths.hpp"
 #include "tests/support/reference.hpp"
 #include "workloads/timings.hpp"
 
@@ -19,7 +20,7 @@
 namespace mergewise {
 namespace {
 
-const std::filesystem::path kShippedAccelerators = MERGEWISE_SOURCE_DIR "/configs/accelerators";
+const std::filesystem::path kShippedAccelerators = test::source_path("configs/accelerators");
 
 /// Fraction of the backward pass after which something is ready, by its name.
 using ReadyTimes = std::map<std::string, double>;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The unscaled roofline of the shipped accelerators against published trainings, whose table is
 // printed here and summarized in docs/models.md.
+#include "tests/support/paths.hpp"
 #include "workloads/workload.hpp"
 
 #include <fmt/format.h>
@@ -19,7 +20,7 @@
 namespace mergewise {
 namespace {
 
-const std::filesystem::path kDescriptions = MERGEWISE_SOURCE_DIR "/configs/accelerators";
+const std::filesystem::path kDescriptions = test::source_path("configs/accelerators");
 
 /// What must be there and come out within kTolerance, by device; of the others the table only
 /// tells.
@@ -30,7 +31,7 @@ const std::map<std::string, std::set<std::string>> kHeld{
 constexpr double kTolerance = 0.25;
 
 std::string documentation() {
-  std::ifstream file(MERGEWISE_SOURCE_DIR "/docs/models.md");
+  std::ifstream file(test::source_path("docs/models.md"));
   return {std::istreambuf_iterator<char>(file), {}};
 }
 

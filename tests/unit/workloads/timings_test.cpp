@@ -4,6 +4,7 @@
 
 #include "bench/config/node.hpp"
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/support/reference.hpp"
 #include "tests/temporary_directory.hpp"
 
@@ -62,8 +63,7 @@ class Timings : public testing::Test {
 };
 
 TEST_F(Timings, MakeEachLayerATensorInReverseOrder) {
-  const ImportedModel made =
-      import_timings(MERGEWISE_SOURCE_DIR "/tests/golden/traces/layers.json");
+  const ImportedModel made = import_timings(test::source_path("tests/golden/traces/layers.json"));
   const Workload& workload = made.user_model.workload;
   ASSERT_THAT(workload.tensors, SizeIs(3));
   EXPECT_EQ(workload.name, "three_layers");

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // GPT-2, Llama and ViT against their recordings and the papers' counts, and their times in bf16.
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 #include "workloads/workload.hpp"
 
 #include <fmt/format.h>
@@ -17,7 +18,7 @@ namespace {
 using testing::HasSubstr;
 
 Accelerator shipped_gpu(const std::string& id) {
-  return load_accelerator(id, MERGEWISE_SOURCE_DIR "/configs/accelerators");
+  return load_accelerator(id, test::source_path("configs/accelerators"));
 }
 
 std::int64_t attention_macs(const Model& model) {
@@ -33,7 +34,7 @@ class RecordedTransformer : public testing::TestWithParam<std::string> {};
 
 TEST_P(RecordedTransformer, HasTheNamesElementsAndReadyOrder) {
   const auto recorded = nlohmann::json::parse(
-      std::ifstream(MERGEWISE_SOURCE_DIR "/tests/golden/networks/" + GetParam() + ".json"));
+      std::ifstream(test::source_path("tests/golden/networks/" + GetParam() + ".json")));
   const Model model = build_model(GetParam());
   ASSERT_EQ(model.ready_order.size(), recorded.at("tensors").size());
   for (std::size_t i = 0; i < model.ready_order.size(); ++i) {
@@ -100,7 +101,7 @@ TEST(Bf16, HalvesTheMemoryTrafficAndKeepsTheGradients) {
 
 // Those trainings also recompute activations and communicate, so they must be somewhat slower.
 TEST(Bf16, GivesLlamaTheThroughputsOfTheDocumentation) {
-  std::ifstream file(MERGEWISE_SOURCE_DIR "/docs/models.md");
+  std::ifstream file(test::source_path("docs/models.md"));
   const std::string text(std::istreambuf_iterator<char>(file), {});
   const auto compare = [&](const char* gpu, std::int64_t batch, double published) {
     const Workload workload = make_workload(build_model("llama_3_8b"), batch, shipped_gpu(gpu));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The layers of a user's model, and writing a model that reads back the same.
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/temporary_directory.hpp"
 #include "workloads/workload.hpp"
 
@@ -17,7 +18,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-const std::filesystem::path kAccelerators = MERGEWISE_SOURCE_DIR "/configs/accelerators";
+const std::filesystem::path kAccelerators = test::source_path("configs/accelerators");
 
 UserModel of_network(const std::string& id, std::int64_t batch) {
   Model model = build_model(id);

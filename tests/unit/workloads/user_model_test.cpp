@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reading a user's own model.
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 #include "workloads/workload.hpp"
 
 #include <gmock/gmock.h>
@@ -42,7 +43,7 @@ class UserModel : public testing::Test {
 
 TEST_F(UserModel, ReadsTheShippedExample) {
   const Workload workload =
-      load_user_model(MERGEWISE_SOURCE_DIR "/configs/models/example.yaml").workload;
+      load_user_model(test::source_path("configs/models/example.yaml")).workload;
   EXPECT_EQ(workload.name, "example");
   EXPECT_EQ(workload.batch, 32);
   ASSERT_EQ(workload.tensors.size(), 6U);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/papers/paper_config.hpp"
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
@@ -22,7 +23,7 @@ using ::testing::IsEmpty;
 using ::testing::SizeIs;
 using ::testing::ThrowsMessage;
 
-const fs::path kConfigs = fs::path(MERGEWISE_SOURCE_DIR) / "configs";
+const fs::path kConfigs = test::source_path("configs");
 
 PaperInputs inputs(const std::optional<fs::path>& reference = std::nullopt) {
   return {kConfigs / "papers", kConfigs / "clusters", kConfigs / "accelerators", reference};

@@ -2,6 +2,7 @@
 // Tests the import of PyTorch profiler traces: times, iterations and batch size. faults_test.cpp
 // covers rejected traces, and names_test.cpp covers parameter names.
 #include "bench/analysis/torch_trace/reader/torch_trace.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/temporary_directory.hpp"
 #include "tests/unit/analysis/torch_trace/trace_writer.hpp"
 
@@ -278,7 +279,7 @@ TEST_F(TorchTrace, LeavesOutUndefinedGradientsButNotScalars) {
 // Recorded, not made up; the times were computed from it by a program of their own.
 TEST_F(TorchTrace, ReadsARecordedTrace) {
   const ImportedModel made = import_torch_trace(
-      MERGEWISE_SOURCE_DIR "/tests/golden/traces/torch_2_4_cpu.json", TorchTraceOptions{});
+      test::source_path("tests/golden/traces/torch_2_4_cpu.json"), TorchTraceOptions{});
   const Workload& recorded = made.user_model.workload;
   EXPECT_EQ(recorded.batch, 3);
   EXPECT_THAT(recorded.times_from, HasSubstr("median of 2 iterations"));

@@ -3,6 +3,7 @@
 
 #include "bench/measure/calibration/calibration_fit.hpp"
 #include "bench/measure/session/calibration_session.hpp"
+#include "tests/support/paths.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -37,7 +38,7 @@ CalibrationRecord sample() {
 }
 
 TEST(CalibrationRecord, HasTheKeysOfItsDocumentation) {
-  std::ifstream file(MERGEWISE_SOURCE_DIR "/docs/schema/calibration.schema.json");
+  std::ifstream file(test::source_path("docs/schema/calibration.schema.json"));
   const json keys = json::parse(file)["properties"];
   const json document = to_json(sample());
   for (const auto& item : document.items()) {

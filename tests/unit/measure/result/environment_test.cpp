@@ -4,6 +4,7 @@
 #include "bench/measure/result/cgroup.hpp"
 #include "bench/measure/result/cpu_info.hpp"
 #include "bench/measure/result/git_revision.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
@@ -101,7 +102,7 @@ TEST(AllowedProcessors, FollowsTheAffinity) {
 }
 
 json schema_document() {
-  std::ifstream file(MERGEWISE_SOURCE_DIR "/docs/schema/result.schema.json");
+  std::ifstream file(test::source_path("docs/schema/result.schema.json"));
   return json::parse(file);
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/result/result.hpp"
 
+#include "tests/support/paths.hpp"
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
@@ -81,7 +83,7 @@ std::set<std::string> keys(const json& object) {
 }
 
 std::string source_text(const std::string& name) {
-  std::ifstream file(std::string(MERGEWISE_SOURCE_DIR) + "/" + name);
+  std::ifstream file(test::source_path(name));
   return {std::istreambuf_iterator<char>(file), {}};
 }
 

@@ -24,5 +24,3 @@ add_library(mergewise_needs_missing MODULE ${CMAKE_CURRENT_BINARY_DIR}/needs_mis
 target_link_libraries(mergewise_needs_missing PRIVATE mergewise_missing)
 set_target_properties(mergewise_needs_missing PROPERTIES SKIP_BUILD_RPATH ON)
 add_dependencies(unit_backend mergewise_needs_missing)
-target_compile_definitions(unit_backend PRIVATE
-  MERGEWISE_MODULE_WITHOUT_ITS_LIBRARY="$<TARGET_FILE:mergewise_needs_missing>")

@@ -2,6 +2,7 @@
 #include "bench/runtime/backend/gpu_module.hpp"
 
 #include "bench/core/error.hpp"
+#include "tests/support/paths.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -26,7 +27,9 @@ TEST(GpuModule, NamesTheFileThatIsMissing) {
 }
 
 TEST(GpuModule, NamesTheLibraryThatIsMissing) {
-  EXPECT_THAT([] { (void)load_gpu_module(MERGEWISE_MODULE_WITHOUT_ITS_LIBRARY); },
+  const std::string file =
+      test::build_path("tests/unit/runtime/backend/libmergewise_needs_missing.so");
+  EXPECT_THAT([&] { (void)load_gpu_module(file); },
               rejects("libmergewise_missing.so is not found: install it"));
 }
 

@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/runtime/device/host/host_device.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
@@ -32,7 +33,7 @@ class DeviceStream : public Stream {
 // NVTX looks for a profiler once in a process: all tests here share the record.
 std::filesystem::path record() {
   static const TemporaryDirectory kDirectory;
-  setenv("NVTX_INJECTION64_PATH", NVTX_RECORDER, 1);
+  setenv("NVTX_INJECTION64_PATH", test::build_path("bin/nvtx_recorder.so").c_str(), 1);
   setenv("MERGEWISE_NVTX_RECORD", kDirectory.path().c_str(), 1);
   return kDirectory.path() / (std::to_string(getpid()) + ".jsonl");
 }
