@@ -7,6 +7,7 @@ option(MERGEWISE_TESTS "Build the tests" ON)
 option(MERGEWISE_BENCHMARKS "Build the Google Benchmark programs in bench/micro" ON)
 option(MERGEWISE_WERROR "Treat warnings as errors" ON)
 option(MERGEWISE_QUICK_BUILD "In a unity build, merge the libraries that no benchmark times, and optimize them less" OFF)
+set(MERGEWISE_EDITED_SOURCES "" CACHE STRING "Sources that a quick build compiles alone, relative to the checkout")
 set(MERGEWISE_SANITIZE "" CACHE STRING "Sanitizers to build with, e.g. address,undefined or thread")
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
@@ -77,4 +78,5 @@ if(MERGEWISE_TESTS)
   add_subdirectory(tests)
 endif()
 
+include(MergewiseEditedSources)
 include(MergewiseInstall)       # the program, find_package(mergewise), the bundle

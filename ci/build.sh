@@ -3,7 +3,8 @@
 # Configures and builds one preset of CMakePresets.json into build/PRESET; the program is build/PRESET/bin/mergewise.
 # Usage: ci/build.sh [PRESET] [TARGET...]     (default: release, everything)
 # With MERGEWISE_ONE_GPU_TARGET=ON, CUDA code is compiled for this machine alone instead of for all GPUs.
-# With MERGEWISE_QUICK_BUILD=OFF, the code that no benchmark times is fully optimized too.
+# With MERGEWISE_QUICK_BUILD=OFF, the code that no benchmark times is fully optimized too, and edited sources stay in
+# their units.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -11,6 +12,17 @@ preset=${1:-release}
 if [ $# -gt 0 ]; then shift; fi
 source ci/support/compiler.sh
 if [ "$preset" = clang ]; then options+=(-DMERGEWISE_WERROR=ON); fi
+
+# Prints the sources with uncommitted changes, as a CMake list. It has only the 12 that were saved last, because many
+# sources compile faster together than alone.
+edited_sources() {
+  git rev-parse --quiet --verify HEAD >/dev/null 2>&1 || return 0
+  {
+    git --no-optional-locks diff -z --name-only --relative --diff-filter=d HEAD -- '*.cpp'
+    git ls-files -z --others --exclude-standard -- '*.cpp'
+  } | xargs -0 -r ls -td -- | sed -n 1,12p | paste -sd ';'
+}
+options+=("-DMERGEWISE_EDITED_SOURCES=$(edited_sources)")
 targets=()
 if [ $# -gt 0 ]; then targets=(--target "$@"); fi
 

@@ -31,15 +31,30 @@ function(mergewise_merge_libraries name optimization)
 endfunction()
 
 file(CONFIGURE OUTPUT empty.cpp CONTENT "")
-# These read and write large files, which takes much of the time of `simulate` and `diagnose`.
-mergewise_merge_libraries(files -O2 workloads loaders result torch_trace_reader torch_trace_steps)
+# Building the models is a third of a short `simulate`.
+target_compile_options(mergewise_workloads PRIVATE $<$<CONFIG:Release>:-O1>)
+mergewise_merge_libraries(files -Og simulation loaders result torch_trace_reader torch_trace_steps)
 mergewise_merge_libraries(analysis -Og advice sharding papers framework_export recommend diagnose torch_trace_run
                           torch_trace_fsdp torch_trace_diagnosis)
 mergewise_merge_libraries(sessions -Og launch backend cluster_check session selftest)
 mergewise_merge_libraries(commands -Og describe cli)
-# The linker keeps the first copy of a template that several libraries use, and that copy must be optimized.
+
+# clang's precompiled headers would tie the compiler cache to one checkout.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  add_library(mergewise_untimed_headers OBJECT ${PROJECT_BINARY_DIR}/empty.cpp)
+  target_link_libraries(mergewise_untimed_headers PRIVATE mergewise_options fmt::fmt nlohmann_json::nlohmann_json)
+  target_precompile_headers(mergewise_untimed_headers PRIVATE
+    <fmt/format.h> <nlohmann/json.hpp> <chrono> <filesystem> <fstream> <set> <span> <sstream> <thread> <variant>)
+  mergewise_untimed(mergewise_untimed_headers)
+  foreach(name files analysis sessions commands)
+    target_precompile_headers(mergewise_merged_${name} REUSE_FROM mergewise_untimed_headers)
+  endforeach()
+endif()
+
+# The linker keeps the first copy of a template that several libraries use, and that copy must be optimized. From an
+# archive it would also leave out an edited source that only the GPU module calls.
 foreach(library kernels strategies plan cost stats collective replay torch_trace_reader device control config
-                simulation calibration net merged_files)
+                calibration net core nvtx workloads merged_files merged_sessions)
   foreach(program mergewise_program mergewise_installed)
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
   endforeach()

@@ -3,6 +3,7 @@
 # multirank/ starts real ranks.
 add_library(mergewise_test_paths STATIC support/paths.cpp)
 target_link_libraries(mergewise_test_paths PRIVATE mergewise_options)
+set_target_properties(mergewise_test_paths PROPERTIES UNITY_BUILD OFF)
 target_compile_definitions(mergewise_test_paths PRIVATE
   MERGEWISE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" MERGEWISE_BINARY_DIR="${PROJECT_BINARY_DIR}")
 if(MERGEWISE_SANITIZE STREQUAL "thread")

@@ -75,6 +75,11 @@ class Repository:
         assert old in text
         self.write(name, text.replace(old, new))
 
+    def commit(self):
+        subprocess.run(["git", "add", "--all"], cwd=self.root, check=True)
+        subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "--quiet",
+                        "--no-gpg-sign", "--message=test"], cwd=self.root, check=True)
+
     def lint(self, *checks):
         return subprocess.run(["ci/lint.sh", *checks], cwd=self.root, capture_output=True, text=True,
                               env={**os.environ, "CCACHE_DIR": str(self.root.parent / "cache")})

@@ -20,7 +20,9 @@ mergewise_library(torch_trace_reader
     frozen_prefix.cpp
   DEPENDS mergewise::stats mergewise::workloads
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json ZLIB::ZLIB)
+# The parser takes most of the time of `diagnose`. Alone it stays optimized in a quick build, and more of it is inlined.
+set_source_files_properties(stream.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Sanitized builds are not optimized, and their tests of `diagnose` would spend most of their time in this JSON parser.
 if(MERGEWISE_SANITIZE MATCHES address)
-  set_source_files_properties(stream.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O2)
+  set_source_files_properties(stream.cpp PROPERTIES COMPILE_OPTIONS -O2)
 endif()
