@@ -48,7 +48,7 @@ foreach(isa ${isas})
     add_test(NAME KernelLoops.HaveNoWeakSymbols.${isa}
              COMMAND ${CMAKE_COMMAND} -DNM=${CMAKE_NM} -DISA=${isa} "-DOBJECTS=$<TARGET_OBJECTS:mergewise_kernels_${isa}>"
                      -P ${CMAKE_CURRENT_SOURCE_DIR}/primitives/host/no_weak_symbols.cmake)
-    set_tests_properties(KernelLoops.HaveNoWeakSymbols.${isa} PROPERTIES LABELS unit)
+    set_tests_properties(KernelLoops.HaveNoWeakSymbols.${isa} PROPERTIES LABELS cpu.unit)
   endif()
 endforeach()
 
