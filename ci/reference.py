@@ -64,14 +64,18 @@ def output_of(*arguments: str) -> str:
     return done.stdout
 
 
+def subcommands(help_text: str) -> list[str]:
+    sections = "".join(re.findall(r"(?m)^Commands.*:\n((?:.+\n)+)", help_text))
+    return re.findall(r"(?m)^  (\S+)  ", sections)
+
+
 def commands(*words: str) -> str:
     """The help of a command and of all commands below it."""
     text = output_of(*words, "--help")
     shown = re.sub(r"(?m)^Manual: .*\n(?: +\S.*\n)*", "", text).strip()  # That is a path of this machine.
     heading = "###" if len(words) > 1 else "##"
     own = f"{heading} `{' '.join(['mergewise', *words])}`\n\n```text\n{shown}\n```"
-    sections = "".join(re.findall(r"(?m)^Commands.*:\n((?:.+\n)+)", text))
-    return "\n\n".join([own, *(commands(*words, name) for name in re.findall(r"(?m)^  (\S+)  ", sections))])
+    return "\n\n".join([own, *(commands(*words, name) for name in subcommands(text))])
 
 
 @functools.cache

@@ -132,7 +132,9 @@ install_reports() {
   copy=$(mktemp -d)
   cp -rL reports "$copy"
   rm -rf "$copy/reports/build"
-  .venv/bin/python -m pip --quiet --disable-pip-version-check install "$copy/reports$extra"
+  .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-compile "$copy/reports$extra"
+  # The packages' own tests are half of their code. A module that does not compile is no error, as it is none for pip.
+  .venv/bin/python -c 'import compileall, re; compileall.compile_dir(".venv/lib", rx=re.compile("/tests/"), quiet=2)'
   rm -rf "$copy"
   echo "$hash" >"$stamp"
 }
@@ -209,10 +211,15 @@ if [ -e '.venv/reports[test].stamp' ]; then
 elif [ -z "$extra" ] && [ -e '.venv/reports[cpu-test].stamp' ]; then
   extra='[cpu-test]'
 fi
+# Each installation keeps only one core busy. If the second fails, the script still waits for the first.
+if [ "$tests" = yes ]; then
+  { install_new_torch; install_training_frameworks; } &
+  torch_installation=$!
+  trap wait EXIT
+fi
 install_reports "$extra"
 if [ "$tests" = yes ]; then
   install_browser
-  install_new_torch
-  install_training_frameworks
+  wait "$torch_installation"
 fi
 if [ "$nightly" = yes ]; then install_cuda_torch; fi

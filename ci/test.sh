@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Installs what is missing, builds, and runs a tier of tests (ci/README.md). All parts run before the verdict is given.
 # Usage: ci/test.sh              the first tier: C++ for the CPU, the program, reports and tracking (also called cpu)
-#        ci/test.sh extended     slow tests, emulated GPUs, PyTorch, launchers, sanitizers (slow gpu integration asan tsan)
+#        ci/test.sh extended     the second tier: slow gpu integration asan tsan headers
+#        ci/test.sh sample       the tests of the second tier that ci/gate.toml lists for .ci/run
+#        ci/test.sh changed [BASE]  those that the changes since BASE concern (ci/changed.py)
 #        ci/test.sh nightly      the long runs, other toolchains and the portable wheel; ci/README.md lists its parts
 #        ci/test.sh all          all three tiers
 #        ci/test.sh quick        between commits: the unit tests for the CPU, and the commands that start no ranks
@@ -43,12 +45,16 @@ pytest=(env "PATH=$PWD/.venv/bin:$PATH" .venv/bin/python -m pytest -c pytest.ini
 overlapped=(-n 4 --dist loadfile)
 first_tier=(-m 'not slow and not extended and not nightly')
 not_nightly=(-m 'not nightly')
-pytest_verdict='(passed|failed|error).* in '
+pytest_verdict='(passed|failed|error|skipped).* in '
 ctest_verdict='% tests passed'
 logs=$background_logs/runners
 mkdir "$logs"
 summary=()
 failed=no
+# With `changed`, this has the lines of ci/changed.py, and the parts run nothing else.
+selection=''
+
+selects_cpp() { [ -z "$selection" ] || grep -qxF "$1 cpp" <<<"$selection"; }
 
 # report PART STATUS LINE: keeps a test runner's summary line for the final report.
 report() {
@@ -68,15 +74,26 @@ run() {
     status=$?
     cat "$log"
   else
-    chrt --batch 0 "$@" 2>&1 | tee "$log" |
+    counted "$part" chrt --batch 0 "$@" 2>&1 | tee "$log" |
       grep --line-buffered -vE '^ +Start +[0-9]+: |^ *[0-9]+/[0-9]+ Test .* Passed +[0-9.]+ sec$'
     status=${PIPESTATUS[0]}
   fi
+  # pytest exits with 5 if the selected files have no test with this part's markers.
+  if [ -n "$selection" ] && [ "$pattern" = "$pytest_verdict" ] && [ "$status" -eq 5 ]; then return; fi
   line=$(grep -E "$pattern" "$log" | tail -n 1)
   report "$part" "$status" "${line:-FAILED: $*}"
 }
 
 python_tests() { run "$1" "$pytest_verdict" "${pytest[@]}" "${@:2}"; }
+# selected_python_tests PART ARGUMENT...: with `changed`, leaves out the files that are not selected for PART.
+selected_python_tests() {
+  local others=()
+  if [ -n "$selection" ]; then
+    mapfile -t others < <(find tests {ci,python,reports}/tests -name 'test_*.py' |
+      grep -vxFf <(sed -n "s/^$1 //p" <<<"$selection"))
+  fi
+  python_tests "$@" "${others[@]/#/--ignore=}"
+}
 asan_python_tests() { MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests "$@"; }
 
 # cpp_tests PART PRESET ARGUMENT...: only ctest's own log has the reasons for which tests were skipped.
@@ -89,8 +106,9 @@ cpp_tests() {
 
 # built PART COMMAND...: runs a build, and reports it if it fails.
 built() {
-  local begin=$SECONDS
-  if ! "${@:2}"; then
+  local begin=$SECONDS command=(counted "$@")
+  if [ "$2" = await ]; then command=("${@:2}"); fi
+  if ! "${command[@]}"; then
     report "$1" 1 "FAILED: the build"
     return 1
   fi
@@ -114,28 +132,43 @@ sanitized() {
 # The C++ tests are compiled in the time that the program's tests spend waiting.
 cpu_part() {
   built cpu ci/build.sh release mergewise micro_planners || return
-  background cpu_build ci/build.sh release cpu_tests
+  background cpu.build ci/build.sh release cpu_tests
   python_tests cpu "${first_tier[@]}" "${overlapped[@]}" tests/cli tests/tracking
-  background reports "${pytest[@]}" "${first_tier[@]}" python/tests reports/tests
-  if built cpu await cpu_build; then cpp_tests cpu release -L '^cpu\.'; fi
-  run cpu "$pytest_verdict" await reports
+  background cpu.reports "${pytest[@]}" "${first_tier[@]}" python/tests reports/tests
+  if built cpu await cpu.build; then cpp_tests cpu release -L '^cpu\.'; fi
+  run cpu "$pytest_verdict" await cpu.reports
+}
+sample_part() {
+  local listed tests
+  built sample ci/build.sh release mergewise emulated_program || return
+  if ! listed=$(counted sample .venv/bin/python ci/gate.py); then
+    report sample 1 "FAILED: the check of ci/gate.toml"
+    return
+  fi
+  mapfile -t tests <<<"$listed"
+  OMP_NUM_THREADS=1 python_tests sample -n 2 --dist loadfile "${tests[@]}"
 }
 slow_part() {
   built slow ci/build.sh release mergewise micro_planners || return
-  background slow_build ci/build.sh release slow_tests
-  python_tests slow -m 'slow and not extended and not nightly' "${overlapped[@]}" tests/{cli,tracking} {python,reports}/tests
-  if built slow await slow_build; then cpp_tests slow release -L '^slow\.'; fi
+  if selects_cpp slow; then background slow.build ci/build.sh release slow_tests; fi
+  selected_python_tests slow -m 'slow and not extended and not nightly' "${overlapped[@]}" \
+    tests/{cli,tracking} {python,reports}/tests
+  if selects_cpp slow && built slow await slow.build; then cpp_tests slow release -L '^slow\.'; fi
 }
 gpu_part() {
-  built gpu ci/build.sh release all emulated || return
-  cpp_tests gpu release -L '^extended\.'
-  python_tests gpu "${not_nightly[@]}" tests/emulation/cli
+  if selects_cpp gpu; then
+    built gpu ci/build.sh release all emulated || return
+    cpp_tests gpu release -L '^extended\.'
+  else
+    built gpu ci/build.sh release mergewise emulated || return
+  fi
+  selected_python_tests gpu "${not_nightly[@]}" tests/emulation/cli
 }
 integration_part() {
-  built integration ci/build.sh release mergewise || return
-  python_tests integration -m 'extended and not nightly' tests/cli tests/tracking python/tests reports/tests
+  built integration ci/build.sh release mergewise micro_planners emulated_program || return
+  selected_python_tests integration -m 'extended and not nightly' tests/cli tests/tracking python/tests reports/tests
   # PyTorch's second thread would mostly spin.
-  OMP_NUM_THREADS=1 python_tests integration "${not_nightly[@]}" tests ci/tests \
+  OMP_NUM_THREADS=1 selected_python_tests integration "${not_nightly[@]}" tests ci/tests \
     --ignore=tests/{cli,tracking,emulation/cli}
 }
 # The sanitized program reads people's files, which no sanitized unit test does, and goes once through each kind of session.
@@ -148,6 +181,7 @@ tsan_part() {
   built tsan await tsan || return
   sanitized tsan tsan
 }
+headers_part() { run headers '^lint: headers' ci/lint.sh headers; }
 # nightly_python_tests PART ARGUMENT...: runs nightly tests of Python that need only the program.
 nightly_python_tests() {
   built "$1" ci/build.sh release mergewise || return
@@ -227,9 +261,21 @@ quick_part() {
   python_tests quick "${first_tier[@]}" tests/cli/test_{commands,manual,plan_export,simulate}.py
 }
 
-extended=(slow gpu integration asan tsan)
+extended=(slow gpu integration asan tsan headers)
 nightly=(commands kernels training sequences cuda_torch newest_torch asan_cli asan_diagnose asan_rates asan_long
          cuda12 no_cuda portable_wheel)
+if [ "${1:-}" = changed ]; then
+  selection=$(python3 ci/changed.py "${@:2}") || exit
+  if [ -z "$selection" ]; then
+    echo "test: the changes concern no test of the second tier, so none ran"
+    exit
+  fi
+  set --
+  for part in "${extended[@]}"; do
+    if grep -q "^$part " <<<"$selection"; then set -- "$@" "$part"; fi
+  done
+  echo "test: the changes concern tests of these parts, which ci/changed.py lists: $*"
+fi
 asked=()
 for part in "${@:-cpu}"; do
   case $part in
@@ -244,7 +290,7 @@ mapfile -t parts < <(printf '%s\n' "${asked[@]}" | awk '!seen[$0]++')
 for part in "${parts[@]}"; do
   declare -F "${part}_part" >/dev/null || {
     echo "test: no part '$part'; there are: cpu extended nightly all, and release asan tsan python quick emulated" \
-      "slow gpu integration ${nightly[*]}" >&2
+      "sample slow gpu integration headers ${nightly[*]}; \`changed [BASE]\` stands alone" >&2
     exit 2
   }
 done
@@ -266,7 +312,7 @@ if runs tsan; then start_sanitized_build tsan tsan; fi
 for part in "${parts[@]}"; do
   begin=$SECONDS
   "${part}_part"
-  echo "test: $part took $((SECONDS - begin)) s"
+  echo "test: $part took $((SECONDS - begin)) s and $(cpu_seconds "$part") CPU s"
 done
 
 echo

@@ -30,6 +30,12 @@ function(mergewise_test_suite name)
   mergewise_compile_as_test(${name} ${arg_DEPENDS})
 endfunction()
 
+# Timeouts are stated for a release build. Unoptimized kernels and planners take many times as long.
+set(mergewise_timeout_factor 1)
+if(CMAKE_BUILD_TYPE STREQUAL "Debug")
+  set(mergewise_timeout_factor 10)
+endif()
+
 # mergewise_test(NAME SOURCES a.cpp ... DEPENDS mergewise::core ... LABELS unit [TIMEOUT 60] [PROCESSORS 1]
 #                [FILTER GTEST_FILTER] [TIER cpu|slow|extended|nightly])
 # Its ctest label is TIER.LABELS, since discovered tests can have only one; `ctest -L unit` matches that too. A test that
@@ -49,6 +55,7 @@ function(mergewise_test name)
   if(NOT arg_TIMEOUT)
     set(arg_TIMEOUT 60)
   endif()
+  math(EXPR arg_TIMEOUT "${arg_TIMEOUT} * ${mergewise_timeout_factor}")
   if(NOT arg_PROCESSORS)
     set(arg_PROCESSORS 1)
   endif()
@@ -91,9 +98,10 @@ function(mergewise_gpu_test name)
     mergewise_emulate(${name} ${arg_SUITES} mergewise_test_paths GTest::gmock GTest::gtest_main)
     set(orders forward reverse)
     set(tiers extended nightly)
+    math(EXPR timeout "300 * ${mergewise_timeout_factor}")
     foreach(order tier IN ZIP_LISTS orders tiers)
       gtest_discover_tests(${name}_emulated DISCOVERY_TIMEOUT 60 TEST_PREFIX Emulated.${order}. PROPERTIES
-        LABELS ${tier}.emulated TIMEOUT 300 ENVIRONMENT PTX_ORDER=${order})
+        LABELS ${tier}.emulated TIMEOUT ${timeout} ENVIRONMENT PTX_ORDER=${order})
     endforeach()
   endif()
 endfunction()

@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 permissions:
   contents: read
 concurrency:
@@ -16,22 +17,26 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: debian:12
-      options: --privileged # network namespaces of the emulated cluster
-    timeout-minutes: 60
+      # The emulated cluster needs network namespaces. Without an init process, orphans stay zombies.
+      options: --privileged --init
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         include:
-          - {name: lint, command: ci/lint.sh}
+          - {name: lint, command: ci/lint.sh} # This includes the part `headers`.
           - {name: cpu, command: ci/test.sh}
-          - {name: gpu, command: ci/test.sh slow gpu}
-          - {name: cuda12, command: ci/test.sh cuda12} # the job that compiles with nvcc
-          - {name: integration, command: ci/test.sh integration}
+          # This job repeats the first tier for the tests of NVTX, and checks the gate's list.
+          - {name: cpu with CUDA, command: ci/with_cuda.sh ci/test.sh cpu sample}
+          - {name: slow, command: ci/test.sh slow}
+          - {name: gpu, command: ci/with_cuda.sh ci/test.sh gpu}
+          - {name: cuda12, command: ci/test.sh cuda12}
+          - {name: integration, command: ci/with_cuda.sh ci/test.sh integration}
           - {name: asan, command: ci/test.sh asan}
           - {name: tsan, command: ci/test.sh tsan}
-          # These two compile each source by itself.
-          - {name: clang, command: ci/build.sh clang && ctest --preset clang}
-          - {name: dev, command: ci/build.sh dev && ctest --preset dev}
+          # These two compile each source by itself, and do not optimize.
+          - {name: clang, command: ci/build.sh clang && ctest --preset clang -j "$(nproc)" -LE nightly}
+          - {name: dev, command: ci/build.sh dev && ctest --preset dev -j "$(nproc)" -LE nightly}
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 1G
@@ -39,19 +44,24 @@ jobs:
       - run: apt-get -qq update && apt-get -qq install -y --no-install-recommends ca-certificates git zstd
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/cache/ccache
-          key: ${{ matrix.name }}-${{ github.sha }}
+          key: ${{ matrix.name }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: ${{ matrix.name }}-
       # The first tier must do with what it installs itself.
       - run: ci/setup.sh --tests
         if: matrix.name != 'cpu'
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-        if: matrix.name == 'cuda12'
+        if: contains(matrix.command, 'cuda')
         with:
           init-shell: none
       - run: ${{ matrix.command }}
+      - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        if: always() # A job that fails keeps what it compiled.
+        with:
+          path: /var/cache/ccache
+          key: ${{ matrix.name }}-${{ github.run_id }}-${{ github.run_attempt }}
 
   demo:
     runs-on: ubuntu-24.04

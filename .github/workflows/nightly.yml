@@ -13,12 +13,17 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: debian:12
-      options: --privileged # network namespaces of the emulated cluster
+      # The emulated cluster needs network namespaces. Without an init process, orphans stay zombies.
+      options: --privileged --init
     timeout-minutes: 60 # A part has 30 minutes, and its installation and an empty cache add to that.
     strategy:
       fail-fast: false
       matrix:
         part: [commands, kernels, training, sequences, cuda_torch, newest_torch, asan_cli, asan_diagnose, asan_rates, asan_long, cuda12, no_cuda, portable_wheel]
+        # These parts have tests that need nvcc or NVTX.
+        include:
+          - {part: commands, wrapper: ci/with_cuda.sh}
+          - {part: kernels, wrapper: ci/with_cuda.sh}
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 1G
@@ -33,11 +38,11 @@ jobs:
           path: /var/cache/ccache
           key: nightly-${{ matrix.part }}-${{ github.run_id }}
           restore-keys: nightly-${{ matrix.part }}-
-      # The portable wheel and the build with nvcc 12 take their compilers from conda-forge.
+      # The portable wheel and the builds with nvcc take their compilers from conda-forge.
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
-      - run: ci/test.sh ${{ matrix.part }}
+      - run: ${{ matrix.wrapper }} ci/test.sh ${{ matrix.part }}
       - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         if: always() # A part that fails keeps what it compiled.
         with:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# On a tag such as v0.1.0: builds the portable wheel, tests it, and attaches it to a draft release. It also publishes
-# the wheel to PyPI if the repository is set up for that (CONTRIBUTING.md).
+# On a tag such as v0.1.0: runs ci.yml, builds the portable wheel, tests it, and attaches it to a draft release. It also
+# publishes the wheel to PyPI if the repository is set up for that (CONTRIBUTING.md).
 name: release
 on:
   push:
@@ -10,7 +10,11 @@ permissions:
   contents: read
 
 jobs:
+  tests:
+    uses: ./.github/workflows/ci.yml
+
   wheel:
+    needs: tests
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

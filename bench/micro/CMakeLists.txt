@@ -9,9 +9,10 @@ function(mergewise_benchmark name)
   if(MERGEWISE_TESTS AND arg_SMOKE)
     add_test(NAME Benchmarks.Run.${name}
              COMMAND ${name} --benchmark_min_time=0.001 "--benchmark_filter=${arg_SMOKE}")
+    math(EXPR timeout "60 * ${mergewise_timeout_factor}")
     # A benchmark that fails, and an expression that names none, leave the exit status at 0.
     set_tests_properties(Benchmarks.Run.${name} PROPERTIES
-      LABELS extended.unit TIMEOUT 60 FAIL_REGULAR_EXPRESSION "ERROR;Failed to match")
+      LABELS extended.unit TIMEOUT ${timeout} FAIL_REGULAR_EXPRESSION "ERROR;Failed to match")
   endif()
 endfunction()
 

@@ -7,12 +7,26 @@
 background_logs=$(mktemp -d)
 declare -A background_jobs=()
 
+# counted PART COMMAND...: runs it, and adds its CPU time to that of PART. A process that outlives its parent is not counted.
+counted() (
+  status=0
+  "${@:2}" || status=$?
+  LC_ALL=C times >>"$background_logs/$1.times"
+  exit "$status"
+)
+
+# cpu_seconds PART...: prints the sum of their user and system times.
+cpu_seconds() (
+  cd "$background_logs" && touch "${@/%/.times}" &&
+    LC_ALL=C awk -F '[ms ]+' '{sum += 60 * ($1 + $3) + $2 + $4} END {printf "%.0f", sum}' "${@/%/.times}"
+)
+
 # alongside NAME COMMAND...: starts it and keeps its output. It has a process group of its own, so that all of it
-# can be ended with the script.
+# can be ended with the script. NAME is PART or PART.JOB, for the part that its CPU time belongs to.
 alongside() {
   : >"$background_logs/$1"
   set -m
-  "${@:2}" >"$background_logs/$1" 2>&1 </dev/null &
+  counted "${1%%.*}" "${@:2}" >"$background_logs/$1" 2>&1 </dev/null &
   background_jobs[$1]=$!
   set +m
 }

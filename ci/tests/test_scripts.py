@@ -4,6 +4,7 @@
 import os
 import re
 import subprocess
+import sys
 
 import pytest
 
@@ -19,6 +20,7 @@ def stubbed(repository):
     runners = {
         "ci/setup.sh": 'echo "setup $*"\n',
         "ci/build.sh": 'echo "built $*"\n',
+        "ci/lint.sh": 'echo "lint: $* ok"\n',
         "ci/conda.sh": 'echo "conda $*"\n',
         "ci/without_cuda.sh": 'echo "hidden $*" >>hidden; echo "test: took 9 s"\n',
         "bin/ctest": 'echo "ctest $*"; echo "100% tests passed, 0 tests failed out of 7"\n',
@@ -41,9 +43,9 @@ def summary(done):
 
 @pytest.mark.parametrize("asked, parts, needs", [
     ([], {"cpu"}, "--cpu-tests"),
-    (["extended"], {"slow", "gpu", "integration", "asan", "tsan"}, "--tests"),
+    (["extended"], {"slow", "gpu", "integration", "asan", "tsan", "headers"}, "--tests"),
     (["nightly"], NIGHTLY_JOBS, "--nightly"),
-    (["all"], {"cpu", "slow", "gpu", "integration", "asan", "tsan", *NIGHTLY_JOBS}, "--nightly"),
+    (["all"], {"cpu", "slow", "gpu", "integration", "asan", "tsan", "headers", *NIGHTLY_JOBS}, "--nightly"),
     (["release", "python", "asan", "tsan"], {"release", "python", "asan", "tsan"}, "--tests"),
     (["quick", "pretended"], {"quick", "emulated"}, "--tests"),
 ])
@@ -52,7 +54,7 @@ def test_a_tier_runs_its_parts_and_installs_only_what_they_need(stubbed, asked, 
     assert done.returncode == 0, done.stderr
     *runners, skipped, _ = summary(done)
     assert {part for part, _ in runners} == parts and skipped == ["skipped", "0"]
-    assert {line for part, line in runners if part != "no_cuda"} == {
+    assert {line for part, line in runners if part not in ("no_cuda", "headers")} == {
         "100% tests passed, 0 tests failed out of 7", "5 passed in 0.10s"}
     assert f"setup --describe {needs}\nsetup {needs}\n" in done.stdout
 
@@ -67,6 +69,7 @@ def test_a_tier_runs_its_parts_and_installs_only_what_they_need(stubbed, asked, 
     ("ci/build.sh", '[ "$2" != cpu_tests ]\n', ["cpu", "FAILED: the build"]),
     ("ci/conda.sh", "false\n", ["cuda12", "FAILED: the build"]),
     ("ci/without_cuda.sh", 'echo "test: took 9 s"; echo "test: FAILED"; exit 1\n', ["no_cuda", "test: FAILED"]),
+    ("ci/lint.sh", 'echo "lint: headers FAILED"; exit 1\n', ["headers", "lint: headers FAILED"]),
 ])
 def test_a_part_that_fails_fails_all_but_the_rest_runs(stubbed, name, body, line):
     stubbed.write(name, RUNNER + body)
@@ -132,11 +135,70 @@ def test_a_build_shows_its_progress_and_its_errors_without_a_terminal(repository
 @pytest.mark.parametrize("lint, first, second", [(0, 0, 0), (1, 0, 0), (0, 1, 0), (0, 0, 1)])
 def test_continuous_integration_shows_and_counts_lint_and_both_tiers(stubbed, lint, first, second):
     stubbed.write("ci/setup.sh", RUNNER)
-    stubbed.write("ci/lint.sh", f"{RUNNER}echo linted; exit {lint}\n")
+    stubbed.write("ci/build.sh", RUNNER)
+    stubbed.write("ci/lint.sh", f'{RUNNER}[ $1 = --list ] && exec "{SOURCE}/ci/lint.sh" $1; echo linted $*; exit {lint}\n')
     stubbed.write("ci/test.sh", f'{RUNNER}echo tested $1; [ $# = 0 ] && exit {first}; exit {second}\n')
     done = subprocess.run([".ci/run"], cwd=stubbed.root, capture_output=True, text=True)
     assert done.returncode == max(lint, first, second)
-    assert done.stdout.startswith("tested\ntested extended\nlinted\n")
+    checks = " ".join(stubbed.lint("--list").stdout.replace("headers", "").split())
+    assert done.stdout.startswith(f"tested\ntested sample\nlinted {checks}\n") and "ruff mypy tidy" in checks
+    assert re.findall(r"ci: (\w+) took \d+ CPU s", done.stdout) == ["setup", "build", "cpu", "sample", "lint"]
+
+
+@pytest.mark.parametrize("script, body", [("ci/setup.sh", '[ "$*" != --tests ]'), ("ci/build.sh", "false")])
+def test_continuous_integration_fails_with_its_installation_or_its_build(stubbed, script, body):
+    stubbed.write("ci/test.sh", RUNNER)
+    stubbed.write(script, RUNNER + body)
+    assert subprocess.run([".ci/run"], cwd=stubbed.root, capture_output=True).returncode == 1
+
+
+def test_cpu_time_belongs_to_the_part_that_started_the_work(repository):
+    repository.write("busy.py", "import time\nwhile time.process_time() < 1: pass\n")
+    script = ('source ci/support/background.sh; alongside a.job "$0" busy.py; counted a "$0" busy.py; counted b true;'
+              'await a.job; echo "$(cpu_seconds a) $(cpu_seconds b) $(cpu_seconds a b c)"')
+    assert subprocess.check_output(["bash", "-c", script, sys.executable], cwd=repository.root, text=True) == "2 0 2\n"
+
+
+@pytest.mark.parametrize("status, line", [(0, "[a.py::b[c d]][e.py] passed in 1s"), (1, "FAILED: the check of ci/gate.toml")])
+def test_the_sample_runs_what_the_gates_check_prints(stubbed, status, line):
+    stubbed.write(".venv/bin/python", f"""{RUNNER}[ $1 = ci/gate.py ] && printf 'a.py::b[c d]\\ne.py\\n' && exit {status}
+printf '[%s]' "${{@: -2}}"; echo ' passed in 1s'""")
+    done = run_tests(stubbed, "sample")
+    assert done.returncode == status and summary(done)[0] == ["sample", line]
+
+
+def test_changed_runs_the_second_tier_of_the_selected_files_and_nothing_else(stubbed):
+    stubbed.write(".venv/bin/python", f'{RUNNER}exec "{sys.executable}" "$@"\n')
+    stubbed.write("pytest.ini", (SOURCE / "pytest.ini").read_text())
+    failing = "import pytest\n@pytest.mark.extended\ndef test_second(): assert 1 == 2\n"
+    for directory in ("tests/cli", "tests/tracking", "tests/torch", "python/tests", "reports/tests", "ci/tests"):
+        stubbed.write(f"{directory}/test_same.py", failing)
+    stubbed.commit()
+    assert "so none ran" in run_tests(stubbed, "changed").stdout
+    stubbed.write("tests/torch/test_new.py", failing.replace("2", "1"))
+    done = run_tests(stubbed, "changed", "HEAD")
+    assert done.returncode == 0 and re.findall(r"(?m)^(\w+) +(\d+ \w+)", done.stdout) == [("integration", "1 passed")]
+    stubbed.write("tests/cli/test_new.py", failing + "def test_first(): assert 1 == 2\n")
+    done = run_tests(stubbed, "changed")
+    assert done.returncode == 1 and re.findall(r"FAILED (\S+)", done.stdout) == ["tests/cli/test_new.py::test_second"]
+    assert "ctest" not in done.stdout and run_tests(stubbed, "changed", "nowhere").returncode == 2
+
+
+def test_changed_runs_the_whole_second_tier_for_a_file_that_everything_needs(stubbed):
+    stubbed.write("tests/torch/test_a.py", "")
+    stubbed.commit()
+    stubbed.write("bench/core/thing.cpp", "")
+    whole, selected = (re.findall(r"(?m)^(?:python|ctest|built|lint:) .*", run_tests(stubbed, part).stdout)
+                       for part in ("extended", "changed"))
+    assert [line.removesuffix(" --ignore=tests/torch/test_a.py") for line in selected] == whole != []
+
+
+@pytest.mark.parametrize("missing", ["", "mergewise_gpu_emulated", "nvtx_recorder"])
+def test_a_command_runs_with_the_emulated_gpu_and_nvtx_or_not_at_all(stubbed, missing):
+    for target in {"mergewise_gpu_emulated", "nvtx_recorder"} - {missing}:
+        stubbed.replace("CMakeLists.txt", "add_library", f"add_custom_target({target})\nadd_library")
+    done = subprocess.run(["ci/with_cuda.sh", "echo", "ran"], cwd=stubbed.root, capture_output=True, text=True)
+    assert done.returncode == bool(missing) != done.stdout.endswith("ran\n") and missing in done.stderr
 
 
 def test_work_in_the_background_ends_with_its_script(repository):

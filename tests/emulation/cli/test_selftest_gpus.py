@@ -14,6 +14,12 @@ def selftest(machine: Any, only: str, status: int = 0, budget: str = "9m", **var
     return {step["name"]: f"{step['verdict']}: {step['detail']}" for step in document["steps"]}
 
 
+def test_every_step_passes_without_a_fault(machine: Any) -> None:
+    names = ["devices", "streams", "kernels", "nccl", "convolution", "replay"]
+    steps = selftest(machine, ",".join(names), PTX_GPUS="2")
+    assert [name for name in names if not steps[name].startswith("passed")] == [], steps
+
+
 @pytest.mark.parametrize(("step", "trouble", "gpus", "said"), [
     ("devices", "crash:cudaGetDeviceCount", 1, "it crashed with signal 9"),
     ("streams", "lost_holds", 1, "events around"),

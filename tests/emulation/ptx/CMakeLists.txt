@@ -25,6 +25,9 @@ if(TARGET mergewise::fake_nccl)
   mergewise_untimed(mergewise_ptx_machine)
 endif()
 
+# The binary on emulated GPUs, without the test programs. Scripts may ask for it even where it cannot be built.
+add_custom_target(emulated_program)
+
 set(virtual_targets ${CMAKE_CUDA_ARCHITECTURES})
 list(FILTER virtual_targets EXCLUDE REGEX "-real$|^native$")
 if(NOT mergewise_cuda OR NOT virtual_targets OR NOT ZSTD_FOUND)
@@ -59,7 +62,8 @@ if(TARGET mergewise_gpu)
   # A symbolic link would not work, because the binary looks for its modules next to its own file.
   add_custom_command(OUTPUT ${directory}/bin/mergewise DEPENDS mergewise mergewise_program
                      COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:mergewise_program> ${directory}/bin/mergewise)
-  add_custom_target(emulated_program ALL DEPENDS ${directory}/bin/mergewise mergewise_gpu_emulated)
+  add_custom_target(emulated_files ALL DEPENDS ${directory}/bin/mergewise mergewise_gpu_emulated)
+  add_dependencies(emulated_program emulated_files)
   add_dependencies(emulated emulated_program ptx_count)
   file(MAKE_DIRECTORY ${directory}/share/mergewise)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/configs ${directory}/share/mergewise/configs SYMBOLIC)
