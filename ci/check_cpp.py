@@ -32,7 +32,9 @@ ANGLED = re.compile(r"^#include <([^>]+)>", re.MULTILINE)
 # Others' headers that take long to parse. A set of them is precompiled once for the headers of ours that include it.
 HEAVY = {"string", "vector", "memory", "functional", "filesystem", "nlohmann/json.hpp", "gtest/gtest.h"}
 # clang-tidy does not judge what a source includes, so that one set serves all of them.
-COMMON = ["chrono", "filesystem", "fstream", "functional", "mutex", "span", "fmt/format.h", "nlohmann/json.hpp"]
+COMMON = ["chrono", "filesystem", "fstream", "functional", "mutex", "span", "fmt/format.h"]
+# clang-tidy walks through all that is precompiled, so only the sources that include this header get it.
+JSON = "nlohmann/json.hpp"
 COMMON_IN_TESTS = [*COMMON, "random", "thread", "gmock/gmock.h"]
 WORTH_PRECOMPILING = 3  # from so many users on
 # What a newer clang-tidy says about libstdc++'s stable_sort and Google Benchmark's macros. The builds warn of
@@ -57,6 +59,11 @@ def own_includes(path):
             places = (file.parent / name, ROOT / name, BUILD / "generated" / name)
             todo.extend(place.resolve() for place in places if place.is_file())
     return frozenset(found)
+
+
+def others_includes(path):
+    """The headers of others that a file and its headers of ours name."""
+    return {name for file in own_includes(path) for name in ANGLED.findall(file.read_text(encoding="utf-8"))}
 
 
 def key_of(paths, *more):
@@ -154,11 +161,13 @@ def tidy_jobs(tool):
     alike = defaultdict(list)
     for (_, command), group in groupby(commands, key=lambda command: command[:2]):
         words = [*shlex.split(command), *OTHERS_WARNINGS]
-        alike[language_flags(words)].append((words, sorted({file for *_, file in group})))
+        files = sorted({file for *_, file in group})
+        alike[language_flags(words), any(JSON in others_includes(file) for file in files)].append((words, files))
     # Only the compiler of the tool's own version precompiles for it.
     compiler = Path(shutil.which(tool)).resolve().with_name("clang++")
-    for flags, units in alike.items():
+    for (flags, has_json), units in alike.items():
         names = COMMON_IN_TESTS if any("GTEST" in flag for flag in flags) else COMMON
+        names = [*names, JSON] if has_json else names
         shortcut = Precompiled(compiler, flags, names) if len(units) >= WORTH_PRECOMPILING else list
         for words, files in units:
             yield partial(tidy, tool, identity, shortcut, words, files)
@@ -183,8 +192,7 @@ def header_jobs():
     for folder in FOLDERS:
         for header in sorted((ROOT / folder).rglob("*.hpp")):
             words = max(commands, key=lambda item: len(os.path.commonpath([item[0].parent, header])))[1]
-            named = {name for file in own_includes(header) for name in ANGLED.findall(file.read_text(encoding="utf-8"))}
-            alike[language_flags(words), tuple(sorted(named & HEAVY))].append((header, words))
+            alike[language_flags(words), tuple(sorted(others_includes(header) & HEAVY))].append((header, words))
     for (flags, heavy), headers in alike.items():
         # All of these include what is precompiled for them, so that it can hide no missing include.
         shortcut = Precompiled(compiler, flags, heavy) if heavy and len(headers) >= WORTH_PRECOMPILING else list
