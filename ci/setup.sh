@@ -211,15 +211,10 @@ if [ -e '.venv/reports[test].stamp' ]; then
 elif [ -z "$extra" ] && [ -e '.venv/reports[cpu-test].stamp' ]; then
   extra='[cpu-test]'
 fi
-# Each installation keeps only one core busy. If the second fails, the script still waits for the first.
 if [ "$tests" = yes ]; then
-  { install_new_torch; install_training_frameworks; } &
-  torch_installation=$!
-  trap wait EXIT
-fi
-install_reports "$extra"
-if [ "$tests" = yes ]; then
-  install_browser
-  wait "$torch_installation"
+  # Each installation keeps only one core busy. A pipeline runs both at once, fails if either does, and ends at Ctrl-C.
+  { { install_new_torch; install_training_frameworks; } >&3 | { install_reports "$extra"; install_browser; }; } 3>&1
+else
+  install_reports "$extra"
 fi
 if [ "$nightly" = yes ]; then install_cuda_torch; fi
