@@ -60,7 +60,8 @@ def an_overflow_in_any_bucket_undoes_the_whole_step():
 
 
 def a_scaled_training_equals_one_without_its_skipped_steps():
-    for spec in [TOPK, "onebit", "ef_signsgd", "dgc,density=0.05,clip=3"]:
+    # A clipped gradient is the same at any scale, so only a limit that is not reached shows a wrong scale.
+    for spec in [TOPK, "onebit", "ef_signsgd", "dgc,density=0.05,clip=3", "dgc,density=0.05,clip=1000"]:
         model, scaler = Dictated([(40, 31), (9,), (33, 35)]), torch.amp.GradScaler("cpu", growth_interval=2)
         # dgc draws its samples by the step, so here both trainings take the same steps.
         skipped = () if spec.startswith("dgc") else (3, 4)
