@@ -13,7 +13,7 @@ mergewise_test(unit_workloads
     user_model_test.cpp
     workload_test.cpp
   DEPENDS mergewise::workloads nlohmann_json::nlohmann_json fmt::fmt
-  LABELS unit TIER slow)
+  LABELS unit)
 
 # golden_models_test.cpp makes its tests from the files that it finds: they are listed anew when a file comes or goes.
 file(GLOB golden_models CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/golden/models/*.json)

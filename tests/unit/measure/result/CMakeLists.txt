@@ -2,4 +2,4 @@
 mergewise_test(unit_result
   SOURCES environment_test.cpp result_test.cpp trace_test.cpp write_file_test.cpp
   DEPENDS mergewise::result
-  LABELS unit TIER slow)
+  LABELS unit)

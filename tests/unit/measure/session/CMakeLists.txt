@@ -3,4 +3,4 @@ mergewise_test(unit_session
   SOURCES compressed_set_test.cpp
           ranking_test.cpp records_test.cpp sweep_table_test.cpp verdict_test.cpp workload_compute_test.cpp
   DEPENDS mergewise::advice mergewise::session
-  LABELS unit TIER slow)
+  LABELS unit)

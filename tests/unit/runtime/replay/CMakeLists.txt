@@ -5,5 +5,5 @@ mergewise_test(unit_replay
     half_gradients_test.cpp lockstep_test.cpp search_evaluator_test.cpp replayer_test.cpp spans_test.cpp
     topology_test.cpp
   DEPENDS allocation_counter mergewise::calibration mergewise::replay
-  LABELS unit TIER slow)
+  LABELS unit)
 add_subdirectory(cuda)
