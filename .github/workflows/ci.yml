@@ -31,7 +31,7 @@ jobs:
           - {name: slow, command: ci/test.sh slow}
           - {name: gpu, command: ci/with_cuda.sh ci/test.sh gpu}
           - {name: cuda12, command: ci/test.sh cuda12}
-          - {name: integration, command: ci/with_cuda.sh ci/test.sh integration}
+          - {name: integration, command: ci/test.sh integration}
           - {name: asan, command: ci/test.sh asan}
           - {name: tsan, command: ci/test.sh tsan}
           # These two compile each source by itself, and do not optimize.

@@ -28,7 +28,7 @@ def test_a_pull_request_runs_both_tiers_and_all_of_lint():
 
 
 def test_the_jobs_for_the_emulated_gpu_and_nvtx_have_nvcc():
-    assert {"cpu", "sample", "gpu", "integration"} <= parts_after("ci/with_cuda.sh ci/test.sh")
+    assert {"cpu", "sample", "gpu"} <= parts_after("ci/with_cuda.sh ci/test.sh")
     assert {"part": "kernels", "wrapper": "ci/with_cuda.sh"} in NIGHTLY["strategy"]["matrix"]["include"]
 
 
