@@ -120,7 +120,7 @@ void write_advice(const Result& result, const Recommendation& found,
   }
 }
 
-// If DDP's default has no time, nothing is advised, and the first row has the best plan.
+// If nothing is advised, the first row has DDP's default, or the best plan if that has no time.
 std::optional<std::size_t> advised_case(const nlohmann::json& advice) {
   if (advice.is_null() || advice.at("settings").empty()) return std::nullopt;
   const nlohmann::json& setting = advice.at("settings").at(0);
@@ -146,6 +146,8 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   Recommendation found =
       recommend(result.cases, options.local_launch, advised_case(*result.advice));
   if (found.advised) {
+    found.undecided =
+        result.advice->value("/settings/0/advised"_json_pointer, nlohmann::json()).is_null();
     found.caps = caps_for_ddp(found.advised->plan, result.profiles.at(found.advised->profile));
   }
   nlohmann::json advice = recommendation_json(found, files);

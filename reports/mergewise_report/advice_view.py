@@ -21,6 +21,7 @@ _OUTCOMES = {
     "compress": ("", "far", "compress, which is lossy"),
     "shard": ("FSDP", "gain", "shard with FSDP"),
     "too_large": ("too large", "same unfit", ""),
+    "undecided": ("undecided", "same", ""),
     "unknown": ("no advice", "same", ""),
 }
 

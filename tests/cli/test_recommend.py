@@ -138,7 +138,7 @@ def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     for words in ("Predictions: ", "off by at most", "may not hold on your cluster", "(one_host)", "Next:",
                   str(tmp_path / "plan.json"), str(tmp_path / "result.json"), "step [95 %]"):
         assert words in done.stdout
-    verdicts = ["merge as ", "do not merge: ", "it makes no difference: "]
+    verdicts = ["merge as ", "do not merge: ", "it makes no difference: ", "undecided: "]
     if any(0 < len(case["samples_ns"]) < 5 for case in cases):  # too few for an interval
         verdicts.append("no verdict: ")
     assert any(begin in done.stdout for begin in verdicts)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/advice/advice.hpp"
 
+#include "bench/analysis/advice/strategy_names.hpp"
 #include "bench/analysis/advice/training_code.hpp"
 #include "bench/core/text.hpp"
 #include "bench/stats/comparison.hpp"
@@ -11,6 +12,14 @@
 
 namespace mergewise {
 namespace {
+
+std::string origin_of_buckets(const Candidate& one) {
+  if (one.complexity == 0 || one.caps.empty()) return "";
+  if (!one.strategies.empty())
+    return fmt::format("The buckets are those of {}.", strategy_names(one.strategies));
+  if (one.derived_from.empty()) return "The cap comes from a search over caps.";
+  return fmt::format("The buckets are derived from {}.", strategy_name(one.derived_from));
+}
 
 class AdviceWriter {
  public:
@@ -112,9 +121,10 @@ class AdviceWriter {
   void write_keep() {
     advice_.outcome = "keep";
     const Candidate& kept = baseline();
-    advice_.headline =
-        fmt::format("Nothing is worth a change: the step {} {}.",
-                    kept.predicted ? "is predicted to take" : "takes", step_text(kept.step_ns));
+    advice_.headline = fmt::format(
+        "{}: the step {} {}.",
+        faster_but_unsafe(advice_).empty() ? "Nothing is worth a change" : "No safe change pays",
+        kept.predicted ? "is predicted to take" : "takes", step_text(kept.step_ns));
     std::string reason = kept.predicted ? "no other buckets are predicted to save more than 1 %"
                                         : "no other buckets are measurably faster";
     if (!kept.predicted && std::ranges::count(all_, kept.compressor, &Candidate::compressor) == 1) {
@@ -155,6 +165,7 @@ class AdviceWriter {
   void write_notes() {
     std::vector<std::string>& notes = advice_.notes;
     if (!question_.sends) return;
+    notes.push_back(origin_of_buckets(advised()));
     if (baseline().lossy()) {
       notes.push_back(fmt::format(
           "This compares with {}, which is lossy, since uncompressed DDP has no time here.",
@@ -162,15 +173,15 @@ class AdviceWriter {
     } else if (advised().lossy()) {
       const std::vector<Bytes>& caps = lossless().caps;
       const bool spelled = !caps.empty() && caps.size() <= kMaxPastedCaps;
-      notes.push_back(fmt::format("The best lossless setting is {}.",
-                                  spelled ? caps_argument(caps) : lossless().label));
+      notes.push_back(fmt::format("The best lossless setting is {}{}.",
+                                  spelled ? caps_argument(caps) : lossless().label,
+                                  lossless().complexity == 0 || lossless().strategies.empty()
+                                      ? ""
+                                      : ", from " + strategy_names(lossless().strategies)));
     }
     std::vector<std::string> stronger;
-    for (const std::size_t index : choice_.lossy) {
+    for (const std::size_t index : faster_but_unsafe(advice_)) {
       const Candidate& one = all_[index];
-      const bool tempting = saving(one.step_ns, lossless().step_ns) >= kMinLossyGain &&
-                            saving(one.step_ns, advised().step_ns) > kMinDifference;
-      if (!tempting || is_advisable(one)) continue;
       if (one.compressor_id() == "int4") {
         notes.emplace_back(kInt4Warning);
       } else {
@@ -178,7 +189,8 @@ class AdviceWriter {
       }
     }
     if (!stronger.empty())
-      notes.push_back(fmt::format("With {}, a training may need more steps.", join(stronger)));
+      notes.push_back(fmt::format("With {}, a training may need more steps, so it is not advised.",
+                                  join(stronger)));
     if (!baseline().lossy() && communication(advised().step_ns) >= kMinLossyGain) {
       const auto int8 = std::ranges::find(all_, "int8", &Candidate::compressor_id);
       if (int8 == all_.end()) notes.push_back(question_.untried);
@@ -208,6 +220,19 @@ SettingAdvice advise(Question question) {
   return advice;
 }
 
+std::vector<std::size_t> faster_but_unsafe(const SettingAdvice& advice) {
+  const std::vector<Candidate>& all = advice.question.candidates;
+  const Choice& choice = advice.choice;
+  if (!choice.advised || !choice.lossless) return {};
+  std::vector<std::size_t> found = choice.lossy;
+  std::erase_if(found, [&](std::size_t i) {
+    return is_advisable(all[i]) ||
+           saving(all[i].step_ns, all[*choice.lossless].step_ns) < kMinLossyGain ||
+           saving(all[i].step_ns, all[*choice.advised].step_ns) <= kMinDifference;
+  });
+  return found;
+}
+
 void keep_shown_candidates(SettingAdvice& advice) {
   std::vector<Candidate>& all = advice.question.candidates;
   std::vector<Candidate> shown;
@@ -220,7 +245,8 @@ void keep_shown_candidates(SettingAdvice& advice) {
   for (auto* index : {&advice.question.baseline, &advice.choice.lossless, &advice.choice.advised}) {
     if (*index) *index = moved_to[**index];
   }
-  advice.choice.lossy.clear();
+  std::erase_if(advice.choice.lossy, [&](std::size_t index) { return !moved_to[index]; });
+  for (std::size_t& index : advice.choice.lossy) index = moved_to[index].value();
   all = std::move(shown);
 }
 

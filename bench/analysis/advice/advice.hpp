@@ -56,6 +56,9 @@ struct SettingAdvice {
 /// The question must have a candidate. The caller adds `doubt`, since it knows the measurements.
 [[nodiscard]] SettingAdvice advise(Question question);
 
+/// Returns the best candidate of each compressor that would pay, but loses too much to be advised.
+[[nodiscard]] std::vector<std::size_t> faster_but_unsafe(const SettingAdvice& advice);
+
 /// Drops the candidates that have no row, so that a result of many settings stays small.
 void keep_shown_candidates(SettingAdvice& advice);
 

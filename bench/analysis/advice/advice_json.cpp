@@ -14,17 +14,11 @@ namespace mergewise {
 namespace {
 
 nlohmann::json candidate_json(const Candidate& one, bool with_memory) {
-  nlohmann::json out{{"label", one.label},
-                     {"compressor", one.compressor},
-                     {"lossy", one.lossy()},
-                     {"bucket_cap_mb", nullptr},
-                     {"bucket_cap_mb_list", nullptr},
-                     {"buckets", one.buckets},
-                     {"step_ns", one.step_ns},
-                     {"predicted", one.predicted},
-                     {"fits", one.fits},
-                     {"doubts", one.doubts},
-                     {"case", nullptr}};
+  nlohmann::json out{
+      {"label", one.label},       {"compressor", one.compressor},  {"lossy", one.lossy()},
+      {"bucket_cap_mb", nullptr}, {"bucket_cap_mb_list", nullptr}, {"buckets", one.buckets},
+      {"step_ns", one.step_ns},   {"predicted", one.predicted},    {"fits", one.fits},
+      {"doubts", one.doubts},     {"strategies", one.strategies},  {"case", nullptr}};
   if (one.caps.size() == 1) {
     out["bucket_cap_mb"] = cap_mebibytes(one.caps[0]);
   } else {
@@ -79,6 +73,21 @@ double saving_of(const SettingAdvice& advice, std::optional<std::size_t> index) 
                 question.candidates[*question.baseline].step_ns);
 }
 
+// Names the largest gain of a compressor that is not advised, if it exceeds `advised_saving`.
+std::string unsafe_gain_text(std::span<const SettingAdvice> settings, double advised_saving) {
+  std::string text;
+  double largest = advised_saving;
+  for (const SettingAdvice& one : settings) {
+    for (const std::size_t index : faster_but_unsafe(one)) {
+      if (saving_of(one, index) <= largest) continue;
+      largest = saving_of(one, index);
+      text = fmt::format("With {}, a step is up to {} shorter, but that is too lossy to advise.",
+                         one.question.candidates[index].compressor, percent_text(largest));
+    }
+  }
+  return text;
+}
+
 std::string overall_headline(std::span<const SettingAdvice> settings) {
   if (settings.empty()) return "There is no advice, since no setting of DDP has a usable time.";
   if (settings.size() == 1) return settings[0].headline;
@@ -102,13 +111,18 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
     if (some > 0)
       sentences.push_back(fmt::format("{} {} of {} settings.", start, some, settings.size()));
   };
-  count(changes > 0 ? "A change pays in" : "Nothing is worth a change in",
-        changes > 0 ? changes : compared);
+  const std::string unsafe = unsafe_gain_text(settings, std::max(lossless, lossy));
+  count("A change pays in", changes);
+  if (changes == 0)
+    count(unsafe.empty() ? "Nothing is worth a change in" : "No safe change pays in", compared);
   if (!savings.empty()) {
     const bool predicted = settings[0].question.candidates[0].predicted;
     sentences.push_back(fmt::format("It {} {}.", predicted ? "is predicted to save" : "saves",
                                     join(savings, ", and ")));
   }
+  if (!unsafe.empty()) sentences.push_back(unsafe);
+  count("The advice is undecided in",
+        std::ranges::count(settings, "undecided", &SettingAdvice::outcome));
   count("The job exceeds the GPU's memory in",
         std::ranges::count(settings, "too_large", &SettingAdvice::outcome));
   count("No gain is known in", std::ranges::count(settings, "unknown", &SettingAdvice::outcome));

@@ -2,6 +2,7 @@
 #include "bench/analysis/advice/advice_text.hpp"
 
 #include "bench/analysis/advice/advice.hpp"
+#include "bench/analysis/advice/strategy_names.hpp"
 #include "bench/analysis/advice/training_code.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
@@ -71,9 +72,13 @@ std::string settings_table(const json& settings) {
     std::vector<std::string> row{setting.at("title"),
                                  setting.at("outcome") == "too_large" ? "exceeds memory" : "none",
                                  "", ""};
+    if (setting.at("outcome") == "undecided") row[1] = "undecided";
     if (const json* advised = candidate_at(setting, "advised")) {
       row[1] = advised->at("label").get<std::string>() +
                (advised->at("lossy") == true ? " (lossy)" : "");
+      const auto strategies = advised->value("strategies", std::vector<std::string>());
+      if (setting.at("outcome") == "buckets" && !strategies.empty())
+        row[1] += " from " + strategy_names(strategies);
       row[2] = step_text(advised->at("step_ns"));
       row[3] = percent_text(advised_saving(setting));
     }
@@ -94,13 +99,17 @@ std::string advice_text(const json& advice) {
     return text;
   }
   if (settings.size() <= kMaxListedSettings) text = settings_table(settings);
-  const json& largest = *std::max_element(
-      settings.begin(), settings.end(),
-      [](const json& a, const json& b) { return advised_saving(a) < advised_saving(b); });
+  const auto interest = [](const json& setting) {
+    return std::pair(advised_saving(setting), setting.at("outcome") == "undecided");
+  };
+  const json& largest =
+      *std::max_element(settings.begin(), settings.end(),
+                        [&](const json& a, const json& b) { return interest(a) < interest(b); });
   return text +
          paragraph({advice.at("headline").get<std::string>(),
                     "The result has the advice for each setting.",
-                    advised_saving(largest) > 0 ? "This one gains most:" : "This is the first:"}) +
+                    advised_saving(largest) > 0 ? "The advised change saves most in this one:"
+                                                : "This is one of them:"}) +
          "\n" + setting_text(largest);
 }
 

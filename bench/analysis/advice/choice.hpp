@@ -37,6 +37,8 @@ struct Candidate {
   std::optional<Sharding> sharding{};  ///< It is empty under DDP.
   std::optional<PeakMemory> memory{};  ///< only in a simulation that knows its GPU
   std::map<Collective, Traffic> traffic{};  ///< only with `sharding`
+  std::vector<std::string> strategies{};    ///< the ids of the strategies that plan these buckets
+  std::string derived_from{};  ///< the strategy whose plan was shortened to these buckets, or ""
 
   [[nodiscard]] bool lossy() const { return compressor != "none"; }
   [[nodiscard]] std::string_view compressor_id() const {

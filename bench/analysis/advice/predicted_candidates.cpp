@@ -75,7 +75,10 @@ KnownPlans known_plans(std::span<const CaseRecord* const> cases) {
     if (record->strategy == "tuned") known.best_cap = record->plan.ends();
   }
   // A search that has reached its limit once would only reach it again.
-  if (known.best.empty() && !has_optimum && fastest != nullptr) known.best = fastest->plan.ends();
+  if (known.best.empty() && !has_optimum && fastest != nullptr) {
+    known.best = fastest->plan.ends();
+    known.best_strategy = fastest->strategy;
+  }
   return known;
 }
 
@@ -86,6 +89,7 @@ std::vector<Candidate> predicted_candidates(const TimeModel& model, const std::s
     BucketEnds ends = ends_of(model, {caps, current.find_unused});
     if (std::ranges::count(found, ends, &Candidate::ends) > 0) return;
     found.push_back(ddp_candidate(compressor, caps, std::move(ends), current));
+    if (caps.size() > 1) found.back().derived_from = known.best_strategy;
     found.back().step_ns = predict_iteration(model, found.back().ends);
   };
   add(current.caps);

@@ -17,6 +17,7 @@ struct KnownPlans {
   std::vector<std::size_t> best{};      ///< the optimum, or the fastest plan if its search gave up
   std::vector<std::size_t> best_cap{};  ///< the plan of the best single cap
   bool search = true;                   ///< whether to search for those that are not known
+  std::string best_strategy = "optimal";  ///< the strategy that planned `best`
 };
 
 /// Returns what the cases of one profile have found.

@@ -3,6 +3,7 @@
 
 #include "bench/analysis/advice/predicted_candidates.hpp"
 #include "bench/analysis/advice/training_code.hpp"
+#include "bench/analysis/advice/uncertainty.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/result/case_labels.hpp"
@@ -24,6 +25,12 @@ bool is_settable(const CaseRecord& record) {
   return !record.plan.groups.empty() && record.stored_sends->is_null() &&
          suits_training(record.plan, record.compressor != "none") &&
          (record.sweep.empty() || record.sweep == kUnswept);
+}
+
+void link_case(Candidate& candidate, std::size_t index, const CaseRecord& record) {
+  candidate.cases.push_back(index);
+  if (std::ranges::count(candidate.strategies, record.strategy) == 0)
+    candidate.strategies.push_back(record.strategy);
 }
 
 // The profiles of a resumed run's earlier cases are kept as JSON.
@@ -96,7 +103,7 @@ void add_measured_candidates(Question& question, const Result& result) {
       if (!caps) continue;
       same = all.insert(same, ddp_candidate(record.compressor, *caps, ends, question.current));
     }
-    same->cases.push_back(i);
+    link_case(*same, i, record);
   }
   for (Candidate& one : all) {
     const std::size_t typical = typical_case(result.cases, one.cases);
@@ -107,45 +114,21 @@ void add_measured_candidates(Question& question, const Result& result) {
   }
 }
 
-// Only the cases that the advice compares can make it doubtful.
-std::string doubt_about(const SettingAdvice& advice, std::span<const CaseRecord> cases) {
-  const Question& question = advice.question;
-  if (!question.baseline || !advice.choice.advised || !question.sends) return "";
-  const Candidate& baseline = question.candidates[*question.baseline];
-  const Candidate& advised = question.candidates[*advice.choice.advised];
-  const double to_beat = (1 - kMinDifference) * cases[advised.cases[0]].predicted_ns.value_or(0);
-  const auto promising = [&](const CaseRecord& record) {
-    return record.compressor == advised.compressor &&
-           record.predicted_ns.value_or(to_beat) < to_beat;
-  };
-  std::vector<CaseRecord> compared;
-  bool noisy = false;
-  for (const Candidate& one : question.candidates) {
-    // A disturbance or noise could hide the gain of a rival of a setting that is kept.
-    const bool rival = &advised == &baseline && &one != &baseline &&
-                       (one.compressor == baseline.compressor || is_advisable(one));
-    if (rival) {
-      const PlanComparison found = compare_pair(cases, one.cases, baseline.cases);
-      const double needed = one.compressor == baseline.compressor ? kMaxOverlooked : kMinLossyGain;
-      noisy = noisy || found.ordering == Ordering::kTooFewSamples ||
-              (found.ordering == Ordering::kInconclusive && found.ratio.interval.low < 1 - needed);
-    }
-    const CaseRecord& record = cases[one.cases[0]];
-    if (&one == &baseline || &one == &advised ||
-        (rival && record.predicted_ns.value_or(0) < to_beat))
-      compared.push_back(record);
-  }
+// A case that the run never reached has no plan yet, so it may have any.
+std::vector<const CaseRecord*> missing_cases(const Question& question,
+                                             std::span<const CaseRecord> cases) {
+  std::vector<const CaseRecord*> missing;
   for (const std::size_t i : question.cases) {
-    if (cases[i].status != CaseStatus::kPartial || is_timed(cases[i]) || !is_settable(cases[i]) ||
-        !promising(cases[i]))
-      continue;
-    return fmt::format(
-        "The run ended before {} was measured, which is predicted to be faster: give it more time "
-        "with --budget.",
-        cases[i].strategy);
+    const CaseRecord& record = cases[i];
+    if (record.status == CaseStatus::kSkipped || is_timed(record)) continue;
+    const auto has_its_plan = [&](const Candidate& one) {
+      return one.compressor == record.compressor && one.ends == record.plan.ends();
+    };
+    if (record.plan.groups.empty() ||
+        (is_settable(record) && std::ranges::none_of(question.candidates, has_its_plan)))
+      missing.push_back(&record);
   }
-  if (std::string text = distrust_text(compared); !text.empty()) return text;
-  return noisy ? "The noise could hide a gain, so measure more steps on an idle machine." : "";
+  return missing;
 }
 
 std::optional<SettingAdvice> advise_on_run(Question question, const Result& result) {
@@ -175,7 +158,7 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
         advice.headline.size() - 1,
         fmt::format(" ({} to {})", fixed(100 * (1 - ratio.high), 1), percent_text(1 - ratio.low)));
   }
-  advice.doubt = doubt_about(advice, result.cases);
+  add_uncertainty(advice, result.cases, missing_cases(advice.question, result.cases));
   return advice;
 }
 
@@ -235,7 +218,7 @@ void link_cases(std::span<Candidate> candidates, std::span<const CaseRecord> cas
     if (!is_settable(cases[i])) continue;
     const std::vector<std::size_t> ends = cases[i].plan.ends();
     for (Candidate& one : candidates) {
-      if (one.compressor == cases[i].compressor && one.ends == ends) one.cases.push_back(i);
+      if (one.compressor == cases[i].compressor && one.ends == ends) link_case(one, i, cases[i]);
     }
   }
 }

@@ -62,6 +62,7 @@ struct Recommendation {
   /// has the profile.
   std::vector<Bytes> caps;
   std::string compressor = "none";  ///< the label of the compressor of all cases
+  bool undecided = false;           ///< The result's advice names no setting. The caller sets it.
 };
 
 /// All cases must have the same workload, number of ranks and compressor. `one_host` means that all

@@ -50,9 +50,10 @@ std::string no_difference_text(const Recommendation& found) {
   const char* why =
       found.saved->distinguishable() ? "which is below 1 %" : "which is within the noise";
   return fmt::format(
-      "it makes no difference: merging as {} ({}) saves {} {} of the iteration compared with "
+      "{}: merging as {} ({}) saves {} {} of the iteration compared with "
       "sending "
       "every tensor alone, {}",
+      found.saved->ordering == Ordering::kInconclusive ? "undecided" : "it makes no difference",
       merged.strategy, bucket_count_text(merged), percent(found.saved->part),
       interval_text(*found.saved), why);
 }
@@ -147,9 +148,10 @@ std::string compression_text(const Recommendation& found) {
 
 std::string use_text(const Recommendation& found, const RecommendationFiles& files) {
   const CaseRecord& advised = *found.advised;
-  std::string text =
-      fmt::format("- {} has the advised buckets, those of {} ({})", files.plan.string(),
-                  advised.strategy, human_time(advised.summary->median));
+  std::string text = fmt::format(
+      "- {} has {}, those of {} ({})", files.plan.string(),
+      found.undecided ? "buckets that are not proven to be the best" : "the advised buckets",
+      advised.strategy, human_time(advised.summary->median));
   if (!suits_training(found.measured[0].plan, found.compressor != "none")) {
     text += fmt::format(": {} does more than all-reduce buckets when they are ready",
                         found.measured[0].strategy);

@@ -6,6 +6,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
 namespace mergewise {
 namespace {
@@ -132,7 +133,7 @@ class MeasuredAdvice : public ::testing::Test {
       add({4}, 100, 0.05);
       add({3, 4}, 100, 0.05);
       add({2, 4}, best_ms, 0.05);
-      count += advice().outcome == "keep" ? 0 : 1;
+      count += advice().code.empty() ? 0 : 1;
     }
     RecordProperty("changes_at_" + std::to_string(static_cast<int>(best_ms)), count);
     return count;
@@ -173,17 +174,61 @@ TEST_F(MeasuredAdvice, DoubtsOnlyTheCasesThatItRestsOn) {
   EXPECT_THAT(advice().doubt, HasSubstr("did not settle"));
 }
 
-TEST_F(MeasuredAdvice, KeepsTheDefaultWithItsReasonAndItsDoubt) {
+TEST_F(MeasuredAdvice, KeepsTheDefaultOnlyIfAGainIsExcluded) {
   add({1, 4}, 100);
   add({4}, 200);
   EXPECT_EQ(advice().action, "Keep the default: no other buckets are measurably faster.");
   EXPECT_EQ(advice().doubt, "");
   add({2, 4}, 97, 0.9);
-  EXPECT_THAT(advice().doubt, HasSubstr("noise could hide a gain"));
-  CaseRecord& unreached = add({3, 4}, 50);
-  unreached.status = CaseStatus::kPartial;
-  unreached.summary.reset();
-  EXPECT_THAT(advice().doubt, HasSubstr("more time"));
+  EXPECT_EQ(advice().outcome, "undecided");
+  EXPECT_THAT(advice().headline, HasSubstr("noise could hide a gain of up to"));
+}
+
+TEST_F(MeasuredAdvice, FewSamplesAreUndecided) {
+  add({1, 4}, 100, 0);
+  CaseRecord& rival = add({4}, 60, 0);
+  rival.strategy = "mg_wfbp";
+  rival.summary->count = 4;
+  EXPECT_EQ(advice().headline, "Undecided: MG-WFBP was 40.0 % faster, but 4 samples are too few.");
+  EXPECT_THAT(advice().action, HasSubstr("iterations.max"));
+  EXPECT_FALSE(advice().choice.advised);
+  rival.stopped = "budget";
+  EXPECT_THAT(advice().action, HasSubstr("--budget"));
+  add({2, 4}, 90, 0);
+  EXPECT_EQ(advice().outcome, "buckets");
+  EXPECT_THAT(advice().doubt, HasSubstr("MG-WFBP was 33.3 % faster"));
+}
+
+TEST_F(MeasuredAdvice, ARivalWithoutATimeIsUndecided) {
+  add({1, 4}, 100);
+  CaseRecord& rival = add({1, 4}, 50, 0, "int8");
+  rival.status = CaseStatus::kPartial;
+  rival.summary.reset();
+  EXPECT_THAT(advice().headline, HasSubstr("int8 was not measured, and is predicted to be 50.0 %"));
+  rival.compressor = "none";  // Its plan is now the baseline's.
+  EXPECT_EQ(advice().outcome, "keep");
+  rival.plan = {};
+  EXPECT_THAT(advice().action, HasSubstr("--budget"));
+  rival.status = CaseStatus::kFailed;
+  EXPECT_THAT(advice().action, HasSubstr("fix that failure"));
+}
+
+TEST_F(MeasuredAdvice, ADisturbedRivalThatShouldWinIsUndecided) {
+  add({1, 4}, 100);
+  CaseRecord& rival = add({4}, 110);
+  rival.predicted_ns = 80e6;
+  EXPECT_EQ(advice().outcome, "keep");
+  rival.flags = {"machine_bound"};
+  EXPECT_EQ(advice().outcome, "undecided");
+}
+
+TEST_F(MeasuredAdvice, NamesTheStrategiesAndALargerGainThatItDoesNotAdvise) {
+  add({1, 4}, 100, 0);
+  for (const char* strategy : {"optimal", "omgs", "mg_wfbp"}) add({4}, 97, 0).strategy = strategy;
+  add({1, 4}, 40, 0, "topk");
+  EXPECT_EQ(advice().notes.at(0), "The buckets are those of MG-WFBP, OMGS-SGD and `optimal`.");
+  EXPECT_THAT(advice_json(std::vector(2, advice())).at("headline").get<std::string>(),
+              HasSubstr("3.0 % without loss. With topk, a step is up to 60.0 % shorter, but"));
 }
 
 TEST_F(MeasuredAdvice, ClaimsNoGainWithoutTheDefault) {

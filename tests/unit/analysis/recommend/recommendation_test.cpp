@@ -92,9 +92,8 @@ TEST(Recommendation, SaysThatADifferenceWithinNoiseIsNone) {
     const auto found = of({measured("wfbp", 100e6, 0.2), measured("ddp", merged, 0.2, {1, 3})});
     EXPECT_EQ(found.verdict, Verdict::kNoDifference) << merged;
     EXPECT_FALSE(found.saved->distinguishable());
-    EXPECT_THAT(
-        recommendation_text(found, kFiles),
-        AllOf(HasSubstr("it makes no difference: merging as ddp"), HasSubstr("within the noise")));
+    EXPECT_THAT(recommendation_text(found, kFiles),
+                AllOf(HasSubstr("undecided: merging as ddp"), HasSubstr("within the noise")));
   }
 }
 

@@ -79,7 +79,7 @@ TEST(Verdicts, LowPowerIsTheFirstLine) {
   EXPECT_THAT(said, testing::StartsWith("Too noisy to rank 1 of 1 pair of plans: the time of "
                                         "optimal against ddp may be anything from -1"));
   EXPECT_THAT(ranking(cases), testing::StartsWith(said + "\ntiny"));
-  EXPECT_THAT(advice_with(cases).doubt, testing::HasSubstr("noise could hide a gain"));
+  EXPECT_THAT(advice_with(cases).headline, testing::HasSubstr("noise could hide a gain"));
 }
 
 TEST(Verdicts, APlanIsFasterOnlyIfAllItsCasesAre) {
