@@ -34,6 +34,8 @@ std::string what_to_check(const Explanation& why) {
 std::vector<Candidate> traced_candidates(const TracePrediction& prediction, Nanoseconds step) {
   std::vector<Candidate> all{{"the traced buckets", "none", step}};
   if (prediction.bucket_count > 0) all.push_back(prediction.setting);
+  if (prediction.gain_range)
+    all.push_back({"the best buckets", "none", step - prediction.gain_range->most, 1});
   for (const CompressionGain& one : prediction.compression) {
     all.emplace_back(ddp_candidate(one.compressor, {}, {}, {})).step_ns = step - one.gain;
   }
@@ -69,7 +71,7 @@ HostWords words_for(const HostLabel& label) {
   }
   return {"untraced", "Python or other untraced code",
           "check that the step is as slow without the profiler, and then mark the parts of your "
-          "loop with `record_function()` to have them named"};
+          "loop with `record_function()` or NVTX ranges to have them named"};
 }
 
 std::string TraceFindings::bucket_advice() const {
@@ -96,10 +98,6 @@ std::string TraceFindings::bucket_advice() const {
     return fmt::format("Buckets will not help: even free all-reduces would gain only {}.",
                        amount(cost_));
   }
-  if (prediction_.blocking) {
-    return "Let the all-reduces overlap the backward pass: launch them with `async_op=True`, and "
-           "wait only before the optimizer. Until then, more buckets gain nothing.";
-  }
   if (!prediction_.gain)
     return "No other buckets are proposed, because their gain cannot be predicted.";
   if (matters(*prediction_.gain)) {
@@ -109,7 +107,7 @@ std::string TraceFindings::bucket_advice() const {
         amount(*prediction_.gain), fixed(100 * prediction_.fit->scatter, 1));
   }
   if (prediction_.fit->with_max_latency) {
-    return "No other buckets are proposed, because none gain 2 % at every possible latency.";
+    return "No other buckets are proposed, because none gain 2 % at any possible latency.";
   }
   return fmt::format("Buckets will not help: the best ones are predicted to gain only {}.",
                      amount(*prediction_.gain));
@@ -123,6 +121,8 @@ std::string TraceFindings::why_no_buckets() const {
     reason = "the ranks send and receive as in a pipeline";
   } else if (rank_.has_graphs && !rank_.has_gradients) {
     reason = "CUDA graphs hide when the gradients are ready";
+  } else if (!rank_.has_gradients) {
+    reason = "the recording does not show when the gradients are ready";
   } else if (rank_.names_ddp) {
     reason = "DDP sends no plain all-reduces, as with a communication hook";
   }
@@ -227,9 +227,7 @@ void TraceFindings::advise_on_compression() {
   }
 }
 
-/// Collectives that overlap compute are somewhat slower than nccl-tests on idle GPUs.
 void TraceFindings::advise_on_bandwidth() {
-  constexpr double kAsExpected = 0.7;
   if (!diagnosis_.cluster) return;
   const std::string cluster = excerpt(diagnosis_.cluster->name);
   const auto longest = std::ranges::find_if(
@@ -245,12 +243,12 @@ void TraceFindings::advise_on_bandwidth() {
   }
   const double reached = longest->on_cluster.value_or(0) / longest->transfer;
   const char* verdict = "The network runs as expected, so only fewer bytes or more overlap help.";
-  if (reached < kAsExpected) {
+  if (reached < kAsOnCluster) {
     verdict =
         run_.has_all_ranks()
             ? "Check that the job uses the fast network: `NCCL_DEBUG=INFO` shows its transport."
             : "Its time may be waiting for the ranks that are not given.";
-  } else if (reached > 1 / kAsExpected) {
+  } else if (reached > 1 / kAsOnCluster) {
     verdict = "Check that the cluster describes the hosts of this run.";
   }
   diagnosis_.advice.push_back(fmt::format(
@@ -277,7 +275,8 @@ void TraceFindings::advise() {
       advice.back() += fmt::format(" Transfers cost at most {}, and may cost almost nothing.",
                                    amount(std::min(cost_ + others, whole_)));
   }
-  if (!prediction_.caps.empty()) {
+  const bool other_caps = !prediction_.caps.empty() && run_.is_ddp() && !prediction_.blocking;
+  if (other_caps) {
     advice.push_back(bucket_advice());
     diagnosis_.code = training_code(prediction_.setting, {});
   }
@@ -291,11 +290,12 @@ void TraceFindings::advise() {
   });
   add_of(causes.begin(), sending);
   advise_on_bandwidth();
-  if (run_.is_ddp() && prediction_.caps.empty()) advice.push_back(bucket_advice());
+  const bool advised = other_caps || advise_on_overlap();
+  if (run_.is_ddp() && !advised) advice.push_back(bucket_advice());
   advise_on_compression();
   const std::size_t before = advice.size();
   advise_on_traffic();
-  if (!run_.is_ddp() && advice.size() == before) advice.push_back(why_no_buckets());
+  if (!run_.is_ddp() && !advised && advice.size() == before) advice.push_back(why_no_buckets());
   add_of(sending, causes.end());
   if (rank_.slowdown && matters(*rank_.slowdown)) {
     advice.push_back(fmt::format(

@@ -90,6 +90,7 @@ void compare_with(const Cluster& cluster, const std::vector<SentInStep>& steps,
     const Nanoseconds time = median_sum(steps, [&](Bytes size) { return cost(size); });
     if (time <= 0) return;
     found.on_cluster = time;
+    found.cluster_cost = cost;
     const Nanoseconds scaled = median_sum(steps, [&](Bytes size) {
       return is_scaled(cluster, kind.first, ranks, size) ? cost(size) : 0;
     });

@@ -25,6 +25,7 @@ struct CollectiveBandwidth {
   std::optional<Nanoseconds> on_cluster;
   /// The origin of `on_cluster`: "measured", "scaled" from measurements, or "formula".
   std::string basis;
+  std::optional<CostModel> cluster_cost;  ///< It is set with `on_cluster`.
 
   /// Converts the time of these messages to their bus bandwidth in GB/s.
   [[nodiscard]] double bus_bandwidth(Nanoseconds time) const;

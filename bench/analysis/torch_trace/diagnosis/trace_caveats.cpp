@@ -162,8 +162,8 @@ void TraceFindings::add_prediction_caveats() {
   if (prediction_.fit && prediction_.fit->with_max_latency) {
     caveats.push_back({"latency_unknown",
                        fmt::format("The latency is not measurable with so few bucket sizes: it is "
-                                   "between 0 and {}. Only buckets that gain at both ends are "
-                                   "proposed, and other gains take it as 0.",
+                                   "between 0 and {}. Bucket sizes are proposed only if they gain "
+                                   "at both ends, and the gains of compression take it as 0.",
                                    milliseconds_text(prediction_.fit->with_max_latency->a_ns))});
   }
   if (!prediction_.profile) {

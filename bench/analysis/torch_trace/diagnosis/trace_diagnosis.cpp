@@ -122,14 +122,13 @@ TraceDiagnosis diagnose_traces(TracedRun run, std::optional<Cluster> cluster) {
   diagnosis.bandwidths =
       bandwidths_of(diagnosis.run, diagnosis.metrics.reference, diagnosis.cluster);
   diagnosis.traffic = traffic_of(diagnosis.run.ranks[diagnosis.metrics.reference]);
-  const bool ddp = diagnosis.run.is_ddp();
-  if (ddp) diagnosis.prediction = predict_for_trace(diagnosis.run, diagnosis.metrics);
+  diagnosis.prediction = predict_for_trace(diagnosis.run, diagnosis.metrics, diagnosis.bandwidths);
   detail::TraceFindings findings(diagnosis);
   findings.summarize();
   findings.find_causes();
   findings.advise();
   findings.add_recording_caveats();
-  if (ddp) findings.add_prediction_caveats();
+  if (diagnosis.run.is_ddp()) findings.add_prediction_caveats();
   return diagnosis;
 }
 

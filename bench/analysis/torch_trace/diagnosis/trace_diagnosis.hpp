@@ -38,7 +38,7 @@ struct TraceCaveat {
 struct TraceDiagnosis {
   TracedRun run;
   RunMetrics metrics;
-  TracePrediction prediction;                   ///< empty without DDP
+  TracePrediction prediction;
   std::vector<CollectiveBandwidth> bandwidths;  ///< of the reference rank
   std::vector<GroupTraffic> traffic;            ///< of the reference rank
   /// The traced setting of FSDP, and those that gain more than any that needs no more memory.

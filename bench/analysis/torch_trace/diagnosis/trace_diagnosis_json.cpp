@@ -164,9 +164,14 @@ json traced_timeline(const TraceDiagnosis& diagnosis) {
 void add_traced_prediction(const TracePrediction& prediction, Nanoseconds step, json& document) {
   const bool proposes = !prediction.caps.empty();
   document["bucket_cap_mb_list"] = proposes ? json(in_mebibytes(prediction.caps)) : json();
-  document["predicted_step_ns"] = proposes ? whole_ns(step - *prediction.gain) : json();
+  document["predicted_step_ns"] =
+      prediction.bucket_count > 0 ? whole_ns(step - *prediction.gain) : json();
+  const auto& range = prediction.gain_range;
+  document["predicted_step_range_ns"] =
+      range ? json{whole_ns(step - range->most), whole_ns(step - range->least)} : json();
   document["bf16_gain_bound_ns"] = whole_ns(prediction.bf16_bound);
   document["overlaps"] = document["kind"] == "ddp" ? json(!prediction.blocking) : json();
+  if (prediction.after_backward) document["overlaps"] = false;
   document["compression"] = json::array();
   for (const CompressionGain& one : prediction.compression) {
     document["compression"].push_back({{"compressor", one.compressor},
@@ -178,7 +183,8 @@ void add_traced_prediction(const TracePrediction& prediction, Nanoseconds step, 
     document["fit"] = {{"a_ns", fit->line.a_ns},
                        {"b_ns_per_byte", fit->line.b_ns_per_byte},
                        {"scatter", fit->scatter},
-                       {"latency_measured", !fit->with_max_latency}};
+                       {"latency_measured", !fit->with_max_latency && !fit->latency_from_cluster},
+                       {"latency_from_cluster", fit->latency_from_cluster}};
   }
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes the sentences of a diagnosis whose metrics are already computed. trace_causes.cpp,
-// trace_advice.cpp, trace_traffic_advice.cpp and trace_caveats.cpp each implement one part.
+// trace_caveats.cpp and the files of advice each implement one part.
 #pragma once
 
 #include "bench/analysis/diagnose/baseline_step.hpp"
@@ -51,6 +51,13 @@ class TraceFindings {
   [[nodiscard]] std::string late_advice(const Explanation& why) const;
   void advise_on_compression();
   void advise_on_bandwidth();
+
+  /// Returns whether it gave advice, which then replaces that of bucket_advice().
+  bool advise_on_overlap();
+  [[nodiscard]] Nanoseconds overlap_bound() const;
+  [[nodiscard]] bool buckets_start_late() const;
+  [[nodiscard]] std::string overlap_remedy() const;
+  [[nodiscard]] std::string overlap_gain() const;
 
   /// Returns the exposed transfers of a kind of group.
   [[nodiscard]] Nanoseconds exposed_in(GroupKind kind) const;

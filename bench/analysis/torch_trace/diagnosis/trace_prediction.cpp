@@ -4,6 +4,7 @@
 #include "bench/analysis/advice/predicted_candidates.hpp"
 #include "bench/analysis/diagnose/baseline_step.hpp"
 #include "bench/analysis/framework_export/export_ddp.hpp"
+#include "bench/analysis/torch_trace/steps/rank_groups.hpp"
 #include "bench/core/median.hpp"
 #include "bench/cost/wire.hpp"
 #include "bench/loaders/planning.hpp"
@@ -13,106 +14,9 @@
 
 #include <algorithm>
 #include <cmath>
-#include <map>
-#include <set>
 
 namespace mergewise {
 namespace {
-
-/// The typical duration of a busy period. `weight` is the number of steps in which it occurred.
-struct TransferPoint {
-  double count = 0;
-  double bytes = 0;
-  Nanoseconds duration = 0;
-  double weight = 0;
-};
-
-/// If ranks are missing, a duration can include waiting, so the minimum replaces the median.
-std::vector<TransferPoint> transfer_points(const RunMetrics& metrics, bool all_ranks) {
-  std::map<std::tuple<std::size_t, std::size_t, Bytes>, std::vector<Nanoseconds>> durations;
-  for (const MatchedStep& step : metrics.steps) {
-    for (const BusyPeriod& period : step.periods) {
-      durations[{period.first, period.count, period.bytes}].push_back(period.duration);
-    }
-  }
-  std::vector<TransferPoint> points;
-  for (const auto& [period, times] : durations) {
-    points.push_back({static_cast<double>(std::get<1>(period)),
-                      static_cast<double>(std::get<2>(period)),
-                      all_ranks ? median(times) : *std::min_element(times.begin(), times.end()),
-                      static_cast<double>(times.size())});
-  }
-  return points;
-}
-
-/// The sums for a least-squares fit of duration = a * count + b * bytes.
-struct TransferSums {
-  double cc = 0, cb = 0, bb = 0, cd = 0, bd = 0;
-
-  explicit TransferSums(const std::vector<TransferPoint>& points) {
-    for (const TransferPoint& point : points) {
-      cc += point.weight * point.count * point.count;
-      cb += point.weight * point.count * point.bytes;
-      bb += point.weight * point.bytes * point.bytes;
-      cd += point.weight * point.count * point.duration;
-      bd += point.weight * point.bytes * point.duration;
-    }
-  }
-  [[nodiscard]] LinearCost with_latency(Nanoseconds a) const {
-    return {a, std::max((bd - a * cb) / bb, 0.0)};
-  }
-  /// Needs two sizes. Neither a nor b is negative.
-  [[nodiscard]] LinearCost best() const {
-    const double determinant = cc * bb - cb * cb;
-    if (cc * bd < cb * cd) return {cd / cc, 0};
-    return with_latency(std::max((cd * bb - bd * cb) / determinant, 0.0));
-  }
-};
-
-double scatter_around(const LinearCost& line, const RunMetrics& metrics) {
-  std::vector<double> shares;
-  for (const MatchedStep& step : metrics.steps) {
-    Nanoseconds off = 0;
-    Nanoseconds all = 0;
-    for (const BusyPeriod& period : step.periods) {
-      const auto more = static_cast<double>(period.count - 1);
-      off += std::abs(line.at(period.bytes) + more * line.a_ns - period.duration);
-      all += period.duration;
-    }
-    shares.push_back(all > 0 ? off / all : 0);
-  }
-  return median(shares);
-}
-
-std::optional<TransferFit> fit_transfers(const RunMetrics& metrics, bool all_ranks) {
-  std::set<long> sizes;  // logarithmic size classes, about 10 % apart
-  for (const BucketMetrics& bucket : metrics.of_reference().buckets) {
-    if (bucket.bytes == 0) return std::nullopt;
-    sizes.insert(std::lround(10 * std::log(static_cast<double>(bucket.bytes))));
-  }
-  const std::vector<TransferPoint> points = transfer_points(metrics, all_ranks);
-  TransferPoint maxima;
-  double smallest = points.front().bytes;
-  double largest = 0;
-  Nanoseconds shortest = points.front().duration;
-  for (const TransferPoint& point : points) {
-    maxima.bytes = std::max(maxima.bytes, point.bytes);
-    maxima.duration = std::max(maxima.duration, point.duration);
-    smallest = std::min(smallest, point.bytes / point.count);
-    largest = std::max(largest, point.bytes / point.count);
-    shortest = std::min(shortest, point.duration / point.count);
-  }
-  const TransferSums sums(points);
-  if (largest > 1.5 * smallest && sums.best().b_ns_per_byte * maxima.bytes < maxima.duration / 2) {
-    return std::nullopt;
-  }
-  TransferFit fit{sums.best(), std::nullopt};
-  if (sizes.size() < 3 || largest < 4 * smallest) {
-    fit = {sums.with_latency(0), sums.with_latency(shortest)};
-  }
-  fit.scatter = scatter_around(fit.line, metrics);
-  return fit;
-}
 
 /// Returns the time from the start of the backward pass until `at`, without the stalls of blocking
 /// buckets, which are no layer's time.
@@ -158,7 +62,9 @@ std::vector<const TracedStep*> steps_with_tensors(const RankTrace& rank) {
   std::vector<const TracedStep*> steps;
   for (auto step = rank.steps.rbegin(); step != rank.steps.rend(); ++step) {
     if (step->tensors.empty() || step->several_passes) continue;
-    if (steps.empty() || step->bucket_ends == steps.front()->bucket_ends) steps.push_back(&*step);
+    if (steps.empty() || (step->bucket_ends == steps.front()->bucket_ends &&
+                          step->tensors.size() == steps.front()->tensors.size()))
+      steps.push_back(&*step);
   }
   if (2 * steps.size() < rank.steps.size()) steps.clear();
   return steps;
@@ -169,52 +75,91 @@ Profile with_line(Profile profile, const LinearCost& line) {
   return profile;
 }
 
+/// How the traced step sends its gradients.
+struct TracedPlan {
+  std::vector<std::size_t> ends;  // empty if nothing overlaps
+  Nanoseconds step = 0;
+  Nanoseconds cost = 0;
+};
+
 /// The performance model for one linear cost, and the traced step as that model predicts it.
 struct ModeledTrace {
   TimeModel model;
   BaselineStep baseline;
 
-  ModeledTrace(const Profile& profile, const std::vector<std::size_t>& ends,
-               const RunMetrics& metrics)
-      : model(profile), baseline{metrics.step, predict_iteration(model, ends), metrics.cost} {}
+  ModeledTrace(const Profile& profile, const TracedPlan& plan)
+      : model(profile),
+        baseline{plan.step,
+                 plan.ends.empty()
+                     ? model.forward() + model.ready(model.tensor_count() - 1) + plan.cost
+                     : predict_iteration(model, plan.ends),
+                 plan.cost} {}
 };
+
+/// Overlap gains most at a short latency and merging at a long one, so the least gain can lie
+/// between the extremes.
+std::optional<GainsByLatency> gain_range_of(const Profile& profile, const TracedPlan& plan,
+                                            const TransferFit& fit) {
+  const LinearCost slowest = fit.with_max_latency.value();
+  GainsByLatency range{plan.cost, 0};
+  for (const double part : {0.0, 0.03, 0.1, 0.25, 0.5, 1.0}) {
+    const LinearCost line{part * slowest.a_ns,
+                          std::lerp(fit.line.b_ns_per_byte, slowest.b_ns_per_byte, part)};
+    const ModeledTrace traced(with_line(profile, line), plan);
+    Nanoseconds gain = 0;
+    for (const Candidate& one : predicted_candidates(traced.model, "none", {}))
+      gain = std::max(gain, traced.baseline.gain(one.step_ns));
+    range = {std::min(range.least, gain), std::max(range.most, gain)};
+  }
+  return range.most >= kMinGain * plan.step ? std::optional(range) : std::nullopt;
+}
 
 /// If the latency is unknown, a plan counts with the smaller of its gains at both extremes. The
 /// gain must also survive the scatter, because on a saturated link a small error of the fit
 /// outweighs a small gain.
-void propose_buckets(const std::vector<std::size_t>& traced_ends, const RunMetrics& metrics,
-                     TracePrediction& prediction) {
+void propose_buckets(const TracedPlan& plan, TracePrediction& prediction) {
   const Profile& profile = *prediction.profile;
-  std::vector<ModeledTrace> models{{profile, traced_ends, metrics}};
+  std::vector<ModeledTrace> models{{profile, plan}};
   if (const auto& line = prediction.fit->with_max_latency) {
-    models.emplace_back(with_line(profile, *line), traced_ends, metrics);
+    models.emplace_back(with_line(profile, *line), plan);
   }
   const auto [a, b] = prediction.fit->line;
   const double slower = 1 + prediction.fit->scatter;
   const TimeModel pessimistic(with_line(profile, {slower * a, slower * b}));
   const BaselineStep& baseline = models.front().baseline;
   prediction.gain = 0;
-  std::vector<Candidate> candidates{{"the traced buckets", "none", metrics.step}};
-  const DdpSetting traced{shortest_caps(pessimistic, traced_ends)};
+  std::vector<Candidate> candidates{{"the traced buckets", "none", plan.step}};
+  const DdpSetting traced{plan.ends.empty() ? std::vector<Bytes>{}
+                                            : shortest_caps(pessimistic, plan.ends)};
   for (const ModeledTrace& planned : models) {
     for (Candidate& one : predicted_candidates(planned.model, "none", traced)) {
-      Nanoseconds gain = metrics.cost;
+      Nanoseconds gain = plan.cost;
       for (const ModeledTrace& evaluated : models) {
         gain =
             std::min(gain, evaluated.baseline.gain(predict_iteration(evaluated.model, one.ends)));
       }
       prediction.gain = std::max(*prediction.gain, gain);
       if (!baseline.worth(baseline.gain(predict_iteration(pessimistic, one.ends)))) continue;
-      one.step_ns = metrics.step - gain;
+      one.step_ns = plan.step - gain;
+      // Without overlap, even DDP's default is a change.
+      if (plan.ends.empty()) one.complexity = std::max(one.complexity, 1);
       candidates.push_back(std::move(one));
     }
   }
   const std::size_t best = choose(candidates, 0, {kMinGain}).lossless.value();
   if (best == 0) return;
   prediction.setting = candidates[best];
-  prediction.gain = metrics.step - prediction.setting.step_ns;
+  prediction.gain = plan.step - prediction.setting.step_ns;
   prediction.caps = caps_for_ddp(plan_from_ends("optimal", prediction.setting.ends), profile);
   prediction.bucket_count = prediction.setting.buckets;
+}
+
+/// Without overlap, the buckets that gain at every latency would give away most of the gain.
+void predict_buckets(const TracedPlan& plan, TracePrediction& prediction) {
+  const TransferFit& fit = *prediction.fit;
+  if (!plan.ends.empty() || !fit.with_max_latency) propose_buckets(plan, prediction);
+  if (prediction.bucket_count == 0 && fit.with_max_latency)
+    prediction.gain_range = gain_range_of(*prediction.profile, plan, fit);
 }
 
 /// Returns the cost of a compressor's collectives by the bytes of the fp32 bucket. The all-to-all
@@ -245,7 +190,7 @@ Nanoseconds gain_of_line(const RankTrace& rank, const RunMetrics& metrics, bool 
   // Where compute waits for the buckets, the cost shrinks as the transfers do.
   const Nanoseconds gain =
       serial ? std::min(before, metrics.cost) * (before > 0 ? 1 - after / before : 0)
-             : ModeledTrace(with_line(profile, line), ends, metrics)
+             : ModeledTrace(with_line(profile, line), {ends, metrics.step, metrics.cost})
                    .baseline.gain(predict_iteration(TimeModel(with_line(profile, other)), ends));
   return std::max(gain, 0.0);
 }
@@ -269,35 +214,81 @@ void predict_compression(const RankTrace& rank, const RunMetrics& metrics,
   if (!worth) prediction.compression.clear();
 }
 
+/// The line is one of the gradients' bytes, also where the job casts them before it sends them.
+std::optional<TransferFit> fit_of_gradients(const TracedRun& run, const RunMetrics& metrics,
+                                            const std::optional<ReducedAfterBackward>& after,
+                                            const std::vector<CollectiveBandwidth>& bandwidths) {
+  const auto same = std::ranges::find_if(bandwidths, [&](const CollectiveBandwidth& one) {
+    if (!after) return one.buckets;
+    return one.collective == nccl_tests_name(after->largest.name) &&
+           (after->largest.group_size == 0 || one.ranks == after->largest.group_size);
+  });
+  TracedTransfers buckets;
+  for (const BucketMetrics& bucket : metrics.of_reference().buckets)
+    buckets.sizes.push_back(bucket.bytes);
+  for (const MatchedStep& step : metrics.steps) buckets.steps.push_back(step.periods);
+  std::optional<TransferFit> fit =
+      fit_transfers(after ? after->transfers : buckets, run.has_all_ranks(),
+                    same == bandwidths.end() ? std::nullopt : same->cluster_cost);
+  if (fit && after) {
+    fit->line.b_ns_per_byte *= after->sent_per_byte;
+    if (fit->with_max_latency) fit->with_max_latency->b_ns_per_byte *= after->sent_per_byte;
+  }
+  return fit;
+}
+
+bool ddp_could_send(const TracedCollective& one, const TracedRun& run) {
+  return !one.scatters() && !one.unknown_peers &&
+         (one.group_size == 0 || one.group_size == run.world_size);
+}
+
 }  // namespace
 
-TracePrediction predict_for_trace(const TracedRun& run, const RunMetrics& metrics) {
+TracePrediction predict_for_trace(const TracedRun& run, const RunMetrics& metrics,
+                                  const std::vector<CollectiveBandwidth>& bandwidths) {
   const RankTrace& rank = run.ranks[metrics.reference];
   TracePrediction prediction;
+  const auto& after = prediction.after_backward = reduced_after_backward(rank);
+  if (!after && !run.is_ddp()) return prediction;
   prediction.blocking =
       2 * std::ranges::count_if(rank.steps, &TracedStep::blocking) > std::ssize(rank.steps);
-  prediction.fit = fit_transfers(metrics, run.has_all_ranks());
+  prediction.suits_ddp = rank.names_ddp;
+  if (after) {
+    prediction.suits_ddp = ddp_could_send(after->largest, run) &&
+                           (after->sent_per_byte == 0 || after->sent_per_byte == 1);
+    if (after->sent_per_byte == 0 || run.unmatched) return prediction;
+  } else if (prediction.blocking) {
+    // Under DDP it is a hook that blocks, and no cap changes that.
+    prediction.suits_ddp = !rank.names_ddp && ddp_could_send(rank.steps[0].buckets[0], run);
+  }
+  prediction.fit = fit_of_gradients(run, metrics, after, bandwidths);
   const std::vector<const TracedStep*> steps = steps_with_tensors(rank);
   // With find_unused_parameters, buckets are not filled in ready order.
   if (!steps.empty() && !rank.finds_unused) {
     prediction.profile = profile_of_steps(steps, &TracedStep::tensors, rank);
-    const std::int64_t ranks = rank.group_size > 0 ? rank.group_size : run.world_size.value_or(0);
+    if (after && static_cast<double>(after->largest.element_bytes) == 2 * after->sent_per_byte)
+      prediction.profile->grad_dtype = DType::kBfloat16;
+    const std::int64_t group = after ? after->largest.group_size : rank.group_size;
+    const std::int64_t ranks = group > 0 ? group : run.world_size.value_or(0);
     if (ranks > 0 && ranks < 1'000'000) prediction.profile->ranks = static_cast<int>(ranks);
   }
   if (!prediction.fit) return prediction;
   const auto holds_floats = [](const BucketMetrics& bucket) { return bucket.bytes % 4 == 0; };
   // Without all ranks, the fitted transfers may be waiting, which no setting shortens.
-  if (run.has_all_ranks() && rank.element_bytes != 2 &&
+  if (!after && run.has_all_ranks() && rank.element_bytes != 2 &&
       std::ranges::all_of(metrics.of_reference().buckets, holds_floats)) {
     predict_compression(rank, metrics, prediction);
   }
   if (prediction.profile) {
     prediction.profile = with_line(*prediction.profile, prediction.fit->line);
-    if (run.has_all_ranks() && !prediction.blocking)
-      propose_buckets(steps.front()->bucket_ends, metrics, prediction);
+    TracedPlan plan{steps.front()->bucket_ends, metrics.step, after ? after->cost : metrics.cost};
+    if (prediction.blocking) plan.ends.clear();
+    if (run.has_all_ranks()) predict_buckets(plan, prediction);
   }
   // Other frameworks would not understand DDP's limits.
-  if (!rank.names_ddp) prediction.caps.clear();
+  if (!prediction.suits_ddp) prediction.caps.clear();
+  // A profile would pass the cost of a cast or of a reduce-scatter off as an all-reduce's.
+  if (after && !prediction.suits_ddp) prediction.profile.reset();
   return prediction;
 }
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Predicts what other buckets or compressed gradients would gain in a traced DDP run. It fits a
+// Predicts what other buckets or compressed gradients would gain in a traced run. It fits a
 // linear cost model to the transfers in the trace.
 #pragma once
 
 #include "bench/analysis/advice/choice.hpp"
-#include "bench/analysis/torch_trace/diagnosis/trace_metrics.hpp"
+#include "bench/analysis/torch_trace/diagnosis/after_backward.hpp"
+#include "bench/analysis/torch_trace/diagnosis/trace_bandwidth.hpp"
 #include "bench/cost/profile.hpp"
 
 #include <optional>
@@ -13,22 +14,22 @@
 
 namespace mergewise {
 
-struct TransferFit {
-  LinearCost line;
-  /// Set if the bucket sizes are too similar to reveal the latency. `line` then has no latency, and
-  /// this fit has the largest possible one, which is the duration of the shortest transfer.
-  std::optional<LinearCost> with_max_latency;
-  /// The typical relative difference between a step's transfers and `line`.
-  double scatter = 0;
-};
-
 /// What a compressor would gain with the traced buckets. It counts no time for encoding.
 struct CompressionGain {
   std::string compressor;
   Nanoseconds gain = 0;
 };
 
+/// The gains of the best buckets at all latencies that the trace allows.
+struct GainsByLatency {
+  Nanoseconds least = 0;
+  Nanoseconds most = 0;
+};
+
 struct TracePrediction {
+  std::optional<ReducedAfterBackward> after_backward;
+  /// DDP has the traced buckets, or could replace the job's own all-reduces.
+  bool suits_ddp = false;
   /// Compute stands still for the buckets in most steps, so none of them overlaps it.
   bool blocking = false;
   /// Empty if the bucket sizes are unknown, or if the durations do not grow with them.
@@ -43,12 +44,16 @@ struct TracePrediction {
   std::size_t bucket_count = 0;  ///< of the better buckets, also outside DDP; 0 if there are none
   /// The gain of `caps`, or else of the best buckets. Empty if other buckets cannot be evaluated.
   std::optional<Nanoseconds> gain;
+  /// Set in place of better buckets if they depend on an unknown latency, and may gain kMinGain.
+  std::optional<GainsByLatency> gain_range;
   std::optional<Nanoseconds> bf16_bound;
   /// Empty unless the buckets are fp32, and the strongest compressor gains kMinGain of the step.
   std::vector<CompressionGain> compression;
 };
 
-/// The run must use DDP.
-[[nodiscard]] TracePrediction predict_for_trace(const TracedRun& run, const RunMetrics& metrics);
+/// The prediction is empty unless the run has buckets, or reduces after the backward pass.
+/// `bandwidths` are those of the reference rank.
+[[nodiscard]] TracePrediction predict_for_trace(const TracedRun& run, const RunMetrics& metrics,
+                                                const std::vector<CollectiveBandwidth>& bandwidths);
 
 }  // namespace mergewise

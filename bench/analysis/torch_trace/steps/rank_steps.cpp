@@ -120,6 +120,7 @@ class StepCutter {
   void add_busy_times(CutStep& cut) const;
   void add_backward_passes(CutStep& cut) const;
   void add_tensors(CutStep& cut) const;
+  void add_tensors_of_last_pass(CutStep& cut) const;
   [[nodiscard]] std::vector<TracedTensor> gradients_from(Nanoseconds begin,
                                                          const CutStep& cut) const;
   [[nodiscard]] Nanoseconds cost_of_tail(const CutStep& cut) const;
@@ -178,6 +179,8 @@ std::optional<CutStep> StepCutter::cut(const HostStep& mark, Nanoseconds next,
         cost_of_tail(cut) + stalls_.cost_before_last_bucket(
                                 step, between(timeline_.main, cut.begin, last_launch, kLaunchTime));
     step.blocking = most_buckets_block(step.buckets);
+  } else if (!step.backward_passes.empty()) {
+    add_tensors_of_last_pass(cut);
   }
   return cut;
 }
@@ -301,6 +304,16 @@ void StepCutter::add_tensors(CutStep& cut) const {
   }
   tensors.resize(add_up ? taken : 0);
   step.tensors = std::move(tensors);
+}
+
+void StepCutter::add_tensors_of_last_pass(CutStep& cut) const {
+  TracedStep& step = cut.step;
+  step.backward_start = step.backward_passes.back().first;
+  step.forward = step.backward_start - step.start;
+  for (const auto& [bytes, on_host] : gradients_from(cut.begin, cut)) {
+    const Nanoseconds ready = timeline_.ready(on_host);
+    if (ready >= step.backward_start) step.tensors.push_back({bytes, ready});
+  }
 }
 
 /// Returns the time that waiting for buckets adds after the last gradient. It replays the main

@@ -74,11 +74,12 @@ struct TracedStep {
   bool first = false;
   Nanoseconds start = 0;
   Nanoseconds end = 0;
-  Nanoseconds backward_start = 0;         ///< of the pass that fills the buckets
+  Nanoseconds backward_start = 0;         ///< of the pass that fills the buckets, or the last
   Nanoseconds forward = 0;                ///< all that comes before that pass
   std::vector<TracedCollective> buckets;  ///< by launch
   std::vector<TracedCollective> others;   ///< by launch
-  std::vector<TracedTensor> tensors;      ///< in ready order; empty unless they fill the buckets
+  /// They are in ready order. With buckets, there are none unless they fill these.
+  std::vector<TracedTensor> tensors;
   /// After how many tensors each bucket ends.
   std::vector<std::size_t> bucket_ends;
   bool several_passes = false;  ///< more than one backward pass sent buckets
