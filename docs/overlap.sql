@@ -3,9 +3,9 @@
 --   nsys export --type sqlite --output run.sqlite run.nsys-rep
 --   sqlite3 -header -column run.sqlite < docs/overlap.sql
 -- A row is a case. Its times are means over the measured iterations of all ranks, so the warm-up is left out. It needs
--- a run on GPUs with --nvtx groups (or layers) and without CUDA graphs. Work belongs to the range in which it was
--- launched, whatever it is called. As with `activity: true`, only the forward and backward passes are compute, and not
--- compression or packing.
+-- a run on GPUs with --nvtx groups (or layers) and without CUDA graphs. Work belongs to the range in which its thread
+-- launched it, whatever it is called. As with `activity: true`, only the forward and backward passes are compute, and
+-- not compression or packing. `mergewise diagnose run.sqlite` prints the same figures.
 
 -- An export lacks the tables that would be empty. SQLite takes these only then.
 ATTACH ':memory:' AS absent;
@@ -13,11 +13,14 @@ CREATE TABLE absent.CUPTI_ACTIVITY_KIND_RUNTIME (start, eventClass, globalTid, c
 CREATE TABLE absent.CUPTI_ACTIVITY_KIND_KERNEL (start, end, globalPid, correlationId);
 CREATE TABLE absent.CUPTI_ACTIVITY_KIND_MEMCPY (start, end, globalPid, correlationId);
 CREATE TABLE absent.CUPTI_ACTIVITY_KIND_MEMSET (start, end, globalPid, correlationId);
+CREATE TABLE absent.ANALYSIS_DETAILS (duration);
 
--- A process is the upper part of its threads' numbers.
+-- A process is the upper part of its threads' numbers. A range that ends with the recording was cut off.
 CREATE TEMP TABLE ranges AS
-  SELECT event.start, event.end, event.globalTid >> 24 AS process, name.value AS name
-  FROM NVTX_EVENTS AS event JOIN StringIds AS name ON name.id = event.textId;
+  SELECT event.start, event.end, event.globalTid >> 24 AS process, event.globalTid AS thread,
+    COALESCE(event.text, name.value) AS name
+  FROM NVTX_EVENTS AS event LEFT JOIN StringIds AS name ON name.id = event.textId
+  WHERE event.end NOT IN (SELECT duration FROM ANALYSIS_DETAILS);
 CREATE INDEX temp.ranges_by_start ON ranges (process, start);
 
 CREATE TEMP TABLE measured AS
@@ -28,23 +31,23 @@ CREATE TEMP TABLE measured AS
 
 -- Calls of class 67 are backtraces of calls that are there already.
 CREATE TEMP TABLE calls AS
-  SELECT globalTid >> 24 AS process, correlationId, MIN(start) AS start
+  SELECT globalTid >> 24 AS process, globalTid AS thread, correlationId, MIN(start) AS start
   FROM CUPTI_ACTIVITY_KIND_RUNTIME WHERE eventClass <> 67 GROUP BY process, correlationId;
 CREATE INDEX temp.calls_by_id ON calls (correlationId, process);
 
 CREATE TEMP TABLE launched AS
-  SELECT work.start, work.end, calls.process, calls.start AS call
+  SELECT work.start, work.end, calls.process, calls.thread, calls.start AS call
   FROM (SELECT start, end, globalPid, correlationId FROM CUPTI_ACTIVITY_KIND_KERNEL UNION ALL
         SELECT start, end, globalPid, correlationId FROM CUPTI_ACTIVITY_KIND_MEMCPY UNION ALL
         SELECT start, end, globalPid, correlationId FROM CUPTI_ACTIVITY_KIND_MEMSET) AS work
   CROSS JOIN calls ON calls.correlationId = work.correlationId AND calls.process = work.globalPid >> 24;
-CREATE INDEX temp.launched_by_call ON launched (process, call);
+CREATE INDEX temp.launched_by_call ON launched (thread, call);
 
 WITH work AS (
   SELECT of_case, launched.*, name GLOB 'collective, *' AS sends
   FROM measured CROSS JOIN launched
   WHERE (name GLOB 'collective, *' OR name GLOB 'forward of *' OR name GLOB 'backward of *' OR name GLOB 'backward, group *')
-    AND launched.process = measured.process AND call BETWEEN measured.start AND measured.end
+    AND launched.thread = measured.thread AND call BETWEEN measured.start AND measured.end
 ), with_gaps AS (
   SELECT *, start - MAX(end) OVER (PARTITION BY of_case, process, sends ORDER BY start
                                    ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS gap

@@ -2,8 +2,11 @@
 // `mergewise diagnose` reads profiler traces or a result, and explains how much time communication
 // costs, why, and what would help.
 #include "bench/analysis/diagnose/stored_result.hpp"
+#include "bench/analysis/torch_trace/diagnosis/diagnose_arguments.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
+#include "bench/analysis/torch_trace/run/trace_files.hpp"
 #include "bench/cli/commands.hpp"
+#include "bench/cli/help/diagnose_footer.hpp"
 #include "bench/cli/report_option.hpp"
 #include "bench/loaders/data_directory.hpp"
 #include "bench/measure/result/output_checks.hpp"
@@ -18,33 +21,6 @@
 
 namespace mergewise {
 namespace {
-
-constexpr const char* kDiagnoseFooter =
-    "Record a few steps on every rank of your training:\n"
-    "  from torch.profiler import ProfilerActivity, profile, schedule\n"
-    "  with profile(activities=[ProfilerActivity.CPU, ProfilerActivity.CUDA],\n"
-    "               schedule=schedule(wait=2, warmup=2, active=10, repeat=1),\n"
-    "               record_shapes=True) as p:\n"
-    "      for batch in ...:\n"
-    "          ...  # one training step\n"
-    "          p.step()\n"
-    "  p.export_chrome_trace(f\"traces/rank{torch.distributed.get_rank()}.json.gz\")\n"
-    "The diagnosis names the largest cause first: a late rank, an idle device, other collectives, "
-    "or the "
-    "buckets.\n"
-    "It names a rank only if chance cannot explain how late it is.\n"
-    "It proposes other buckets only if they are predicted to gain 2 % or more.\n"
-    "Given the result.json of `run` or `simulate`, it explains the exposed time of every case.";
-
-struct DiagnoseArguments {
-  std::vector<std::string> files;
-  std::string out = "out/diagnose";
-  std::string profile_out;
-  std::string cluster;
-  std::string format = "table";
-  bool report = true;
-  bool only_advice = false;
-};
 
 void check_diagnose_outputs(const DiagnoseArguments& arguments,
                             const std::vector<std::filesystem::path>& inputs) {
@@ -68,6 +44,11 @@ void replace_report(const std::filesystem::path& file, const DiagnoseArguments& 
   if (arguments.report) write_report_page(file, arguments.format);
 }
 
+void reject_nsight_options(const DiagnoseArguments& given) {
+  if (given.step.empty() && given.world_size == 0) return;
+  throw InputError("--step and --world-size are for profiles of Nsight Systems: leave them out");
+}
+
 ExitCode diagnose_trace_files(const DiagnoseArguments& arguments) {
   const std::vector<std::filesystem::path> paths(arguments.files.begin(), arguments.files.end());
   // The outputs are checked before a minute of reading, and again for the files of directories.
@@ -80,6 +61,7 @@ ExitCode diagnose_trace_files(const DiagnoseArguments& arguments) {
   prepare_output_directory(arguments.out);
   check_output_file(arguments.profile_out, "--profile-out");
   const TraceDiagnosis diagnosis = diagnose_traces(read_traced_run(paths), std::move(cluster));
+  reject_nsight_options(arguments);
   check_diagnose_outputs(arguments, diagnosis.run.files);
   if (!arguments.profile_out.empty()) write_traced_profile(diagnosis, arguments.profile_out);
   const std::string document = trace_diagnosis_document(diagnosis).dump() + "\n";
@@ -98,6 +80,7 @@ ExitCode diagnose_result_file(const std::filesystem::path& result,
         "{} is a result and not a trace: give it alone, and without --profile-out or --cluster",
         result.string()));
   }
+  reject_nsight_options(arguments);
   const auto print = [&](const DiagnosedResult& found) {
     fmt::print("{}", arguments.format == "json" ? found.diagnosis->dump() + "\n" : found.text);
   };
@@ -123,7 +106,11 @@ ExitCode diagnose_files(const DiagnoseArguments& arguments) {
     throw InputError("--advice: " + arguments.files[0] +
                      " is no result, expected the result.json of `run` or `simulate`");
   }
-  return diagnose_trace_files(arguments);
+  try {
+    return diagnose_trace_files(arguments);
+  } catch (const NsightProfileError&) {
+    exec_report_command(nsight_command(arguments), report_command_directories());
+  }
 }
 
 }  // namespace
@@ -134,9 +121,10 @@ void add_diagnose_command(CLI::App& app, Action& action) {
                                      "costs, why, and what would help");
   const auto arguments = std::make_shared<DiagnoseArguments>();
   command
-      ->add_option("FILE", arguments->files,
-                   "Traces of the ranks of one run: .json or .json.gz files, a directory of them, "
-                   "or a merged file; or one result.json")
+      ->add_option(
+          "FILE", arguments->files,
+          "Traces of the ranks of one run: .json or .json.gz files, a directory of them, "
+          "or a merged file; .sqlite or .nsys-rep files of Nsight Systems; or one result.json")
       ->required();
   command
       ->add_option("-o,--out,--output", arguments->out, "Directory for diagnosis.json and its page")
@@ -146,6 +134,12 @@ void add_diagnose_command(CLI::App& app, Action& action) {
   command->add_option("--cluster", arguments->cluster,
                       "Compare the bandwidths with a cluster: the file of `import nccl-tests`, or "
                       "one of `mergewise list clusters`");
+  command->add_option("--step", arguments->step,
+                      "For Nsight Systems: the name of a step's NVTX range, or a pattern with *");
+  command
+      ->add_option("--world-size", arguments->world_size,
+                   "For Nsight Systems: the number of ranks of the whole job")
+      ->check(CLI::Range(1, 1'000'000));
   command->add_flag("--advice", arguments->only_advice,
                     "Print only the advice of a result, and write no file");
   add_report_option(*command, arguments->report);

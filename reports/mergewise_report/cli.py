@@ -35,6 +35,10 @@ def main(arguments=None):
     arguments = sys.argv[1:] if is_program else list(arguments)
     if arguments and arguments[0] in tracking_commands.COMMANDS:
         return tracking_commands.run(arguments, replace_process=is_program)
+    if arguments[:1] == ["diagnose-nsight"]:
+        from mergewise_report.nsight import command
+
+        return command.main(arguments[1:])
     parser = Parser(
         prog="mergewise-report",
         description="Creates reports from Mergewise result files. `mergewise report` and `mergewise-report` are the "
@@ -151,10 +155,9 @@ def _page_of_its_own(documents: list[Node], measured: list[str]) -> str | None:
         raise ResultError(f"{root.file}: is a {kind}, which has a page of its own; give it alone")
     if kind == "reproduction":
         return reproduction.build(reproduction.papers_from(root))
-    traced = diagnosis.diagnosis_from(root)
     from mergewise_report import diagnosis_page  # It needs matplotlib, which errors should not wait for.
 
-    return diagnosis_page.build(traced)
+    return diagnosis_page.of_document(root)
 
 
 def _result_page(documents: list[Node], measured: list[str]) -> str:

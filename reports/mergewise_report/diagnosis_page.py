@@ -6,15 +6,23 @@ import re
 from collections import defaultdict
 
 from mergewise_report import causes, units
-from mergewise_report.diagnosis import TraceDiagnosis
+from mergewise_report.diagnosis import TraceDiagnosis, diagnosis_from
+from mergewise_report.document import Node
 from mergewise_report.figures import canvas, rank_steps, ranks_by_steps
 from mergewise_report.lists import listed
+from mergewise_report.nsight.cases import SOURCE
+from mergewise_report.nsight.page import build as page_of_run
 from mergewise_report.rendering import render
 
 MAX_RANKS_DRAWN = 16
 MAX_STEPS_DRAWN = 100
 MAX_OPEN_ROWS = 30
 _SHORT_TAIL = 0.1  # A tail below this fraction of the step is drawn again, enlarged.
+
+
+def of_document(root: Node) -> str:
+    """Returns the page of a diagnosis.json, which may be that of a profiled run."""
+    return page_of_run(root) if root.get("source").value == SOURCE else build(diagnosis_from(root))
 
 
 def build(found: TraceDiagnosis) -> str:

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """docs/overlap.sql on databases made by hand, and on an export of the real Nsight Systems."""
 
+import json
+import os
 import shutil
 import sqlite3
 import subprocess
@@ -121,3 +123,9 @@ def test_a_real_profile_names_each_case_and_phase(program: Any, make_config: Any
     assert dict(export.database.execute(counted)) == cases and len(cases) == 4
     names = {name for name, in export.database.execute("SELECT name FROM ranges")}
     assert names >= {f"{case}, {phase}" for case in cases for phase in ("verification", "warm-up", "timeline")}
+    done = program.run("diagnose", tmp_path / "run.nsys-rep", "--json", "--out", tmp_path / "diagnosed",
+                       PATH=f"{Path(nsys).parent}:{os.environ['PATH']}")
+    assert done.returncode == 0, done.stderr
+    found = json.loads(done.stdout)["cases"]
+    assert {case["name"]: case["ranks"] * case["iterations"] for case in found} == cases
+    assert all(0 < case["exposed_ns"] <= case["busy_ns"] < case["step_ns"] for case in found)

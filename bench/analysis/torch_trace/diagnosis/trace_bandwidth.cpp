@@ -33,7 +33,8 @@ std::map<MessageKind, std::vector<SentInStep>> messages_of(const TracedRun& run,
     for (const auto* list : {&own.buckets, &own.others}) {
       for (const TracedCollective& traced : *list) {
         const std::string name = nccl_tests_name(traced.name);
-        const std::int64_t ranks = traced.group_size > 0 || traced.unknown_peers
+        const std::int64_t ranks = traced.group_size > 0 || traced.unknown_peers ||
+                                           (run.ranks[rank].from_nsight && !traced.group.empty())
                                        ? traced.group_size
                                        : run.world_size.value_or(0);
         if (name.empty() || traced.bytes == 0 || ranks < 2 || ranks > kMaxGroupSize) continue;

@@ -88,6 +88,11 @@ TraceCaveat why_no_tensors(const TraceDiagnosis& diagnosis) {
             "find_unused_parameters is on, and the trace does not show in which order DDP then "
             "fills its buckets (`mergewise.tune()` can search for them)"};
   }
+  if (rank.from_nsight) {
+    return {"no_sizes",
+            "the profile does not show the gradients that fill the buckets (run the steps under "
+            "`torch.autograd.profiler.emit_nvtx(record_shapes=True)`, or use torch.profiler)"};
+  }
   if (!knows_bucket_sizes(diagnosis.metrics.of_reference())) {
     return {"no_sizes", "the trace has no sizes (record it with record_shapes=True)"};
   }
@@ -115,9 +120,13 @@ void TraceFindings::add_recording_caveats() {
                        "hosts' clocks differ, which does no harm, or these are different runs."});
   }
   if (run_.step_count() < 3) {
-    caveats.push_back({"few_steps",
-                       "There are fewer than 3 steps, which may not be typical. Record more, with "
-                       "schedule(wait=2, warmup=2, active=5) and step() of the profiler."});
+    caveats.push_back(
+        {"few_steps",
+         fmt::format(
+             "There are fewer than 3 steps, which may not be typical. Record more, with {}.",
+             rank_.from_nsight
+                 ? "an NVTX range around each"
+                 : "schedule(wait=2, warmup=2, active=5) and step() of the profiler")});
   }
   if (lacks_kernels()) {
     caveats.push_back(

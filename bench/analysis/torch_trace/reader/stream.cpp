@@ -265,6 +265,10 @@ std::string* TraceReader::text_field() {
     if (argument_key_ == Field::kGroup) return &event_.group;
   } else if (depth_ == 1 && top_key_ == "host_name") {
     return &parsed_.header.host;
+  } else if (depth_ == 1 && top_key_ == "nsight_export") {
+    return &parsed_.header.nsight_export;
+  } else if (depth_ == 2 && top_key_ == "nsight_notes") {
+    return &parsed_.header.nsight_notes.emplace_back();
   } else if (depth_ == 2 && top_key_ == "distributedInfo" && second_key_ == "backend") {
     return &parsed_.header.backend;
   }

@@ -36,7 +36,7 @@ struct TraceEvent {
   std::int64_t shape_count = 0;
   std::int64_t rank = -1;  // only merged files have it
   std::int64_t group_size = 0;
-  double bytes = 0;        // of a copy
+  double bytes = 0;        // of a copy, or of a collective in Nsight Systems
   double elements = 0;     // of a kernel's collective, or of a list of one flat tensor
   std::uint64_t grid = 0;  // a hash of a kernel's grid dimensions
 
@@ -91,6 +91,9 @@ struct TraceHeader {
   Nanoseconds base_time = 0;            ///< from 1970 to the time 0 of the events
   std::size_t first_repaired_line = 0;  ///< 0: the file is valid JSON
   double device_memory = 0;             ///< the bytes of a GPU; 0: not recorded
+  /// The profile of Nsight Systems from which mergewise_report/nsight wrote this trace, or "".
+  std::string nsight_export;
+  std::vector<std::string> nsight_notes;
 };
 
 class TraceSink {

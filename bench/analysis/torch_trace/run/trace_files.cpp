@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <fstream>
 #include <set>
 
 namespace mergewise {
@@ -16,6 +17,31 @@ constexpr int kMaxDirectoryDepth = 3;
 constexpr const char* kHowToRecord =
     "record a few training steps on every rank with torch.profiler, with the activities CPU and "
     "CUDA and record_shapes=True (`mergewise diagnose --help` shows how)";
+
+bool has_nsight_name(const std::filesystem::path& file) {
+  const std::string name = as_id(file.filename().string());
+  const auto endings = {".sqlite", ".sqlite.gz", ".sqlite.xz", ".nsys-rep", ".qdrep"};
+  return std::ranges::any_of(endings, [&](const char* end) { return name.ends_with(as_id(end)); });
+}
+
+/// A pipe is not looked into, since it can be read only once.
+bool is_sqlite(const std::filesystem::path& file) {
+  std::error_code failed;
+  std::string head(6, ' ');
+  if (std::filesystem::is_regular_file(file, failed))
+    std::ifstream(file).read(head.data(), std::ssize(head));
+  return head == "SQLite";
+}
+
+std::string why_profile_not_diagnosable(const RankTrace& rank) {
+  if (!rank.has_collectives) {
+    return "has no kernels of NCCL: record some steps of a job with two or more ranks, or give "
+           "`mergewise run` the option `--nvtx groups`";
+  }
+  if (rank.parallelism == Parallelism::kDdp && rank.steps.empty())
+    return "has no whole step with buckets: name the NVTX range around a whole step with --step";
+  return "";
+}
 
 std::string why_no_collectives(const RankTrace& rank) {
   const std::string backend = as_id(rank.backend);
@@ -39,6 +65,7 @@ std::string why_no_collectives(const RankTrace& rank) {
 
 /// Returns the cause and the fix, or "" for a trace that can be diagnosed.
 std::string why_not_diagnosable(const RankTrace& rank) {
+  if (rank.from_nsight) return why_profile_not_diagnosable(rank);
   if (rank.several_processes) {
     return "contains several processes whose events have no \"rank\": give the file that each rank "
            "wrote";
@@ -64,14 +91,16 @@ std::string why_not_diagnosable(const RankTrace& rank) {
 struct TraceFiles {
   std::vector<RankTrace> ranks;
   std::vector<std::string>& notes;
+  bool saw_nsight = false;
 
   /// Returns false if the file is JSON but not a trace.
   bool add_file(const std::filesystem::path& file, bool in_directory) {
     std::vector<RankTrace> read = read_rank_traces(file, in_directory);
     for (RankTrace& rank : read) {
       if (const std::string why = why_not_diagnosable(rank); !why.empty()) {
-        throw InputError(file.string() + ": " + why);
+        throw InputError(rank.file.string() + ": " + why);
       }
+      notes.insert(notes.end(), rank.notes.begin(), rank.notes.end());
       ranks.push_back(std::move(rank));
     }
     if (!read.empty() && ranks.back().untimed_events > 0) {
@@ -96,6 +125,7 @@ struct TraceFiles {
     for (const std::filesystem::path& entry : entries) {
       const std::string name = as_id(entry.filename().string());
       if (name.starts_with('.')) continue;
+      saw_nsight = saw_nsight || has_nsight_name(entry);
       if (std::filesystem::is_directory(entry, failed)) {
         below.push_back(entry);
       } else if ((name.ends_with(".json") || name.ends_with(".json.gz")) &&
@@ -122,6 +152,7 @@ struct TraceFiles {
       if (ranks.size() > before) return;
       level = std::move(next);
     }
+    if (saw_nsight) throw NsightProfileError(top);
     throw InputError(fmt::format(
         "{}: contains no profiler trace (*.json or *.json.gz), nor do {} levels of subdirectories: "
         "give the files, or {}",
@@ -139,6 +170,8 @@ std::vector<RankTrace> read_trace_files(const std::vector<std::filesystem::path>
     std::error_code failed;
     if (std::filesystem::is_directory(path, failed)) {
       files.add_directory(path);
+    } else if (has_nsight_name(path) || (files.ranks.empty() && is_sqlite(path))) {
+      throw NsightProfileError(path);
     } else {
       files.add_file(path, false);
     }

@@ -4,12 +4,20 @@
 #pragma once
 
 #include "bench/analysis/torch_trace/steps/rank_trace.hpp"
+#include "bench/core/error.hpp"
 
 #include <filesystem>
 #include <string>
 #include <vector>
 
 namespace mergewise {
+
+/// A path holds profiles of Nsight Systems, which the Python package must convert first.
+class NsightProfileError : public InputError {
+ public:
+  explicit NsightProfileError(const std::filesystem::path& file)
+      : InputError(file.string() + ": is a profile of Nsight Systems, expected a trace") {}
+};
 
 /// Reads the given files, and the *.json and *.json.gz files in the given directories. A directory
 /// without traces stands for its subdirectories. Returns at least one trace, or throws InputError.

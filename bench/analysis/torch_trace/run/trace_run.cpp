@@ -98,7 +98,8 @@ void keep_common_steps(TracedRun& run) {
   if (!had_steps || run.step_count() > 0) return;
   const bool is_known = other != run.ranks.begin() && other != run.ranks.end();
   reject_different_runs(first, is_known ? *other : run.ranks.back(),
-                        "the ranks have no ProfilerStep in common");
+                        first.from_nsight ? "the ranks have no step in common"
+                                          : "the ranks have no ProfilerStep in common");
 }
 
 /// Adds the profiler steps of `cycle` that none of the steps `kept` contains.
@@ -130,8 +131,9 @@ void note_left_out(TracedRun& run) {
       fmt::format("left out {} ({} % of the recording) {}", human_time(time),
                   fixed(100 * time / (time + kept), 1),
                   numbers.empty() ? "outside the whole steps"
-                                  : fmt::format("in ProfilerStep {}: cut off, missing on a rank, "
+                                  : fmt::format("in {} {}: cut off, missing on a rank, "
                                                 "or with unusual buckets or micro-batches",
+                                                first.from_nsight ? "step" : "ProfilerStep",
                                                 numbers_text(numbers))));
 }
 

@@ -146,6 +146,7 @@ void add_device_event(const TraceEvent& event, const HostSpan& span, RankActivit
   collective.group_size = event.group_size;
   collective.type = element_type(event.type);
   collective.bytes = bytes_of(event.elements, collective.type.bytes);
+  if (of_nccl && collective.bytes == 0) collective.bytes = bytes_of(event.bytes, 1);
   collective.start = span.start;
   collective.end = span.end;
   collective.correlation = event.correlation;
@@ -197,6 +198,7 @@ void ActivityCollector::add_timed(const TraceEvent& event) {
     add_host_event(event, span, rank);
   } else {
     if (event.correlation >= 0) rank.launches.push_back({event.correlation, {span.thread, start}});
+    if (event.category == "autograd_runtime") rank.autograd_threads.insert(span.thread);
     if (waits_for_device(event.name)) rank.syncs.push_back(span);
     if (event.name.find("LaunchKernel") != std::string::npos) rank.kernel_launches.push_back(start);
     if (event.name.find("GraphLaunch") != std::string::npos) rank.graphs = true;

@@ -65,7 +65,8 @@ struct RankCollective : TracedCollective {
   std::optional<Launch> launch;
   std::pair<std::int64_t, std::int64_t> stream;  ///< of its kernel
   bool bucket = false;
-  bool foreign = false;  ///< Neither NCCL nor Gloo runs it.
+  bool from_gradient = false;  ///< A completed gradient launches it.
+  bool foreign = false;        ///< Neither NCCL nor Gloo runs it.
 };
 
 struct RankActivity {
@@ -81,6 +82,7 @@ struct RankActivity {
   std::vector<Nanoseconds> kernel_launches;
   std::vector<HostSpan> nodes;  ///< around an AccumulateGrad and its hooks
   std::vector<HostGradient> gradients;
+  std::set<std::int64_t> autograd_threads;  ///< Only Nsight Systems names them.
   std::vector<HostSpan> unpacks;
   std::vector<HostSpan> syncs;       ///< the host waits for the device
   std::vector<HostSpan> operations;  ///< compute on the host

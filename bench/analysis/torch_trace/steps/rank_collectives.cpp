@@ -51,8 +51,8 @@ void describe_by_annotation(const RankActivity& activity, RankCollective& collec
       collective.launch ? span_around(activity.nccl_calls, *collective.launch) : nullptr;
   if (collective.name.empty()) collective.name = call != nullptr ? call->name : "collective";
   if (call == nullptr || collective.bytes > 0) return;
-  collective.type = call->type;
-  collective.bytes = bytes_of(call->elements, call->type.bytes);
+  if (collective.type.bytes == 0) collective.type = call->type;
+  collective.bytes = bytes_of(call->elements, collective.type.bytes);
 }
 
 /// Gloo's threads take the calls in order. Two of them can start at almost the same time, and then
@@ -105,8 +105,53 @@ void pair_gloo_work(RankActivity& activity) {
   }
 }
 
-bool is_from_gradient(const RankActivity& activity, const RankCollective& collective) {
-  return collective.launch && span_around(activity.nodes, *collective.launch) != nullptr;
+/// Without autograd's events, the backward pass is what its threads launch. Their collectives carry
+/// gradients if they have a stream to themselves. Those of tensor parallelism and SyncBatchNorm
+/// share theirs with compute, or with the collectives of the forward pass.
+void find_backward_by_threads(RankActivity& activity) {
+  constexpr std::size_t kMetricsOfStep = 3;
+  struct StreamUse {
+    std::size_t backward = 0;
+    std::size_t other = 0;
+    bool computes = false;
+  };
+  const auto in_backward = [&](const auto& one) {
+    return one.launch && activity.autograd_threads.contains(one.launch->thread);
+  };
+  std::map<std::pair<std::int64_t, std::int64_t>, std::size_t> kernels;
+  std::vector<HostSpan> launches;
+  for (const DeviceWork& work : activity.work) {
+    if (work.kind != WorkKind::kKernel || !in_backward(work)) continue;
+    ++kernels[work.stream];
+    launches.push_back({work.launch->thread, work.launch->at - 1, work.launch->at});
+  }
+  sort_by_start(launches);
+  std::map<std::pair<std::int64_t, std::int64_t>, StreamUse> streams;
+  for (const RankCollective& one : activity.collectives) {
+    StreamUse& use = streams[one.stream];
+    use.computes = 2 * kernels[one.stream] > launches.size();
+    if (in_backward(one)) {
+      ++use.backward;
+    } else if (one.name != "broadcast" && (!one.is_tiny() || one.gathers())) {
+      ++use.other;
+    }
+  }
+  for (RankCollective& one : activity.collectives) {
+    const StreamUse& use = streams[one.stream];
+    const bool own_stream =
+        use.other <= std::max(use.backward / 4, kMetricsOfStep * activity.steps.size());
+    // FSDP gathers its parameters on the stream of its reduce-scatters.
+    one.from_gradient =
+        in_backward(one) && !one.is_message() && !use.computes && (own_stream || one.scatters());
+  }
+  if (activity.functions.empty()) activity.functions = std::move(launches);
+}
+
+void find_gradient_collectives(RankActivity& activity) {
+  for (RankCollective& one : activity.collectives)
+    one.from_gradient = one.launch && span_around(activity.nodes, *one.launch) != nullptr;
+  if (activity.nodes.empty() && !activity.autograd_threads.empty())
+    find_backward_by_threads(activity);
 }
 
 /// A batch of messages is one kernel, whose name does not say so.
@@ -132,16 +177,17 @@ Parallelism parallelism_of(const RankActivity& activity, const RankTrace& rank) 
   bool reduces = false;
   bool one_stage = false;  // Ring attention sends messages too.
   for (const RankCollective& one : activity.collectives) {
-    const bool from_gradient = is_from_gradient(activity, one);
-    one_stage = one_stage || ((from_gradient || one.scatters()) && !one.is_message() &&
+    one_stage = one_stage || ((one.from_gradient || one.scatters()) && !one.is_message() &&
                               !one.is_tiny() && one.group_size == rank.world_size);
-    sharded = sharded || (from_gradient && one.scatters());
-    reduces = reduces || (from_gradient && one.name == "allreduce");
+    sharded = sharded || (one.from_gradient && one.scatters());
+    reduces = reduces || (one.from_gradient && one.name == "allreduce");
   }
   if (!one_stage && messages > 0 && 2 * messages >= std::ssize(activity.steps))
     return Parallelism::kPipeline;
   if (sharded) return Parallelism::kSharded;
-  return reduces ? Parallelism::kDdp : Parallelism::kOther;
+  const bool only_totals =
+      rank.from_nsight && activity.steps.empty() && activity.forwards.size() < 2;
+  return reduces && !only_totals ? Parallelism::kDdp : Parallelism::kOther;
 }
 
 /// A group without a list of ranks is taken for that of all ranks, unless the job shows others.
@@ -205,12 +251,13 @@ void find_buckets(RankActivity& activity, RankTrace& rank) {
   rank.gloo = rank.has_collectives && activity.collectives.front().correlation < 0 &&
               activity.nccl_calls.empty() && !activity.gloo_work.empty();
   find_messages(activity, rank);
+  find_gradient_collectives(activity);
   rank.parallelism = parallelism_of(activity, rank);
   describe_groups(activity, rank);
   if (rank.parallelism != Parallelism::kDdp) return;
   std::set<Bytes> widths;
   for (RankCollective& one : activity.collectives) {
-    if (one.name != "allreduce" || !is_from_gradient(activity, one)) continue;
+    if (one.name != "allreduce" || !one.from_gradient) continue;
     // With find_unused_parameters, DDP also all-reduces a map of the parameters that were used.
     one.bucket = !one.type.integer;
     rank.finds_unused = rank.finds_unused || one.type.integer;

@@ -27,6 +27,8 @@ RankTrace rank_trace_of(detail::RankActivity activity, const detail::TraceHeader
   rank.world_size = header.world_size;
   rank.host = header.host;
   rank.backend = header.backend;
+  rank.from_nsight = !header.nsight_export.empty();
+  rank.notes = header.nsight_notes;
   if (!activity.processes.empty()) rank.process = *activity.processes.begin();
   rank.has_graphs = activity.graphs;
   rank.names_ddp = activity.reducer || !activity.forwards.empty();
@@ -89,7 +91,7 @@ std::vector<RankTrace> read_rank_traces(const std::filesystem::path& file, bool 
   std::vector<RankTrace> ranks;
   for (auto& [number, activity] : collector.ranks) {
     RankTrace& rank = ranks.emplace_back(rank_trace_of(std::move(activity), *header));
-    rank.file = file;
+    rank.file = rank.from_nsight ? std::filesystem::path(header->nsight_export) : file;
     rank.untimed_events = header->untimed_events + at_zero;
     if (number < 0) continue;
     rank.rank = number;

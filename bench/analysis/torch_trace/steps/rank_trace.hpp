@@ -141,6 +141,8 @@ struct RankTrace {
   Nanoseconds origin = 0;                  ///< its time 0, from 1970 on where the trace allows
   bool on_device = false;                  ///< it has kernels
   bool gloo = false;                       ///< its collectives run on the host
+  bool from_nsight = false;
+  std::vector<std::string> notes;  ///< of the conversion from Nsight Systems
   bool has_collectives = false;
   bool lacks_collective_kernels = false;  ///< NCCL was called, and none of its kernels is there
   bool has_gradients = false;

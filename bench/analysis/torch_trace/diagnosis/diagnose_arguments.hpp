@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// Holds the options of `mergewise diagnose`, and passes them on to the reader of Nsight Systems.
+#pragma once
+
+#include "bench/loaders/data_directory.hpp"
+
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+struct DiagnoseArguments {
+  std::vector<std::string> files;
+  std::string out = "out/diagnose";
+  std::string profile_out;
+  std::string cluster;
+  std::string step;
+  int world_size = 0;  ///< 0: not given
+  std::string format = "table";
+  bool report = true;
+  bool only_advice = false;
+};
+
+/// Returns the arguments of mergewise-report that mergewise_report/nsight/command.py parses.
+[[nodiscard]] inline std::vector<std::string> nsight_command(const DiagnoseArguments& given) {
+  std::vector<std::string> words{"diagnose-nsight",
+                                 "--program=" + program_file().string(),
+                                 "--out=" + given.out,
+                                 "--format=" + given.format,
+                                 "--step=" + given.step,
+                                 "--cluster=" + given.cluster,
+                                 "--profile-out=" + given.profile_out,
+                                 "--world-size=" + std::to_string(given.world_size),
+                                 given.report ? "--report=1" : "--report=0",
+                                 "--"};
+  words.insert(words.end(), given.files.begin(), given.files.end());
+  return words;
+}
+
+}  // namespace mergewise
