@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from ddp_traces import Run
 from diagnosing import Diagnose, Document, Traces, doubts, events
-from simulated_traces import GRADIENT, MIB, NODE, Job
+from simulated_traces import GRADIENT, MAIN, MIB, NODE, Job
 
 MIXED = 4 * (MIB // 4, 2 * MIB, 6 * MIB)
 SMALL = 20 * (1024, 4096, 8192)
@@ -144,3 +144,28 @@ def test_a_cast_or_a_reduce_scatter_gets_its_gain_without_the_code_of_ddp(diagno
 def test_overlap_is_not_advised_in_vain(diagnose: Diagnose, training: Training, said: str) -> None:
     (text,) = diagnose(training.traces())["advice"]
     assert text.startswith(said)
+
+
+@pytest.mark.parametrize("in_forward_too", [False, True])
+def test_all_reduces_inside_a_compiled_graph_should_be_merged(diagnose: Diagnose, in_forward_too: bool) -> None:
+    job = Job(2, 600)
+    for number in range(4):
+        with job.step(number):
+            for name in ["forward"] * in_forward_too + [NODE + "CompiledFunctionBackward"]:
+                with job.span(name, "cpu_op"):
+                    for _ in range(20):
+                        job.kernel(1000)
+                        job.collective("allreduce", MIB, MAIN)
+            with job.span(GRADIENT, "cpu_op"):
+                pass
+    assert ("has 20 all-reduces that overlap no compute" in advice(diagnose(job.traces()))) != in_forward_too
+
+
+def test_a_compiled_graph_that_delays_all_buckets_should_be_split(diagnose: Diagnose) -> None:
+    job = Job(2, 600)
+    for number in range(4):
+        with job.step(number):
+            with job.span(NODE + "CompiledFunctionBackward", "cpu_op"):
+                job.kernel(30_000)
+            job.ddp_pass(layer=1, module="Model")
+    assert "optimize_ddp" in advice(diagnose(job.traces()))

@@ -4,6 +4,7 @@
 #include "bench/analysis/advice/advice.hpp"
 #include "bench/analysis/advice/training_code.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_findings.hpp"
+#include "bench/analysis/torch_trace/reader/busy_time.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -11,6 +12,21 @@
 #include <algorithm>
 
 namespace mergewise::detail {
+namespace {
+
+/// Counts the all-reduces that autograd's functions launch and nothing overlaps, as in a compiled
+/// graph. Tensor parallelism and SyncBatchNorm do not count, since they communicate in both passes.
+std::size_t exposed_inside_backward(const TracedStep& step) {
+  const BusyTime passes(step.backward_passes);
+  const auto count = std::ranges::count_if(step.others, [&](const TracedCollective& one) {
+    return one.name.starts_with("allreduce") && passes.within(one.ready - 1, one.ready) > 0;
+  });
+  const bool serial =
+      10 * count >= 9 * std::ssize(step.others) && step.other_exposed >= 0.9 * step.other_busy;
+  return serial ? static_cast<std::size_t>(count) : 0;
+}
+
+}  // namespace
 
 /// A single collective has nothing to merge with, so it can only hide behind the backward pass.
 Nanoseconds TraceFindings::overlap_bound() const {
@@ -89,7 +105,19 @@ std::string TraceFindings::overlap_gain() const {
 
 bool TraceFindings::advise_on_overlap() {
   const bool after = prediction_.after_backward.has_value();
-  if (!after && !run_.is_ddp()) return false;
+  if (!after && !run_.is_ddp()) {
+    if (rank_.parallelism != Parallelism::kOther || !matters(metrics_.other_exposed) ||
+        rank_.steps.empty())
+      return false;
+    const std::size_t calls = exposed_inside_backward(rank_.steps[diagnosis_.metrics.typical_step]);
+    if (calls < kManyCollectives) return false;
+    diagnosis_.advice.push_back(fmt::format(
+        "The backward pass has {} all-reduces that overlap no compute, and are exposed for {}. If "
+        "they carry gradients, "
+        "merge them into buckets that overlap the backward pass, as DistributedDataParallel does.",
+        calls, amount(metrics_.other_exposed)));
+    return true;
+  }
   const bool serial = after || prediction_.blocking;
   // torch.compile can delay all gradients, which the prediction takes as given.
   const bool in_vain = prediction_.gain && !matters(*prediction_.gain) && !rank_.compiled;
