@@ -30,7 +30,7 @@ ALLOWED = {
     "workloads/models": ["bench/core", "bench/config", "workloads"],
     TRACE_READER: ["bench/core", "bench/stats", "workloads"],
     TRACE_STEPS: ["bench/core", "bench/stats", TRACE_READER],
-    "bench/analysis/torch_trace/run": ["bench/core", "bench/stats", TRACE_STEPS],
+    "bench/analysis/torch_trace/run": ["bench/core", "bench/stats", TRACE_READER, TRACE_STEPS],
     "bench/cost": ["bench/core", "bench/config"],
     "bench/plan": ["bench/core", "bench/config", "bench/cost"],
     "bench/strategies": ["bench/core", "bench/config", "bench/cost", "bench/plan"],

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/analysis/torch_trace/diagnosis/late_ranks.hpp"
-#include "bench/analysis/torch_trace/diagnosis/trace_waits.hpp"
+#include "bench/analysis/torch_trace/run/trace_waits.hpp"
 
 #include <string>
 #include <vector>

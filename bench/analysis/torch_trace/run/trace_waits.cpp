@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/torch_trace/diagnosis/trace_waits.hpp"
+#include "bench/analysis/torch_trace/run/trace_waits.hpp"
 
 #include "bench/analysis/torch_trace/reader/busy_time.hpp"
 #include "bench/analysis/torch_trace/run/trace_matches.hpp"
