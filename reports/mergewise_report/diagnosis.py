@@ -35,7 +35,7 @@ class Bucket:
 
 @dataclass(frozen=True)
 class Rank:
-    """The median times of one rank over all steps."""
+    """The median times of one rank over all steps, or the totals of a recording without steps."""
 
     rank: int | None
     step_ns: float | None
@@ -203,6 +203,9 @@ def _bucket(node: Node) -> Bucket:
 
 
 def _rank(node: Node) -> Rank:
+    if node.get("step_ns").is_null() and not (whole := node.get("whole_file")).is_null():
+        span, busy, exposed = (whole.get(key).number() for key in ("span_ns", "busy_ns", "exposed_ns"))
+        return Rank(node["rank"].whole(), span, busy, exposed, None, None)
     times = (node.get(key).number() for key in ("step_ns", "busy_ns", "exposed_ns", "late_wait_ns", "idle_ns"))
     return Rank(node["rank"].whole(), *times)
 

@@ -131,6 +131,9 @@ def test_a_run_and_a_training_get_their_pages(diagnose: Diagnose, tmp_path: Path
         done = diagnose.program.run(*diagnose.arguments([file]), MERGEWISE_REPORT="on")
         page = Path(done.stdout.partition("Report: ")[2].strip()).read_text()
         assert said in page and "<svg" in page and file.name in page and "<single>" not in page
+    unmarked = export_of(training(), tmp_path / "unmarked.sqlite", step="other")
+    diagnose.program.run(*diagnose.arguments([unmarked]), MERGEWISE_REPORT="on")
+    assert ">121" in (tmp_path / "out/diagnosis.report.html").read_text().partition("Totals of the recording")[2]
 
 
 @pytest.mark.parametrize(("change", "said"), [

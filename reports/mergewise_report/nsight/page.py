@@ -22,7 +22,8 @@ def build(root: Node) -> str:
                  timeline.activities((case.spans, case.times[0]) for case in cases))
                 for index, (title, cases) in enumerate(models.items())]
     files = tuple(dict.fromkeys(node["file"].text() for node in root["ranks"].items()))
-    page: str = render("profiled_run.html.j2", {"duration": units.duration, "percent": units.percent},
+    filters = {"duration": units.duration, "percent": units.percent, "time_unit": units.time_unit}
+    page: str = render("profiled_run.html.j2", filters,
                        sections=sections, source=listed(files, 1), definitions=DEFINITIONS,
                        on_device=root["on_device"].flag(), notes=[node.text() for node in root["notes"].items()])
     return page
