@@ -1,13 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-// Defines the words by which a rank reports that a collective timed out. The rank cannot know why.
-// The coordinator recognizes the words, and adds whether all ranks are alive.
+// Defines how a rank notes that a collective timed out. The rank cannot know why. The coordinator
+// adds whether all ranks are alive.
 #pragma once
 
+#include <atomic>
+#include <memory>
 #include <string_view>
 
 namespace mergewise {
 
-/// The timeout follows these words.
+/// The library whose collective has timed out.
+enum class TimedOut { kNothing, kGloo, kNccl };
+
+/// Any thread of a communicator may set it, also after the control plane is gone.
+using TimeoutFlag = std::shared_ptr<std::atomic<TimedOut>>;
+
+/// In the rank's message, the timeout follows these words.
 inline constexpr std::string_view kCollectiveTimedOut = "it has not ended within";
 
 }  // namespace mergewise

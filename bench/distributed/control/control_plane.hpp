@@ -5,6 +5,7 @@
 #pragma once
 
 #include "bench/core/units.hpp"
+#include "bench/distributed/control/collective_timeout.hpp"
 #include "bench/distributed/control/rank.hpp"
 
 #include <cstdint>
@@ -85,12 +86,15 @@ class ControlPlane {
   /// rank 0 chooses. That message may name another cause, such as the dead peer behind a broken
   /// connection.
   virtual std::string report_failure(const std::string& message) = 0;
+  /// Returns the flag that report_failure() sends along. A communicator sets it before it fails.
+  [[nodiscard]] virtual TimeoutFlag timeout_flag() const { return timed_out_; }
 
   /// Measures this rank's clock offset from rank 0. All ranks must call this.
   virtual ClockSample sample_clock() = 0;
 
  private:
   std::map<std::string, int> numbers_;
+  TimeoutFlag timed_out_ = std::make_shared<std::atomic<TimedOut>>(TimedOut::kNothing);
 };
 
 }  // namespace mergewise

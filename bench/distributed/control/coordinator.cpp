@@ -131,6 +131,9 @@ void Coordinator::handle(int rank, const Message& message, Stamp at) {
       gets_.push_back({rank, id, reader.text(), at + timeouts_.timeout});
       return;
     }
+    case MessageKind::kTimedOut:
+      member.timed_out = static_cast<TimedOut>(reader.number());
+      return;
     case MessageKind::kReport:
       if (reports_.empty()) first_report_at_ = at;
       reports_.emplace_back(rank, message.body);

@@ -40,6 +40,7 @@ class Coordinator {
     bool left = false;       ///< it said goodbye
     bool told = false;       ///< it has acknowledged the failure message
     std::optional<Call> call;
+    TimedOut timed_out = TimedOut::kNothing;
     [[nodiscard]] bool here() const { return !lost && !left; }
   };
   struct Get {

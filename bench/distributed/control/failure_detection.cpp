@@ -90,8 +90,8 @@ std::optional<std::string> Coordinator::finding(Stamp at) const {
 std::string Coordinator::report_message() const {
   const auto left = ranks_where([](const Member& member) { return member.left; });
   // A rank that times out closes its connections, and a peer may be the first to report that.
-  const auto timeout = std::find_if(reports_.begin(), reports_.end(), [](const auto& report) {
-    return report.second.find(kCollectiveTimedOut) != std::string::npos;
+  const auto timeout = std::find_if(reports_.begin(), reports_.end(), [&](const auto& report) {
+    return members_[static_cast<std::size_t>(report.first)].timed_out != TimedOut::kNothing;
   });
   const bool hangs = timeout != reports_.end() && left.empty();
   const auto& [rank, message] = hangs ? *timeout : reports_.front();
@@ -103,7 +103,7 @@ std::string Coordinator::report_message() const {
   for (std::size_t other = 0; other < members_.size(); ++other) {
     if (members_[other].heard < first_report_at_) unheard.push_back(static_cast<int>(other));
   }
-  return text + hang_causes(hosts_, message, unheard);
+  return text + hang_causes(hosts_, members_[static_cast<std::size_t>(rank)].timed_out, unheard);
 }
 
 std::string Coordinator::silence_message(const std::vector<int>& ranks, Stamp at) const {

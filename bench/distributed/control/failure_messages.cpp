@@ -100,13 +100,12 @@ std::string rank_error_message(const Hosts& hosts, int rank, std::string_view me
       left.empty() ? "" : fmt::format(" ({} had left before)", name_with_hosts(hosts, left)));
 }
 
-std::string hang_causes(const Hosts& hosts, std::string_view report,
-                        const std::vector<int>& unheard) {
+std::string hang_causes(const Hosts& hosts, TimedOut library, const std::vector<int>& unheard) {
   if (!unheard.empty()) {
     return fmt::format(", and {} did not answer afterwards: look at that host and its link.",
                        name_with_hosts(hosts, unheard));
   }
-  const bool nccl = report.find("NCCL") != std::string_view::npos;
+  const bool nccl = library == TimedOut::kNccl;
   std::vector<std::string> causes;
   if (nccl) {
     causes = {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/core/units.hpp"
+#include "bench/distributed/control/collective_timeout.hpp"
 #include "bench/distributed/control/message.hpp"
 
 #include <string>
@@ -40,9 +41,9 @@ using Hosts = std::vector<std::string>;
 /// first eight hosts are only counted.
 [[nodiscard]] std::string name_with_hosts(const Hosts& hosts, const std::vector<int>& ranks);
 
-/// Continues the `report` of a collective that timed out. `unheard` are the ranks that have given
+/// Continues the report of a collective that timed out. `unheard` are the ranks that have given
 /// no sign of life since then.
-[[nodiscard]] std::string hang_causes(const Hosts& hosts, std::string_view report,
+[[nodiscard]] std::string hang_causes(const Hosts& hosts, TimedOut library,
                                       const std::vector<int>& unheard);
 
 [[nodiscard]] std::string rank_died_message(const Hosts& hosts, const std::vector<int>& ranks,

@@ -30,6 +30,7 @@ enum class MessageKind : std::uint8_t {
   kFailureSeen,    ///< to rank 0: acknowledges the failure message
   kGoodbye,        ///< either way: the sender exits on purpose
   kEcho,           ///< to rank 0: the timestamp of its heartbeat, returned at once
+  kTimedOut,       ///< to rank 0: a TimedOut, before the kReport of a collective that timed out
 };
 
 struct Message {
@@ -71,7 +72,7 @@ struct HostInfo {
 [[nodiscard]] HostInfo this_host();
 
 struct Hello {
-  static constexpr std::int64_t kProtocol = 3;
+  static constexpr std::int64_t kProtocol = 4;
   std::int64_t protocol = kProtocol;
   std::string token;     ///< from the rendezvous file; empty for TCP
   std::string instance;  ///< random id; distinguishes a retry from a duplicate process

@@ -214,6 +214,8 @@ std::string StarControlPlane::get(const std::string& key) {
 
 std::string StarControlPlane::report_failure(const std::string& message) {
   send_status();
+  if (const TimedOut library = *timeout_flag(); library != TimedOut::kNothing)
+    send(MessageKind::kTimedOut, Writer().number(static_cast<std::int64_t>(library)).take());
   send(MessageKind::kReport, message);
   const Stamp limit =
       timeouts_.grace + timeouts_.window + timeouts_.notify_timeout + timeouts_.grace;

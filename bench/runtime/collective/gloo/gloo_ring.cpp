@@ -154,6 +154,7 @@ GlooRing::GlooRing(ControlPlane& control, int ranks, Nanoseconds timeout_ns, boo
     : rank_(control.rank()),
       ranks_(ranks),
       timeout_ns_(timeout_ns),
+      timed_out_(control.timeout_flag()),
       all_pairs_(all_pairs),
       blocks_(static_cast<std::size_t>(ranks)) {
   MERGEWISE_CHECK(rank_ < ranks_ && ranks_ <= control.size(), "a ring of the first ranks");
@@ -205,6 +206,7 @@ void GlooRing::run(const char* name, std::size_t count, const char* of_what,
     // Gloo has one type of exception for a timeout and for a closed connection.
     const bool timed_out =
         std::string_view(error.what()).find("Timed out") != std::string_view::npos;
+    if (timed_out) *timed_out_ = TimedOut::kGloo;
     const std::string why =
         timed_out
             ? fmt::format("{} {}", kCollectiveTimedOut, human_time(timeout_ns_))

@@ -75,6 +75,7 @@ class GlooRing {
   int rank_;
   int ranks_;
   Nanoseconds timeout_ns_;
+  TimeoutFlag timed_out_;
   bool all_pairs_;
   std::vector<bool> on_this_host_;  // by rank
   std::string transport_ = "no peers";

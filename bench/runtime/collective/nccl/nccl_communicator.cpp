@@ -325,9 +325,11 @@ std::unique_ptr<Communicator> make_nccl_communicator(ControlPlane& control, int 
   }
   if (control.rank() >= ranks) return nullptr;
   const std::string scope = control.numbered(fmt::format("nccl/{}", ranks));
+  NcclOptions own = options;
+  own.timed_out = control.timeout_flag();
   const bool shared = check_shared_gpus(exchange(control, scope, ranks, device.gpu().uuid));
   auto communicator =
-      std::make_unique<NcclCommunicator>(device, control.rank(), ranks, shared, options);
+      std::make_unique<NcclCommunicator>(device, control.rank(), ranks, shared, own);
   communicator->connect(share_id(control, scope));
   return communicator;
 }

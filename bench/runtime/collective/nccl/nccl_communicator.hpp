@@ -43,6 +43,7 @@ struct NcclOptions {
   /// Called instead when nothing failed and only closing takes longer than `grace_ns`, which it
   /// does while another rank is still busy.
   std::function<void(const std::string& warning)> on_slow_close = [](const std::string&) {};
+  TimeoutFlag timed_out{};  ///< make_nccl_communicator() takes that of its control plane.
 };
 
 /// Returns which option the NCCL that is loaded is too old for, or an empty string.

@@ -165,6 +165,7 @@ void NcclWatchdog::poll() {
   if (result != ncclSuccess && result != ncclInProgress) {
     fail(task, reason_of(result));
   } else if (!pending_.empty() && static_cast<Nanoseconds>(now() - since_) > options_.timeout_ns) {
+    if (options_.timed_out) *options_.timed_out = TimedOut::kNccl;
     fail(task, fmt::format("{} {}", kCollectiveTimedOut, human_time(options_.timeout_ns)));
   }
 }

@@ -173,7 +173,8 @@ TEST_F(Failure, AHangDoesNotCallASilentRankAlive) {
       return drain(bare.channel);
     }
     const auto control = connect(rank, 2, kAmple);
-    (void)control->report_failure("it has not ended within 1 s");
+    *control->timeout_flag() = TimedOut::kGloo;
+    (void)control->report_failure("in any words");
     EXPECT_THAT([&] { control->barrier(); },
                 ThrowsMessage<BackendError>(HasSubstr(rank_here(1) + " did not answer")));
   });
