@@ -36,7 +36,10 @@ struct Entry {
 // Describes this machine's GPUs, or says why there are none.
 std::string gpus() {
   try {
-    return join(load_gpu_module().devices(), "; ");
+    std::vector<std::string> texts;
+    for (const UsableGpu& gpu : load_gpu_module().devices())
+      texts.push_back(fmt::format("GPU {}: {}, {}", gpu.number, gpu.model, gpu.uuid));
+    return join(texts, "; ");
   } catch (const UnsupportedError& error) {
     return error.what();
   }

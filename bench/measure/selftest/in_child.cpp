@@ -15,14 +15,6 @@ namespace {
 constexpr std::int64_t kElements = 1'000'003;
 constexpr std::int64_t kEmulatedElements = 515;
 
-// Each description begins with "GPU N: ". GPUs that are too old have none.
-std::vector<int> usable_gpus() {
-  std::vector<int> numbers;
-  for (const std::string& gpu : load_gpu_module().devices())
-    numbers.push_back(std::stoi(gpu.substr(gpu.find(' '))));
-  return numbers;
-}
-
 std::unique_ptr<Backend> backend_on(int gpu) { return make_backend("cuda", {0, 1, gpu, "alone"}); }
 
 bool is_emulated(Backend& backend) {
@@ -30,11 +22,14 @@ bool is_emulated(Backend& backend) {
 }
 
 std::string describe_gpus() {
-  const std::vector<int> numbers = usable_gpus();
-  const auto backend = backend_on(numbers.front());
+  const std::vector<UsableGpu> gpus = load_gpu_module().devices();
+  const auto backend = backend_on(gpus.front().number);
   nlohmann::json facts = environment_of(*backend).at("gpu");
-  facts["devices"] = load_gpu_module().devices();
-  facts["all_usable"] = numbers.back() + 1 == std::ssize(numbers);
+  for (const UsableGpu& gpu : gpus) {
+    facts["models"].push_back(gpu.model);
+    facts["uuids"].push_back(gpu.uuid);
+  }
+  facts["all_usable"] = gpus.back().number + 1 == std::ssize(gpus);
   facts["emulated"] = is_emulated(*backend);
   return facts.dump();
 }
@@ -61,7 +56,8 @@ std::string check_gpu(const std::string& step, int gpu) {
 std::string check_all_gpus(const std::string& step) {
   std::string passed;
   std::string skipped;
-  for (const int gpu : usable_gpus()) {
+  for (const UsableGpu& usable : load_gpu_module().devices()) {
+    const int gpu = usable.number;
     try {
       passed = check_gpu(step, gpu);
     } catch (const Error& error) {

@@ -162,14 +162,9 @@ Outcome Steps::in_child(const std::string& step) const {
   return reported(start({{program_file(), "selftest", "--child", step}, own_variables_}));
 }
 
-// A description is "GPU 0: NAME, MEMORY, UUID".
 void Steps::read_machine(const json& facts) {
-  std::vector<std::string> uuids;
-  for (const std::string& gpu : facts.at("devices").get<std::vector<std::string>>()) {
-    const std::size_t name = gpu.find(": ") + 2;
-    machine_.gpus.push_back(gpu.substr(name, gpu.rfind(", ") - name));
-    uuids.push_back(gpu.substr(gpu.rfind(' ') + 1));
-  }
+  facts.at("models").get_to(machine_.gpus);
+  const std::vector<std::string> uuids = facts.at("uuids");
   // Ranks take the GPUs in order, and must not get one that is too old.
   if (facts.at("all_usable") == false) variables_["CUDA_VISIBLE_DEVICES"] = join(uuids, ",");
   const auto version = [&](const char* library) {

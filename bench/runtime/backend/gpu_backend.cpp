@@ -211,20 +211,19 @@ class GpuBackend final : public Backend {
 
 class NvidiaModule final : public GpuModule {
  public:
-  [[nodiscard]] std::vector<std::string> devices() const override {
+  [[nodiscard]] std::vector<UsableGpu> devices() const override {
     const GpuList list = list_gpus();
     if (list.gpus.empty()) {
       reject_rocm();
       throw UnsupportedError("no GPU can be used: " + list.reason);
     }
-    std::vector<std::string> texts;
+    std::vector<UsableGpu> usable;
     for (const Gpu& gpu : list.gpus) {
-      if (!gpu.too_old.empty()) continue;
-      texts.push_back(fmt::format("GPU {}: {}, {}, {}", gpu.number, gpu.name,
-                                  human_bytes(gpu.memory), gpu.uuid));
+      if (gpu.too_old.empty())
+        usable.push_back({gpu.number, gpu.name + ", " + human_bytes(gpu.memory), gpu.uuid});
     }
-    if (texts.empty()) throw UnsupportedError("no GPU can be used: " + list.gpus.front().too_old);
-    return texts;
+    if (usable.empty()) throw UnsupportedError("no GPU can be used: " + list.gpus.front().too_old);
+    return usable;
   }
   [[nodiscard]] std::string unsupported_precision(const std::string& precision,
                                                   int gpus) const override {

@@ -15,12 +15,18 @@
 
 namespace mergewise {
 
+struct UsableGpu {
+  int number = 0;     ///< CUDA's
+  std::string model;  ///< its name and its memory
+  std::string uuid;
+};
+
 class GpuModule {
  public:
   virtual ~GpuModule() = default;
-  /// Returns a readable description of each usable GPU. If there is none, it throws
+  /// Returns the GPUs that are not too old. If there is none, it throws
   /// UnsupportedError with the reason ("no GPU can be used: ...").
-  [[nodiscard]] virtual std::vector<std::string> devices() const = 0;
+  [[nodiscard]] virtual std::vector<UsableGpu> devices() const = 0;
   /// Returns why one of the first `gpus` GPUs cannot multiply in a config's `precision`, or an
   /// empty string.
   [[nodiscard]] virtual std::string unsupported_precision(const std::string& precision,

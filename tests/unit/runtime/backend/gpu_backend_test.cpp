@@ -72,7 +72,8 @@ TEST(GpuBackend, ListsGpusOrSaysWhyThereAreNone) {
   {
     const FakeGpus gpus(2);
     EXPECT_THAT(mergewise_gpu_module()->devices(),
-                ElementsAre(StartsWith("GPU 0: "), StartsWith("GPU 1: ")));
+                ElementsAre(::testing::Field(&UsableGpu::number, 0),
+                            ::testing::Field(&UsableGpu::number, 1)));
   }
   const FakeGpus none(0);
   EXPECT_THAT([] { (void)mergewise_gpu_module()->devices(); },
