@@ -58,6 +58,7 @@ nav:
       - models.md
       - simulation.md
       - sharding.md
+      - frameworks.md
       - strategies.md
       - compressors.md
       - performance-model.md

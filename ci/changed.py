@@ -31,6 +31,7 @@ PACKAGES = ["ci/tests/test_install.py", "ci/tests/test_wheel.py", "ci/tests/test
 PAGES = ["tests/browser/*", "tests/torch/test_tutorial.py"]
 TRAINING = ["tests/torch/*", "ci/tests/test_beside_ddp.py", "ci/tests/test_compression_steps.py"]
 PLANS_IN_TRAINING = ["tests/torch/test_tune*", "tests/torch/test_find_buckets*", "tests/torch/test_merge_plan.py"]
+ADVISED_CODE = ["tests/torch/test_sharded.py", "tests/torch/test_advised_code.py"]
 MODELS = ["tests/torch/test_networks.py", "tests/torch/test_sharded.py", "python/tests/*"]
 MEASURING = [*BINARY, *GPU, *HOSTS, "asan"]
 PLANNING = [*BINARY, *GPU, *PLANS_IN_TRAINING, "tests/torch/test_sharded.py", "ci/tests/test_install.py", "asan"]
@@ -55,9 +56,9 @@ RULES: dict[str, list[str]] = {
     "bench/analysis/describe/*": [*BINARY, *MODELS],
     "bench/analysis/framework_export/*": [*ANALYSIS, *PLANS_IN_TRAINING],
     "bench/analysis/papers/*": BINARY,
-    "bench/analysis/simulation/*": [*ANALYSIS, "tests/torch/test_sharded.py", "*/test_kernel_costs.py", "tsan"],
+    "bench/analysis/simulation/*": [*ANALYSIS, *ADVISED_CODE, "*/test_kernel_costs.py", "tsan"],
     "bench/analysis/torch_trace/*": [*ANALYSIS, "asan"],
-    "bench/analysis/*": [*ANALYSIS, "tests/torch/test_sharded.py", "*/test_measuring_commands.py"],
+    "bench/analysis/*": [*ANALYSIS, *ADVISED_CODE, "*/test_measuring_commands.py"],
     "bench/measure/calibration/*": [*MEASURING, "tsan"],
     "bench/measure/*": [*MEASURING, *PAGES, *PACKAGES],
     "bench/runtime/backend/*": [*MEASURING, *PACKAGES],

@@ -146,6 +146,12 @@ void add_format_option(CLI::App& command, std::string& format) {
   add_json_flag(command, format);
 }
 
+void add_framework_option(CLI::App& command, std::optional<Framework>& framework) {
+  command.add_option_function<std::string>(
+      "--framework", [&framework](const std::string& id) { framework = parse_framework(id); },
+      "Give the advice and its code for pytorch (the default), trainer, accelerate or lightning");
+}
+
 void add_json_flag(CLI::App& command, std::string& format) {
   command
       .add_flag_callback(

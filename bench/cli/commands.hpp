@@ -4,6 +4,7 @@
 // action calls into another directory and prints the output.
 #pragma once
 
+#include "bench/analysis/advice/framework.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/core/error.hpp"
 
@@ -46,6 +47,8 @@ void add_python_commands(CLI::App& app);
 void add_format_option(CLI::App& command, std::string& format);
 /// Adds `--json` to a command that has its own `--format`.
 void add_json_flag(CLI::App& command, std::string& format);
+/// Adds `--framework`, which leaves `framework` empty unless it is given.
+void add_framework_option(CLI::App& command, std::optional<Framework>& framework);
 
 /// Parses the command line and runs the subcommand. Any exception becomes one message on stderr and
 /// an exit code.

@@ -60,7 +60,8 @@ ExitCode diagnose_trace_files(const DiagnoseArguments& arguments) {
   }
   prepare_output_directory(arguments.out);
   check_output_file(arguments.profile_out, "--profile-out");
-  const TraceDiagnosis diagnosis = diagnose_traces(read_traced_run(paths), std::move(cluster));
+  const TraceDiagnosis diagnosis =
+      diagnose_traces(read_traced_run(paths), std::move(cluster), arguments.framework);
   reject_nsight_options(arguments);
   check_diagnose_outputs(arguments, diagnosis.run.files);
   if (!arguments.profile_out.empty()) write_traced_profile(diagnosis, arguments.profile_out);
@@ -85,12 +86,12 @@ ExitCode diagnose_result_file(const std::filesystem::path& result,
     fmt::print("{}", arguments.format == "json" ? found.diagnosis->dump() + "\n" : found.text);
   };
   if (arguments.only_advice) {
-    print(stored_advice(result));
+    print(stored_advice(result, arguments.framework));
     return ExitCode::kOk;
   }
   const std::filesystem::path copy = std::filesystem::path(arguments.out) / "diagnosed.json";
   check_not_input(copy, "--out:", {result});
-  const DiagnosedResult found = diagnose_result(result);
+  const DiagnosedResult found = diagnose_result(result, arguments.framework);
   prepare_output_directory(arguments.out);
   write_file(copy, found.result->dump() + "\n");
   print(found);
@@ -142,6 +143,7 @@ void add_diagnose_command(CLI::App& app, Action& action) {
       ->check(CLI::Range(1, 1'000'000));
   command->add_flag("--advice", arguments->only_advice,
                     "Print only the advice of a result, and write no file");
+  add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   command->footer(kDiagnoseFooter);

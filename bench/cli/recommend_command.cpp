@@ -49,6 +49,7 @@ struct RecommendArguments {
   std::string out = "out/recommend";
   std::uint64_t seed = 1;
   std::string format = "table";
+  std::optional<Framework> framework;
   bool report = true;
 };
 
@@ -118,16 +119,6 @@ void write_advice(const Result& result, const Recommendation& found,
     const nlohmann::json document = plan_document(planned, result.profiles.at(best.profile));
     write_file(files.plan, document.dump(2) + "\n");
   }
-}
-
-// If nothing is advised, the first row has DDP's default, or the best plan if that has no time.
-std::optional<std::size_t> advised_case(const nlohmann::json& advice) {
-  if (advice.is_null() || advice.at("settings").empty()) return std::nullopt;
-  const nlohmann::json& setting = advice.at("settings").at(0);
-  const std::size_t index = setting.at("advised").is_null()
-                                ? setting.at("rows").at(0).at("candidate")
-                                : setting.at("advised");
-  return setting.at("candidates").at(index).at("case").get<std::size_t>();
 }
 
 void add_to_result(const Result& result, const nlohmann::json& advice,
@@ -209,6 +200,7 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   options.out = arguments.out;
   options.format = arguments.format;
   options.local_launch = become_rank();
+  options.advice = {.framework = arguments.framework, .one_compressor = true};
   options.shortlist = kShortlist;
   options.conclude = [&](const ResultWriter& writer) { return conclude(writer, config, options); };
   if (arguments.report) options.afterwards = write_report_page;
@@ -243,6 +235,7 @@ void add_recommend_command(CLI::App& app, Action& action) {
       ->add_option("--seed", arguments->seed,
                    "Random seed for the order of measurements and for the confidence intervals")
       ->capture_default_str();
+  add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,

@@ -47,6 +47,7 @@ struct RunArguments {
   std::string device;
   std::string nvtx;
   std::string format = "table";
+  std::optional<Framework> framework;
   bool report = true;
   bool resume = false;
   bool dry_run = false;
@@ -208,6 +209,7 @@ ExitCode run(const RunArguments& arguments) {
 
   SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
   if (arguments.report) options.afterwards = write_report_page;
+  options.advice.framework = arguments.framework;
   options.resume = arguments.resume;
   for (const auto& loaded : workloads)
     options.model_fingerprints.push_back(model_fingerprint(loaded.workload));
@@ -254,6 +256,7 @@ void add_run_command(CLI::App& app, Action& action) {
   command->add_flag("--dry-run", arguments->dry_run,
                     "Validate the config without ranks or GPUs, and print the cases, the memory "
                     "for each rank and the longest time");
+  add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_rank_options(*command, arguments->rank,

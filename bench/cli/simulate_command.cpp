@@ -4,15 +4,12 @@
 #include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
-#include "bench/analysis/simulation/simulation_notes.hpp"
-#include "bench/analysis/simulation/simulation_ranking.hpp"
 #include "bench/analysis/simulation/simulation_summary.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/compressor_option.hpp"
 #include "bench/cli/query_options.hpp"
 #include "bench/cli/report_option.hpp"
 #include "bench/config/config_keys.hpp"
-#include "bench/core/terminal.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
@@ -30,14 +27,13 @@
 namespace mergewise {
 namespace {
 
-constexpr std::size_t kMaxListedCases = 100;  // more cases are summarized
-
 struct SimulateArguments {
   std::string config;
   SimulationQuery query;
   std::vector<std::string> compressors;
   std::string out;
   std::string format = "table";
+  std::optional<Framework> framework;
   bool report = true;
   bool all = false;
 };
@@ -59,22 +55,6 @@ SimulateConfig chosen_config(const SimulateArguments& arguments) {
   return config;
 }
 
-std::string simulation_text(const Result& result, const SimulateArguments& arguments) {
-  const std::vector<CaseRecord>& cases = result.cases;
-  // If one reason skips all cases, the error says everything.
-  const auto skipped_alike = [&](const CaseRecord& record) {
-    return !record.predicted_ns && record.reason == cases.front().reason;
-  };
-  if (std::ranges::all_of(cases, skipped_alike)) return "";
-  const std::string advice = advice_text(*result.advice);
-  if (!arguments.all && arguments.config.empty() && arguments.query.strategies.empty() &&
-      !advice.empty()) {
-    return skipped_scenarios(cases) + advice;
-  }
-  const bool few = cases.size() <= kMaxListedCases;
-  return fit_to_terminal(few ? simulated_ranking(cases) : simulated_summary(cases) + "\n") + advice;
-}
-
 ExitCode run_simulation(const SimulateArguments& arguments) {
   SimulateConfig config = chosen_config(arguments);
   if (!arguments.compressors.empty()) {
@@ -84,6 +64,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
   Simulation simulation = load_simulation(config);
   if (arguments.config.empty()) simulation.query = arguments.query;
+  simulation.framework = arguments.framework;
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_outputs_are_not_inputs(out, {"result.json"}, config.source, config.workloads);
@@ -101,7 +82,9 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   if (arguments.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
-    fmt::print("{}{}", simulation_text(result, arguments), caps_line);
+    const bool all =
+        arguments.all || !arguments.config.empty() || !arguments.query.strategies.empty();
+    fmt::print("{}{}", simulation_text(result, all), caps_line);
     if (!directory.older().empty()) fmt::print("Older:  {}\n", directory.older().string());
     if (directory.saved())
       fmt::print("Result: {} (simulated)\n", directory.file("result").string());
@@ -136,6 +119,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
                         "list, or repeated)");
   command->add_flag("--all", arguments->all,
                     "Also print the table of all strategies, as CONFIG and --strategy do");
+  add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   const std::string heading =

@@ -84,7 +84,7 @@ def measure(layers: dict[str, Any], cases: dict[str, tuple[int, int | None]], di
 
 
 def compressed_step_ns(model: SimulatedModel, compressor: str) -> float:
-    """fp16 is PyTorch's own hook, since that is what `diagnose` advises."""
+    """fp16 is PyTorch's own hook, since that is what `diagnose` advises with a loss scale."""
     ddp = DistributedDataParallel(model)
     ddp.register_comm_hook(*((None, fp16_compress_hook) if compressor == "fp16" else compression(model, compressor)))
     return float(statistics.median([timed_step(ddp) for _ in range(WAIT + ACTIVE)][WAIT:]))

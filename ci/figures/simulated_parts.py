@@ -44,8 +44,7 @@ def _gains(setting: Json) -> list[str]:
         return f"{round(100 * (1 - best / baseline['step_ns']))} %"
 
     step = f"{'FSDP' if sharded else 'DDP'}, {units.duration(baseline['step_ns'])}"
-    return [step, *(["", saved("none"), saved("bf16")] if sharded else [saved("none"), "", saved("fp16")]),
-            saved("int8")]
+    return [step, *(["", saved("none")] if sharded else [saved("none"), ""]), saved("bf16"), saved("int8")]
 
 
 def expectations(program: Path) -> str:

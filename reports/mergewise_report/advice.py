@@ -4,7 +4,7 @@
 from dataclasses import dataclass
 
 from mergewise_report.document import Node
-from mergewise_report.spans import Span, spans_from
+from mergewise_report.spans import Span, spans_from, with_gathers
 
 
 @dataclass(frozen=True)
@@ -46,6 +46,7 @@ class SettingAdvice:
     doubt: str
     action: str
     code: str
+    terms: tuple[tuple[str, str], ...] = ()  # Each is a switch of FSDP and its meaning.
 
     @property
     def saving(self) -> float:
@@ -94,12 +95,14 @@ def _setting(node: Node, cases: int) -> SettingAdvice:
         doubt=node["doubt"].text(),
         action=node["action"].text(),
         code=node["code"].text(),
+        terms=tuple((one["name"].text(), one["meaning"].text()) for one in node.get("terms").items()),
     )
 
 
 def _candidate(node: Node, cases: int) -> Candidate:
     memory = node.get("memory")
     known = not memory.is_null()
+    spans, sharded = spans_from(node.get("predicted_spans")), not node.get("sharding").is_null()
     return Candidate(
         label=node["label"].text(),
         compressor=node["compressor"].text(),
@@ -107,8 +110,8 @@ def _candidate(node: Node, cases: int) -> Candidate:
         fits=node["fits"].is_null() or node["fits"].flag(),
         caps=tuple(cap.number() or 0 for cap in node.get("bucket_cap_mb_list").items()),
         case=None if node["case"].is_null() else node["case"].index(cases, "cases"),
-        predicted_spans=spans_from(node.get("predicted_spans")),
-        sharded=not node.get("sharding").is_null(),
+        predicted_spans=with_gathers(spans, node["buckets"].whole() or 0) if sharded else spans,
+        sharded=sharded,
         needed_bytes=memory["needed_bytes"].number() if known else None,
         available_bytes=memory["available_bytes"].number() if known else None,
         lower_bound=known and memory.get("lower_bound").flag(),

@@ -69,7 +69,7 @@ def _of_candidate(result: Result, candidate: Candidate, prefix: str) -> Step:
     name = prefix + candidate.label
     if candidate.case is not None and (step := _of_case(result.cases[candidate.case], name)).spans:
         return step
-    return Step(name, _predicted(candidate.fits), candidate.predicted_spans)
+    return Step(name, _predicted(candidate.fits), candidate.predicted_spans, candidate.sharded)
 
 
 def _of_case(case: Case, name: str) -> Step:

@@ -59,8 +59,11 @@ def cautions(result: Result) -> list[tuple[str, str]]:
     found = []
     if result.low_power:
         found.append(("Too noisy to rank all plans:", result.low_power.partition(":")[2].strip()))
+    # Advice to shard already says what DDP would need.
+    settings = result.advice.settings if result.advice else ()
+    answered = {index for one in settings if one.outcome == "shard" for index in one.cases}
     ran = [case for case in result.cases if case.status != "skipped"]
-    if short := [case for case in ran if not case.fits]:
+    if short := [case for case in ran if not case.fits and case.index not in answered]:
         first = short[0]
         found.append((f"{len(short):,} of {plural(len(ran), 'case')} cannot fit into the GPU's memory.",
                       f"{first.workload.name} with {first.name} {needs(first)}."))

@@ -194,7 +194,7 @@ def section(cases, simulated):
         title += ", " + first.compressor
     names = display_names(cases)
     timed = [(c, n) for c, n in zip(cases, names) if time_of(c, simulated) is not None]
-    timed.sort(key=lambda pair: time_of(pair[0], simulated))
+    timed.sort(key=lambda pair: (not pair[0].fits, time_of(pair[0], simulated)))
     bounds = [pair for pair in timed if simulated and pair[0].strategy == BOUND]
     if len(bounds) < len(timed):
         timed = [pair for pair in timed if pair not in bounds]
@@ -221,7 +221,7 @@ def _ranked(timed, simulated):
     """
     names = {id(case): name for case, name in timed}
     plans = by_plan([case for case, _ in timed], simulated)
-    plans.sort(key=lambda twins: _time_of_plan(twins, simulated))
+    plans.sort(key=lambda twins: (not twins[0].fits, _time_of_plan(twins, simulated)))
     places, leader, above = [], None, 0
     for twins in plans:
         if leader is None or _verdict(leader, twins, simulated) != "same":
@@ -251,7 +251,8 @@ def _time_of_plan(twins: list[Case], simulated: bool) -> float:
 
 def _verdict(ones, others, simulated):
     if simulated:
-        return "different" if differs(ones[0].predicted_ns, others[0].predicted_ns) else "same"
+        apart = ones[0].fits != others[0].fits or differs(ones[0].predicted_ns, others[0].predicted_ns)
+        return "different" if apart else "same"
     return compare_plans(ones, others)
 
 

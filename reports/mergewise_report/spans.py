@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the spans of a timeline, which both the cases and the advice of a result have."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mergewise_report.document import Node
 
@@ -30,6 +30,12 @@ def spans_from(node: Node) -> tuple[Span, ...]:
             stages = _stages(n["stages"], lane.value, group) if "stages" in n.value else ()
             spans.append(Span(lane.value, n["activity"].text(), group, begin, end, stages))
     return tuple(spans)
+
+
+def with_gathers(spans: tuple[Span, ...], buckets: int) -> tuple[Span, ...]:
+    """Marks the all-gathers of an FSDP step. Its plan lists them after the reductions of its `buckets`."""
+    return tuple(replace(span, activity="all_gather") if span.lane == "communication" and span.group >= buckets
+                 else span for span in spans)
 
 
 def _stages(node: Node, lane: str, group: int) -> tuple[Span, ...]:

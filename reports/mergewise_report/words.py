@@ -158,6 +158,8 @@ def _simulated_lead(section, best, tied):
     if len(section.timed) == 1:
         return f"{best.name} is predicted to take {duration(time)}."
     besides = f", apart from {metrics.BOUND}" if _below(section) else ""
+    if best.case.fits and not all(r.case.fits for r in section.timed):
+        besides = " of those that fit" + besides
     if section.has_fastest:
         return f"{best.name} is predicted to be fastest{besides}, at {duration(time)}."
     span = between(time, max(r.case.predicted_ns for r in tied))
@@ -169,7 +171,7 @@ def _below(section):
     """The optimum has no place in a simulation, but a headline must not hide that it is faster."""
     return [
         f"The plan of {row.name} takes {duration(row.case.predicted_ns)}, {percent(-row.longer)} less."
-        for row in section.rows if row.standing == "bound" and (row.longer or 0) <= -metrics.SAME
+        for row in section.rows if row.standing == "bound" and row.case.fits and (row.longer or 0) <= -metrics.SAME
     ]
 
 

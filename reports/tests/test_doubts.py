@@ -115,7 +115,8 @@ def test_what_does_not_fit_looks_different_and_only_the_flag_says_so(read: Read,
     document = document_of(*(case(name, ms, ranks=ranks, gbps=gbps, **more) for ranks in (2, 4) for gbps in (1, 2)
                              for name, ms, more in (("ddp", 100, TOO_LARGE), ("fsdp", 120, fitting))))
     made, view = undrawn(document), page.run_view(read(document), "r1")
-    assert "4 of 8 cases cannot fit" in words_of(made) and "But ddp needs at least 140 GiB" in words_of(made)
+    assert "4 of 8 cases cannot fit" in words_of(made) and "ddp needs at least 140 GiB" in words_of(made)
+    assert "fsdp is predicted to be fastest of those that fit" in words_of(made)
     assert set(re.findall(r'(?s)<tr role="row" class="\w+ unfit">.*?"name">(\w+)', made)) == {"ddp"}
     drawn = bars.draw(view.sections[0].section.timed, canvas.WIDE).axes[0]
     assert [text.get_text() for text in drawn.texts].count("too large") == 1

@@ -14,6 +14,7 @@ from processes import ROOT, result_of
 
 GPUS = ["t4", "l4", "a10", "l40s", "rtx3090", "rtx4090", "rtx5090", "v100", "a100", "h100", "h200", "b200"]
 SETTABLE = "wfbp,single,ddp,mg_wfbp,tuned,optimal"
+SIMPLER_BUCKETS = 0.98**2  # A cap must save 2 %, and a list 2 % more.
 BERT = "--model bert_base --batch 8 --cluster ethernet_10g --ranks 8"
 RESNET = "--model resnet50 --batch 64 --cluster ethernet_10g --ranks 2"
 
@@ -71,8 +72,8 @@ def flags_of_code(code):
         elif name == "mergewise.compress_gradients":
             flags += ["--compressor", ast.literal_eval(call.args[1])]
         else:
-            assert ast.unparse(call) == "model.register_comm_hook(None, default_hooks.fp16_compress_hook)"
-            flags += ["--compressor", "fp16"]
+            hook = r"model.register_comm_hook\(None, default_hooks.(fp16|bf16)_compress_hook\)"
+            flags += ["--compressor", re.fullmatch(hook, ast.unparse(call))[1]]
     return flags
 
 
@@ -103,14 +104,22 @@ def check_setting(program, flags):
     followed = program.json("plan", *flags.split(), *read_back(advice["code"]), "--json")
     assert followed["iteration_ns"] == pytest.approx(advised["step_ns"], rel=1e-9)
     assert advised["compressor"] != "int4" and advised["lossy"] == ("lossy" in advice["action"])
-    assert not advised["lossy"] or advised["step_ns"] <= 0.9 * lossless["step_ns"]
+    assert "int4" not in text
+    assert [row["candidate"] for row in advice["rows"] if "advised" in row["cells"][-1]] == [advice["advised"]]
+    half = "fp16" if "--arithmetic fp16" in flags else "bf16"
+    ranks = result_of(Path("out"))["cases"][0]["ranks"]
+    safe = ["none", half, "int8"] if half == "fp16" or ranks <= 64 else ["none", "int8"]
+    assert advised["compressor"] in safe
 
     shown = [advice["candidates"][row["candidate"]] for row in advice["rows"] if row["candidate"] is not None]
-    rivals = program.json("simulate", *flags.split(), "--strategy", SETTABLE, "--compressor", "none,fp16,int8,int4",
+    fastest = min(one["step_ns"] for one in shown if one["compressor"] in safe and one["fits"] is not False)
+    assert not advised["lossy"] or lossless["step_ns"] > 1.1 * fastest
+    assert advised["step_ns"] <= 1.1 * fastest
+    rivals = program.json("simulate", *flags.split(), "--strategy", SETTABLE, "--compressor", f"none,{half},int8",
                           "--json")["cases"]
     for case in (case for case in rivals if case["predicted_ns"]):
         mentioned = [one["step_ns"] for one in shown if one["compressor"] == case["compressor"]]
-        assert min([*mentioned, lossless["step_ns"]]) <= 1.01 * case["predicted_ns"] * (1 + 1e-9)
+        assert min([*mentioned, lossless["step_ns"]]) <= case["predicted_ns"] / SIMPLER_BUCKETS
     return advice
 
 
@@ -129,6 +138,15 @@ def test_a_slow_network_gets_int8_and_no_more_cases(program):
     assert "dear" not in text and "dear" in ask(program, BERT + " --all")[0]
 
 
+def test_the_throughput_is_stated_and_so_is_a_single_node_that_beats_it(program):
+    job = "--model vgg11 --batch 8 --gpu a100 --gpus-per-node 2 --accumulation 2 --strategy ddp"
+    alone = ask(program, job)[1]
+    rate = re.search(r"(\d+) samples/s", " ".join(alone["notes"]))
+    assert int(rate[1]) == pytest.approx(32e9 / alone["candidates"][alone["advised"]]["step_ns"], rel=0.005)
+    slow, fast = (" ".join(ask(program, f"{job} --nodes 4 --network-gbps {gbps}")[1]["notes"]) for gbps in (1, 800))
+    assert f"These 4 nodes train more slowly than one node ({rate[0]})." in slow and "one node" not in fast
+
+
 def test_one_cap_is_preferred_to_a_list(program):
     assert re.fullmatch(r"model = DistributedDataParallel\(model, bucket_cap_mb=\d\)", ask(program, RESNET)[1]["code"])
 
@@ -136,7 +154,8 @@ def test_one_cap_is_preferred_to_a_list(program):
 @pytest.mark.parametrize(("given", "tried"), [
     ("--compressor none", {"none"}), ("--compressor int4", {"none", "int4"}),
     ("--compressor topk,density=0.01,fp16", {"none", "topk density=0.01", "fp16"}),
-    ("--grad-dtype bf16", {"none", "int8", "int4"})])
+    ("--grad-dtype bf16", {"none", "int8"}), ("", {"none", "bf16", "int8"}),
+    ("--arithmetic fp16", {"none", "fp16", "int8"})])
 def test_the_compressors_can_be_limited_and_the_baseline_stays_uncompressed(program, given, tried):
     advice = ask(program, f"{BERT} --strategy single {given}")[1]
     assert {one["compressor"] for one in advice["candidates"]} == tried

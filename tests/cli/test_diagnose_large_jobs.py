@@ -174,6 +174,13 @@ def test_the_advised_switches_take_the_predicted_time(diagnose: Diagnose, per_mi
     assert [one["added_bytes"] for one in small["sharded_settings"] if one["advised"]] == [96 * MIB]
 
 
+def test_a_framework_gets_the_switches_that_it_has_keys_for(diagnose: Diagnose) -> None:
+    found = diagnose(recorded(Mesh(shards=4, micro_batches=4), per_mib=1000), "--framework", "accelerate")
+    assert [line for line in found["code"].splitlines() if line[0] != "#"] == [
+        "reshard_after_forward=False", "sync_each_batch=False"]
+    assert "In plain PyTorch" in " ".join(found["advice"]) and "ZeRO-1" in found["advice"][found["code_after"]]
+
+
 def test_a_slow_link_between_replicas_calls_for_compression(diagnose: Diagnose) -> None:
     found = diagnose(recorded(Mesh(1, 2, 4, across=1024)))
     followed = diagnose(recorded(Mesh(1, 2, 4, across=260)))

@@ -120,9 +120,9 @@ def test_copies_are_exposed_and_the_optimizer_is_not(
 def test_compression_is_weighed_with_its_costs(
     program: Any, tmp_path: Path, compress_ms: int, remedies: list[Any]
 ) -> None:
-    """The transfer takes 41 ms uncompressed and 21 ms in fp16."""
-    given = profile([10], [40], compressors={"fp16": {"compress": line(compress_ms), "decompress": line(3)}})
-    dense, halved = diagnoses(program, tmp_path, given, "single", compressors=["none", "fp16"])
+    """The transfer takes 41 ms uncompressed and 21 ms in bf16."""
+    given = profile([10], [40], compressors={"bf16": {"compress": line(compress_ms), "decompress": line(3)}})
+    dense, halved = diagnoses(program, tmp_path, given, "single", compressors=["none", "bf16"])
     assert causes(halved) == {"last_transfer": 21, "compression": compress_ms + 3}
     assert [remedy(dense), remedy(halved)] == remedies
     assert dense["alternative"] is None

@@ -182,14 +182,18 @@ def test_on_a_cpu_the_loader_is_idle_time_and_waiting_is_not_compute(diagnose: D
 def test_compression_is_predicted_and_int8_is_advised_first(diagnose: Diagnose) -> None:
     run = Run(per_mib=4000)
     found = diagnose(run.traces())
-    steps = [replace(run, per_mib=2000).step_ns(),
-             *(replace(run, per_mib=per_mib, latency=100).step_ns() for per_mib in (4000 * 130 / 512, 4000 * 66 / 512))]
+    half = replace(run, per_mib=2000).step_ns()
+    steps = [half, replace(run, per_mib=4000 * 130 / 512, latency=100).step_ns(), half]
     assert [one["predicted_step_ns"] for one in found["compression"]] == pytest.approx(steps, rel=1e-3)
     known = diagnose.program.run("list", "compressors").stdout.split()
     assert all(one["available"] and one["compressor"] in known for one in found["compression"])
     (said,) = (text for text in found["advice"] if 'mergewise.compress_gradients(model, "int8")' in text)
-    assert said.index("`fp16`") < said.index("`int8`") < said.index("`int4`") < said.index("int4 is not advised")
-    assert "unscaled column" in said
+    assert said.index("`bf16`") < said.index("`int8`") and "fp16" not in said and "int4" not in str(found)
+    scaled = run.traces()
+    for trace in scaled:
+        operator = next(event for event in trace["traceEvents"] if event.get("cat") == "cpu_op")
+        trace["traceEvents"].append({**operator, "name": "aten::_amp_foreach_non_finite_check_and_unscale_"})
+    assert "with `fp16`" in " ".join(diagnose(scaled)["advice"])
     assert diagnose(Run(per_mib=10).traces())["compression"] == []
 
 

@@ -1,81 +1,81 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the frameworks' bucketing rules through the command line."""
+"""With --framework, the advice has only what that framework can set, and compares with its default."""
 
+import ast
 import json
 
 import pytest
-from processes import ROOT
+from processes import result_of
+from schemas import validator
 
-PLANNER = ROOT / "tests/golden/planner"
-SIZE = {"megatron": "bucket_size", "deepspeed": "reduce_bucket_size"}
-
-
-def test_the_distributed_optimizer_is_calibrated_replayed_and_verified(program, make_config, tmp_path):
-    strategies = ["megatron", {"megatron": {"distributed_optimizer": True, "bucket_size": 1000}}]
-    done = program.run("run", make_config(strategies=strategies, ranks=[3]), "--out", tmp_path / "out")
-    assert done.returncode == 0, done.stderr
-    plain, halves = json.loads((tmp_path / "out/result.json").read_text())["cases"]
-    assert (plain["verified"], plain["within_optimal"], plain["plan"]["groups"]) == (True, True, [3])
-    assert (halves["verified"], halves["within_optimal"], halves["plan"]["groups"]) == (True, False, [1, 3])
-    # 1000 elements become 1152, a multiple of lcm(3, 128). 100 and 10000 end at 10128, and become 10368.
-    assert [(send["collective"], send["padding_bytes"] // 4) for send in halves["plan"]["sends"]] == [
-        ("reduce_scatter", 152), ("reduce_scatter", 268), ("all_gather", 268), ("all_gather", 152)]
-
-
-def export(program, framework, profile, *arguments):
-    return program.json("plan", "--profile", profile, "--export", framework, *arguments)
+BERT = "--model bert_base --batch 32 --gpu v100 --cluster ethernet_10g --ranks 8"
+LLAMA = "--model llama_3_8b --sequence-length 2048 --accumulation 4 --gpu h100 --gpus-per-node 8 --strategy fsdp"
+OWN_WORDS = {"pytorch": "DistributedDataParallel(", "trainer": "ddp_bucket_cap_mb=",
+             "accelerate": "DistributedDataParallelKwargs(", "lightning": "DDPStrategy("}
 
 
 @pytest.fixture
-def few_tensors(tmp_path):
-    """Few enough elements for a test to try every size. The last tensor is ready late, so that it should go alone."""
-    line = {"model": "linear", "a_ns": 10, "b_ns_per_byte": 1}
-    path = tmp_path / "few.json"
-    path.write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "few", "forward_ns": 100, "ranks": 2, "grad_dtype": "bf16",
-        "all_reduce": line, "reduce_scatter": line, "all_gather": line,
-        "tensors": [{"name": f"t{i}", "bytes": size, "backward_ns": time}
-                    for i, (size, time) in enumerate([(6, 5), (2, 1), (8, 9), (4, 2), (2, 30)])]}))
-    return path
+def ask(program, tmp_path):
+    def advice_for(flags):
+        (advice,) = program.json("simulate", *flags.split(), "-o", tmp_path / "out", "--json")["advice"]["settings"]
+        ast.parse(advice["code"])
+        chosen = {key: advice["candidates"][advice[key]] for key in ("baseline", "advised")}
+        return {**advice, **chosen, "said": " ".join(advice["notes"])}
+
+    return advice_for
 
 
-@pytest.mark.parametrize("framework", SIZE)
-def test_the_exported_size_is_the_best_of_all_sizes(program, few_tensors, framework):
-    def iteration(*options):
-        return program.json("plan", "--profile", few_tensors, "--strategy", framework, *options,
-                            "--format", "json")["iteration_ns"]
-
-    key = SIZE[framework]
-    times = {size: iteration("--option", f"{key}={size}") for size in range(1, 13)}
-    best = export(program, framework, few_tensors, "--option", f"{key}=1")
-    assert best["iteration_ns"] == times[best[key]] == min(times.values()) == 159
-    assert best["default"]["iteration_ns"] == iteration() == 179
-    assert best["gain"] == pytest.approx(20 / 179)
-    assert best["given"] == {key: 1, "buckets": 5, "iteration_ns": times[1]}
-    if framework == "megatron":
-        assert best["arguments"] == ["--ddp-bucket-size", str(best[key]), "--overlap-grad-reduce"]
-    else:
-        assert best["config"] == {"zero_optimization": {key: best[key], "overlap_comm": True}}
+@pytest.mark.parametrize("framework", OWN_WORDS)
+def test_each_framework_gets_its_own_arguments(ask, framework):
+    advice = ask(f"{BERT} --strategy ddp --option bucket_cap_mb=500 --framework {framework.upper()}")
+    assert [name for name, words in OWN_WORDS.items() if words in advice["code"]] == [framework]
+    assert any(one["bucket_cap_mb_list"] for one in advice["candidates"]) == (framework in ("pytorch", "lightning"))
+    assert "--framework" not in advice["said"]
 
 
-def test_the_default_is_kept_where_no_size_is_faster(program, few_tensors):
-    # Every bucket is padded to 65536 elements, so that a second one only costs time.
-    done = program.run("plan", "--profile", few_tensors, "--export", "megatron", "--strategy", "optimal",
-                       "--option", "distributed_optimizer=true", "--option", "pad_for_high_bandwidth=true")
-    best = json.loads(done.stdout)
-    assert (best["bucket_size"], best["gain"]) == (40_000_000, 0)
-    assert {"--use-distributed-optimizer", "--ddp-pad-buckets-for-high-nccl-busbw"} < set(best["arguments"])
-    assert "leave it" in done.stderr and "--strategy optimal is not used" in done.stderr
+def test_trainers_default_looks_for_unused_parameters(program, ask):
+    planned = program.json("plan", *BERT.split(), "--strategy", "ddp", "--option=find_unused_parameters=true", "--json")
+    baseline = ask(f"{BERT} --framework trainer")["baseline"]
+    assert (baseline["label"], baseline["step_ns"]) == ("Trainer's default", planned["iteration_ns"])
 
 
-@pytest.mark.parametrize(("profile", "arguments", "words"), [
-    ("edge_fsdp", [], "--strategy is required"),
-    ("edge_fsdp", ["--export", "ddp"], "--strategy is required"),
-    ("edge_fsdp", ["--export", "megatron", "--find-unused-parameters"], "leave it out for megatron"),
-    ("edge_fsdp", ["--export", "deepspeed", "--option", "reduce_bucket_size=25MiB"], "expected an integer"),
-    ("compressed_8_0", ["--export", "deepspeed"], "--compressor none"),
-])
-def test_what_cannot_be_exported_is_refused(program, profile, arguments, words):
-    done = program.run("plan", "--profile", PLANNER / f"{profile}.json", *arguments)
-    assert done.returncode == 2
-    assert words in done.stderr
+@pytest.mark.parametrize(("framework", "default"), [
+    ("trainer", ("bf16", "last")), ("accelerate", ("bf16", "last")), ("lightning", ("fp32", "always"))])
+def test_a_sharded_job_is_compared_with_the_frameworks_default(ask, framework, default):
+    advice = ask(f"{LLAMA} --nodes 2 --network-gbps 100 --framework {framework}")
+    assert tuple(advice["baseline"]["sharding"][key] for key in ("reduce_dtype", "gradient_sync")) == default
+    assert all(one["sharding"]["reshard_after_backward"] for one in advice["candidates"])
+    assert "ZeRO-" in advice["said"] and "tokens/s" in advice["said"] and "communication" in advice["header"]
+    assert ("In plain PyTorch" in advice["said"]) == (framework == "lightning")
+
+
+def test_a_default_that_sums_many_ranks_in_bf16_is_replaced_or_named(ask):
+    job = f"{LLAMA} --nodes 16 --network-gbps 3200 --compressor none --framework"
+    assert ask(f"{job} accelerate")["advised"]["sharding"]["reduce_dtype"] == "fp32"
+    assert "no key for fp32" in ask(f"{job} trainer")["said"]
+
+
+def test_a_stored_simulation_is_advised_again_if_it_has_the_settings(program, ask, tmp_path):
+    direct = ask(f"{BERT} --framework accelerate")
+    again = ("diagnose", tmp_path / "out", "--advice", "--json", "--framework")
+    refused = program.run(*again, "lightning")
+    assert refused.returncode == 2 and "give the flag to `mergewise simulate`" in refused.stderr
+    assert "`--framework`" in ask(BERT)["said"]
+    assert program.json(*again, "accelerate")["settings"][0]["code"] == direct["code"]
+
+
+def test_a_run_is_advised_for_the_framework_and_later_for_another(program, make_config, tmp_path):
+    done = program.run("run", make_config(strategies=["ddp", "wfbp"]), "--framework", "trainer", "-o", tmp_path / "out")
+    assert done.returncode == 0, done.stderr
+    result = result_of(tmp_path / "out")
+    validator("result").validate(result)
+    assert result["advice"]["settings"][0]["framework"] == "trainer"
+    again = program.json("diagnose", tmp_path / "out", "--advice", "--json", "--framework", "lightning")
+    assert again["settings"][0]["framework"] == "lightning" and "Trainer's" not in json.dumps(again)
+
+
+@pytest.mark.parametrize(("flags", "said"), [
+    ("--framework lightning2", "'lightning'"), ("--framework trainer --option bucket_cap_mb_list=[1,5]", "single cap")])
+def test_what_cannot_be_set_is_refused(program, tmp_path, flags, said):
+    done = program.run("simulate", *f"{BERT} {flags}".split(), "-o", tmp_path)
+    assert done.returncode == 2 and said in done.stderr

@@ -74,6 +74,8 @@ def test_the_manuals_example_is_what_the_terminal_and_the_page_show(simulate, tm
     page, advice = page_of(tmp_path / "out/result.json"), advice_of(result)
     assert advice["headline"] in page and " ".join(advice["code"].split()) in page
     assert "Time against memory" in page and "not ranked" in page
+    assert "Parameters stay gathered for all micro-batches" in page and "all-gather of parameters" in page
+    assert "cannot fit" not in page and "fsdp is predicted to be fastest of those that fit" in page
 
 
 def test_hsdp_is_stored_with_its_own_stream_and_can_be_planned_and_diagnosed_again(program, simulate, tmp_path):

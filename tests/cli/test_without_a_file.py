@@ -48,12 +48,12 @@ def test_plan_says_what_it_assumed_and_that_the_model_does_not_fit(program):
 
 
 def test_the_conclusion_has_the_saving_against_ddp(program):
-    given = flags(strategy="optimal,ddp", batch="64", compressor="none")
+    given = flags(strategy="optimal,ddp", model="resnet50", batch="64", compressor="none")
     result = program.json("simulate", *given, "--json")
     best, ddp = (case["predicted_ns"] for case in result["cases"])
     (advice,) = result["advice"]["settings"]
     advised = advice["candidates"][advice["advised"]]["step_ns"]
-    assert best <= advised <= 1.01 * best
+    assert best <= advised <= best / 0.98**2  # A cap must save 2 %, and a list 2 % more.
     saving = f"{100 * (1 - advised / ddp):.1f} %"
     assert f"is predicted to save {saving} of the step." in program.run("simulate", *given).stdout
     both = program.json("simulate", *given, "--ranks", "1", "--json")["advice"]["headline"]

@@ -6,17 +6,13 @@ With `-rP`, pytest shows the errors that docs/sharding.md sums up.
 
 import itertools
 import json
-import os
 import random
-import re
-import subprocess
 
 import pytest
 from hugging_face_configs import CONFIGS, decoder, write_config
 from scenarios import scenarios_of
-from torch_ranks import ROOT
+from sharded_jobs import advice_for, mergewise, nightly
 
-PROGRAM = os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise")
 SWITCHES = {"reshard_after_forward": (True, False), "reshard_after_backward": (True, False),
             "sync": ("always", "all_reduce_last", "last"), "checkpointing": (False, True),
             "reduce_dtype": ("fp32", "bf16")}
@@ -35,16 +31,6 @@ TINY = {
     "gpt2": TINY_GPT2, "untied gpt2": {**TINY_GPT2, "tie_word_embeddings": False, "n_inner": 30},
     "bert": {**CONFIGS["BERT"], **TINY_BERT},
     "bert with both heads": {"architectures": ["BertForPreTraining"], "model_type": "bert", **TINY_BERT}}
-
-
-def nightly(*values):
-    return pytest.param(*values, marks=pytest.mark.nightly)
-
-
-def mergewise(*arguments):
-    done = subprocess.run([PROGRAM, *map(str, arguments), "--json"], capture_output=True, text=True, timeout=120)
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
 
 
 def simulate(directory, settings, **config):
@@ -163,16 +149,6 @@ def test_the_peak_is_no_less_than_that_of_pytorchs_tracker_and_at_most_a_tenth_m
                             accumulation=accumulation, options=options)
     print(f"{name}, {setting}: {ours['needed_bytes'] / theirs['Total'] - 1:+.2%} of {theirs['Total'] / 2**30:.2f} GiB")
     assert theirs["Total"] <= ours["needed_bytes"] <= 1.1 * theirs["Total"], (ours, theirs)
-
-
-def advice_for(directory, model, share, *flags):
-    """The GPU has this share of the memory that DDP needs, and the network is slow enough for bytes to matter."""
-    command = ("simulate", "--model", model, "--sequence-length", 64, "--nodes", 2, "--gpus-per-node", 2,
-               "--network-gbps", 0.001, "--strategy", "ddp", "--no-report", "--out", directory / "out", *flags)
-    needed = mergewise(*command, "--gpu", "a100")["cases"][0]["memory"]["needed_bytes"]
-    text = (ROOT / "configs/accelerators/a100.yaml").read_text()
-    (directory / "a100.yaml").write_text(re.sub(r"(?m)^memory_bytes:.*", f"memory_bytes: {int(share * needed)}", text))
-    return mergewise(*command, "--gpu", directory / "a100.yaml")["advice"]["settings"][0]
 
 
 @pytest.mark.parametrize(("name", "share", "accumulation", "flags", "words"), [

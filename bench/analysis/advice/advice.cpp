@@ -9,28 +9,22 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace mergewise {
 namespace {
 
-std::string origin_of_buckets(const Candidate& one) {
-  if (one.complexity == 0 || one.caps.empty()) return "";
-  if (!one.strategies.empty())
-    return fmt::format("The buckets are those of {}.", strategy_names(one.strategies));
-  if (one.derived_from.empty()) return "The cap comes from a search over caps.";
-  return fmt::format("The buckets are derived from {}.", strategy_name(one.derived_from));
-}
-
-class AdviceWriter {
+class DdpAdviceWriter {
  public:
-  explicit AdviceWriter(SettingAdvice& advice)
+  explicit DdpAdviceWriter(SettingAdvice& advice)
       : advice_(advice),
         question_(advice.question),
+        training_(advice.question.training),
         choice_(advice.choice),
         all_(advice.question.candidates) {}
 
   void write() {
-    write_table();
+    write_table(advice_, shown());
     if (!question_.baseline) return write_unknown();
     if (!choice_.advised) return write_too_large();
     if (choice_.advised == question_.baseline) {
@@ -38,186 +32,293 @@ class AdviceWriter {
     } else {
       write_change();
     }
-    write_notes();
+    advice_.code = training_code(advised().ddp(), training_);
+    if (question_.sends) write_notes();
   }
 
  private:
   [[nodiscard]] const Candidate& baseline() const { return all_[question_.baseline.value()]; }
   [[nodiscard]] const Candidate& advised() const { return all_[choice_.advised.value()]; }
-  [[nodiscard]] const Candidate& lossless() const { return all_[choice_.lossless.value()]; }
-  [[nodiscard]] bool has_default() const { return question_.current.caps.empty(); }
-  [[nodiscard]] bool adds_loss(const Candidate& one) const {
-    return one.lossy() && one.compressor != baseline().compressor;
-  }
-  [[nodiscard]] double communication(Nanoseconds step) const {
-    return std::max(saving(question_.compute_ns.value_or(step), step), 0.0);
-  }
-  [[nodiscard]] std::string change_text(Nanoseconds step) const {
-    if (!question_.baseline) return "";
-    const double change = -saving(step, baseline().step_ns);
-    return (change >= 0.0005 ? "+" : "") + percent_text(change);
+  [[nodiscard]] bool keeps_buckets(const Candidate& one) const {
+    return !one.shards() && !changes_buckets(one.ddp(), training_);
   }
 
-  void add_row(std::optional<std::size_t> index) {
-    if (!index || std::ranges::count(advice_.rows, index, &AdviceRow::candidate) > 0) return;
-    const Candidate& one = all_[*index];
-    std::vector<std::string> remarks;
-    if (one.lossy()) remarks.emplace_back("lossy");
-    if (!one.fits) remarks.emplace_back("exceeds memory");
-    if (!one.doubts.empty()) remarks.emplace_back("unsure");
-    advice_.rows.push_back(
-        {index,
-         {one.label, step_text(one.step_ns),
-          question_.compute_ns ? fixed(100 * communication(one.step_ns), 0) + " %" : "",
-          index == question_.baseline ? "" : change_text(one.step_ns), join(remarks)}});
-  }
-
-  void write_table() {
-    advice_.header = {"setting", "step", "communication",
-                      has_default() ? "against default" : "against yours", ""};
-    add_row(question_.baseline);
-    if (!question_.sends) return;
-    add_row(choice_.lossless);
+  [[nodiscard]] std::vector<std::size_t> shown() const {
+    std::vector<std::size_t> rows;
+    if (question_.baseline) rows.push_back(*question_.baseline);
+    if (!question_.sends) return rows;
     // A measured time may be lower than the chosen one and still be within the noise.
-    const auto add_fastest_like = [&](std::size_t chosen) {
-      std::size_t fastest = chosen;
+    const auto add_with_fastest = [&](std::size_t chosen) {
+      std::size_t fastest = rows.emplace_back(chosen);
       for (std::size_t i = 0; i < all_.size(); ++i) {
-        if (all_[i].fits && all_[i].compressor == all_[chosen].compressor &&
+        if (all_[i].fits && all_[i].compressor() == all_[chosen].compressor() &&
             all_[i].step_ns < all_[fastest].step_ns)
           fastest = i;
       }
-      if (all_[chosen].step_ns > (1 + kMinDifference) * all_[fastest].step_ns) add_row(fastest);
+      if (!all_[chosen].predicted &&
+          all_[chosen].step_ns > (1 + kMinDifference) * all_[fastest].step_ns)
+        rows.push_back(fastest);
     };
-    if (choice_.lossless) add_fastest_like(*choice_.lossless);
+    if (choice_.lossless) add_with_fastest(*choice_.lossless);
     for (const std::size_t index : choice_.lossy) {
       // The reader can then tell the gain of the compressor from that of its buckets.
       for (std::size_t i = 0; index == choice_.advised && i < all_.size(); ++i) {
-        if (all_[i].compressor == all_[index].compressor && all_[i].complexity == 0) add_row(i);
+        if (all_[i].compressor() == all_[index].compressor() && keeps_buckets(all_[i]))
+          rows.push_back(i);
       }
-      add_row(index);
-      if (index == choice_.advised) add_fastest_like(index);
+      rows.push_back(index);
+      if (index == choice_.advised) add_with_fastest(index);
     }
-    if (const auto least = question_.compute_ns) {
-      advice_.rows.push_back(
-          {std::nullopt,
-           {"no communication", step_text(*least), "", change_text(*least), "limit"}});
-    }
+    return rows;
   }
 
   void write_unknown() {
-    advice_.outcome = "unknown";
-    advice_.choice.advised.reset();
+    advice_.outcome = AdviceOutcome::kUnknown;
     advice_.headline = "DDP's default has no time here, so no gain is known.";
     advice_.action =
         "To get advice, run `ddp` next to the other strategies, with a budget that reaches it.";
   }
 
   void write_too_large() {
-    advice_.outcome = "too_large";
+    advice_.outcome = AdviceOutcome::kTooLarge;
     advice_.headline = "Under DDP, this job does not fit into the GPU's memory.";
     advice_.action = "Shard the model with FSDP, or take a GPU with more memory.";
   }
 
+  [[nodiscard]] std::string why_buckets_stay() const {
+    const Candidate& kept = baseline();
+    const FrameworkRules& rules = training_.rules();
+    if (kept.predicted) {
+      return fmt::format("no cap is predicted to save 2 %{}",
+                         rules.takes_any_caps ? ", and no list 2 % more" : "");
+    }
+    if (std::ranges::count(all_, kept.compressor(), &Candidate::compressor) == 1) {
+      return fmt::format("no other buckets that {} can use were measured",
+                         rules.takes_any_caps ? "DDP" : rules.name);
+    }
+    return rules.takes_any_caps ? "no other buckets are measurably faster"
+                                : "no single cap is measurably faster";
+  }
+
   void write_keep() {
-    advice_.outcome = "keep";
+    advice_.outcome = AdviceOutcome::kKeep;
     const Candidate& kept = baseline();
     advice_.headline = fmt::format(
         "{}: the step {} {}.",
         faster_but_unsafe(advice_).empty() ? "Nothing is worth a change" : "No safe change pays",
-        kept.predicted ? "is predicted to take" : "takes", step_text(kept.step_ns));
-    std::string reason = kept.predicted ? "no other buckets are predicted to save more than 1 %"
-                                        : "no other buckets are measurably faster";
-    if (!kept.predicted && std::ranges::count(all_, kept.compressor, &Candidate::compressor) == 1) {
-      reason = "no other buckets that DDP can use were measured";
-    }
+        kept.predicted ? "is predicted to take" : "takes", step_text(kept.step_ns, kept.predicted));
+    std::string reason = question_.sends ? why_buckets_stay() : "a single rank sends nothing";
     const auto saves_little = [&](std::size_t i) {
       return saving(all_[i].step_ns, kept.step_ns) < kMinLossyGain;
     };
-    if (!choice_.lossy.empty() && std::ranges::all_of(choice_.lossy, saves_little)) {
-      reason += ", and compression saves less than 10 %";
-    }
-    if (!question_.sends) reason = "a single rank sends nothing";
+    if (!choice_.lossy.empty() && std::ranges::all_of(choice_.lossy, saves_little))
+      reason += ". Compression saves less than 10 %";
     const char* what = kept.lossy() ? "the default buckets" : "the default";
-    advice_.action = fmt::format("Keep {}: {}.", has_default() ? what : "your setting", reason);
-    advice_.code = training_code(kept, question_.current);
+    advice_.action = fmt::format(
+        "Keep {}: {}.", is_default(kept.setting, training_) ? what : "your setting", reason);
   }
 
   void write_change() {
     const Candidate& best = advised();
-    std::string name = best.label;
-    if (name.starts_with("a list")) name[0] = 'A';
-    if (name.find(" hook") != std::string::npos) name.insert(0, "The ");
-    advice_.headline = fmt::format("{} {} {} of the step.", name,
-                                   best.predicted ? "is predicted to save" : "saves",
-                                   percent_text(saving(best.step_ns, baseline().step_ns)));
-    advice_.outcome = adds_loss(best) ? "compress" : "buckets";
-    const bool tunes = best.complexity > 0 && best.caps.size() > kMaxPastedCaps;
-    if (adds_loss(best)) {
+    advice_.headline =
+        fmt::format("{} {} {} of the step.", setting_subject(best.setting, training_),
+                    best.predicted ? "is predicted to save" : "saves",
+                    percent_text(saving(best.step_ns, baseline().step_ns)));
+    if (best.lossy() && best.compressor() != baseline().compressor()) {
+      advice_.outcome = AdviceOutcome::kCompress;
       advice_.action = "Compression is lossy, so check your loss:";
-    } else {
-      advice_.action = tunes
-                           ? "The list is too long to paste, so let your training find its buckets:"
-                           : "Set DDP's buckets:";
+      return;
     }
-    advice_.code = training_code(best, question_.current);
+    advice_.outcome = AdviceOutcome::kBuckets;
+    advice_.action = needs_tune(best.ddp(), training_)
+                         ? "The list is too long to paste, so let your training find its buckets:"
+                         : "Set DDP's buckets:";
+  }
+
+  [[nodiscard]] std::string origin_note() const {
+    const Candidate& one = advised();
+    if (keeps_buckets(one) || one.ddp().caps.empty()) return "";
+    if (!one.strategies.empty())
+      return fmt::format("The buckets are those of {}.", strategy_names(one.strategies));
+    if (one.derived_from.empty()) return "The cap comes from a search over caps.";
+    return fmt::format("The buckets are derived from {}.", strategy_name(one.derived_from));
+  }
+
+  [[nodiscard]] std::string lossless_note() const {
+    if (baseline().lossy()) {
+      return fmt::format(
+          "This compares with {}, which is lossy, since uncompressed DDP has no time here.",
+          baseline().compressor());
+    }
+    if (!advised().lossy()) return "";
+    const Candidate& one = all_[choice_.lossless.value()];
+    const std::size_t caps = one.shards() ? 0 : one.ddp().caps.size();
+    return fmt::format("The best lossless setting is {}{}.",
+                       caps > 0 && caps <= kMaxPastedCaps ? caps_argument(one.ddp().caps)
+                                                          : setting_name(one.setting, training_),
+                       keeps_buckets(one) || one.strategies.empty()
+                           ? ""
+                           : ", from " + strategy_names(one.strategies));
+  }
+
+  [[nodiscard]] std::string int8_note() const {
+    const Nanoseconds step = advised().step_ns;
+    if (baseline().lossy() || saving(question_.compute_ns.value_or(step), step) < kMinLossyGain)
+      return "";
+    const auto int8 = std::ranges::find(all_, Loss::kInt8, &Candidate::loss);
+    if (int8 == all_.end()) return question_.untried;
+    return int8->fits ? "" : "The buffers of int8 would exceed the GPU's memory.";
   }
 
   void write_notes() {
     std::vector<std::string>& notes = advice_.notes;
-    if (!question_.sends) return;
-    notes.push_back(origin_of_buckets(advised()));
-    if (baseline().lossy()) {
-      notes.push_back(fmt::format(
-          "This compares with {}, which is lossy, since uncompressed DDP has no time here.",
-          baseline().compressor));
-    } else if (advised().lossy()) {
-      const std::vector<Bytes>& caps = lossless().caps;
-      const bool spelled = !caps.empty() && caps.size() <= kMaxPastedCaps;
-      notes.push_back(fmt::format("The best lossless setting is {}{}.",
-                                  spelled ? caps_argument(caps) : lossless().label,
-                                  lossless().complexity == 0 || lossless().strategies.empty()
-                                      ? ""
-                                      : ", from " + strategy_names(lossless().strategies)));
-    }
-    std::vector<std::string> stronger;
-    for (const std::size_t index : faster_but_unsafe(advice_)) {
-      const Candidate& one = all_[index];
-      if (one.compressor_id() == "int4") {
-        notes.emplace_back(kInt4Warning);
-      } else {
-        stronger.push_back(one.compressor);
-      }
-    }
-    if (!stronger.empty())
-      notes.push_back(fmt::format("With {}, a training may need more steps, so it is not advised.",
-                                  join(stronger)));
-    if (!baseline().lossy() && communication(advised().step_ns) >= kMinLossyGain) {
-      const auto int8 = std::ranges::find(all_, "int8", &Candidate::compressor_id);
-      if (int8 == all_.end()) notes.push_back(question_.untried);
-      if (int8 != all_.end() && !int8->fits)
-        notes.emplace_back("The buffers of int8 would exceed the GPU's memory.");
-    }
-    notes.push_back(caps_requirements(advised()));
+    notes.insert(notes.begin(), {origin_note(), caps_requirements(advised().ddp(), training_),
+                                 lossless_note(), int8_note()});
     std::erase(notes, "");
   }
 
   SettingAdvice& advice_;
   const Question& question_;
+  const Training& training_;
   const Choice& choice_;
   const std::vector<Candidate>& all_;
 };
 
+// docs/results.md has the experiment with int4.
+void add_hazard_notes(SettingAdvice& advice) {
+  std::vector<std::string>& notes = advice.notes;
+  std::vector<std::string> strong;
+  for (const std::size_t index : faster_but_unsafe(advice)) {
+    const Candidate& one = advice.question.candidates[index];
+    switch (hazard_of(one.setting, advice.question.training)) {
+      case Hazard::kUnscaledFp16:
+        notes.emplace_back(
+            "fp16 is not advised: without a loss scale, it zeroes small gradients. bf16 keeps "
+            "them.");
+        break;
+      case Hazard::kWideBf16Sum:
+        notes.push_back(
+            fmt::format("bf16 is not advised for sums over more than {} ranks.", kMaxBf16Ranks));
+        break;
+      case Hazard::kInt4:
+        notes.emplace_back(
+            "int4 is not advised: with Adam and one unscaled column, it doubled the loss.");
+        break;
+      case Hazard::kStrongCompressor:
+        strong.emplace_back(one.compressor());
+        break;
+      case Hazard::kNone:
+        break;
+    }
+  }
+  if (!strong.empty())
+    notes.push_back(fmt::format("With {}, a training may need more steps, so it is not advised.",
+                                join(strong)));
+}
+
+// Keeps these candidates, in this order, and adjusts the choice. Each may occur only once.
+void keep_candidates(SettingAdvice& advice, const std::vector<std::size_t>& kept) {
+  std::vector<Candidate>& all = advice.question.candidates;
+  std::vector<Candidate> moved;
+  std::vector<std::optional<std::size_t>> moved_to(all.size());
+  for (const std::size_t index : kept) {
+    moved_to[index] = moved.size();
+    moved.push_back(std::move(all[index]));
+  }
+  for (auto* index : {&advice.question.baseline, &advice.choice.lossless, &advice.choice.advised}) {
+    if (*index) *index = moved_to[**index];
+  }
+  for (AdviceRow& row : advice.table.rows) {
+    if (row.candidate) row.candidate = moved_to[*row.candidate];
+  }
+  std::erase_if(advice.choice.lossy, [&](std::size_t index) { return !moved_to[index]; });
+  for (std::size_t& index : advice.choice.lossy) index = moved_to[index].value();
+  all = std::move(moved);
+}
+
 }  // namespace
 
 SettingAdvice advise(Question question) {
+  SettingAdvice advice = decide(std::move(question));
+  DdpAdviceWriter(advice).write();
+  return advice;
+}
+
+SettingAdvice decide(Question question) {
+  // The evidence may refer to the caller's variables, so the advice must not keep it.
+  const Evidence evidence = std::exchange(question.evidence, {});
+  // Without a baseline, the table only ranks what was measured.
+  if (!question.baseline) question.training.named_framework.reset();
   SettingAdvice advice{std::move(question)};
   const Question& asked = advice.question;
-  advice.choice = choose(asked.candidates, asked.baseline, asked.evidence);
+  const std::vector<Candidate>& all = asked.candidates;
+  Choice& choice = advice.choice = choose(all, asked.baseline, asked.training, evidence);
+  if (!asked.baseline) {
+    choice.advised.reset();
+    return advice;
+  }
+  const Candidate& baseline = all[*asked.baseline];
   // Whatever differs between the plans of a single rank says nothing about a real job.
-  if (!asked.sends && advice.choice.advised) advice.choice = {asked.baseline, asked.baseline, {}};
-  AdviceWriter(advice).write();
-  advice.question.evidence = {};  // It may refer to the caller's variables.
+  if (!asked.sends && choice.advised && !all[*choice.advised].shards())
+    choice = {asked.baseline, asked.baseline, {}};
+  // FSDP's faster settings spend memory, of which unknown activations may leave none.
+  const bool may_not_fit = baseline.shards() && baseline.peak.value().lower_bound;
+  if (may_not_fit && baseline.fits && choice.advised) choice.advised = asked.baseline;
+  if (choice.advised && asked.samples_per_step > 0 && all[*choice.advised].step_ns > 0)
+    advice.notes.push_back(fmt::format("The advised setting trains {}.",
+                                       throughput_text(asked, all[*choice.advised].step_ns)));
+  if (choice.advised && asked.sends) {
+    add_hazard_notes(advice);
+    if (!may_not_fit)
+      advice.notes.push_back(
+          plain_pytorch_note(all, asked.baseline, *choice.advised, asked.training, evidence));
+    std::erase(advice.notes, "");
+  }
+  std::vector<std::size_t> settable;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (i == asked.baseline || can_set(all[i].setting, asked.training)) settable.push_back(i);
+  }
+  keep_candidates(advice, settable);
   return advice;
+}
+
+void write_table(SettingAdvice& advice, std::vector<std::size_t> shown) {
+  const Question& asked = advice.question;
+  const bool has_limit = asked.sends && (advice.choice.lossless || !asked.baseline);
+  advice.table = advice_table(
+      asked.candidates, {std::move(shown), asked.baseline, advice.choice.advised, asked.compute_ns},
+      asked.training);
+  if (!has_limit)
+    std::erase_if(advice.table.rows, [](const AdviceRow& row) { return !row.candidate; });
+}
+
+std::vector<std::size_t> shown_candidates(const SettingAdvice& advice) {
+  std::vector<std::size_t> shown;
+  for (const AdviceRow& row : advice.table.rows) {
+    if (row.candidate) shown.push_back(*row.candidate);
+  }
+  return shown;
+}
+
+std::string plain_pytorch_note(std::span<const Candidate> candidates,
+                               std::optional<std::size_t> baseline, std::size_t advised,
+                               const Training& training, const Evidence& evidence) {
+  if (training.framework() == Framework::kPytorch) return "";
+  Training plain = training;
+  plain.named_framework = Framework::kPytorch;
+  if (training.rules().finds_unused) plain.current.find_unused = false;
+  const Candidate& best =
+      candidates[choose(candidates, baseline, plain, evidence).advised.value_or(advised)];
+  const double gain = saving(best.step_ns, candidates[advised].step_ns);
+  if (gain < kMinLossyGain) return "";
+  return fmt::format("In plain PyTorch, the step could be {} shorter, with \"{}\".",
+                     percent_text(gain), setting_name(best.setting, plain));
+}
+
+std::string throughput_text(const Question& question, Nanoseconds step) {
+  const double samples = 1e9 * question.samples_per_step / step;
+  if (question.sequence_length == 0) return three_digits(samples) + " samples/s";
+  return three_digits(samples * static_cast<double>(question.sequence_length)) + " tokens/s";
 }
 
 std::vector<std::size_t> faster_but_unsafe(const SettingAdvice& advice) {
@@ -226,36 +327,15 @@ std::vector<std::size_t> faster_but_unsafe(const SettingAdvice& advice) {
   if (!choice.advised || !choice.lossless) return {};
   std::vector<std::size_t> found = choice.lossy;
   std::erase_if(found, [&](std::size_t i) {
-    return is_advisable(all[i]) ||
-           saving(all[i].step_ns, all[*choice.lossless].step_ns) < kMinLossyGain ||
+    return hazard_of(all[i].setting, advice.question.training) == Hazard::kNone ||
+           (1 + kMinLossyGain) * all[i].step_ns >= all[*choice.lossless].step_ns ||
            saving(all[i].step_ns, all[*choice.advised].step_ns) <= kMinDifference;
   });
   return found;
 }
 
 void keep_shown_candidates(SettingAdvice& advice) {
-  std::vector<Candidate>& all = advice.question.candidates;
-  std::vector<Candidate> shown;
-  std::vector<std::optional<std::size_t>> moved_to(all.size());
-  for (AdviceRow& row : advice.rows) {
-    if (!row.candidate) continue;
-    shown.push_back(std::move(all[*row.candidate]));
-    row.candidate = moved_to[*row.candidate] = shown.size() - 1;
-  }
-  for (auto* index : {&advice.question.baseline, &advice.choice.lossless, &advice.choice.advised}) {
-    if (*index) *index = moved_to[**index];
-  }
-  std::erase_if(advice.choice.lossy, [&](std::size_t index) { return !moved_to[index]; });
-  for (std::size_t& index : advice.choice.lossy) index = moved_to[index].value();
-  all = std::move(shown);
-}
-
-std::string step_text(Nanoseconds time) { return fixed(time / 1e6, time < 1e7 ? 3 : 1) + " ms"; }
-
-std::string percent_text(double fraction) { return fixed(100 * fraction, 1) + " %"; }
-
-double saving(Nanoseconds step, Nanoseconds baseline) {
-  return baseline > 0 ? 1 - step / baseline : 0;
+  keep_candidates(advice, shown_candidates(advice));
 }
 
 }  // namespace mergewise

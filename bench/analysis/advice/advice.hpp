@@ -3,7 +3,7 @@
 // terminal and the page only lay them out. docs/advice.md has the rule.
 #pragma once
 
-#include "bench/analysis/advice/bucket_caps.hpp"
+#include "bench/analysis/advice/advice_table.hpp"
 #include "bench/analysis/advice/choice.hpp"
 
 #include <nlohmann/json_fwd.hpp>
@@ -15,9 +15,12 @@
 
 namespace mergewise {
 
-/// Follows every mention of int4. docs/results.md has the experiment.
-inline constexpr const char* kInt4Warning =
-    "int4 is not advised: with Adam and one unscaled column, it doubled the loss.";
+inline constexpr const char* kFrameworkHint =
+    "For Trainer, Accelerate or Lightning, add `--framework`.";
+
+/// With more settings than this, a simulation's advice stores no timelines and only the candidates
+/// that it shows. It then tries only round caps for the compressors that it adds.
+inline constexpr std::size_t kMaxDetailedSettings = 24;
 
 /// One model on one cluster with one number of ranks, and the settings that it could have.
 struct Question {
@@ -26,26 +29,24 @@ struct Question {
   std::string assumptions{};
   std::vector<Candidate> candidates{};
   std::optional<std::size_t> baseline{};
-  DdpSetting current{};
+  Training training{};
   Evidence evidence{};
   std::optional<Nanoseconds> compute_ns{};  ///< the step without communication
   bool sends = true;                        ///< false for a single rank
   /// A sentence on how to try int8. It is said if int8 is no candidate although it could pay.
   std::string untried{};
+  double samples_per_step = 0;       ///< of all ranks; 0 if the batch is unknown
+  std::int64_t sequence_length = 0;  ///< 0 unless it is a language model's
 };
 
-struct AdviceRow {
-  std::optional<std::size_t> candidate;
-  std::vector<std::string> cells;
-};
+enum class AdviceOutcome { kKeep, kBuckets, kCompress, kShard, kTooLarge, kUndecided, kUnknown };
 
 /// The answer. Its texts are shown in this order. docs/reference/formats.md describes the members.
 struct SettingAdvice {
   Question question;
   Choice choice{};
-  std::string outcome{};
-  std::vector<std::string> header{};
-  std::vector<AdviceRow> rows{};
+  AdviceOutcome outcome = AdviceOutcome::kUnknown;
+  AdviceTable table{};
   std::string headline{};
   std::vector<std::string> notes{};
   std::string doubt{};
@@ -56,7 +57,26 @@ struct SettingAdvice {
 /// The question must have a candidate. The caller adds `doubt`, since it knows the measurements.
 [[nodiscard]] SettingAdvice advise(Question question);
 
-/// Returns the best candidate of each compressor that would pay, but loses too much to be advised.
+/// Makes the choice, and drops the candidates that the framework cannot set. It writes no texts but
+/// the notes on the throughput, on compressors that are not advised, and on the framework.
+[[nodiscard]] SettingAdvice decide(Question question);
+
+/// Writes the table with these rows, for the present choice.
+void write_table(SettingAdvice& advice, std::vector<std::size_t> shown);
+
+/// Returns the candidates that have a row, in the table's order.
+[[nodiscard]] std::vector<std::size_t> shown_candidates(const SettingAdvice& advice);
+
+/// Returns a sentence if plain PyTorch would save much more than `advised` does, or else "".
+[[nodiscard]] std::string plain_pytorch_note(std::span<const Candidate> candidates,
+                                             std::optional<std::size_t> baseline,
+                                             std::size_t advised, const Training& training,
+                                             const Evidence& evidence);
+
+/// Returns a text such as "1280 samples/s" or "216000 tokens/s".
+[[nodiscard]] std::string throughput_text(const Question& question, Nanoseconds step);
+
+/// Returns the best candidate of each compressor that would pay, but has a Hazard.
 [[nodiscard]] std::vector<std::size_t> faster_but_unsafe(const SettingAdvice& advice);
 
 /// Drops the candidates that have no row, so that a result of many settings stays small.
@@ -64,11 +84,5 @@ void keep_shown_candidates(SettingAdvice& advice);
 
 /// Returns the `advice` of a result.
 [[nodiscard]] nlohmann::json advice_json(std::span<const SettingAdvice> settings);
-
-/// These format a step, such as "201.3 ms", and a fraction, such as "69.4 %".
-[[nodiscard]] std::string step_text(Nanoseconds time);
-[[nodiscard]] std::string percent_text(double fraction);
-/// Returns the fraction of the baseline's step that `step` saves.
-[[nodiscard]] double saving(Nanoseconds step, Nanoseconds baseline);
 
 }  // namespace mergewise

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Converts the advice to JSON, and sums up that of several settings.
 #include "bench/analysis/advice/advice.hpp"
+#include "bench/analysis/advice/bucket_caps.hpp"
 #include "bench/core/text.hpp"
 #include "bench/measure/result/json_values.hpp"
 #include "bench/measure/result/result.hpp"
@@ -9,26 +10,53 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <array>
 
 namespace mergewise {
 namespace {
 
-nlohmann::json candidate_json(const Candidate& one, bool with_memory) {
-  nlohmann::json out{
-      {"label", one.label},       {"compressor", one.compressor},  {"lossy", one.lossy()},
-      {"bucket_cap_mb", nullptr}, {"bucket_cap_mb_list", nullptr}, {"buckets", one.buckets},
-      {"step_ns", one.step_ns},   {"predicted", one.predicted},    {"fits", one.fits},
-      {"doubts", one.doubts},     {"strategies", one.strategies},  {"case", nullptr}};
-  if (one.caps.size() == 1) {
-    out["bucket_cap_mb"] = cap_mebibytes(one.caps[0]);
+// The order is that of AdviceOutcome.
+constexpr std::array kOutcomeIds{"keep",      "buckets",   "compress", "shard",
+                                 "too_large", "undecided", "unknown"};
+
+// Explains each switch of FSDP that the table has.
+nlohmann::json terms_json(const SettingAdvice& advice) {
+  nlohmann::json terms = nlohmann::json::array();
+  for (const std::size_t index : shown_candidates(advice)) {
+    const Candidate& one = advice.question.candidates[index];
+    if (!one.shards()) continue;
+    for (const SwitchName& used : switches_of(one.fsdp(), advice.question.training)) {
+      const nlohmann::json term{{"name", used.name}, {"meaning", used.meaning}};
+      if (std::find(terms.begin(), terms.end(), term) == terms.end()) terms.push_back(term);
+    }
+  }
+  return terms;
+}
+
+nlohmann::json candidate_json(const Candidate& one, const Training& training, bool with_memory) {
+  nlohmann::json out{{"label", setting_name(one.setting, training)},
+                     {"compressor", one.compressor()},
+                     {"lossy", one.lossy()},
+                     {"bucket_cap_mb", nullptr},
+                     {"bucket_cap_mb_list", nullptr},
+                     {"buckets", one.buckets},
+                     {"step_ns", one.step_ns},
+                     {"predicted", one.predicted},
+                     {"fits", one.fits},
+                     {"doubts", one.doubts},
+                     {"strategies", one.strategies},
+                     {"case", nullptr}};
+  const std::vector<Bytes> caps = one.shards() ? std::vector<Bytes>() : one.ddp().caps;
+  if (caps.size() == 1) {
+    out["bucket_cap_mb"] = cap_mebibytes(caps[0]);
   } else {
-    for (const Bytes cap : one.caps) out["bucket_cap_mb_list"].push_back(cap_mebibytes(cap));
+    for (const Bytes cap : caps) out["bucket_cap_mb_list"].push_back(cap_mebibytes(cap));
   }
   if (!one.cases.empty()) out["case"] = one.cases.front();
-  if (one.memory && with_memory) out["memory"] = to_json(*one.memory);
-  if (one.memory && one.memory->lower_bound && one.fits) out["fits"] = nullptr;
-  if (one.sharding) {
-    out["sharding"] = to_json(*one.sharding);
+  if (one.peak && with_memory) out["memory"] = to_json(*one.peak);
+  if (one.peak && one.peak->lower_bound && one.fits) out["fits"] = nullptr;
+  if (one.shards()) {
+    out["sharding"] = to_json(one.sharding());
     out["collectives"] = to_json(one.traffic);
   }
   if (!one.timeline.spans.empty()) {
@@ -43,24 +71,27 @@ nlohmann::json setting_json(const SettingAdvice& advice) {
   nlohmann::json out{{"title", question.title},
                      {"cases", question.cases},
                      {"assumptions", question.assumptions},
-                     {"outcome", advice.outcome},
+                     {"framework", question.training.rules().id},
+                     {"outcome", kOutcomeIds.at(static_cast<std::size_t>(advice.outcome))},
                      {"candidates", nlohmann::json::array()},
                      {"baseline", or_null(question.baseline)},
                      {"lossless", or_null(advice.choice.lossless)},
                      {"advised", or_null(advice.choice.advised)},
-                     {"header", advice.header},
+                     {"header", advice.table.header},
                      {"rows", nlohmann::json::array()},
                      {"headline", advice.headline},
                      {"notes", advice.notes},
                      {"doubt", advice.doubt},
                      {"action", advice.action},
                      {"code", advice.code}};
-  const bool shards = std::ranges::any_of(
-      question.candidates, [](const Candidate& one) { return one.sharding.has_value(); });
+  if (advice.choice.advised && question.sends && !question.training.named_framework)
+    out["notes"].push_back(kFrameworkHint);
+  const bool shards = std::ranges::any_of(question.candidates, &Candidate::shards);
+  if (shards) out["terms"] = terms_json(advice);
   for (const Candidate& one : question.candidates) {
-    out["candidates"].push_back(candidate_json(one, shards));
+    out["candidates"].push_back(candidate_json(one, question.training, shards));
   }
-  for (const AdviceRow& row : advice.rows) {
+  for (const AdviceRow& row : advice.table.rows) {
     out["rows"].push_back({{"candidate", or_null(row.candidate)}, {"cells", row.cells}});
   }
   return out;
@@ -82,7 +113,7 @@ std::string unsafe_gain_text(std::span<const SettingAdvice> settings, double adv
       if (saving_of(one, index) <= largest) continue;
       largest = saving_of(one, index);
       text = fmt::format("With {}, a step is up to {} shorter, but that is too lossy to advise.",
-                         one.question.candidates[index].compressor, percent_text(largest));
+                         one.question.candidates[index].compressor(), percent_text(largest));
     }
   }
   return text;
@@ -100,7 +131,8 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
     ++compared;
     if (one.choice.advised != one.question.baseline) ++changes;
     lossless = std::max(lossless, saving_of(one, one.choice.lossless));
-    if (one.choice.advised != one.choice.lossless)
+    if (one.choice.advised != one.choice.lossless &&
+        one.question.candidates[*one.choice.advised].lossy())
       lossy = std::max(lossy, saving_of(one, one.choice.advised));
   }
   std::vector<std::string> savings;
@@ -122,10 +154,11 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
   }
   if (!unsafe.empty()) sentences.push_back(unsafe);
   count("The advice is undecided in",
-        std::ranges::count(settings, "undecided", &SettingAdvice::outcome));
+        std::ranges::count(settings, AdviceOutcome::kUndecided, &SettingAdvice::outcome));
   count("The job exceeds the GPU's memory in",
-        std::ranges::count(settings, "too_large", &SettingAdvice::outcome));
-  count("No gain is known in", std::ranges::count(settings, "unknown", &SettingAdvice::outcome));
+        std::ranges::count(settings, AdviceOutcome::kTooLarge, &SettingAdvice::outcome));
+  count("No gain is known in",
+        std::ranges::count(settings, AdviceOutcome::kUnknown, &SettingAdvice::outcome));
   count("The times are unsure in", std::ranges::count_if(settings, [](const SettingAdvice& one) {
           return !one.doubt.empty();
         }));

@@ -3,7 +3,6 @@
 
 #include "bench/analysis/advice/advice.hpp"
 #include "bench/analysis/advice/strategy_names.hpp"
-#include "bench/analysis/advice/training_code.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
@@ -44,21 +43,17 @@ double advised_saving(const json& setting) {
 }
 
 std::string setting_text(const json& setting) {
-  const std::vector<std::string> header = setting.at("header");
-  std::vector<std::vector<std::string>> rows;
-  for (const json& row : setting.at("rows")) {
-    rows.push_back(row.at("cells"));
-    rows.back().resize(header.size());
-  }
+  AdviceTable table{setting.at("header").get<std::vector<std::string>>()};
+  for (const json& row : setting.at("rows"))
+    table.rows.push_back({std::nullopt, row.at("cells").get<std::vector<std::string>>()});
   std::vector<std::string> sentences = setting.at("notes");
   sentences.insert(sentences.begin(), setting.at("headline").get<std::string>());
   sentences.push_back(setting.at("doubt"));
   const bool predicted = setting.at("candidates").at(0).at("predicted");
   std::string text =
       paragraph({predicted ? "Simulated:" : "Measured:", setting.at("title").get<std::string>()}) +
-      paragraph({setting.at("assumptions").get<std::string>()}) + "\n" +
-      format_table(header, rows) + "\n" + paragraph(sentences) +
-      paragraph({setting.at("action").get<std::string>()});
+      paragraph({setting.at("assumptions").get<std::string>()}) + "\n" + advice_table_text(table) +
+      "\n" + paragraph(sentences) + paragraph({setting.at("action").get<std::string>()});
   std::istringstream code(setting.at("code").get<std::string>());
   if (!code.str().empty()) text += "\n";
   for (std::string line; std::getline(code, line);)
@@ -79,7 +74,7 @@ std::string settings_table(const json& settings) {
       const auto strategies = advised->value("strategies", std::vector<std::string>());
       if (setting.at("outcome") == "buckets" && !strategies.empty())
         row[1] += " from " + strategy_names(strategies);
-      row[2] = step_text(advised->at("step_ns"));
+      row[2] = step_text(advised->at("step_ns"), advised->at("predicted"));
       row[3] = percent_text(advised_saving(setting));
     }
     if (!setting.at("doubt").get<std::string>().empty()) row[1] += " (unsure)";

@@ -3,6 +3,7 @@
 // them.
 #pragma once
 
+#include "bench/analysis/advice/setting.hpp"
 #include "bench/plan/time_model.hpp"
 
 #include <cstddef>
@@ -10,12 +11,6 @@
 #include <vector>
 
 namespace mergewise {
-
-/// The arguments of DDP that decide its buckets.
-struct DdpSetting {
-  std::vector<Bytes> caps{};  ///< empty for the default; the last one repeats
-  bool find_unused = false;
-};
 
 /// Returns the setting that the options of the strategy `ddp` stand for.
 [[nodiscard]] DdpSetting ddp_setting(const Options& options);

@@ -10,90 +10,129 @@
 namespace mergewise {
 namespace {
 
-constexpr double kEnoughOfInt8 = 0.75;
 // Each bucket costs the host some time that no prediction counts. Among equally simple settings,
 // fewer buckets are therefore worth this fraction of the step.
 constexpr double kPriceOfFewerBuckets = 0.003;
 
 struct Chooser {
+  using Indices = std::vector<std::size_t>;
+
   std::span<const Candidate> all;
   std::optional<std::size_t> baseline;
+  const Training& training;
   const Evidence& evidence;
 
+  [[nodiscard]] Complexity complexity(std::size_t one) const {
+    return complexity_of(all[one].setting, training);
+  }
+
   [[nodiscard]] bool beats(std::size_t one, std::size_t other) const {
-    if (evidence.measurably_faster) return evidence.measurably_faster(one, other);
+    if (evidence.measurably_faster) return evidence.measurably_faster(all[one], all[other]);
     return all[other].step_ns > (1 + kMinDifference) * all[one].step_ns;
+  }
+
+  // Even a framework's default gives way if its sums are inexact and it can reduce in fp32.
+  [[nodiscard]] bool is_eligible(std::size_t one) const {
+    const Setting& setting = all[one].setting;
+    const bool is_inexact = all[one].shards() && training.rules().sets_reduce_dtype &&
+                            hazard_of(setting, training) == Hazard::kWideBf16Sum;
+    return all[one].fits && !is_inexact && (one == baseline || can_set(setting, training));
   }
 
   // Nothing beats a very noisy candidate, so it must itself beat the baseline.
   [[nodiscard]] bool is_justified(std::size_t one) const {
-    if (!baseline || one == *baseline || !all[*baseline].fits) return true;
+    if (!baseline || one == *baseline || !is_eligible(*baseline)) return true;
     if (evidence.measurably_faster && !beats(one, *baseline)) return false;
     return all[one].step_ns <= (1 - evidence.min_gain) * all[*baseline].step_ns;
   }
 
-  [[nodiscard]] std::optional<std::size_t> best_of(const std::set<std::string>& compressors) const {
-    std::vector<std::size_t> kind;
+  // Returns whether `other` has buckets that are so much simpler that `one` gains too little.
+  [[nodiscard]] bool gains_too_little(std::size_t one, std::size_t other) const {
+    if (one == baseline || all[one].shards() || all[other].shards() ||
+        !changes_buckets(all[one].ddp(), training) ||
+        all[one].compressor() != all[other].compressor() ||
+        all[one].step_ns <= (1 - kMinBucketGain) * all[other].step_ns)
+      return false;
+    if (other == baseline || !changes_buckets(all[other].ddp(), training))
+      return all[one].predicted;
+    return all[one].ddp().caps.size() > 1 && all[other].ddp().caps.size() <= 1;
+  }
+
+  // Drops each index for which `loses(index, other)` holds with any other.
+  template <typename Loses>
+  static Indices without_losers(const Indices& indices, const Loses& loses) {
+    Indices kept = indices;
+    std::erase_if(kept, [&](std::size_t one) {
+      return std::ranges::any_of(indices, [&](std::size_t other) { return loses(one, other); });
+    });
+    return kept;
+  }
+
+  [[nodiscard]] std::optional<std::size_t> best_of(
+      const std::set<std::string_view>& compressors) const {
+    Indices kind;
     for (std::size_t i = 0; i < all.size(); ++i) {
-      if (all[i].fits && compressors.contains(all[i].compressor)) kind.push_back(i);
+      if (compressors.contains(all[i].compressor()) && is_eligible(i)) kind.push_back(i);
     }
     const auto unjustified = [&](std::size_t i) { return !is_justified(i); };
     if (!std::ranges::all_of(kind, unjustified)) std::erase_if(kind, unjustified);
+    kind = without_losers(kind, [&](auto one, auto other) { return gains_too_little(one, other); });
+    kind = without_losers(kind, [&](auto one, auto other) { return beats(other, one); });
+    if (kind.empty()) return std::nullopt;
     std::ranges::sort(kind, {}, [&](std::size_t i) {
       // Less than 1 % of the step is not worth the memory that a switch of FSDP costs.
-      const double memory = all[i].sharding ? all[i].memory.value_or(PeakMemory{}).needed() : 0;
-      return std::tuple(i != baseline, all[i].lossy(), all[i].complexity, memory, all[i].step_ns,
-                        i);
+      const Candidate& one = all[i];
+      const double memory =
+          one.shards() && one.peak ? one.peak->needed() : one.added_bytes.value_or(0);
+      return std::tuple(i != baseline, one.lossy(), complexity(i), memory, one.step_ns, i);
     });
-    std::vector<std::size_t> unbeaten = kind;
-    std::erase_if(unbeaten, [&](std::size_t one) {
-      return std::ranges::any_of(kind, [&](std::size_t other) { return beats(other, one); });
+    const std::size_t first = kind[0];
+    if (first == baseline) return baseline;
+    std::erase_if(kind, [&](std::size_t i) {
+      return all[i].compressor() != all[first].compressor() || complexity(i) != complexity(first) ||
+             all[i].step_ns > (1 + kPriceOfFewerBuckets) * all[first].step_ns;
     });
-    if (unbeaten.empty()) return std::nullopt;
-    if (unbeaten[0] == baseline) return baseline;
-    const Candidate& first = all[unbeaten[0]];
-    std::erase_if(unbeaten, [&](std::size_t i) {
-      return all[i].compressor != first.compressor || all[i].complexity != first.complexity ||
-             all[i].step_ns > (1 + kPriceOfFewerBuckets) * first.step_ns;
-    });
-    return std::ranges::min(unbeaten, {}, [&](std::size_t i) { return all[i].buckets; });
+    return std::ranges::min(kind, {}, [&](std::size_t i) { return all[i].buckets; });
   }
 
-  [[nodiscard]] std::size_t advised(std::size_t lossless,
-                                    const std::vector<std::size_t>& lossy) const {
-    std::optional<std::size_t> half;
-    std::optional<std::size_t> int8;
-    for (const std::size_t one : lossy) {
-      const bool pays = all[one].step_ns <= (1 - kMinLossyGain) * all[lossless].step_ns &&
-                        beats(one, lossless) && is_justified(one);
-      if (!pays || !is_advisable(all[one])) continue;
-      std::optional<std::size_t>& best = all[one].compressor_id() == "int8" ? int8 : half;
-      if (!best || beats(one, *best)) best = one;
+  [[nodiscard]] std::size_t advised(std::size_t lossless, const Indices& lossy) const {
+    Indices options{lossless};
+    // A framework's FSDP may round by default, although a setting that does not is faster.
+    if (all[lossless].shards() && all[lossless].lossy() && lossless != baseline) {
+      if (const auto exact = best_of({"none"}); exact && is_justified(*exact))
+        options.push_back(*exact);
     }
-    if (!half || !int8) return half.value_or(int8.value_or(lossless));
-    const Nanoseconds before = all[baseline.value_or(lossless)].step_ns;
-    return before - all[*half].step_ns >= kEnoughOfInt8 * (before - all[*int8].step_ns) ? *half
-                                                                                        : *int8;
+    for (const std::size_t one : lossy) {
+      if (hazard_of(all[one].setting, training) == Hazard::kNone && beats(one, lossless) &&
+          is_justified(one))
+        options.push_back(one);
+    }
+    options = without_losers(options, [&](auto one, auto other) {
+      return all[one].step_ns > (1 + kMinLossyGain) * all[other].step_ns && beats(other, one);
+    });
+    return std::ranges::min(options, {}, [&](std::size_t i) {
+      return std::tuple(all[i].loss(), i != lossless, all[i].step_ns);
+    });
   }
 };
 
 }  // namespace
 
-bool is_advisable(const Candidate& candidate) {
-  const std::string_view id = candidate.compressor_id();
-  return id == "fp16" || id == "bf16" || id == "int8";
-}
-
 Choice choose(std::span<const Candidate> candidates, std::optional<std::size_t> baseline,
-              const Evidence& evidence) {
-  const Chooser chooser{candidates, baseline, evidence};
-  std::set<std::string> seen{"none"};
-  if (baseline) seen.insert(candidates[*baseline].compressor);
+              const Training& training, const Evidence& evidence) {
+  const Chooser chooser{candidates, baseline, training, evidence};
+  std::set<std::string_view> seen{"none"};
+  if (baseline) seen.insert(candidates[*baseline].compressor());
   Choice choice;
   choice.lossless = chooser.best_of(seen);
+  // If such a framework must shard, it cannot avoid a reduction in 16 bits.
+  if (!choice.lossless && !training.rules().sets_reduce_dtype) {
+    seen.insert(training.half_compressor());
+    choice.lossless = chooser.best_of(seen);
+  }
   for (const Candidate& candidate : candidates) {
-    if (!seen.insert(candidate.compressor).second) continue;
-    if (const auto best = chooser.best_of({candidate.compressor})) choice.lossy.push_back(*best);
+    if (!seen.insert(candidate.compressor()).second) continue;
+    if (const auto best = chooser.best_of({candidate.compressor()})) choice.lossy.push_back(*best);
   }
   if (choice.lossless) choice.advised = chooser.advised(*choice.lossless, choice.lossy);
   return choice;

@@ -2,6 +2,7 @@
 // Decides which setting to advise. Every command that advises one gets it from choose().
 #pragma once
 
+#include "bench/analysis/advice/setting.hpp"
 #include "bench/core/units.hpp"
 #include "bench/measure/result/result.hpp"
 #include "bench/plan/timeline.hpp"
@@ -17,37 +18,40 @@
 
 namespace mergewise {
 
-/// A lossy setting must save this fraction of the step of the best lossless one.
+/// A safer kind of setting is advised if its step is at most this much longer than the fastest.
 inline constexpr double kMinLossyGain = 0.1;
+/// Predicted buckets must save this fraction of the step, and a list that of the best single cap's.
+inline constexpr double kMinBucketGain = 0.02;
 
-/// A setting that can be made in PyTorch, with its step time.
+/// A setting, with what is predicted or measured of it.
 struct Candidate {
-  std::string label;
-  std::string compressor = "none";  ///< its label, with options
+  Setting setting{};
   Nanoseconds step_ns = 0;
-  int complexity = 0;  ///< Among equally fast candidates, the lowest wins. 0 changes no bucket.
-  bool fits = true;    ///< false if it is known to exceed the GPU's memory
+  bool fits = true;  ///< false if it is known to exceed the GPU's memory
   bool predicted = true;
-  std::vector<Bytes> caps{};        ///< DDP's bucket sizes; empty for its default
   std::vector<std::size_t> ends{};  ///< the bucket boundaries; may be dropped to save memory
   std::size_t buckets = 0;
-  std::vector<std::size_t> cases{};    ///< the result's cases that have this plan and compressor
-  std::vector<std::string> doubts{};   ///< the flags for which a measured time is distrusted
-  Timeline timeline{};                 ///< only where no case has one, and the page draws it
-  std::optional<Sharding> sharding{};  ///< It is empty under DDP.
-  std::optional<PeakMemory> memory{};  ///< only in a simulation that knows its GPU
-  std::map<Collective, Traffic> traffic{};  ///< only with `sharding`
-  std::vector<std::string> strategies{};    ///< the ids of the strategies that plan these buckets
+  std::vector<std::size_t> cases{};       ///< the result's cases that have this plan and compressor
+  std::vector<std::string> strategies{};  ///< the ids of the strategies of these cases
   std::string derived_from{};  ///< the strategy whose plan was shortened to these buckets, or ""
+  std::vector<std::string> doubts{};  ///< the flags for which a measured time is distrusted
+  Timeline timeline{};                ///< only where no case has one, and the page draws it
+  std::optional<PeakMemory> peak{};   ///< only in a simulation that knows its GPU
+  /// Only for a trace: an upper bound of the memory that it adds on each rank.
+  std::optional<double> added_bytes{};
+  /// Only if it shards: the step without communication, which checkpointing lengthens.
+  std::optional<Nanoseconds> compute_ns{};
+  std::map<Collective, Traffic> traffic{};  ///< only if it shards
 
-  [[nodiscard]] bool lossy() const { return compressor != "none"; }
-  [[nodiscard]] std::string_view compressor_id() const {
-    return std::string_view(compressor).substr(0, compressor.find(' '));
-  }
+  [[nodiscard]] bool shards() const { return std::holds_alternative<FsdpSetting>(setting); }
+  /// These three throw std::bad_variant_access for a setting of the other type.
+  [[nodiscard]] const DdpSetting& ddp() const { return std::get<DdpSetting>(setting); }
+  [[nodiscard]] const FsdpSetting& fsdp() const { return std::get<FsdpSetting>(setting); }
+  [[nodiscard]] const Sharding& sharding() const { return fsdp().sharding; }
+  [[nodiscard]] std::string_view compressor() const { return compression_of(setting); }
+  [[nodiscard]] Loss loss() const { return loss_of(setting); }
+  [[nodiscard]] bool lossy() const { return loss() != Loss::kNone; }
 };
-
-/// Returns whether a lossy candidate may be advised. Only 16 bits and int8 are mild enough.
-[[nodiscard]] bool is_advisable(const Candidate& candidate);
 
 /// What counts as a difference between two candidates.
 struct Evidence {
@@ -55,7 +59,7 @@ struct Evidence {
   double min_gain = 0;
   /// Returns whether the first candidate was measured to be faster than the second, beyond the
   /// noise. Without it, the times are predictions, which differ if they are more than 1 % apart.
-  std::function<bool(std::size_t, std::size_t)> measurably_faster{};
+  std::function<bool(const Candidate&, const Candidate&)> measurably_faster{};
 };
 
 /// All members are indices of candidates that fit. They are empty if there is none.
@@ -67,11 +71,11 @@ struct Choice {
   std::vector<std::size_t> lossy;
 };
 
-/// The best setting of a kind is the simplest one that no other of that kind beats. A lossy one is
-/// advised if it saves another kMinLossyGain: 16 bits if they bring three quarters of int8's gain
-/// over the baseline, and otherwise int8. Other compressors are never advised. `baseline` is what
-/// the user has, if its time is known.
+/// The best setting of a compressor is the simplest one that no other with it beats. Of lossless,
+/// 16 bits and int8, the safest is advised that is within kMinLossyGain of the fastest. Only what
+/// the framework can set counts. `baseline` is what the user has, if its time is known.
 [[nodiscard]] Choice choose(std::span<const Candidate> candidates,
-                            std::optional<std::size_t> baseline, const Evidence& evidence = {});
+                            std::optional<std::size_t> baseline, const Training& training,
+                            const Evidence& evidence = {});
 
 }  // namespace mergewise

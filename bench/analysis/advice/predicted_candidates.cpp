@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/advice/predicted_candidates.hpp"
 
-#include "bench/analysis/advice/training_code.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/stats/comparison.hpp"
@@ -86,9 +85,11 @@ std::vector<Candidate> predicted_candidates(const TimeModel& model, const std::s
                                             const DdpSetting& current, KnownPlans known) {
   std::vector<Candidate> found;
   const auto add = [&](const std::vector<Bytes>& caps) {
-    BucketEnds ends = ends_of(model, {caps, current.find_unused});
+    const BucketEnds ends = ends_of(model, {caps, current.find_unused});
     if (std::ranges::count(found, ends, &Candidate::ends) > 0) return;
-    found.push_back(ddp_candidate(compressor, caps, std::move(ends), current));
+    found.push_back({.setting = DdpSetting{caps, current.find_unused, compressor},
+                     .ends = ends,
+                     .buckets = ends.size()});
     if (caps.size() > 1) found.back().derived_from = known.best_strategy;
     found.back().step_ns = predict_iteration(model, found.back().ends);
   };

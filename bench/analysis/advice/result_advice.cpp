@@ -2,8 +2,8 @@
 #include "bench/analysis/advice/result_advice.hpp"
 
 #include "bench/analysis/advice/predicted_candidates.hpp"
-#include "bench/analysis/advice/training_code.hpp"
 #include "bench/analysis/advice/uncertainty.hpp"
+#include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/result/case_labels.hpp"
@@ -50,17 +50,34 @@ std::vector<Question> questions_of(std::span<const CaseRecord> cases) {
     if (is_new) questions.push_back({title});
     questions[entry->second].cases.push_back(i);
   }
-  for (Question& question : questions) {
-    std::vector<Options> ddp;
-    question.sends = false;
-    for (const std::size_t i : question.cases) {
-      if (cases[i].strategy == kDdpBaseline) ddp.push_back(cases[i].options);
-      question.sends = question.sends || cases[i].ranks > 1 || cases[i].link.has_value();
-    }
-    question.current = current_setting(ddp);
-    question.untried = "To see what compression saves, add `--compressor none,int8`.";
-  }
   return questions;
+}
+
+void describe_training(Question& question, const Result& result, const AdviceRequest& request) {
+  Training& training = question.training;
+  training.named_framework = request.framework;
+  training.uses_nccl = result.simulated || (result.config->is_object() &&
+                                            result.config->value("collective", "") == "nccl");
+  std::vector<Options> ddp;
+  question.sends = false;
+  for (const std::size_t i : question.cases) {
+    const CaseRecord& record = result.cases[i];
+    if (record.strategy == kDdpBaseline) ddp.push_back(record.options);
+    question.sends = question.sends || record.ranks > 1 || record.link.has_value();
+    training.ranks = std::max({training.ranks, record.ranks, record.link ? record.link->ranks : 1});
+    if (record.compute && record.compute->precision == "fp16") training.has_loss_scale = true;
+  }
+  training.current = current_setting(ddp, training.rules());
+  question.untried = request.one_compressor
+                         ? "To see what compression saves, run this again with `--compressor int8`."
+                         : "To see what compression saves, add `--compressor none,int8`.";
+}
+
+void describe_model(Question& question, const CaseRecord& record, const Profile& profile) {
+  question.training.micro_batches = profile.accumulation;
+  if (profile.param_dtype == DType::kFloat16) question.training.has_loss_scale = true;
+  question.samples_per_step = samples_per_step(record, question.training);
+  question.compute_ns = record.compute_alone_ns;
 }
 
 // Without an uncompressed time, the user's buckets with the first compressor are the baseline.
@@ -68,7 +85,8 @@ void find_baseline(Question& question) {
   const std::vector<Candidate>& all = question.candidates;
   const bool only_lossy = std::ranges::all_of(all, &Candidate::lossy);
   for (std::size_t i = 0; i < all.size() && !question.baseline; ++i) {
-    if (all[i].complexity == 0 && all[i].lossy() == only_lossy) question.baseline = i;
+    if (!changes_buckets(all[i].ddp(), question.training) && all[i].lossy() == only_lossy)
+      question.baseline = i;
   }
 }
 
@@ -94,14 +112,17 @@ void add_measured_candidates(Question& question, const Result& result) {
     if (!is_timed(record) || !is_settable(record)) continue;
     const std::vector<std::size_t> ends = record.plan.ends();
     auto same = std::ranges::find_if(all, [&](const Candidate& one) {
-      return one.compressor == record.compressor && one.ends == ends;
+      return one.compressor() == record.compressor && one.ends == ends;
     });
     if (same == all.end()) {
       if (!model) model.emplace(profile_of_case(result, record));
       check(record.plan, model->tensor_count());
-      const auto caps = caps_for(record, *model, question.current);
+      const auto caps = caps_for(record, *model, question.training.current);
       if (!caps) continue;
-      same = all.insert(same, ddp_candidate(record.compressor, *caps, ends, question.current));
+      same = all.insert(same, {.setting = DdpSetting{*caps, question.training.current.find_unused,
+                                                     record.compressor},
+                               .ends = ends,
+                               .buckets = ends.size()});
     }
     link_case(*same, i, record);
   }
@@ -122,7 +143,7 @@ std::vector<const CaseRecord*> missing_cases(const Question& question,
     const CaseRecord& record = cases[i];
     if (record.status == CaseStatus::kSkipped || is_timed(record)) continue;
     const auto has_its_plan = [&](const Candidate& one) {
-      return one.compressor == record.compressor && one.ends == record.plan.ends();
+      return one.compressor() == record.compressor && one.ends == record.plan.ends();
     };
     if (record.plan.groups.empty() ||
         (is_settable(record) && std::ranges::none_of(question.candidates, has_its_plan)))
@@ -132,34 +153,56 @@ std::vector<const CaseRecord*> missing_cases(const Question& question,
 }
 
 std::optional<SettingAdvice> advise_on_run(Question question, const Result& result) {
-  if (result.name != "recommend" && sends_nothing(result.cases[question.cases[0]].flags))
-    return std::nullopt;
+  if (sends_nothing(result.cases[question.cases[0]].flags)) return std::nullopt;
   add_measured_candidates(question, result);
   if (question.candidates.empty()) return std::nullopt;
   find_baseline(question);
-  const std::vector<Candidate> all = question.candidates;
-  const auto compare = [&](std::size_t one, std::size_t other) {
-    return compare_pair(result.cases, all[one].cases, all[other].cases);
+  const auto compare = [&](const Candidate& one, const Candidate& other) {
+    return compare_pair(result.cases, one.cases, other.cases);
   };
-  question.evidence.measurably_faster = [&](std::size_t one, std::size_t other) {
+  question.evidence.measurably_faster = [&](const Candidate& one, const Candidate& other) {
     return compare(one, other).ordering == Ordering::kFaster;
   };
-  const std::optional<std::size_t> baseline = question.baseline;
-  const CaseRecord& record = result.cases[all[baseline.value_or(0)].cases[0]];
-  question.compute_ns = record.compute_alone_ns;
+  const CaseRecord& record =
+      result.cases[question.candidates[question.baseline.value_or(0)].cases[0]];
+  describe_model(question, record, profile_of_case(result, record));
   if (record.link)
     question.title += fmt::format(", emulated link of {:.6g} Gbit/s", record.link->gbps);
-  if (result.name == "recommend")
-    question.untried = "To see what compression saves, run this again with `--compressor int8`.";
+  const std::vector<const CaseRecord*> missing = missing_cases(question, result.cases);
   SettingAdvice advice = advise(std::move(question));
-  if (const auto advised = advice.choice.advised; baseline && advised && advised != baseline) {
-    const Interval ratio = compare(*advised, *baseline).ratio.interval;
+  const std::vector<Candidate>& all = advice.question.candidates;
+  const std::optional<std::size_t> baseline = advice.question.baseline;
+  if (const auto advised = advice.choice.advised; advised && advised != baseline) {
+    const Interval ratio = compare(all[*advised], all[baseline.value()]).ratio.interval;
     advice.headline.insert(
         advice.headline.size() - 1,
         fmt::format(" ({} to {})", fixed(100 * (1 - ratio.high), 1), percent_text(1 - ratio.low)));
   }
-  add_uncertainty(advice, result.cases, missing_cases(advice.question, result.cases));
+  add_uncertainty(advice, result.cases, missing);
   return advice;
+}
+
+// A simulation's advice also tries compressors for which the result has neither cases nor costs.
+void add_stored_candidates(Question& question, const nlohmann::json& advice) {
+  if (advice.is_null()) return;
+  const std::vector<Candidate> known = question.candidates;
+  for (const nlohmann::json& setting : advice.at("settings")) {
+    if (setting.at("cases").at(0) != question.cases[0]) continue;
+    question.assumptions = setting.at("assumptions");
+    for (const nlohmann::json& one : setting.at("candidates")) {
+      DdpSetting ddp{{}, question.training.current.find_unused, one.at("compressor")};
+      if (std::ranges::count(known, ddp.compressor, &Candidate::compressor) > 0) continue;
+      // A number iterates as itself, and null as nothing.
+      for (const char* key : {"bucket_cap_mb", "bucket_cap_mb_list"}) {
+        for (const double cap : one.at(key))
+          ddp.caps.push_back(static_cast<Bytes>(cap * kMebibyte));
+      }
+      question.candidates.push_back({.setting = ddp,
+                                     .step_ns = one.at("step_ns"),
+                                     .fits = one.at("fits") != false,
+                                     .buckets = one.at("buckets")});
+    }
+  }
 }
 
 std::optional<SettingAdvice> advise_on_simulation(Question question, const Result& result) {
@@ -169,22 +212,24 @@ std::optional<SettingAdvice> advise_on_simulation(Question question, const Resul
     const CaseRecord& record = result.cases[i];
     if (!is_settable(record) || !result.profiles.contains(record.profile)) continue;
     by_compressor[record.compressor].push_back(&record);
-    question.compute_ns = record.compute_alone_ns;
+    describe_model(question, record, result.profiles.at(record.profile));
     fits = fits && std::ranges::count(record.flags, "exceeds_memory") == 0;
   }
-  const auto profile_with = [&](const std::string& compressor) {
+  const auto profile_with = [&](const std::string& compressor) -> std::optional<Profile> {
+    if (!by_compressor.contains(compressor)) return std::nullopt;
     return result.profiles.at(by_compressor.at(compressor)[0]->profile);
   };
   for (const auto& [compressor, cases] : by_compressor) {
-    const TimeModel model(profile_with(compressor));
+    const TimeModel model(profile_with(compressor).value());
     if (!model.has_transfer_cost()) continue;
     for (Candidate& one :
-         predicted_candidates(model, compressor, question.current, known_plans(cases))) {
+         predicted_candidates(model, compressor, question.training.current, known_plans(cases))) {
       one.fits = fits;
       question.candidates.push_back(std::move(one));
     }
   }
   if (question.candidates.empty()) return std::nullopt;
+  add_stored_candidates(question, *result.advice);
   link_cases(question.candidates, result.cases, question.cases);
   find_baseline(question);
   SettingAdvice advice = advise(std::move(question));
@@ -194,17 +239,25 @@ std::optional<SettingAdvice> advise_on_simulation(Question question, const Resul
 
 }  // namespace
 
-DdpSetting current_setting(std::span<const Options> ddp_options) {
-  const auto is_default = [](const DdpSetting& one) {
-    return one.caps.empty() && !one.find_unused;
-  };
-  if (ddp_options.empty() || std::ranges::any_of(ddp_options, is_default, ddp_setting)) return {};
-  return ddp_setting(ddp_options.front());
+DdpSetting current_setting(std::span<const Options> ddp_options, const FrameworkRules& rules) {
+  for (const bool find_unused : {rules.finds_unused, false}) {
+    const auto is_usual = [&](const DdpSetting& one) {
+      return one.caps.empty() && one.find_unused == find_unused;
+    };
+    if (std::ranges::any_of(ddp_options, is_usual, ddp_setting)) return {{}, find_unused};
+  }
+  return ddp_options.empty() ? DdpSetting() : ddp_setting(ddp_options.front());
 }
 
-std::vector<SettingAdvice> advise_on(const Result& result) {
+double samples_per_step(const CaseRecord& record, const Training& training) {
+  if (record.times == "given" && record.batch <= 1) return 0;
+  return static_cast<double>(record.batch) * training.micro_batches * training.ranks;
+}
+
+std::vector<SettingAdvice> advise_on(const Result& result, const AdviceRequest& request) {
   std::vector<SettingAdvice> settings;
   for (Question& question : questions_of(result.cases)) {
+    describe_training(question, result, request);
     auto advice =
         (result.simulated ? advise_on_simulation : advise_on_run)(std::move(question), result);
     if (advice) settings.push_back(std::move(*advice));
@@ -218,20 +271,22 @@ void link_cases(std::span<Candidate> candidates, std::span<const CaseRecord> cas
     if (!is_settable(cases[i])) continue;
     const std::vector<std::size_t> ends = cases[i].plan.ends();
     for (Candidate& one : candidates) {
-      if (one.compressor == cases[i].compressor && one.ends == ends) link_case(one, i, cases[i]);
+      if (one.compressor() == cases[i].compressor && one.ends == ends) link_case(one, i, cases[i]);
     }
   }
 }
 
 void add_timelines(SettingAdvice& advice,
-                   const std::function<Profile(const std::string&)>& profile_with) {
+                   const std::function<std::optional<Profile>(const std::string&)>& profile_with) {
   for (const auto index :
        {advice.question.baseline, advice.choice.lossless, advice.choice.advised}) {
     if (!index) continue;
     Candidate& one = advice.question.candidates[*index];
-    if (one.sharding || !one.cases.empty() || !one.timeline.spans.empty()) continue;
-    const TimeModel model(profile_with(one.compressor));
-    one.ends = ends_of(model, {one.caps, advice.question.current.find_unused});
+    if (one.shards() || !one.cases.empty() || !one.timeline.spans.empty()) continue;
+    const std::optional<Profile> profile = profile_with(one.ddp().compressor);
+    if (!profile) continue;
+    const TimeModel model(*profile);
+    one.ends = ends_of(model, one.ddp());
     one.timeline = predict(model, plan_from_ends(kDdpBaseline, one.ends, model.collective()));
   }
 }

@@ -1,32 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-// Names a setting of DDP, and writes the Python that makes it.
+// Writes the Python that makes a setting of DDP, in the framework of the training.
 #pragma once
 
-#include "bench/analysis/advice/bucket_caps.hpp"
-#include "bench/analysis/advice/choice.hpp"
+#include "bench/analysis/advice/setting.hpp"
 
 #include <string>
+#include <vector>
 
 namespace mergewise {
 
-/// A longer list of caps is not printed. `mergewise.tune()` is advised instead.
-inline constexpr std::size_t kMaxPastedCaps = 12;
+/// Returns the lines that give the training this setting, without a last newline. They are empty if
+/// nothing changes. The framework must be able to set it.
+[[nodiscard]] std::string training_code(const DdpSetting& setting, const Training& training);
 
-/// Returns DDP's argument for at least one cap, such as "bucket_cap_mb=5".
-[[nodiscard]] std::string caps_argument(const std::vector<Bytes>& caps);
+/// Returns whether that code calls `mergewise.tune()`, because the caps are too many to print.
+[[nodiscard]] bool needs_tune(const DdpSetting& setting, const Training& training);
 
-/// Returns a candidate with its label and complexity, but without a time. `current` is what the
-/// user has.
-[[nodiscard]] Candidate ddp_candidate(const std::string& compressor, std::vector<Bytes> caps,
-                                      std::vector<std::size_t> ends, const DdpSetting& current);
+/// Returns what the setting's buckets need, as sentences, or "".
+[[nodiscard]] std::string caps_requirements(const DdpSetting& setting, const Training& training);
 
-/// Returns the lines that change `current` into the candidate, without a last newline.
-[[nodiscard]] std::string training_code(const Candidate& candidate, const DdpSetting& current);
-
-/// Returns what PyTorch needs for the candidate's caps, as sentences, or "".
-[[nodiscard]] std::string caps_requirements(const Candidate& candidate);
-
-/// Turns a label such as "topk density=0.01" into the call of `compress_gradients`.
+/// Turns a compressor such as "topk density=0.01" into the call of `compress_gradients`.
 [[nodiscard]] std::string compressing_call(const std::string& label);
+
+/// Returns a single line that adds the setting's compressor to any buckets.
+[[nodiscard]] std::string compressing_line(const DdpSetting& setting, const Training& training);
+
+/// Returns `head(arguments)` and a newline. A long call has a line for each argument.
+[[nodiscard]] std::string python_call(const std::string& head,
+                                      const std::vector<std::string>& arguments);
+
+/// Precedes a call that the user's script already has.
+inline constexpr const char* kKeepArguments = "# Keep your other arguments.\n";
 
 }  // namespace mergewise

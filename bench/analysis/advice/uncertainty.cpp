@@ -46,6 +46,7 @@ class OpenPoints {
  public:
   OpenPoints(const SettingAdvice& advice, std::span<const CaseRecord> cases)
       : cases_(cases),
+        training_(advice.question.training),
         advised_(advice.question.candidates[advice.choice.advised.value()]),
         own_(cases[advised_.cases[0]]),
         keeps_(advice.choice.advised == advice.question.baseline) {}
@@ -89,9 +90,9 @@ class OpenPoints {
 
   [[nodiscard]] std::optional<OpenPoint> largest() const {
     if (largest_ || !keeps_ || !lacks_samples(own_)) return largest_;
-    return OpenPoint{
-        fmt::format("the step took {}, but {}", step_text(advised_.step_ns), samples_clause(own_)),
-        way_to_more_samples(own_)};
+    return OpenPoint{fmt::format("the step took {}, but {}", step_text(advised_.step_ns, false),
+                                 samples_clause(own_)),
+                     way_to_more_samples(own_)};
   }
 
  private:
@@ -100,8 +101,8 @@ class OpenPoints {
     return counted(count, "sample") + (count == 1 ? " is too few" : " are too few");
   }
   [[nodiscard]] bool competes(const CaseRecord& record) const {
-    return record.compressor == own_.compressor || record.compressor == "none" ||
-           is_advisable({"", record.compressor});
+    return record.compressor == own_.compressor ||
+           hazard_of(DdpSetting{.compressor = record.compressor}, training_) == Hazard::kNone;
   }
   [[nodiscard]] double notable_gain(const CaseRecord& record) const {
     return record.compressor == own_.compressor ? kMaxOverlooked : kMinLossyGain;
@@ -118,6 +119,7 @@ class OpenPoints {
   }
 
   std::span<const CaseRecord> cases_;
+  const Training& training_;
   const Candidate& advised_;
   const CaseRecord& own_;
   bool keeps_;
@@ -134,7 +136,8 @@ std::string distrust_of(const SettingAdvice& advice, std::span<const CaseRecord>
   for (const Candidate& one : all) {
     const CaseRecord& record = cases[one.cases[0]];
     const bool is_rival = &advised == &baseline && record.predicted_ns.value_or(0) < to_beat &&
-                          (one.compressor == baseline.compressor || is_advisable(one));
+                          (one.compressor() == baseline.compressor() ||
+                           hazard_of(one.setting, advice.question.training) == Hazard::kNone);
     if (&one == &baseline || &one == &advised || is_rival) compared.push_back(record);
   }
   return distrust_text(compared);
@@ -158,11 +161,18 @@ void add_uncertainty(SettingAdvice& advice, std::span<const CaseRecord> cases,
                                 advice.doubt.empty() ? "" : " ", open->finding, action);
     return;
   }
-  advice.outcome = "undecided";
+  advice.outcome = AdviceOutcome::kUndecided;
   advice.choice.advised.reset();
   advice.headline = fmt::format("Undecided: {}.", open->finding);
   advice.action = action;
+  // The headline already says that the samples are too few.
+  const auto has_other_doubts = [](const Candidate& one) {
+    return std::ranges::count(one.doubts, "few_samples") < std::ssize(one.doubts);
+  };
+  if (std::ranges::none_of(question.candidates, has_other_doubts)) advice.doubt.clear();
   advice.code.clear();
+  advice.notes.clear();
+  write_table(advice, shown_candidates(advice));
 }
 
 }  // namespace mergewise

@@ -163,8 +163,8 @@ nlohmann::json diagnosis_of(const CaseRecord& record, const CompressorChoices& c
 
 void diagnose_cases(std::span<CaseRecord> cases, const std::map<std::string, Profile>& profiles,
                     bool simulated) {
-  using Setting = std::tuple<std::string, std::int64_t, std::string, std::string, double, int>;
-  std::map<Setting, std::vector<CasesOfProfile>> settings;
+  using SettingKey = std::tuple<std::string, std::int64_t, std::string, std::string, double, int>;
+  std::map<SettingKey, std::vector<CasesOfProfile>> settings;
   for (CaseRecord& record : cases) {
     const auto found = profiles.find(record.profile);
     if (found == profiles.end() || !has_timeline(record, simulated)) continue;

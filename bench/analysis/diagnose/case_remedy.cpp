@@ -46,7 +46,7 @@ std::string tensor_text(const Profile& profile, std::size_t tensor) {
 }
 
 const char* kind_of_change(const CaseRecord& record, const Candidate& better) {
-  if (better.compressor != record.compressor) return better.lossy() ? "compress" : "uncompressed";
+  if (better.compressor() != record.compressor) return better.lossy() ? "compress" : "uncompressed";
   const auto when_ready = [](const Group& g) {
     return std::holds_alternative<WhenReady>(g.release);
   };
@@ -59,18 +59,19 @@ const char* kind_of_change(const CaseRecord& record, const Candidate& better) {
 Remedy remedy_by(const Candidate& better, const CaseRecord& record, Nanoseconds step_ns) {
   const Nanoseconds gain = step_ns - better.step_ns;
   std::string detail = counted(std::ssize(better.ends), "bucket");
-  if (better.compressor != record.compressor)
+  if (better.compressor() != record.compressor)
     detail += better.lossy() ? ", lossy" : ", uncompressed";
   return {kind_of_change(record, better),
-          fmt::format("Predicted gain of {} ({}): {}.", excerpt(better.label, 100), detail,
+          fmt::format("Predicted gain of {} ({}): {}.",
+                      excerpt(setting_name(better.setting, {.uses_nccl = false}), 100), detail,
                       time_and_share(gain, step_ns)),
-          gain, better.compressor, better.ends};
+          gain, better.ddp().compressor, better.ends};
 }
 
 // The case itself comes first. The other steps are its own, less their predicted gain.
 std::vector<Candidate> candidates_for(const CaseRecord& record, const BaselineStep& baseline,
                                       const CompressorChoices& choices) {
-  std::vector<Candidate> all{{record.strategy, record.compressor, baseline.step_ns}};
+  std::vector<Candidate> all{{DdpSetting{.compressor = record.compressor}, baseline.step_ns}};
   const auto add = [&](const CompressorChoice& choice) {
     for (const Candidate& one : choice.candidates) {
       all.emplace_back(one).step_ns = baseline.step_ns - baseline.gain(one.step_ns);
@@ -165,7 +166,10 @@ Remedies remedies_for(const CaseRecord& record, const CaseExposure& exposed,
   }
   const BaselineStep baseline = baseline_step(record, exposed, model);
   const std::vector<Candidate> all = candidates_for(record, baseline, choices);
-  const Choice choice = choose(all, 0, {kMinGain});
+  const bool computes_in_fp16 = choices.profile.param_dtype == DType::kFloat16 ||
+                                (record.compute && record.compute->precision == "fp16");
+  const Choice choice =
+      choose(all, 0, {.ranks = record.ranks, .has_loss_scale = computes_in_fp16}, {kMinGain});
   const auto by = [&](std::size_t index) {
     return index == 0 ? std::nullopt
                       : std::optional(remedy_by(all[index], record, baseline.step_ns));

@@ -27,6 +27,7 @@ using ParseEvent = nlohmann::json::parse_event_t;
 Result stored_result(nlohmann::json& document) {
   Result result;
   result.name = document.value("name", "");
+  *result.config = document.value("config", nlohmann::json());
   result.simulated = document.at("simulated");
   for (nlohmann::json& stored : document.at("cases")) {
     CaseRecord& record = result.cases.emplace_back(case_with_timeline(stored, result.simulated));
@@ -45,9 +46,32 @@ Result stored_result(nlohmann::json& document) {
   return result;
 }
 
+// A simulation stores only the best settings of FSDP, and only what its own framework can set.
+bool can_advise_again(const nlohmann::json& setting) {
+  const nlohmann::json& all = setting.at("candidates");
+  return setting.value("framework", "pytorch") == "pytorch" &&
+         std::none_of(all.begin(), all.end(),
+                      [](const auto& one) { return one.contains("sharding"); });
+}
+
 // An older result, or that of an interrupted run, has no advice yet.
-void add_advice(nlohmann::json& document, const Result& result) {
-  if (document["advice"].is_null()) document["advice"] = advice_json(advise_on(result));
+void add_advice(nlohmann::json& document, Result result, std::optional<Framework> framework) {
+  nlohmann::json& advice = document["advice"];
+  if (!advice.is_null()) {
+    const nlohmann::json& settings = advice.at("settings");
+    const auto suits = [&](const nlohmann::json& one) {
+      return !framework || one.value("framework", "") == rules_of(*framework).id;
+    };
+    if (std::all_of(settings.begin(), settings.end(), suits)) return;
+    if (result.simulated && (result.profiles.empty() || settings.size() > kMaxDetailedSettings ||
+                             !std::all_of(settings.begin(), settings.end(), can_advise_again))) {
+      throw UnsupportedError(
+          "--framework: this simulation has not stored the settings of that framework, so give the "
+          "flag to `mergewise simulate`");
+    }
+    *result.advice = advice;
+  }
+  advice = advice_json(advise_on(result, {framework, document.contains("recommendation")}));
 }
 
 // Applies `read` to the file's document, and names the file if that finds it damaged.
@@ -67,7 +91,7 @@ DiagnosedResult reading(const std::filesystem::path& file, const Read& read) {
   }
 }
 
-DiagnosedResult diagnosed(nlohmann::json document) {
+DiagnosedResult diagnosed(nlohmann::json document, std::optional<Framework> framework) {
   Result result = stored_result(document);
   diagnose_cases(result.cases, result.profiles, result.simulated);
   nlohmann::json cases = nlohmann::json::array();
@@ -90,7 +114,7 @@ DiagnosedResult diagnosed(nlohmann::json document) {
   if (!text.empty() && without > 0) {
     text += fmt::format("Left out: {} without a timeline.\n", counted(without, "case"));
   }
-  add_advice(document, result);
+  add_advice(document, std::move(result), framework);
   if (!text.empty()) text = fit_to_terminal(text) + "\n" + advice_text(document["advice"]);
   nlohmann::json diagnosis{{"schema", "mergewise/diagnosis/1"}, {"cases", std::move(cases)}};
   for (const char* key : {"step_ns", "late_rank", "bucket_cap_mb_list", "predicted_step_ns"}) {
@@ -127,9 +151,10 @@ std::optional<std::filesystem::path> as_result_file(const std::filesystem::path&
   return result ? std::optional(file) : std::nullopt;
 }
 
-DiagnosedResult stored_advice(const std::filesystem::path& file) {
-  return reading(file, [](nlohmann::json document) {
-    add_advice(document, stored_result(document));
+DiagnosedResult stored_advice(const std::filesystem::path& file,
+                              std::optional<Framework> framework) {
+  return reading(file, [&](nlohmann::json document) {
+    add_advice(document, stored_result(document), framework);
     const nlohmann::json& advice = document["advice"];
     std::string text = advice_text(advice);
     if (text.empty()) text = advice.at("headline").get<std::string>() + "\n";
@@ -139,8 +164,10 @@ DiagnosedResult stored_advice(const std::filesystem::path& file) {
   });
 }
 
-DiagnosedResult diagnose_result(const std::filesystem::path& file) {
-  DiagnosedResult found = reading(file, diagnosed);
+DiagnosedResult diagnose_result(const std::filesystem::path& file,
+                                std::optional<Framework> framework) {
+  DiagnosedResult found = reading(
+      file, [&](nlohmann::json document) { return diagnosed(std::move(document), framework); });
   if (found.text.empty()) {
     throw InputError(fmt::format(
         "{} has no case with a timeline to diagnose: a simulation keeps timelines for up to 400 "

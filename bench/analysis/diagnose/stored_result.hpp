@@ -3,6 +3,7 @@
 // diagnoses its cases again.
 #pragma once
 
+#include "bench/analysis/advice/framework.hpp"
 #include "bench/config/json_member.hpp"
 
 #include <filesystem>
@@ -23,11 +24,14 @@ struct DiagnosedResult {
 };
 
 /// Throws an InputError that names the file if it is unreadable, is not a result, is damaged, or
-/// has no timeline.
-[[nodiscard]] DiagnosedResult diagnose_result(const std::filesystem::path& file);
+/// has no timeline. The advice is derived again if it is not for `framework`. That throws
+/// UnsupportedError if a simulation has stored too little.
+[[nodiscard]] DiagnosedResult diagnose_result(const std::filesystem::path& file,
+                                              std::optional<Framework> framework = {});
 
 /// Returns only the advice, in `diagnosis` and `text`. It is derived from the cases if the file has
 /// none. Throws like diagnose_result(), but needs no timeline.
-[[nodiscard]] DiagnosedResult stored_advice(const std::filesystem::path& file);
+[[nodiscard]] DiagnosedResult stored_advice(const std::filesystem::path& file,
+                                            std::optional<Framework> framework = {});
 
 }  // namespace mergewise

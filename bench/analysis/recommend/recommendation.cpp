@@ -114,6 +114,15 @@ const char* name_of(Verdict verdict) {
   return "unknown";
 }
 
+std::optional<std::size_t> advised_case(const nlohmann::json& advice) {
+  if (advice.is_null() || advice.at("settings").empty()) return std::nullopt;
+  const nlohmann::json& setting = advice.at("settings").at(0);
+  const std::size_t index = setting.at("advised").is_null()
+                                ? setting.at("rows").at(0).at("candidate")
+                                : setting.at("advised");
+  return setting.at("candidates").at(index).at("case").get<std::size_t>();
+}
+
 Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host,
                          std::optional<std::size_t> advised) {
   Recommendation found;

@@ -85,4 +85,8 @@ struct RecommendationFiles {
 [[nodiscard]] nlohmann::json recommendation_json(const Recommendation& recommendation,
                                                  const RecommendationFiles& files);
 
+/// Returns the case of a result's advice. If nothing is advised, that is DDP's default, or the best
+/// plan if the default has no time.
+[[nodiscard]] std::optional<std::size_t> advised_case(const nlohmann::json& advice);
+
 }  // namespace mergewise

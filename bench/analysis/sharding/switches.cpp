@@ -27,28 +27,13 @@ std::vector<Sharding> all_switches(const Sharding& plain, const SwitchesToTry& t
   return all;
 }
 
-std::vector<std::string> lossless_switches(const Sharding& sharding) {
-  std::vector<std::string> words;
-  if (sharding.replicas > 1)
-    words.push_back(fmt::format("HSDP {}x{}", sharding.replicas, sharding.shard_ranks));
-  if (!sharding.reshard_after_forward) {
-    words.emplace_back(sharding.reshard_after_backward ? "keep after forward" : "gather once");
-  } else if (!sharding.reshard_after_backward) {
-    words.emplace_back("keep after backward");
-  }
-  if (sharding.gradient_sync == GradientSync::kAllReduceLast) words.emplace_back("all-reduce once");
-  if (sharding.gradient_sync == GradientSync::kLast) words.emplace_back("reduce once");
-  if (sharding.checkpointing) words.emplace_back("checkpointing");
-  return words;
-}
-
-std::vector<std::string> lossy_switches(const Sharding& sharding, DType grad_dtype) {
-  std::vector<std::string> words;
-  if (size_of(sharding.reduce_dtype) < size_of(grad_dtype)) {
-    words.push_back(fmt::format("{} reduction", name_of(sharding.reduce_dtype)));
-  }
-  if (sharding.compressor != "none") words.push_back(sharding.compressor);
-  return words;
+std::string zero_stage_text(const Sharding& sharding) {
+  if (sharding.shard_ranks == 1) return "It shards nothing, like ZeRO-0.";
+  int stage = 3;
+  if (!sharding.reshard_after_forward)
+    stage = sharding.gradient_sync == GradientSync::kLast ? 1 : 2;
+  return fmt::format("It is nearest to ZeRO-{}{}.", stage,
+                     sharding.replicas > 1 ? " per replica" : "");
 }
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lists the combinations of FSDP2's switches, and names them.
+// Lists the combinations of FSDP2's switches.
 #pragma once
 
 #include "bench/plan/merge_plan.hpp"
@@ -19,10 +19,7 @@ struct SwitchesToTry {
 /// whose switches must have their defaults. `plain` is the first.
 [[nodiscard]] std::vector<Sharding> all_switches(const Sharding& plain, const SwitchesToTry& tried);
 
-/// Returns a few words for each lossless switch that differs from FSDP's default, such as "HSDP
-/// 4x8" and "reduce once". docs/sharding.md defines them.
-[[nodiscard]] std::vector<std::string> lossless_switches(const Sharding& sharding);
-/// Returns the same for the switches that round gradients of this type.
-[[nodiscard]] std::vector<std::string> lossy_switches(const Sharding& sharding, DType grad_dtype);
+/// Returns a sentence that names the nearest stage of DeepSpeed's ZeRO.
+[[nodiscard]] std::string zero_stage_text(const Sharding& sharding);
 
 }  // namespace mergewise

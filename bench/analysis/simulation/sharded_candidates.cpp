@@ -6,6 +6,7 @@
 #include "bench/analysis/sharding/switches.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
 #include "bench/analysis/simulation/memory_remedy.hpp"
+#include "bench/core/error.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/strategies/fsdp.hpp"
@@ -14,6 +15,7 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 #include <utility>
 
 namespace mergewise {
@@ -21,10 +23,14 @@ namespace {
 
 class ShardingSearch {
  public:
-  explicit ShardingSearch(std::span<const Scenario> scenarios)
-      : scenario_(scenarios.front()), workload_(*scenario_.workload) {
+  // A job that `must_shard` gets its framework's reduction even if the user allows no compressor.
+  ShardingSearch(std::span<const Scenario> scenarios, Training training, bool must_shard)
+      : scenario_(scenarios.front()),
+        workload_(*scenario_.workload),
+        training_(std::move(training)) {
     tried_ = {.accumulates = workload_.profile.accumulation > 1,
-              .checkpointing = workload_.is_language_model()};
+              .checkpointing = workload_.is_language_model(),
+              .half_reduction = must_shard && training_.rules().shards_with_accelerate};
     const std::optional<Activations> activations = activations_of(workload_, false);
     std::set<int> meshes;
     for (int shard_ranks = 1; shard_ranks <= scenario_.ranks; ++shard_ranks) {
@@ -44,17 +50,24 @@ class ShardingSearch {
     }
   }
 
-  // Returns what the user has first, or nothing if the cluster lacks the costs of FSDP.
+  // Returns first what the user has, if that is allowed. Returns nothing if the cluster lacks the
+  // costs of FSDP.
   [[nodiscard]] std::vector<Candidate> candidates() const {
     const TimeModel& dense = models_.at("none");
     if (!dense.has_cost(Collective::kAllGather) || !dense.has_cost(Collective::kReduceScatter))
       return {};
     const Sharding current = sharding_of_user(dense);
     std::vector<Candidate> all{evaluate(current)};
+    const bool is_unwanted =
+        all[0].lossy() && !tried_.half_reduction && is_default(all[0].setting, training_);
+    if (is_unwanted) all.clear();
     for (const char* compressor : {"none", "int8", "int4"}) {
       for (auto mesh = memory_.rbegin(); mesh != memory_.rend(); ++mesh) {
         const Sharding plain{.param_dtype = current.param_dtype,
-                             .reduce_dtype = dense.grad_dtype(),
+                             .reduce_dtype = training_.rules().sets_reduce_dtype ||
+                                                     dense.grad_dtype() == DType::kFloat32
+                                                 ? dense.grad_dtype()
+                                                 : current.param_dtype,
                              .shard_ranks = mesh->first,
                              .replicas = scenario_.ranks / mesh->first,
                              .compressor = compressor};
@@ -72,17 +85,17 @@ class ShardingSearch {
          {advice.question.baseline, advice.choice.lossless, advice.choice.advised}) {
       if (!index) continue;
       Candidate& one = advice.question.candidates[*index];
-      if (!one.sharding) continue;
-      const TimeModel& model = models_.at(one.sharding->compressor);
+      if (!one.shards()) continue;
+      const TimeModel& model = models_.at(one.sharding().compressor);
       one.ends = model.block_ends();
-      one.timeline = predict(model, fsdp_plan(model, *one.sharding));
+      one.timeline = predict(model, fsdp_plan(model, one.sharding()));
     }
   }
 
  private:
   // That is the default, unless all entries of `fsdp` name another setting. The first then counts.
   [[nodiscard]] Sharding sharding_of_user(const TimeModel& dense) const {
-    Sharding usual = Fsdp().plan(dense, {}).sharding.value();
+    const Sharding usual = Fsdp().plan(dense, {}).sharding.value();
     std::vector<Sharding> named;
     for (const ChoiceConfig& strategy : *scenario_.strategies) {
       if (strategy.id != "fsdp") continue;
@@ -93,7 +106,16 @@ class ShardingSearch {
           !workload_.model || size_of(own.param_dtype) == size_of(usual.param_dtype);
       if (has_times) named.push_back(own);
     }
-    return named.empty() || std::ranges::count(named, usual) > 0 ? usual : named.front();
+    const Sharding& own =
+        named.empty() || std::ranges::count(named, usual) > 0 ? usual : named.front();
+    const FsdpSetting setting{own, dense.grad_dtype()};
+    if (is_default(setting, {}))
+      return default_sharding(own.param_dtype, setting.grad_dtype, training_);
+    if (can_set(setting, training_)) return own;
+    throw InputError(
+        fmt::format("--framework: {} cannot set \"{}\", which is your setting of `fsdp`: see "
+                    "docs/frameworks.md for what it can set",
+                    training_.rules().name, setting_name(setting, training_)));
   }
 
   [[nodiscard]] bool has_costs(const Sharding& sharding) const {
@@ -106,11 +128,11 @@ class ShardingSearch {
   [[nodiscard]] Candidate evaluate(const Sharding& sharding) const {
     const TimeModel& model = models_.at(sharding.compressor);
     FsdpStep step = predict_fsdp(model, fsdp_plan(model, sharding), false);
-    Candidate one = sharded_candidate(sharding, model.grad_dtype());
-    one.step_ns = step.timeline.iteration_ns;
+    Candidate one{FsdpSetting{sharding, model.grad_dtype()}, step.timeline.iteration_ns};
+    one.compute_ns = step.timeline.compute_ns;
     one.traffic = std::move(step.traffic);
     one.buckets = model.block_ends().size();
-    PeakMemory& memory = one.memory.emplace(memory_.at(sharding.shard_ranks).peak(sharding));
+    PeakMemory& memory = one.peak.emplace(memory_.at(sharding.shard_ranks).peak(sharding));
     memory.available = gpu_of(scenario_)->memory_bytes;
     one.fits = leaves_headroom(memory);
     return one;
@@ -118,22 +140,34 @@ class ShardingSearch {
 
   const Scenario& scenario_;
   const SimulatedWorkload& workload_;
+  Training training_;
   SwitchesToTry tried_;
   std::map<std::string, TimeModel> models_;  // by compressor
   std::map<int, FsdpMemory> memory_;         // by shard ranks
 };
 
+bool can_be_advised(const Candidate& one, const Training& training) {
+  return can_set(one.setting, training) && hazard_of(one.setting, training) == Hazard::kNone;
+}
+
 // Keeps the first candidate, and those that no other of their kind equals or beats in time, memory
 // and simplicity at once. The others can never be chosen.
-std::vector<Candidate> without_dominated(const std::vector<Candidate>& all) {
+std::vector<Candidate> without_dominated(const std::vector<Candidate>& all,
+                                         const Training& training) {
+  const auto kind_of = [&](const Candidate& one) {
+    return std::tuple(one.compressor(), can_set(one.setting, training),
+                      hazard_of(one.setting, training));
+  };
   std::vector<Candidate> kept;
   for (const Candidate& one : all) {
+    const Complexity own = complexity_of(one.setting, training);
     const auto dominates = [&](const Candidate& other) {
-      if (other.step_ns > one.step_ns || other.complexity > one.complexity) return false;
-      const double saved = one.memory.value().needed() - other.memory.value().needed();
-      const bool differs =
-          saved > 0 || other.step_ns < one.step_ns || other.complexity < one.complexity;
-      return saved >= 0 && (differs || &other < &one) && other.compressor == one.compressor;
+      if (other.step_ns > one.step_ns) return false;
+      const double saved = one.peak.value().needed() - other.peak.value().needed();
+      if (saved < 0) return false;
+      const Complexity theirs = complexity_of(other.setting, training);
+      const bool differs = saved > 0 || other.step_ns < one.step_ns || theirs < own;
+      return theirs <= own && (differs || &other < &one) && kind_of(other) == kind_of(one);
     };
     if (kept.empty() || std::ranges::none_of(all, dominates)) kept.push_back(one);
   }
@@ -141,25 +175,26 @@ std::vector<Candidate> without_dominated(const std::vector<Candidate>& all) {
 }
 
 // Returns the fraction that a sharded setting saves against the best DDP that loses no more.
-double gain_over_ddp(const Candidate& sharded, std::span<const Candidate> ddp) {
+double gain_over_ddp(const Candidate& sharded, std::span<const Candidate> ddp,
+                     const Training& training) {
   double gain = 1;
   for (const Candidate& one : ddp) {
-    const bool as_exact = !one.lossy() || one.compressor_id() == sharded.compressor ||
-                          (one.compressor == "fp16" && sharded.lossy());
-    if (one.fits && as_exact) gain = std::min(gain, saving(sharded.step_ns, one.step_ns));
+    if (one.fits && one.loss() <= sharded.loss() && can_be_advised(one, training))
+      gain = std::min(gain, saving(sharded.step_ns, one.step_ns));
   }
   return gain;
 }
 
 // Leaving DDP changes the training loop and its numerics, so it must save as much as a lossy
 // setting. Returns a sentence on a smaller gain, or "".
-std::string add_rivals_of_ddp(std::vector<Candidate>& all, const std::vector<Candidate>& sharded) {
-  const std::vector<Candidate> ddp = all;
+std::string add_rivals_of_ddp(Question& question, const std::vector<Candidate>& sharded) {
+  const std::vector<Candidate> ddp = question.candidates;
   double largest = 0;
   for (const Candidate& one : sharded) {
-    const double gain = one.fits && one.compressor != "int4" ? gain_over_ddp(one, ddp) : 0;
-    if (gain >= kMinLossyGain) all.push_back(one);
-    largest = std::max(largest, gain);
+    if (!one.fits || one.loss() > Loss::kInt8) continue;
+    const double gain = gain_over_ddp(one, ddp, question.training);
+    if (gain >= kMinLossyGain) question.candidates.push_back(one);
+    if (can_be_advised(one, question.training)) largest = std::max(largest, gain);
   }
   if (largest >= kMinLossyGain || largest <= kMinDifference) return "";
   return fmt::format("FSDP would gain only {}.", percent_text(largest));
@@ -181,31 +216,33 @@ SettingAdvice advise_with_sharding(Question question, std::span<const Scenario> 
                                    bool detailed) {
   const Scenario& scenario = scenarios.front();
   const SimulatedWorkload& workload = *scenario.workload;
-  const std::optional<PeakMemory> ddp = question.candidates[question.baseline.value()].memory;
+  const std::optional<PeakMemory> ddp = question.candidates[question.baseline.value()].peak;
   if (!ddp || scenario.network == nullptr) return advise(std::move(question));
   const bool may_gain =
       !leaves_headroom(*ddp) || (question.sends && workload.profile.param_dtype != DType::kFloat32);
   std::optional<ShardingSearch> search;
   std::vector<Candidate> sharded;
   if (ddp->exceeds_gpu() || (workload.is_language_model() && may_gain)) {
-    sharded = without_dominated(search.emplace(scenarios).candidates());
+    sharded = without_dominated(
+        search.emplace(scenarios, question.training, !leaves_headroom(*ddp)).candidates(),
+        question.training);
   }
   // A tight DDP is still advised if nothing else is possible.
-  if (leaves_headroom(*ddp) || choose(sharded, std::nullopt).advised) {
-    for (Candidate& one : question.candidates) one.fits = leaves_headroom(one.memory.value());
+  if (leaves_headroom(*ddp) || choose(sharded, std::nullopt, question.training).advised) {
+    for (Candidate& one : question.candidates) one.fits = leaves_headroom(one.peak.value());
   }
   if (!search || sharded.empty()) return advise_on_ddp(std::move(question), *ddp);
 
-  const Sharding current = sharded.front().sharding.value();
+  const Sharding current = sharded.front().sharding();
   std::string small_gain;
   if (ddp->exceeds_gpu()) {
     question.candidates = std::move(sharded);
     question.baseline = 0;
   } else {
-    small_gain = add_rivals_of_ddp(question.candidates, sharded);
+    small_gain = add_rivals_of_ddp(question, sharded);
   }
-  const auto advised = choose(question.candidates, question.baseline).advised;
-  SettingAdvice advice = advised && !question.candidates[*advised].sharding
+  const auto advised = choose(question.candidates, question.baseline, question.training).advised;
+  SettingAdvice advice = advised && !question.candidates[*advised].shards()
                              ? advise_on_ddp(std::move(question), *ddp)
                              : sharded_advice(std::move(question), *ddp, workload.profile,
                                               workload.is_language_model());

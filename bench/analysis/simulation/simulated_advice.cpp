@@ -6,23 +6,43 @@
 #include "bench/analysis/simulation/assumptions.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
 #include "bench/analysis/simulation/sharded_candidates.hpp"
+#include "bench/core/error.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/result/case_labels.hpp"
 #include "bench/strategies/ddp.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace mergewise {
 namespace {
 
-DdpSetting setting_of_user(const Scenario& scenario) {
+Training training_of(const Simulation& simulation, const Scenario& scenario) {
+  const Profile& profile = scenario.workload->profile;
+  Training training{.named_framework = simulation.framework,
+                    .ranks = scenario.ranks,
+                    .micro_batches = profile.accumulation,
+                    .has_loss_scale = profile.param_dtype == DType::kFloat16};
   std::vector<Options> options;
+  bool names_find_unused = false;
   for (const ChoiceConfig& strategy : *scenario.strategies) {
-    if (strategy.id == kDdpBaseline) options.push_back(Ddp().recorded(strategy.options));
+    if (strategy.id != kDdpBaseline) continue;
+    options.push_back(Ddp().recorded(strategy.options));
+    names_find_unused = names_find_unused || strategy.options.contains(kFindUnused);
   }
-  return current_setting(options);
+  const FrameworkRules& rules = training.rules();
+  training.current = current_setting(options, rules);
+  if (!names_find_unused) training.current.find_unused = rules.finds_unused;
+  if (!rules.takes_any_caps && training.current.caps.size() > 1) {
+    throw InputError(
+        fmt::format("--framework: {} takes a single cap, but your setting of `ddp` has a list: "
+                    "give it as bucket_cap_mb",
+                    rules.name));
+  }
+  return training;
 }
 
 // Returns what a communication hook allocates next to DDP. docs/pytorch.md has these figures.
@@ -52,23 +72,75 @@ std::optional<PeakMemory> memory_under_ddp(const Scenario& scenario, const TimeM
   return memory;
 }
 
-void add_compressors(SimulatedSetting& setting, bool lossy, bool detailed) {
-  static const ChoiceConfig kTried[] = {{"none", {}}, {"fp16", {}}, {"int8", {}}, {"int4", {}}};
-  for (const ChoiceConfig& compressor : std::span(kTried, lossy ? std::size(kTried) : 1)) {
+void add_scenario(const Simulation& simulation, const Scenario& scenario, bool searches,
+                  SimulatedSetting& setting) {
+  std::ranges::move(
+      candidates_of(simulation, scenario, TimeModel(profile_of(scenario)), {.search = searches}),
+      std::back_inserter(setting.candidates));
+  setting.scenarios.push_back(scenario);
+}
+
+void add_compressors(const Simulation& simulation, SimulatedSetting& setting, bool detailed) {
+  static const ChoiceConfig kTried[] = {{"none", {}}, {"fp16", {}}, {"bf16", {}}, {"int8", {}}};
+  Scenario scenario = setting.scenarios.front();
+  const Training training = training_of(simulation, scenario);
+  for (const ChoiceConfig& compressor :
+       std::span(kTried, simulation.tries_compressors ? std::size(kTried) : 1)) {
     const auto has_it = [&](const Scenario& one) { return one.compressor->id == compressor.id; };
-    Scenario scenario = setting.scenarios.front();
     scenario.compressor = &compressor;
     if (std::ranges::any_of(setting.scenarios, has_it) || !has_compressor_costs(scenario)) continue;
-    if (compressor.id == "fp16" && scenario.workload->profile.grad_dtype != DType::kFloat32)
+    const Loss loss = loss_of(DdpSetting{.compressor = compressor.id});
+    if (loss == Loss::kHalf && (compressor.id != training.half_compressor() ||
+                                scenario.workload->profile.grad_dtype != DType::kFloat32))
       continue;
-    const KnownPlans known{.search = detailed || compressor.id == "none"};
-    std::ranges::move(candidates_of(scenario, TimeModel(profile_of(scenario)), known),
-                      std::back_inserter(setting.candidates));
-    setting.scenarios.push_back(scenario);
+    add_scenario(simulation, scenario, detailed || loss == Loss::kNone, setting);
   }
-  std::ranges::stable_sort(setting.candidates, {}, [](const Candidate& one) {
-    return std::ranges::find(kTried, one.compressor_id(), &ChoiceConfig::id);
-  });
+  std::ranges::stable_sort(setting.candidates, {}, &Candidate::loss);
+}
+
+// Returns the advice for the same batch on each GPU of one node, if that has costs.
+std::optional<SettingAdvice> advice_for_one_node(const Simulation& simulation,
+                                                 const Question& asked,
+                                                 std::span<const Scenario> scenarios) {
+  const Cluster& cluster = scenarios.front().network->cluster;
+  SimulatedSetting node;
+  for (Scenario scenario : scenarios) {
+    scenario.ranks = cluster.gpus_per_node;
+    try {
+      add_scenario(simulation, scenario, false, node);
+    } catch (const InputError&) {
+      return std::nullopt;  // Published costs cover only some numbers of ranks.
+    }
+  }
+  if (node.candidates.empty()) return std::nullopt;
+  std::ranges::stable_sort(node.candidates, {}, &Candidate::loss);
+  Question question = asked;
+  question.candidates = std::move(node.candidates);
+  question.baseline = 0;
+  question.training.ranks = cluster.gpus_per_node;
+  question.sends = cluster.gpus_per_node > 1;
+  question.samples_per_step *= static_cast<double>(cluster.gpus_per_node) / asked.training.ranks;
+  return advise_with_sharding(std::move(question), node.scenarios, false);
+}
+
+// Returns a sentence if all nodes together train more slowly than one of them, or else "".
+std::string one_node_note(const Simulation& simulation, const SettingAdvice& advice,
+                          std::span<const Scenario> scenarios) {
+  const Scenario& scenario = scenarios.front();
+  const Question& asked = advice.question;
+  if (scenario.network == nullptr || !advice.choice.advised) return "";
+  const int nodes = scenario.ranks / scenario.network->cluster.gpus_per_node;
+  const Nanoseconds advised = asked.candidates[*advice.choice.advised].step_ns;
+  const Nanoseconds slowest = std::max(advised, asked.candidates[asked.baseline.value()].step_ns);
+  if (nodes < 2 || slowest <= nodes * asked.compute_ns.value()) return "";
+  const std::optional<SettingAdvice> alone = advice_for_one_node(simulation, asked, scenarios);
+  if (!alone || !alone->choice.advised) return "";
+  const Nanoseconds step = alone->question.candidates[*alone->choice.advised].step_ns;
+  if (slowest <= nodes * step) return "";
+  return fmt::format(
+      "{} {} nodes train more slowly than one node{}.",
+      advised > nodes * step ? "These" : "Without the change,", nodes,
+      asked.samples_per_step > 0 ? " (" + throughput_text(alone->question, step) + ")" : "");
 }
 
 std::string why_untried(const Simulation& simulation, const Scenario& scenario) {
@@ -81,17 +153,24 @@ std::string why_untried(const Simulation& simulation, const Scenario& scenario) 
 
 }  // namespace
 
-std::vector<Candidate> candidates_of(const Scenario& scenario, const TimeModel& model,
-                                     KnownPlans known) {
+std::vector<Candidate> candidates_of(const Simulation& simulation, const Scenario& scenario,
+                                     const TimeModel& model, KnownPlans known) {
   if (!model.has_transfer_cost()) return {};
   const std::optional<PeakMemory> memory = memory_under_ddp(scenario, model);
   const bool fits = !memory || !memory->exceeds_gpu();
   known.search = known.search && fits;
-  std::vector<Candidate> candidates = predicted_candidates(
-      model, label_of(*scenario.compressor), setting_of_user(scenario), std::move(known));
+  const Training training = training_of(simulation, scenario);
+  const std::string compressor = label_of(*scenario.compressor);
+  std::vector<Candidate> candidates =
+      predicted_candidates(model, compressor, training.current, known);
+  if (training.rules().finds_unused && training.current.find_unused) {
+    // These show what plain PyTorch could save.
+    std::ranges::move(predicted_candidates(model, compressor, {training.current.caps}, known),
+                      std::back_inserter(candidates));
+  }
   for (Candidate& one : candidates) {
     one.fits = fits;
-    one.memory = memory;
+    one.peak = memory;
   }
   return candidates;
 }
@@ -101,7 +180,7 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
                                               std::span<const CaseRecord> cases, bool detailed) {
   const auto has_time = [&](std::size_t i) { return cases[i].predicted_ns.has_value(); };
   if (std::ranges::none_of(setting.cases, has_time)) return std::nullopt;
-  add_compressors(setting, simulation.tries_compressors, detailed);
+  add_compressors(simulation, setting, detailed);
   if (setting.candidates.empty()) return std::nullopt;
   link_cases(setting.candidates, cases, setting.cases);
 
@@ -114,7 +193,9 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   }
   question.candidates = std::move(setting.candidates);
   question.baseline = 0;
-  question.current = setting_of_user(scenario);
+  question.training = training_of(simulation, scenario);
+  question.samples_per_step = samples_per_step(first, question.training);
+  question.sequence_length = scenario.workload->sequence_length;
   const Profile& profile = scenario.workload->profile;
   Bytes gradients = 0;
   for (const ProfileTensor& tensor : profile.tensors) gradients += tensor.bytes;
@@ -123,13 +204,16 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   question.untried = why_untried(simulation, scenario);
 
   SettingAdvice advice = advise_with_sharding(std::move(question), setting.scenarios, detailed);
+  if (std::string note = one_node_note(simulation, advice, setting.scenarios); !note.empty())
+    advice.notes.push_back(std::move(note));
   const auto scaled = [&](std::size_t i) {
     return cases[i].within_optimal && std::ranges::count(cases[i].flags, "costs_scaled") > 0;
   };
   const bool measured =
       scenario.network != nullptr && !scenario.network->cluster.measurements.empty();
-  if (measured && (advice.outcome == "compress" || advice.outcome == "shard" ||
-                   std::ranges::any_of(advice.question.cases, scaled))) {
+  if (measured &&
+      (advice.outcome == AdviceOutcome::kCompress || advice.outcome == AdviceOutcome::kShard ||
+       std::ranges::any_of(advice.question.cases, scaled))) {
     advice.notes.emplace_back(
         "Costs that the cluster's logs lack are scaled from the nearest ones.");
   }

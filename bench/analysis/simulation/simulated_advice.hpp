@@ -12,10 +12,6 @@
 
 namespace mergewise {
 
-/// With more settings than this, the advice stores no timelines and only the candidates that it
-/// shows. It then tries only round caps for the compressors that it adds.
-inline constexpr std::size_t kMaxDetailedSettings = 24;
-
 /// The scenarios that differ only in their compressor.
 struct SimulatedSetting {
   std::vector<Scenario> scenarios;
@@ -25,7 +21,8 @@ struct SimulatedSetting {
 
 /// Returns the settings of DDP for one scenario, whose performance model is `model`. There are none
 /// if that lacks a cost.
-[[nodiscard]] std::vector<Candidate> candidates_of(const Scenario& scenario, const TimeModel& model,
+[[nodiscard]] std::vector<Candidate> candidates_of(const Simulation& simulation,
+                                                   const Scenario& scenario, const TimeModel& model,
                                                    KnownPlans known);
 
 /// Returns nothing if no setting of DDP can be simulated.

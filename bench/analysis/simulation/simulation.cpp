@@ -215,7 +215,7 @@ void drop_plans(SimulatedScenario& simulated) {
 
 SimulatedScenario simulate_scenario(const Scenario& scenario,
                                     const std::vector<ChoiceConfig>& strategies, bool compact,
-                                    bool advises) {
+                                    const Simulation& simulation) {
   SimulatedScenario simulated;
   for (const ChoiceConfig& strategy : strategies) {
     simulated.records.push_back(blank_record(scenario, strategy));
@@ -239,10 +239,10 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
       record.topology = topology_of(scenario, profile);
     }
   }
-  if (advises) {
+  if (simulation.advises) {
     std::vector<const CaseRecord*> records;
     for (const CaseRecord& record : simulated.records) records.push_back(&record);
-    simulated.candidates = candidates_of(scenario, model, known_plans(records));
+    simulated.candidates = candidates_of(simulation, scenario, model, known_plans(records));
   }
   if (compact) {
     drop_plans(simulated);
@@ -318,8 +318,7 @@ Result simulate(const Simulation& simulation, int threads) {
   const bool compact = !keeps_all(scenarios, simulation.strategies.size());
   std::vector<SimulatedScenario> simulated(scenarios.size());
   in_parallel(scenarios.size(), threads, [&](std::size_t i) {
-    simulated[i] =
-        simulate_scenario(scenarios[i], *scenarios[i].strategies, compact, simulation.advises);
+    simulated[i] = simulate_scenario(scenarios[i], *scenarios[i].strategies, compact, simulation);
   });
   Result result;
   result.name = simulation.name;

@@ -3,6 +3,7 @@
 // workload, compressor, cluster, number of ranks and strategy, and starts no ranks.
 #pragma once
 
+#include "bench/analysis/advice/framework.hpp"
 #include "bench/analysis/simulation/kernel_costs.hpp"
 #include "bench/analysis/simulation/simulation_query.hpp"
 #include "bench/config/json_member.hpp"
@@ -70,7 +71,8 @@ struct Simulation {
   /// open.
   std::optional<SimulationQuery> query{};
   bool advises = true;
-  bool tries_compressors = true;  ///< whether the advice adds fp16, int8 and int4 to `compressors`
+  bool tries_compressors = true;  ///< whether the advice adds 16 bits and int8 to `compressors`
+  std::optional<Framework> framework{};  ///< the one that the advice is for
 };
 
 /// Loads everything that the config names. Throws an InputError that names the cause for:

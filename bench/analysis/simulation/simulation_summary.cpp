@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/simulation/simulation_summary.hpp"
 
+#include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
 #include "bench/analysis/simulation/simulation_notes.hpp"
+#include "bench/analysis/simulation/simulation_ranking.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
@@ -198,6 +200,22 @@ std::string simulated_summary(const std::vector<CaseRecord>& cases) {
              cases.size(), scenarios.front().size(), scenarios.size(), kSame * 100) +
          strategies_table(scenarios) + "\n" + workloads_table(scenarios, !gains.empty()) + gains +
          remarks_text(cases);
+}
+
+std::string simulation_text(const Result& result, bool all) {
+  constexpr std::size_t kMaxListedCases = 100;  // more cases are summarized
+  const std::vector<CaseRecord>& cases = result.cases;
+  // If one reason skips all cases, the error says everything.
+  const auto skipped_alike = [&](const CaseRecord& record) {
+    return !record.predicted_ns && record.reason == cases.front().reason;
+  };
+  if (std::ranges::all_of(cases, skipped_alike)) return "";
+  const std::string advice = advice_text(*result.advice);
+  if (!all && !advice.empty()) {
+    return skipped_scenarios(cases) + advice;
+  }
+  const bool few = cases.size() <= kMaxListedCases;
+  return fit_to_terminal(few ? simulated_ranking(cases) : simulated_summary(cases) + "\n") + advice;
 }
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Summarizes a large simulation for the terminal.
+// Summarizes a simulation for the terminal.
 #pragma once
 
 #include "bench/measure/result/result.hpp"
@@ -12,5 +12,9 @@ namespace mergewise {
 /// Summarizes many cases: how often each strategy is the fastest, how far it is from the fastest,
 /// where bucketing is slower than no bucketing, and what was skipped.
 [[nodiscard]] std::string simulated_summary(const std::vector<CaseRecord>& cases);
+
+/// Returns the advice. With `all`, or without advice, the strategies' ranking or summary precedes
+/// it.
+[[nodiscard]] std::string simulation_text(const Result& result, bool all);
 
 }  // namespace mergewise

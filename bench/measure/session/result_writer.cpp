@@ -135,12 +135,12 @@ void ResultWriter::finish_set(std::vector<CaseRecord> cases, std::vector<TraceCa
   write();
 }
 
-void ResultWriter::complete() {
+void ResultWriter::complete(const AdviceRequest& request) {
   const std::scoped_lock lock(mutex_);
   result_.complete = count_partial(result_.cases) == 0;
   // Only now can every set be compared with those of all other compressors.
   diagnose_cases(result_.cases, result_.profiles, false);
-  const std::vector<SettingAdvice> settings = advise_on(result_);
+  const std::vector<SettingAdvice> settings = advise_on(result_, request);
   *result_.advice = advice_json(settings);
   if (settings.empty() && std::ranges::all_of(result_.cases, sends_nothing, &CaseRecord::flags)) {
     (*result_.advice)["headline"] = "There is no advice, since one rank sends nothing.";

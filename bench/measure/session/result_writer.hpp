@@ -3,6 +3,7 @@
 // in progress can be saved at any moment.
 #pragma once
 
+#include "bench/analysis/advice/framework.hpp"
 #include "bench/measure/result/result.hpp"
 #include "bench/measure/result/result_directory.hpp"
 #include "bench/measure/result/trace.hpp"
@@ -37,7 +38,7 @@ class ResultWriter {
   void finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase> traces,
                   const std::vector<std::string>& order);
   /// Writes the final result. It is marked complete unless the budget cut a case short.
-  void complete();
+  void complete(const AdviceRequest& request);
   /// Ends the run early and saves the partial cases with `reason`. Returns a clause that tells what
   /// was saved and where. Waits at most five seconds for another thread's write.
   [[nodiscard]] std::string abandon(const std::string& reason);

@@ -133,7 +133,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
     if (!finished) shutdown.stop_together(*control);
     if (writer) {
       writer->set_environment(environment_of(*backend));
-      writer->complete();
+      writer->complete(options.advice);
     }
     // No rank reports success before the result is on disk.
     last_error = control->broadcast(writer ? writer->last_error() : "");

@@ -35,6 +35,7 @@ struct SessionOptions {
   /// A fingerprint of each workload, which shows whether it changed. A result without them cannot
   /// be resumed.
   std::vector<std::string> model_fingerprints{};
+  AdviceRequest advice{};
 };
 
 /// Returns ExitCode::kOk if every case is ok or skipped, and ExitCode::kRunFailed otherwise.

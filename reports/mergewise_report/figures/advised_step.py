@@ -11,6 +11,7 @@ from mergewise_report.spans import LANES, Span
 from mergewise_report.units import duration, shorten, time_unit
 
 _LINE, _LANE, _AXIS = 17, 18, 24
+_OF_FSDP = {"transfer": "reduction of gradients", "update": "all-gather of parameters"}
 
 
 @dataclass(frozen=True)
@@ -18,6 +19,7 @@ class Step:
     name: str
     remark: str
     spans: tuple[Span, ...]
+    sharded: bool = False
 
     @property
     def end_ns(self) -> float:
@@ -52,7 +54,9 @@ def draw(steps: Sequence[Step], size: canvas.Size) -> Figure:
 def legend(steps: Sequence[Step]) -> list[tuple[str, str]]:
     """Leaves out what adds up to less than three pixels, since that is spread over many buckets."""
     largest = max(step.end_ns for step in steps)
-    return timeline.activities((step.spans, 3 * largest) for step in steps)
+    names = _OF_FSDP if any(step.sharded for step in steps) else {}
+    found = timeline.activities((step.spans, 3 * largest) for step in steps)
+    return [(colour, names.get(colour, text)) for colour, text in found]
 
 
 def describe(steps: Sequence[Step]) -> str:

@@ -2,6 +2,7 @@
 // Holds the options of `mergewise diagnose`, and passes them on to the reader of Nsight Systems.
 #pragma once
 
+#include "bench/analysis/advice/framework.hpp"
 #include "bench/loaders/data_directory.hpp"
 
 #include <string>
@@ -17,6 +18,7 @@ struct DiagnoseArguments {
   std::string step;
   int world_size = 0;  ///< 0: not given
   std::string format = "table";
+  std::optional<Framework> framework;
   bool report = true;
   bool only_advice = false;
 };

@@ -31,58 +31,31 @@ std::string what_to_check(const Explanation& why) {
 }
 
 /// Returns the traced setting, the better buckets if there are any, and the compressors.
-std::vector<Candidate> traced_candidates(const TracePrediction& prediction, Nanoseconds step) {
-  std::vector<Candidate> all{{"the traced buckets", "none", step}};
+std::vector<Candidate> traced_candidates(const TracePrediction& prediction, Nanoseconds step,
+                                         const Training& training) {
+  std::vector<Candidate> all{{.setting = training.current, .step_ns = step, .predicted = false}};
   if (prediction.bucket_count > 0) all.push_back(prediction.setting);
-  if (prediction.gain_range)
-    all.push_back({"the best buckets", "none", step - prediction.gain_range->most, 1});
+  // Compression must also beat buckets that are not known yet. They get no row.
+  if (prediction.gain_range) all.push_back({training.current, step - prediction.gain_range->most});
   for (const CompressionGain& one : prediction.compression) {
-    all.emplace_back(ddp_candidate(one.compressor, {}, {}, {})).step_ns = step - one.gain;
+    const DdpSetting setting{{}, training.current.find_unused, one.compressor};
+    if (loss_of(setting) != Loss::kHalf || one.compressor == training.half_compressor())
+      all.push_back({setting, step - one.gain});
   }
   return all;
 }
 
 }  // namespace
 
-HostWords words_for(const HostLabel& label) {
-  const std::string name = "`" + label.second + "`";
-  switch (label.first) {
-    case HostActivity::kAllocator:
-      return {"allocator", "the memory allocator (cudaMalloc, cudaFree)",
-              "remove calls of `empty_cache()`, lower the peak memory, or set "
-              "`PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True`"};
-    case HostActivity::kCompiler:
-      return {"compiler", "compilation",
-              "find what torch.compile compiles again, with `TORCH_LOGS=recompiles`"};
-    case HostActivity::kOptimizer:
-      return {"optimizer", "the optimizer", "run the optimizer on the GPU, with `fused=True`"};
-    case HostActivity::kSynchronization:
-      return {"synchronization", "synchronizations and blocking copies",
-              "remove `.item()`, `.cpu()` and blocking copies from the step"};
-    case HostActivity::kLongCall:
-    case HostActivity::kAnnotation:
-      return {"event", name, "shorten " + name + ", or move it out of the step"};
-    case HostActivity::kLaunches:
-      return {"launches", "short operators and kernel launches",
-              "check that the step is as slow without the profiler, and then launch fewer kernels, "
-              "with torch.compile, CUDA graphs or a larger batch"};
-    case HostActivity::kUntraced:
-      break;
-  }
-  return {"untraced", "Python or other untraced code",
-          "check that the step is as slow without the profiler, and then mark the parts of your "
-          "loop with `record_function()` or NVTX ranges to have them named"};
-}
-
 std::string TraceFindings::bucket_advice() const {
   const Nanoseconds step = diagnosis_.metrics.step;
   if (!prediction_.caps.empty()) {
-    const std::string needs = caps_requirements(prediction_.setting);
+    const std::string needs = caps_requirements(prediction_.setting.ddp(), prediction_.training);
     return fmt::format("With {} the step is predicted to take {}, {} % less. {}{}",
                        counted(static_cast<std::int64_t>(prediction_.bucket_count), "bucket"),
-                       milliseconds_text(step - *prediction_.gain),
+                       step_text(step - *prediction_.gain, true),
                        fixed(100 * *prediction_.gain / step, 1), needs.empty() ? "" : needs + " ",
-                       prediction_.setting.caps.size() > kMaxPastedCaps
+                       prediction_.setting.ddp().caps.size() > kMaxPastedCaps
                            ? "Their list is in diagnosis.json. It is too long to paste, so let "
                              "your training find its buckets."
                            : "Set them, or confirm the gain with `mergewise.tune()`.");
@@ -194,34 +167,43 @@ std::string TraceFindings::advice_for(const TraceCause& cause) const {
 
 void TraceFindings::advise_on_compression() {
   const Nanoseconds step = diagnosis_.metrics.step;
-  const std::vector<Candidate> all = traced_candidates(prediction_, step);
-  const Choice choice = choose(all, 0, {kMinGain});
+  const Training& training = diagnosis_.training;
+  const std::vector<Candidate> all = traced_candidates(prediction_, step, training);
+  const Choice choice = choose(all, 0, training, {kMinGain});
   const Candidate& advised = all[choice.advised.value()];
+  std::vector<std::size_t> shown{0};
+  if (!prediction_.caps.empty()) shown.push_back(1);
+  std::vector<std::size_t> lossy = choice.lossy;
+  std::ranges::sort(lossy, {}, [&](std::size_t i) { return all[i].loss(); });
   std::vector<std::string> steps;
-  std::string warning;
-  Nanoseconds fastest = step;
-  for (const std::size_t index : choice.lossy) {
+  for (const std::size_t index : lossy) {
     const Candidate& one = all[index];
-    // int4 comes last, and is only worth a mention if it beats the others.
-    if ((is_advisable(one) ? step : fastest) - one.step_ns < kMinGain * step) continue;
-    fastest = std::min(fastest, one.step_ns);
-    steps.push_back(fmt::format("{} with `{}` ({} less)", milliseconds_text(one.step_ns),
-                                one.compressor, percent_text(saving(one.step_ns, step))));
-    if (!is_advisable(one)) warning = fmt::format(" {}", kInt4Warning);
+    if (saving(one.step_ns, step) < kMinGain || hazard_of(one.setting, training) != Hazard::kNone)
+      continue;
+    shown.push_back(index);
+    steps.push_back(fmt::format("{} with `{}` ({} less)", step_text(one.step_ns, true),
+                                one.compressor(), percent_text(saving(one.step_ns, step))));
   }
+  diagnosis_.table = advice_table(
+      all, {.shown = shown, .baseline = 0, .advised = choice.advised, .is_traced = true}, training);
   if (!steps.empty()) {
     std::string text = fmt::format(
-        "With compressed gradients the step is predicted to take {}. Encoding is not counted.{}",
-        join(steps, ", or "), warning);
+        "With compressed gradients the step is predicted to take {}. Encoding is not counted.",
+        join(steps, ", or "));
     if (!advised.lossy()) {
-      text += " Neither fp16 nor int8 saves the further 10 % that would justify a lossy setting.";
+      text += " That is less than the further 10 % that would justify a lossy setting.";
+    } else if (rank_.names_ddp && training.named_framework && diagnosis_.code.empty()) {
+      text += fmt::format(" Try `{}`, which is lossy, and check your loss.", advised.compressor());
+      diagnosis_.code = training_code(advised.ddp(), training);
+      diagnosis_.code_after = diagnosis_.advice.size();
     } else if (rank_.names_ddp) {
-      const std::string code = training_code(advised, {});
       text += fmt::format(" Try `{}`, which is lossy, and check your loss.",
-                          code.substr(code.rfind('\n') + 1));
+                          compressing_line(advised.ddp(), training));
+      if (!training.named_framework && diagnosis_.code.empty())
+        text += fmt::format(" {}", kFrameworkHint);
     }
     diagnosis_.advice.push_back(std::move(text));
-  } else if (prediction_.bf16_bound) {
+  } else if (prediction_.bf16_bound && training.ranks <= kMaxBf16Ranks) {
     diagnosis_.advice.push_back(fmt::format("Sending the gradients as bf16 would gain at most {}.",
                                             amount(*prediction_.bf16_bound)));
   }
@@ -278,7 +260,7 @@ void TraceFindings::advise() {
   const bool other_caps = !prediction_.caps.empty() && run_.is_ddp() && !prediction_.blocking;
   if (other_caps) {
     advice.push_back(bucket_advice());
-    diagnosis_.code = training_code(prediction_.setting, {});
+    diagnosis_.code = training_code(prediction_.setting.ddp(), prediction_.training);
   }
   if (diagnosis_.uses_means() && verdict_.slow.kind != Slowness::kWaiting) {
     advice.push_back(fmt::format("Look at the slow {} in the trace, which the median hides.",
@@ -292,10 +274,13 @@ void TraceFindings::advise() {
   advise_on_bandwidth();
   const bool advised = other_caps || advise_on_overlap();
   if (run_.is_ddp() && !advised) advice.push_back(bucket_advice());
+  if (!prediction_.plain_note.empty()) advice.push_back(prediction_.plain_note);
   advise_on_compression();
   const std::size_t before = advice.size();
   advise_on_traffic();
   if (!run_.is_ddp() && !advised && advice.size() == before) advice.push_back(why_no_buckets());
+  if (!diagnosis_.code.empty() && !diagnosis_.training.named_framework)
+    advice.at(diagnosis_.code_after) += fmt::format(" {}", kFrameworkHint);
   add_of(sending, causes.end());
   if (rank_.slowdown && matters(*rank_.slowdown)) {
     advice.push_back(fmt::format(

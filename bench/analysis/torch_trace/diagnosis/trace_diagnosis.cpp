@@ -114,7 +114,8 @@ Nanoseconds TraceDiagnosis::whole(std::size_t rank) const {
   return uses_means() ? mean(steps) : median(steps);
 }
 
-TraceDiagnosis diagnose_traces(TracedRun run, std::optional<Cluster> cluster) {
+TraceDiagnosis diagnose_traces(TracedRun run, std::optional<Cluster> cluster,
+                               std::optional<Framework> framework) {
   TraceDiagnosis diagnosis;
   diagnosis.run = std::move(run);
   diagnosis.cluster = std::move(cluster);
@@ -122,7 +123,17 @@ TraceDiagnosis diagnose_traces(TracedRun run, std::optional<Cluster> cluster) {
   diagnosis.bandwidths =
       bandwidths_of(diagnosis.run, diagnosis.metrics.reference, diagnosis.cluster);
   diagnosis.traffic = traffic_of(diagnosis.run.ranks[diagnosis.metrics.reference]);
-  diagnosis.prediction = predict_for_trace(diagnosis.run, diagnosis.metrics, diagnosis.bandwidths);
+  const RankTrace& reference = diagnosis.run.ranks[diagnosis.metrics.reference];
+  const std::int64_t ranks =
+      reference.group_size > 0 ? reference.group_size
+                               : diagnosis.run.world_size.value_or(std::ssize(diagnosis.run.ranks));
+  diagnosis.training = {.named_framework = framework,
+                        .current = {.find_unused = reference.finds_unused},
+                        .ranks = static_cast<int>(std::min<std::int64_t>(ranks, 1'000'000)),
+                        .has_loss_scale = reference.has_loss_scale,
+                        .uses_nccl = !reference.gloo};
+  diagnosis.prediction =
+      predict_for_trace(diagnosis.run, diagnosis.metrics, diagnosis.bandwidths, diagnosis.training);
   detail::TraceFindings findings(diagnosis);
   findings.summarize();
   findings.find_causes();

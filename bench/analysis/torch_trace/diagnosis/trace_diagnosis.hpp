@@ -3,6 +3,7 @@
 // communication costs a training run, why, and what would help.
 #pragma once
 
+#include "bench/analysis/advice/advice_table.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_bandwidth.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_metrics.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_prediction.hpp"
@@ -44,6 +45,8 @@ struct TraceDiagnosis {
   /// The traced setting of FSDP, and those that gain more than any that needs no more memory.
   std::vector<Candidate> settings;
   std::size_t advised_setting = 0;
+  Training training;
+  AdviceTable table;           ///< of `settings` or of the compressors; it may have no rows
   std::string code;            ///< the lines to paste, or ""
   std::size_t code_after = 0;  ///< the index of the advice that they belong to
   std::optional<Cluster> cluster;
@@ -61,7 +64,8 @@ struct TraceDiagnosis {
 };
 
 /// Throws InputError if the cluster has no costs for the run's number of ranks.
-[[nodiscard]] TraceDiagnosis diagnose_traces(TracedRun run, std::optional<Cluster> cluster = {});
+[[nodiscard]] TraceDiagnosis diagnose_traces(TracedRun run, std::optional<Cluster> cluster = {},
+                                             std::optional<Framework> framework = {});
 
 /// Returns the profile for `--profile-out`. Throws InputError with the reason if the trace yields
 /// no profile.

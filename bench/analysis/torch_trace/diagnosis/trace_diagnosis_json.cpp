@@ -283,9 +283,9 @@ void add_traced_groups(const TraceDiagnosis& diagnosis, json& document) {
   for (const Candidate& one : diagnosis.settings) {
     const bool advised = &one == &diagnosis.settings[diagnosis.advised_setting];
     document["sharded_settings"].push_back(
-        {{"label", one.label},
+        {{"label", setting_name(one.setting, diagnosis.training)},
          {"predicted_step_ns", whole_ns(one.step_ns)},
-         {"added_bytes", std::llround(one.memory.value().needed())},
+         {"added_bytes", std::llround(one.added_bytes.value())},
          {"lossy", one.lossy()},
          {"fits", one.fits},
          {"advised", advised}});

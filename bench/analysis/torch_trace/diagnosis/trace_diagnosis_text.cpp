@@ -65,17 +65,6 @@ std::string trace_traffic_table(const TraceDiagnosis& diagnosis) {
                       3);
 }
 
-std::string trace_settings_table(const TraceDiagnosis& diagnosis) {
-  TraceRows rows;
-  for (const Candidate& one : diagnosis.settings) {
-    rows.push_back({one.label + (rows.empty() ? " (traced)" : "") +
-                        (one.lossy() ? " (lossy)" : "") + (one.fits ? "" : " (too large)"),
-                    ms_cell(one.step_ns),
-                    human_bytes(static_cast<Bytes>(one.memory.value().needed()))});
-  }
-  return format_table({"setting", "predicted step, ms", "added memory"}, rows);
-}
-
 /// Of many ranks it takes the reference, the one that waits longest, late ones, and the first ones.
 std::set<std::size_t> shown_ranks(const RunMetrics& metrics) {
   constexpr std::size_t kMaxRows = 16;
@@ -124,7 +113,7 @@ std::string trace_diagnosis_text(const TraceDiagnosis& diagnosis) {
   if (diagnosis.run.is_ddp()) text += trace_bucket_table(diagnosis) + "\n";
   if (!diagnosis.bandwidths.empty()) text += trace_bandwidth_table(diagnosis) + "\n";
   if (diagnosis.traffic.size() > 1) text += trace_traffic_table(diagnosis) + "\n";
-  if (diagnosis.settings.size() > 1) text += trace_settings_table(diagnosis) + "\n";
+  if (diagnosis.table.rows.size() > 1) text += advice_table_text(diagnosis.table) + "\n";
   text += trace_rank_table(diagnosis) + "\n" + wrapped_line(diagnosis.summary) + "\n";
   int place = 0;
   for (const TraceCause& cause : diagnosis.causes) {

@@ -5,6 +5,7 @@
 
 #include "bench/analysis/diagnose/baseline_step.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
+#include "bench/analysis/torch_trace/steps/host_words.hpp"
 
 #include <functional>
 #include <string>
@@ -76,14 +77,6 @@ class TraceFindings {
   Nanoseconds whole_;
   Nanoseconds cost_ = 0;
 };
-
-/// How an activity of the host is put into words.
-struct HostWords {
-  const char* id;
-  std::string place;   ///< It follows "in".
-  std::string remedy;  ///< It is a clause that begins with a verb.
-};
-[[nodiscard]] HostWords words_for(const HostLabel& label);
 
 /// Explains why the diagnosis has no profile.
 [[nodiscard]] TraceCaveat why_no_tensors(const TraceDiagnosis& diagnosis);

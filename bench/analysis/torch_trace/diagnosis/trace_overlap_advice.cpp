@@ -83,10 +83,12 @@ std::string TraceFindings::overlap_remedy() const {
 std::string TraceFindings::overlap_gain() const {
   const Nanoseconds step = diagnosis_.metrics.step;
   if (prediction_.bucket_count > 0) {
-    const std::string needs = prediction_.suits_ddp ? caps_requirements(prediction_.setting) : "";
+    const std::string needs =
+        prediction_.suits_ddp ? caps_requirements(prediction_.setting.ddp(), prediction_.training)
+                              : "";
     return fmt::format("With {} the step is then predicted to take {}, {} less.{}",
                        counted(static_cast<std::int64_t>(prediction_.bucket_count), "bucket"),
-                       milliseconds_text(prediction_.setting.step_ns),
+                       step_text(prediction_.setting.step_ns, true),
                        percent_text(saving(prediction_.setting.step_ns, step)),
                        needs.empty() ? "" : " " + needs);
   }
@@ -95,8 +97,8 @@ std::string TraceFindings::overlap_gain() const {
         "With the best buckets the step is predicted to take between {} ({} less) and {}. That "
         "depends on "
         "the latency, which the trace does not show{}.",
-        milliseconds_text(step - range->most), percent_text(saving(step - range->most, step)),
-        milliseconds_text(step - range->least),
+        step_text(step - range->most, true), percent_text(saving(step - range->most, step)),
+        step_text(step - range->least, true),
         diagnosis_.cluster ? ", and the cluster does not fit the traced transfers"
                            : " and `--cluster` can give");
   }
@@ -132,12 +134,13 @@ bool TraceFindings::advise_on_overlap() {
   }
   if (!serial && !prediction_.gain_range && (prediction_.bucket_count > 0 || !buckets_start_late()))
     return false;
-  if (!prediction_.caps.empty() && prediction_.setting.caps.size() <= kMaxPastedCaps) {
-    diagnosis_.code = training_code(prediction_.setting, {});
+  if (!prediction_.caps.empty() && prediction_.setting.ddp().caps.size() <= kMaxPastedCaps) {
+    diagnosis_.code = training_code(prediction_.setting.ddp(), prediction_.training);
   } else if (prediction_.suits_ddp && (prediction_.gain_range || !prediction_.caps.empty())) {
-    diagnosis_.code =
-        fmt::format("{}mergewise.tune(model)",
-                    rank_.names_ddp ? "" : "model = DistributedDataParallel(model)\n");
+    diagnosis_.code = fmt::format("{}mergewise.tune(model)",
+                                  rank_.names_ddp || !diagnosis_.training.rules().has_own_loop
+                                      ? ""
+                                      : "model = DistributedDataParallel(model)\n");
   }
   if (!diagnosis_.code.empty()) diagnosis_.code_after = diagnosis_.advice.size();
   diagnosis_.advice.push_back(overlap_remedy() + " " + overlap_gain());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/torch_trace/diagnosis/trace_prediction.hpp"
 
+#include "bench/analysis/advice/advice.hpp"
 #include "bench/analysis/advice/predicted_candidates.hpp"
 #include "bench/analysis/diagnose/baseline_step.hpp"
 #include "bench/analysis/framework_export/export_ddp.hpp"
@@ -128,9 +129,12 @@ void propose_buckets(const TracedPlan& plan, TracePrediction& prediction) {
   const TimeModel pessimistic(with_line(profile, {slower * a, slower * b}));
   const BaselineStep& baseline = models.front().baseline;
   prediction.gain = 0;
-  std::vector<Candidate> candidates{{"the traced buckets", "none", plan.step}};
+  std::vector<Candidate> candidates{{DdpSetting{}, plan.step}};
   const DdpSetting traced{plan.ends.empty() ? std::vector<Bytes>{}
                                             : shortest_caps(pessimistic, plan.ends)};
+  Training& training = prediction.training;
+  training.current = traced;
+  training.overlaps = !plan.ends.empty();
   for (const ModeledTrace& planned : models) {
     for (Candidate& one : predicted_candidates(planned.model, "none", traced)) {
       Nanoseconds gain = plan.cost;
@@ -138,15 +142,14 @@ void propose_buckets(const TracedPlan& plan, TracePrediction& prediction) {
         gain =
             std::min(gain, evaluated.baseline.gain(predict_iteration(evaluated.model, one.ends)));
       }
-      prediction.gain = std::max(*prediction.gain, gain);
+      if (can_set(one.setting, training)) prediction.gain = std::max(*prediction.gain, gain);
       if (!baseline.worth(baseline.gain(predict_iteration(pessimistic, one.ends)))) continue;
       one.step_ns = plan.step - gain;
-      // Without overlap, even DDP's default is a change.
-      if (plan.ends.empty()) one.complexity = std::max(one.complexity, 1);
       candidates.push_back(std::move(one));
     }
   }
-  const std::size_t best = choose(candidates, 0, {kMinGain}).lossless.value();
+  const std::size_t best = choose(candidates, 0, training, {kMinGain}).lossless.value();
+  prediction.plain_note = plain_pytorch_note(candidates, 0, best, training, {kMinGain});
   if (best == 0) return;
   prediction.setting = candidates[best];
   prediction.gain = plan.step - prediction.setting.step_ns;
@@ -163,7 +166,7 @@ void predict_buckets(const TracedPlan& plan, TracePrediction& prediction) {
 }
 
 /// Returns the cost of a compressor's collectives by the bytes of the fp32 bucket. The all-to-all
-/// and the all-gather of int8 and int4 together carry as much as a ring, but each has a latency.
+/// and the all-gather of int8 together carry as much as a ring, but each has a latency.
 LinearCost compressed_line(const std::string& compressor, const LinearCost& dense) {
   constexpr Bytes kBucket = Bytes{1} << 30;  // so large that no padding counts
   const WireFormat wire(compressor_spec(compressor), sizeof(float));
@@ -206,7 +209,7 @@ void predict_compression(const RankTrace& rank, const RunMetrics& metrics,
   const TransferFit& fit = *prediction.fit;
   if (!rank.steps.back().several_passes) prediction.bf16_bound = gain_with("fp16", fit.line);
   bool worth = false;
-  for (const std::string compressor : {"fp16", "int8", "int4"}) {
+  for (const std::string compressor : {"fp16", "int8", "bf16"}) {
     const Nanoseconds gain = gain_with(compressor, fit.line);
     prediction.compression.push_back({compressor, gain});
     worth = worth || gain >= kMinGain * metrics.step;
@@ -245,9 +248,11 @@ bool ddp_could_send(const TracedCollective& one, const TracedRun& run) {
 }  // namespace
 
 TracePrediction predict_for_trace(const TracedRun& run, const RunMetrics& metrics,
-                                  const std::vector<CollectiveBandwidth>& bandwidths) {
+                                  const std::vector<CollectiveBandwidth>& bandwidths,
+                                  const Training& training) {
   const RankTrace& rank = run.ranks[metrics.reference];
   TracePrediction prediction;
+  prediction.training = training;
   const auto& after = prediction.after_backward = reduced_after_backward(rank);
   if (!after && !run.is_ddp()) return prediction;
   prediction.blocking =

@@ -46,6 +46,8 @@ struct TracePrediction {
   std::optional<Nanoseconds> gain;
   /// Set in place of better buckets if they depend on an unknown latency, and may gain kMinGain.
   std::optional<GainsByLatency> gain_range;
+  Training training;       ///< with the traced buckets, which `setting` changes
+  std::string plain_note;  ///< on buckets that only plain PyTorch could set, or ""
   std::optional<Nanoseconds> bf16_bound;
   /// Empty unless the buckets are fp32, and the strongest compressor gains kMinGain of the step.
   std::vector<CompressionGain> compression;
@@ -54,6 +56,7 @@ struct TracePrediction {
 /// The prediction is empty unless the run has buckets, or reduces after the backward pass.
 /// `bandwidths` are those of the reference rank.
 [[nodiscard]] TracePrediction predict_for_trace(const TracedRun& run, const RunMetrics& metrics,
-                                                const std::vector<CollectiveBandwidth>& bandwidths);
+                                                const std::vector<CollectiveBandwidth>& bandwidths,
+                                                const Training& training);
 
 }  // namespace mergewise

@@ -2,6 +2,7 @@
 // Says what would shorten the exposed collectives of sharding and of the other process groups.
 #include "bench/analysis/advice/advice.hpp"
 #include "bench/analysis/sharding/fsdp_code.hpp"
+#include "bench/analysis/sharding/switches.hpp"
 #include "bench/analysis/torch_trace/diagnosis/trace_findings.hpp"
 #include "bench/analysis/torch_trace/reader/busy_time.hpp"
 #include "bench/core/text.hpp"
@@ -9,6 +10,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <numeric>
 
 namespace mergewise::detail {
 namespace {
@@ -16,33 +18,27 @@ namespace {
 constexpr double kWorthARedesign = 0.1;  // of the step
 
 /// Keeps the traced and the advised setting, and those that no other matches with as little memory.
-void keep_settings(const std::vector<Candidate>& all, std::size_t advised,
+void keep_settings(const std::vector<Candidate>& all, std::size_t advised, Nanoseconds compute_ns,
                    TraceDiagnosis& diagnosis) {
   const Nanoseconds little = kMinGain * all[0].step_ns;
   const auto price = [&](std::size_t i) {
-    return std::tuple(all[i].memory.value().needed(), all[i].step_ns, i);
+    return std::tuple(all[i].added_bytes.value(), all[i].step_ns, i);
   };
   for (std::size_t i = 0; i < all.size(); ++i) {
     bool matched = all[i].step_ns > all[0].step_ns - little;
     for (std::size_t other = 0; other < all.size(); ++other) {
       matched =
-          matched || ((!all[other].lossy() || all[other].compressor == all[i].compressor) &&
+          matched || ((!all[other].lossy() || all[other].compressor() == all[i].compressor()) &&
                       price(other) < price(i) && all[other].step_ns < all[i].step_ns + little);
     }
     if (i == advised) diagnosis.advised_setting = diagnosis.settings.size();
     if (i == 0 || i == advised || !matched) diagnosis.settings.push_back(all[i]);
   }
-}
-
-std::string fsdp1_sentence(const Sharding& from, const Sharding& to) {
-  std::vector<std::string> parts;
-  if (to.reshard_after_forward != from.reshard_after_forward)
-    parts.emplace_back(to.replicas > 1 ? "`ShardingStrategy._HYBRID_SHARD_ZERO2`"
-                                       : "`ShardingStrategy.SHARD_GRAD_OP`");
-  if (to.gradient_sync != from.gradient_sync)
-    parts.emplace_back("`no_sync()` for all micro-batches but the last");
-  if (to.reduce_dtype != from.reduce_dtype) parts.emplace_back("a `reduce_dtype` of 16 bits");
-  return " Use " + join(parts, " and ") + ".";
+  std::vector<std::size_t> shown(diagnosis.settings.size());
+  std::iota(shown.begin(), shown.end(), std::size_t{0});
+  diagnosis.table =
+      advice_table(diagnosis.settings, {shown, 0, diagnosis.advised_setting, compute_ns, true},
+                   diagnosis.training);
 }
 
 }  // namespace
@@ -122,13 +118,23 @@ bool TraceFindings::advise_on_switches() {
   if (!rank_.names_fsdp || run_.is_pipeline() || !run_.has_all_ranks() || run_.unmatched)
     return false;
   const Nanoseconds step = diagnosis_.metrics.step;
+  const Nanoseconds exposed = exposed_in(GroupKind::kShards) + exposed_in(GroupKind::kReplicas);
   const TracedSettings found =
-      traced_settings(rank_, rank_.steps[diagnosis_.metrics.typical_step], step,
-                      exposed_in(GroupKind::kShards) + exposed_in(GroupKind::kReplicas));
-  const std::vector<Candidate>& all = found.candidates;
+      traced_settings(rank_, rank_.steps[diagnosis_.metrics.typical_step], step, exposed);
+  std::vector<Candidate> all = found.candidates;
   if (all.empty()) return false;
-  const std::size_t advised = choose(all, 0, {kMinGain}).advised.value();
-  keep_settings(all, advised, diagnosis_);
+  all[0].predicted = false;
+  Training& training = diagnosis_.training;
+  training.micro_batches = found.micro_batches;
+  const std::string plain = plain_pytorch_note(
+      all, 0, choose(all, 0, training, {kMinGain}).advised.value(), training, {kMinGain});
+  if (!plain.empty()) diagnosis_.advice.push_back(plain);
+  const auto is_out = [&](const Candidate& one) {
+    return !can_set(one.setting, training) || hazard_of(one.setting, training) != Hazard::kNone;
+  };
+  all.erase(std::remove_if(all.begin() + 1, all.end(), is_out), all.end());
+  const std::size_t advised = choose(all, 0, training, {kMinGain}).advised.value();
+  keep_settings(all, advised, std::max(step - exposed, 0.0), diagnosis_);
   if (advised == 0) {
     diagnosis_.advice.emplace_back(
         "Keep FSDP's switches: none that fits into the memory gains 2 % of the step, or 10 % if it "
@@ -137,21 +143,23 @@ bool TraceFindings::advise_on_switches() {
   }
   const Candidate& best = all[advised];
   std::string text = fmt::format(
-      "With \"{}\", the step{} is predicted to take {}, {} less.", best.label,
+      "With \"{}\", the step{} is predicted to take {}, {} less.",
+      setting_name(best.setting, training),
       found.micro_batches > 1 ? fmt::format(" of {} micro-batches", found.micro_batches) : "",
-      milliseconds_text(best.step_ns), percent_text(saving(best.step_ns, step)));
-  if (const double added = best.memory.value().needed(); added > 0) {
+      step_text(best.step_ns, true), percent_text(saving(best.step_ns, step)));
+  if (const double added = best.added_bytes.value(); added > 0) {
     text += fmt::format(" That needs up to {} more memory on each rank, so check that it is free.",
                         human_bytes(static_cast<Bytes>(added)));
   }
-  if (best.compressor == "int8")
+  if (best.loss() == Loss::kInt8)
     text += " The time and the buffers of `compress_gradients` are not counted.";
+  text += " " + zero_stage_text(best.sharding());
   if (best.lossy()) text += " The setting is lossy, so check your loss.";
   if (rank_.names_fsdp2) {
-    diagnosis_.code = fsdp_change_code(all[0].sharding.value(), best.sharding.value());
+    diagnosis_.code = fsdp_change_code(all[0].sharding(), best.sharding(), training.framework());
     diagnosis_.code_after = diagnosis_.advice.size();
   } else {
-    text += fsdp1_sentence(all[0].sharding.value(), best.sharding.value());
+    text += " " + fsdp1_sentence(all[0].sharding(), best.sharding());
   }
   diagnosis_.advice.push_back(std::move(text));
   return true;

@@ -2,7 +2,6 @@
 #include "bench/analysis/torch_trace/fsdp/traced_settings.hpp"
 
 #include "bench/analysis/sharding/peak_memory.hpp"
-#include "bench/analysis/sharding/sharded_advice.hpp"
 #include "bench/analysis/sharding/switches.hpp"
 #include "bench/analysis/torch_trace/reader/busy_time.hpp"
 #include "bench/plan/fsdp_schedule.hpp"
@@ -82,7 +81,8 @@ Sharding sharding_in(const FsdpCalls& calls, const RankTrace& rank, int micro_ba
   Sharding sharding;
   const TracedCollective& unit = *calls.units[0];
   sharding.shard_ranks = static_cast<int>(unit.group_size);
-  if (unit.element_bytes == 2) sharding.reduce_dtype = DType::kBfloat16;
+  sharding.param_dtype = rank.has_loss_scale ? DType::kFloat16 : DType::kBfloat16;
+  if (unit.element_bytes == 2) sharding.reduce_dtype = sharding.param_dtype;
   if (calls.gathers[0]->element_bytes == kFloatBytes) sharding.param_dtype = DType::kFloat32;
   sharding.reshard_after_forward = calls.gathers_in_backward;
   if (!calls.all_reduces.empty()) {
@@ -200,7 +200,7 @@ PeakMemory kept_by(const Sharding& sharding, const FsdpCalls& calls) {
 Candidate untimed_candidate(const Sharding& sharding, const Sharding& traced,
                             const FsdpCalls& calls, double device_memory) {
   constexpr double kStateBytes = 16;  // An fp32 weight has a gradient and Adam's two moments.
-  Candidate candidate = sharded_candidate(sharding, traced.reduce_dtype);
+  Candidate candidate{FsdpSetting{sharding, traced.reduce_dtype}};
   PeakMemory memory = kept_by(sharding, calls);
   const double least = memory.needed() + kStateBytes * calls.elements() / traced.shard_ranks;
   const PeakMemory before = kept_by(traced, calls);
@@ -212,7 +212,7 @@ Candidate untimed_candidate(const Sharding& sharding, const Sharding& traced,
       std::max(memory.unsharded_gradients - before.unsharded_gradients, 0.0);
   candidate.fits =
       device_memory <= 0 || memory.needed() == 0 || least <= kUsableMemory * device_memory;
-  candidate.memory = memory;
+  candidate.added_bytes = memory.needed();
   return candidate;
 }
 

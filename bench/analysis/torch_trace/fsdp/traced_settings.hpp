@@ -9,8 +9,7 @@
 namespace mergewise {
 
 struct TracedSettings {
-  /// The first is the traced setting. The others only add switches to it. A candidate's `memory`
-  /// is an upper bound of what it adds on each rank.
+  /// The first is the traced setting. The others only add switches to it. All have `added_bytes`.
   std::vector<Candidate> candidates;
   int micro_batches = 1;
 };

@@ -80,6 +80,7 @@ void add_host_collective(const TraceEvent& event, const HostSpan& span, RankActi
 
 void add_host_event(const TraceEvent& event, const HostSpan& span, RankActivity& rank) {
   const std::string_view name = event.name;
+  if (name == "aten::_amp_foreach_non_finite_check_and_unscale_") rank.unscales = true;
   if (name.starts_with(kEvaluate)) {
     rank.functions.push_back(span);
     if (name.ends_with("AccumulateGrad")) rank.nodes.push_back(span);

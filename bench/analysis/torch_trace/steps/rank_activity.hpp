@@ -98,7 +98,8 @@ struct RankActivity {
   std::set<std::string> processes;  ///< that have steps or gradients
   bool fsdp = false;
   bool fsdp2 = false;
-  bool reducer = false;  ///< it has events of DDP's reducer
+  bool unscales = false;  ///< it has the operator with which GradScaler unscales
+  bool reducer = false;   ///< it has events of DDP's reducer
   bool graphs = false;
   bool compiled = false;
 };

@@ -32,6 +32,7 @@ RankTrace rank_trace_of(detail::RankActivity activity, const detail::TraceHeader
   if (!activity.processes.empty()) rank.process = *activity.processes.begin();
   rank.has_graphs = activity.graphs;
   rank.names_ddp = activity.reducer || !activity.forwards.empty();
+  rank.has_loss_scale = activity.unscales;
   rank.names_fsdp = activity.fsdp;
   rank.names_fsdp2 = activity.fsdp2;
   rank.device_memory = header.device_memory;

@@ -148,6 +148,7 @@ struct RankTrace {
   bool has_gradients = false;
   bool has_graphs = false;  ///< it launches CUDA graphs, which hide autograd's events
   bool names_ddp = false;   ///< it has the annotations of PyTorch's DistributedDataParallel
+  bool has_loss_scale = false;
   bool names_fsdp = false;
   bool names_fsdp2 = false;
   bool sends_first = false;    ///< its first message is a send, as in a pipeline's first stage

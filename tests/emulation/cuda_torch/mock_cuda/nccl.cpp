@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <bit>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -68,6 +69,20 @@ std::size_t width_of(Type type) {
   return kWidths.at(static_cast<std::size_t>(type));
 }
 
+/// Each result is rounded to the nearest value, with ties to even.
+struct Bfloat16 {
+  std::uint16_t bits;
+
+  explicit Bfloat16(float value) {
+    const auto wide = std::bit_cast<std::uint32_t>(value);
+    bits = static_cast<std::uint16_t>((wide + 0x7FFFU + ((wide >> 16U) & 1U)) >> 16U);
+  }
+  [[nodiscard]] float value() const { return std::bit_cast<float>(std::uint32_t{bits} << 16U); }
+  Bfloat16 operator+(Bfloat16 other) const { return Bfloat16(value() + other.value()); }
+  bool operator<(Bfloat16 other) const { return value() < other.value(); }
+  void operator/=(Bfloat16 other) { *this = Bfloat16(value() / other.value()); }
+};
+
 template <typename T>
 void reduce(std::span<const Slot> slots, std::size_t first, void* to, std::size_t count,
             Operation operation) {
@@ -98,6 +113,8 @@ void reduce(std::span<const Slot> slots, std::size_t first, void* to, std::size_
       return reduce<std::int64_t>(slots, first, to, count, operation);
     case Type::kFloat16:
       return reduce<_Float16>(slots, first, to, count, operation);
+    case Type::kBfloat16:
+      return reduce<Bfloat16>(slots, first, to, count, operation);
     case Type::kFloat32:
       return reduce<float>(slots, first, to, count, operation);
     case Type::kFloat64:

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/analysis/advice/bucket_caps.hpp"
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/advice/training_code.hpp"
 #include "bench/core/size_list.hpp"
@@ -15,45 +16,86 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
 // The first candidate is the baseline.
-std::size_t advised(const std::vector<Candidate>& all, const Evidence& evidence = {}) {
-  return choose(all, 0, evidence).advised.value();
+std::size_t advised(const std::vector<Candidate>& all, const Training& training = {}) {
+  return choose(all, 0, training).advised.value();
 }
 
-Candidate dense(double step, int complexity = 0) { return {"", "none", step, complexity}; }
-Candidate lossy(const char* compressor, double step) { return {"", compressor, step}; }
+Candidate dense(double step, std::size_t caps = 0) {
+  return {DdpSetting{std::vector(caps, kMebibyte)}, step};
+}
+Candidate lossy(const char* compressor, double step) {
+  return {DdpSetting{.compressor = compressor}, step};
+}
 
-TEST(Choice, TheSimplestWithinOnePercentOfTheBestWins) {
-  EXPECT_EQ(advised({dense(100.9), dense(100.5, 2), dense(100, 5)}), 0U);
+TEST(Choice, ACapMustSaveTwoPercentAndAListTwoMore) {
+  EXPECT_EQ(advised({dense(100), dense(98.1, 1), dense(97, 2)}), 0U);
+  EXPECT_EQ(advised({dense(100), dense(97.9, 1), dense(96, 2)}), 1U);
+  EXPECT_EQ(advised({dense(100), dense(97.9, 1), dense(95.9, 2)}), 2U);
+  EXPECT_EQ(
+      advised({dense(100), lossy("int8", 50), {DdpSetting{{kMebibyte}, false, "int8"}, 49.1}}), 1U);
+}
+
+TEST(Choice, TheShortestListWithinOnePercentOfTheBestWins) {
   EXPECT_EQ(advised({dense(105), dense(100.9, 2), dense(100, 5)}), 1U);
   EXPECT_EQ(advised({dense(105), dense(101.1, 2), dense(100, 5)}), 2U);
 }
 
 TEST(Choice, OfTwoNearlyEqualCapsTheOneWithFewerBucketsWins) {
-  std::vector all{dense(105), dense(100, 2), dense(100.2, 2), dense(100.5, 2)};
+  std::vector all{dense(105), dense(100, 1), dense(100.2, 1), dense(100.5, 1)};
   for (std::size_t i = 0; i < all.size(); ++i) all[i].buckets = 10 - i;
   EXPECT_EQ(advised(all), 2U);
 }
 
-TEST(Choice, AChangeMustReachTheLeastGain) {
-  EXPECT_EQ(advised({dense(100), dense(98.1, 2)}, {0.02}), 0U);
-  EXPECT_EQ(advised({dense(100), dense(98.1, 2), dense(97.9, 5)}, {0.02}), 2U);
+TEST(Choice, TheSafestKindWithinATenthOfTheFastestWinsWhateverTheBaseline) {
+  for (const double baseline : {200, 5000}) {
+    EXPECT_EQ(advised({dense(baseline), dense(109, 1), lossy("bf16", 105), lossy("int8", 100)}),
+              1U);
+    EXPECT_EQ(advised({dense(baseline), dense(111, 1), lossy("bf16", 109), lossy("int8", 100)}),
+              2U);
+    EXPECT_EQ(advised({dense(baseline), dense(190, 1), lossy("bf16", 111), lossy("int8", 100)}),
+              3U);
+  }
 }
 
-TEST(Choice, ALossySettingMustSaveATenthOfTheBestLosslessStep) {
-  EXPECT_EQ(advised({dense(100), dense(80, 2), lossy("int8", 72.1)}), 1U);
-  EXPECT_EQ(advised({dense(100), dense(80, 2), lossy("int8", 71.9)}), 2U);
+TEST(Choice, Fp16NeedsALossScaleAndBf16AtMost64Ranks) {
+  const std::vector all{dense(200), lossy("fp16", 100), lossy("bf16", 101), lossy("int8", 99)};
+  EXPECT_EQ(advised(all, {.ranks = 65, .has_loss_scale = true}), 1U);
+  EXPECT_EQ(advised(all, {.ranks = 64}), 2U);
+  EXPECT_EQ(advised(all, {.ranks = 65}), 3U);
 }
 
-TEST(Choice, Fp16WinsWithThreeQuartersOfTheGainOfInt8) {
-  EXPECT_EQ(advised({dense(100), lossy("fp16", 69.9), lossy("int8", 60)}), 1U);
-  EXPECT_EQ(advised({dense(100), lossy("fp16", 70.1), lossy("int8", 60)}), 2U);
-  EXPECT_EQ(advised({dense(100), lossy("fp16", 91), lossy("int8", 89)}), 2U);
+TEST(Choice, AFrameworkGetsOnlyTheCapsThatItPassesOn) {
+  const std::vector<Candidate> all{dense(100),
+                                   dense(90, 1),
+                                   dense(50, 2),
+                                   {DdpSetting{{25 * kMebibyte}}, 60},
+                                   {DdpSetting{{kMebibyte / 2}}, 60}};
+  EXPECT_EQ(advised(all, {Framework::kAccelerate}), 1U);
+  EXPECT_EQ(advised(all, {Framework::kLightning}), 2U);
+  EXPECT_THAT(plain_pytorch_note(all, 0, 1, {Framework::kAccelerate}, {}),
+              HasSubstr("44.4 % shorter"));
+}
+
+TEST(TrainingCode, GlooAndTrainerGetOurBf16InPlaceOfTheHook) {
+  const DdpSetting bf16{.compressor = "bf16"};
+  EXPECT_THAT(training_code(bf16, {}), HasSubstr("bf16_compress_hook"));
+  for (const Training& training : {Training{.uses_nccl = false}, Training{Framework::kTrainer}})
+    EXPECT_THAT(training_code(bf16, training),
+                testing::EndsWith("compress_gradients(model, \"bf16\")"));
+}
+
+TEST(StepText, APredictionHasThreeDigits) {
+  EXPECT_EQ(step_text(29347.4e6, true), "29.3 s");
+  EXPECT_EQ(step_text(999.7e6, true), "1.00 s");
+  EXPECT_EQ(step_text(99.96e6, true), "100 ms");
+  EXPECT_EQ(step_text(12340, true), "0.0123 ms");
+  EXPECT_EQ(step_text(1035.24e6, false), "1035.2 ms");
 }
 
 TEST(Choice, StrongerCompressorsAreOnlyMentioned) {
   const std::vector all{dense(100), lossy("int4", 20), lossy("topk density=0.01", 10)};
   EXPECT_EQ(advised(all), 0U);
-  EXPECT_THAT(choose(all, 0).lossy, ElementsAre(1, 2));
+  EXPECT_THAT(choose(all, 0, {}).lossy, ElementsAre(1, 2));
 }
 
 TEST(Choice, OffersOnlyWhatFits) {
@@ -61,7 +103,7 @@ TEST(Choice, OffersOnlyWhatFits) {
   all[1].fits = false;
   EXPECT_EQ(advised(all), 0U);
   all[0].fits = false;
-  EXPECT_FALSE(choose(all, 0).advised);
+  EXPECT_FALSE(choose(all, 0, {}).advised);
 }
 
 Profile with_sizes(const std::vector<Bytes>& sizes) {
@@ -73,7 +115,7 @@ Profile with_sizes(const std::vector<Bytes>& sizes) {
 TEST(BucketCaps, AreAsFewAndAsShortAsPossible) {
   const TimeModel model(with_sizes(std::vector<Bytes>(9, 300'000)));
   const auto code = [&](const std::vector<std::size_t>& ends) {
-    return training_code(ddp_candidate("none", shortest_caps(model, ends), ends, {}), {});
+    return training_code({shortest_caps(model, ends)}, {});
   };
   EXPECT_THAT(code({4, 8, 9}), HasSubstr("(model, bucket_cap_mb=1)"));
   EXPECT_THAT(code({9}), HasSubstr("(model, bucket_cap_mb=3)"));
@@ -180,7 +222,7 @@ TEST_F(MeasuredAdvice, KeepsTheDefaultOnlyIfAGainIsExcluded) {
   EXPECT_EQ(advice().action, "Keep the default: no other buckets are measurably faster.");
   EXPECT_EQ(advice().doubt, "");
   add({2, 4}, 97, 0.9);
-  EXPECT_EQ(advice().outcome, "undecided");
+  EXPECT_EQ(advice().outcome, AdviceOutcome::kUndecided);
   EXPECT_THAT(advice().headline, HasSubstr("noise could hide a gain of up to"));
 }
 
@@ -195,7 +237,7 @@ TEST_F(MeasuredAdvice, FewSamplesAreUndecided) {
   rival.stopped = "budget";
   EXPECT_THAT(advice().action, HasSubstr("--budget"));
   add({2, 4}, 90, 0);
-  EXPECT_EQ(advice().outcome, "buckets");
+  EXPECT_EQ(advice().outcome, AdviceOutcome::kBuckets);
   EXPECT_THAT(advice().doubt, HasSubstr("MG-WFBP was 33.3 % faster"));
 }
 
@@ -206,7 +248,7 @@ TEST_F(MeasuredAdvice, ARivalWithoutATimeIsUndecided) {
   rival.summary.reset();
   EXPECT_THAT(advice().headline, HasSubstr("int8 was not measured, and is predicted to be 50.0 %"));
   rival.compressor = "none";  // Its plan is now the baseline's.
-  EXPECT_EQ(advice().outcome, "keep");
+  EXPECT_EQ(advice().outcome, AdviceOutcome::kKeep);
   rival.plan = {};
   EXPECT_THAT(advice().action, HasSubstr("--budget"));
   rival.status = CaseStatus::kFailed;
@@ -217,9 +259,9 @@ TEST_F(MeasuredAdvice, ADisturbedRivalThatShouldWinIsUndecided) {
   add({1, 4}, 100);
   CaseRecord& rival = add({4}, 110);
   rival.predicted_ns = 80e6;
-  EXPECT_EQ(advice().outcome, "keep");
+  EXPECT_EQ(advice().outcome, AdviceOutcome::kKeep);
   rival.flags = {"machine_bound"};
-  EXPECT_EQ(advice().outcome, "undecided");
+  EXPECT_EQ(advice().outcome, AdviceOutcome::kUndecided);
 }
 
 TEST_F(MeasuredAdvice, NamesTheStrategiesAndALargerGainThatItDoesNotAdvise) {
@@ -234,7 +276,7 @@ TEST_F(MeasuredAdvice, NamesTheStrategiesAndALargerGainThatItDoesNotAdvise) {
 TEST_F(MeasuredAdvice, ClaimsNoGainWithoutTheDefault) {
   add({4}, 100);
   add({2, 4}, 50);
-  EXPECT_EQ(advice().outcome, "unknown");
+  EXPECT_EQ(advice().outcome, AdviceOutcome::kUnknown);
   EXPECT_EQ(advice().code, "");
 }
 

@@ -110,9 +110,9 @@ TEST(BetterBuckets, NoPlanNearTheBestHasFewerBuckets) {
 TEST(BetterBuckets, AGainIsAtMostTheCostAndAtLeastTwoPercent) {
   constexpr Nanoseconds kLeast = 400;
   const auto advised_gain = [](const BaselineStep& baseline) {
-    const std::vector<Candidate> all{{"", "none", 1000},
-                                     {"", "none", 1000 - baseline.gain(kLeast)}};
-    return 1000 - all[choose(all, 0, {kMinGain}).advised.value()].step_ns;
+    const std::vector<Candidate> all{{DdpSetting{}, 1000},
+                                     {DdpSetting{}, 1000 - baseline.gain(kLeast)}};
+    return 1000 - all[choose(all, 0, {}, {kMinGain}).advised.value()].step_ns;
   };
   EXPECT_EQ(advised_gain({1000, kLeast + 19}), 0);
   EXPECT_EQ(advised_gain({1000, kLeast + 21}), 21);

@@ -101,7 +101,7 @@ TEST(Verdicts, CompareCompressorsButNeitherSettingsNorUntimedCases) {
   const auto found = compare_plans(cases);
   ASSERT_EQ(found.size(), 1U);
   EXPECT_THAT(found[0].against, testing::ElementsAre(0));
-  EXPECT_THAT(advice_with(cases).rows.at(1).cells,
+  EXPECT_THAT(advice_with(cases).table.rows.at(1).cells,
               testing::ElementsAre("topk", "50.0 ms", "", "-50.0 %", "lossy"));
 }
 

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/analysis/advice/advice_table.hpp"
+
+#include "bench/core/quantity.hpp"
+#include "bench/core/table.hpp"
+#include "bench/core/text.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace mergewise {
+namespace {
+
+class SettingsTableWriter {
+ public:
+  SettingsTableWriter(std::span<const Candidate> all, const TableContent& content,
+                      const Training& training)
+      : all_(all),
+        content_(content),
+        training_(training),
+        has_memory_(!content.shown.empty() &&
+                    all[content.advised.value_or(content.shown.back())].shards()) {}
+
+  AdviceTable write() {
+    const Setting before = content_.baseline ? all_[*content_.baseline].setting : training_.current;
+    const bool of_default = !content_.is_traced && is_default(before, training_);
+    table_.header = in_columns({"setting", "step", "communication",
+                                content_.is_traced ? "added memory" : "memory",
+                                of_default ? "against default" : "against yours", ""});
+    for (const std::size_t index : content_.shown) add_row(index);
+    if (const auto least = content_.compute_ns) {
+      table_.rows.push_back(
+          {std::nullopt, in_columns({"no communication", step_text(*least, all_[0].predicted), "",
+                                     "", change_text(*least), "limit"})});
+    }
+    return table_;
+  }
+
+ private:
+  struct Cells {
+    std::string name, step, communication, memory, change, remarks;
+  };
+
+  [[nodiscard]] std::vector<std::string> in_columns(const Cells& cells) const {
+    std::vector<std::string> row{cells.name, cells.step};
+    if (!content_.is_traced || content_.compute_ns) row.push_back(cells.communication);
+    if (has_memory_) row.push_back(cells.memory);
+    row.insert(row.end(), {cells.change, cells.remarks});
+    return row;
+  }
+
+  [[nodiscard]] std::string change_text(Nanoseconds step) const {
+    if (!content_.baseline) return "";
+    const double change = -saving(step, all_[*content_.baseline].step_ns);
+    return (change >= 0.0005 ? "+" : "") + percent_text(change);
+  }
+
+  // A row of FSDP does not repeat what the rows above it say.
+  [[nodiscard]] std::string name_text(std::size_t index) const {
+    const Candidate& one = all_[index];
+    if (content_.is_traced && index == content_.baseline)
+      return one.shards() ? setting_name(one.setting, training_) + " (traced)"
+                          : "the traced buckets";
+    if (!one.shards() || table_.rows.empty() || is_default(one.setting, training_))
+      return setting_name(one.setting, training_);
+    const Candidate& above = all_[table_.rows.back().candidate.value()];
+    Sharding uncompressed = one.sharding();
+    uncompressed.compressor = "none";
+    if (above.shards() && above.sharding() == uncompressed)
+      return "the same with " + one.sharding().compressor;
+    return all_[content_.shown[0]].shards() ? switches_text(switches_of(one.fsdp(), training_))
+                                            : setting_name(one.setting, training_);
+  }
+
+  void add_row(std::size_t index) {
+    if (std::ranges::count(table_.rows, std::optional(index), &AdviceRow::candidate) > 0) return;
+    const Candidate& one = all_[index];
+    Cells cells;
+    cells.name = name_text(index);
+    cells.step = step_text(one.step_ns, one.predicted);
+    if (const auto least = content_.compute_ns)
+      cells.communication =
+          fixed(100 * std::max(saving(one.compute_ns.value_or(*least), one.step_ns), 0.0), 0) +
+          " %";
+    if (one.peak) cells.memory = (one.peak->lower_bound ? "> " : "") + gib_text(one.peak->needed());
+    if (one.added_bytes) cells.memory = human_bytes(static_cast<Bytes>(*one.added_bytes));
+    if (index != content_.baseline) cells.change = change_text(one.step_ns);
+    std::vector<std::string> remarks;
+    if (one.lossy()) remarks.emplace_back("lossy");
+    if (!one.fits)
+      remarks.emplace_back(one.peak && !one.peak->exceeds_gpu() ? "too tight" : "too large");
+    if (!one.doubts.empty()) remarks.emplace_back("unsure");
+    if (index == content_.advised) remarks.emplace_back("advised");
+    cells.remarks = join(remarks);
+    table_.rows.push_back({index, in_columns(cells)});
+  }
+
+  std::span<const Candidate> all_;
+  const TableContent& content_;
+  const Training& training_;
+  bool has_memory_;
+  AdviceTable table_;
+};
+
+}  // namespace
+
+AdviceTable advice_table(std::span<const Candidate> candidates, const TableContent& content,
+                         const Training& training) {
+  return SettingsTableWriter(candidates, content, training).write();
+}
+
+std::string advice_table_text(const AdviceTable& table) {
+  std::vector<std::vector<std::string>> rows;
+  for (const AdviceRow& row : table.rows) rows.push_back(row.cells);
+  return format_table(table.header, rows);
+}
+
+std::string step_text(Nanoseconds time, bool predicted) {
+  if (!predicted) return fixed(time / 1e6, time < 1e7 ? 3 : 1) + " ms";
+  return time < 999.5e6 ? three_digits(time / 1e6) + " ms" : three_digits(time / 1e9) + " s";
+}
+
+std::string three_digits(double number) {
+  if (!std::isnormal(number) || number < 0) return fixed(number, 0);
+  // The divisor lets 99.96 count as 100, which has no decimal.
+  const int decimals = 2 - static_cast<int>(std::floor(std::log10(number / 0.9995)));
+  const double unit = std::pow(10.0, -decimals);
+  return fixed(std::round(number / unit) * unit, std::max(decimals, 0));
+}
+
+std::string percent_text(double fraction) { return fixed(100 * fraction, 1) + " %"; }
+
+double saving(Nanoseconds step, Nanoseconds baseline) {
+  return baseline > 0 ? 1 - step / baseline : 0;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists the frameworks that may own the training loop, and what each of them can set.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+namespace mergewise {
+
+enum class Framework { kPytorch, kTrainer, kAccelerate, kLightning };
+
+/// docs/frameworks.md has these facts as a table, and names the releases that they are from.
+struct FrameworkRules {
+  const char* id;
+  const char* name;
+  bool takes_any_caps = false;  ///< Otherwise it takes one cap of whole MiB.
+  bool takes_hooks = false;     ///< whether it can register PyTorch's communication hooks
+  bool finds_unused = false;    ///< its default for DDP's find_unused_parameters
+  /// Accelerate calls fully_shard. It reduces once in a step and in the parameters' type, unless it
+  /// is told otherwise.
+  bool shards_with_accelerate = false;
+  bool sets_reduce_dtype = false;
+  bool has_own_loop = false;  ///< The user's loop can set FSDP's switches for each micro-batch.
+};
+
+[[nodiscard]] const FrameworkRules& rules_of(Framework framework);
+
+/// Throws InputError for an unknown id, with the valid ones.
+[[nodiscard]] Framework parse_framework(std::string_view id);
+
+/// What a command knows about the advice that is wanted.
+struct AdviceRequest {
+  std::optional<Framework> framework{};  ///< empty if the user has named none
+  bool one_compressor = false;           ///< The command cannot compare compressors in one run.
+};
+
+}  // namespace mergewise
