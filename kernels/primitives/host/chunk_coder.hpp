@@ -6,6 +6,7 @@
 #include "kernels/primitives/bucket_layout.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
 #include "kernels/primitives/host/parallel_for.hpp"
+#include "kernels/primitives/host/qsgd_simd.hpp"
 #include "kernels/primitives/host/tile_coder.hpp"
 #include "kernels/primitives/host/tiles.hpp"
 
@@ -46,20 +47,21 @@ class ChunkCoder {
  public:
   ChunkCoder(const Source& source, const RngKey& key) : generator_(key), source_(source) {}
 
-  [[nodiscard]] Totals<Code> totals_of(const Chunk& chunk, NonFiniteCounts& nonfinite) {
-    using Sum = typename Totals<Code>::Sum;
-    Totals<Code> totals;
-    LaneSums<Sum> sums;
-    for_each_tile<kSize>(chunk.begin, chunk.begin + chunk.count,
-                         [&](std::uint64_t begin, std::uint32_t size) {
-                           chunk.count > kSize ? load<true>(begin, size, nonfinite)
-                                               : load<false>(begin, size, nonfinite);
-                           sums.add(tile_.value, size, typename Code::Sum{});
-                           if (tile_.max_magnitude > totals.largest)
-                             totals.largest = tile_.max_magnitude;
-                         });
-    for (std::size_t s = 0; s < Sum::kCount; ++s) totals.sums[s] = sums.total(s);
-    return totals;
+  [[nodiscard, gnu::always_inline]] Totals<Code> totals_of(const Chunk& chunk,
+                                                           NonFiniteCounts& nonfinite) {
+    if constexpr (TunedLoops<Code>::kExist) {
+      // This path leaves the tile's magnitudes unset.
+      static_assert(!Code::kNeedsLargest && Code::kDraws == Draws::kAll);
+      if (chunk.count <= kSize && chunk.count % kLanes == 0) {
+        Totals<Code> totals;
+        totals.sums[0] =
+            TunedLoops<Code>::load_and_sum(source_, chunk.begin, chunk.count, tile_.value);
+        const bool finite = __builtin_isfinite(totals.sums[0]);
+        loaded_ = finite ? chunk.begin : kNoTile;
+        if (finite) return totals;
+      }
+    }
+    return totals_by_tiles(chunk, nonfinite);
   }
 
   /// Encodes a chunk. `tensor_id` selects the random sequence. Unless `state` is null, it receives
@@ -80,6 +82,23 @@ class ChunkCoder {
 
  private:
   static constexpr std::uint32_t kSize = TileCoder<Code>::kSize;
+  static constexpr std::uint64_t kNoTile = ~std::uint64_t{0};
+
+  [[nodiscard]] Totals<Code> totals_by_tiles(const Chunk& chunk, NonFiniteCounts& nonfinite) {
+    using Sum = typename Totals<Code>::Sum;
+    Totals<Code> totals;
+    LaneSums<Sum> sums;
+    for_each_tile<kSize>(chunk.begin, chunk.begin + chunk.count,
+                         [&](std::uint64_t begin, std::uint32_t size) {
+                           chunk.count > kSize ? load<true>(begin, size, nonfinite)
+                                               : load<false>(begin, size, nonfinite);
+                           sums.add(tile_.value, size, typename Code::Sum{});
+                           if (tile_.max_magnitude > totals.largest)
+                             totals.largest = tile_.max_magnitude;
+                         });
+    for (std::size_t s = 0; s < Sum::kCount; ++s) totals.sums[s] = sums.total(s);
+    return totals;
+  }
 
   // A tensor of one tile, such as a QSGD bucket, is still loaded from computing its sums.
   template <bool kPrefetches>
@@ -90,7 +109,7 @@ class ChunkCoder {
 
   PhiloxGenerator generator_;
   const Source source_;
-  std::uint64_t loaded_ = ~std::uint64_t{0};
+  std::uint64_t loaded_ = kNoTile;
   Tile tile_;
   TileCoder<Code> coder_;
 };

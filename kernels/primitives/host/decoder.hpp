@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decodes the ranks' quantized messages into their mean on the CPU, one chunk at a time. The
+// Decodes the ranks' quantized messages into their mean on the CPU, one tensor at a time. The
 // parameter `Code` is a quantizer, such as Qsgd.
 #pragma once
 
@@ -35,19 +35,16 @@ class Decoder {
  public:
   explicit Decoder(const Messages& messages) : messages_(messages) {}
 
-  void decode(const Chunk& chunk, const MeanWriter& mean) const {
-    for (std::uint32_t j = 0; j < chunk.count; j += kStep) {
-      const std::uint32_t count = chunk.count - j < kStep ? chunk.count - j : kStep;
-      const std::uint64_t begin = chunk.begin + j;
-      alignas(kSimdPadding) float means[kStep];
-      // A whole step reads beyond the chunk, which is not allowed at the end of a message.
-      if (begin * Code::kBits / 8 + kStepBytes <= messages_.scales_at) {
-        step(chunk.tensor, begin, means);
-      } else {
-        one_by_one(chunk.tensor, begin, count, means);
-      }
-      mean.write(means, count, begin);
+  /// Decodes the elements [first, end), which belong to one tensor.
+  void decode(std::uint32_t tensor, std::uint64_t first, std::uint64_t end,
+              const MeanWriter& mean) const {
+    std::uint64_t begin = first;
+    if (mean.streams() && end - first >= kChunk) {
+      begin = mean.next_line(first);
+      through_buffer(tensor, first, begin, mean);
+      begin = from_registers(*this, tensor, begin, end, mean.address_of(begin));
     }
+    through_buffer(tensor, begin, end, mean);
   }
 
  private:
@@ -55,6 +52,37 @@ class Decoder {
   static constexpr std::uint32_t kVectors = kStep / kVectorFloats;
   static constexpr std::uint32_t kStepBytes = kStep * Code::kBits / 8 + (Code::kBits < 8 ? 3 : 0);
 
+  // A whole step reads beyond its elements, which is not allowed at the end of a message.
+  [[nodiscard]] bool has_step(std::uint64_t begin) const {
+    return begin * Code::kBits / 8 + kStepBytes <= messages_.scales_at;
+  }
+
+  // Streams whole steps, and returns where they end. A non-temporal store waits long behind an
+  // ordinary one, so this loop has none. Nothing can alias the copy `own`.
+  [[gnu::noinline]] static std::uint64_t from_registers(const Decoder own, std::uint32_t tensor,
+                                                        std::uint64_t begin, std::uint64_t end,
+                                                        float* to) {
+    for (; begin + kStep <= end && own.has_step(begin); begin += kStep, to += kStep) {
+      own.step<MeanWriter::stream_vector>(tensor, begin, to);
+    }
+    return begin;
+  }
+
+  void through_buffer(std::uint32_t tensor, std::uint64_t begin, std::uint64_t end,
+                      const MeanWriter& mean) const {
+    for (; begin < end; begin += kStep) {
+      const auto count = static_cast<std::uint32_t>(end - begin < kStep ? end - begin : kStep);
+      alignas(kSimdPadding) float means[kStep];
+      if (has_step(begin)) {
+        step<store_floats>(tensor, begin, means);
+      } else {
+        one_by_one(tensor, begin, count, means);
+      }
+      mean.write(means, count, begin);
+    }
+  }
+
+  template <void (*kStore)(float*, FloatVector)>
   [[gnu::always_inline]] void step(std::uint32_t tensor, std::uint64_t begin, float* means) const {
     FloatVector sums[kVectors] = {};
     for (std::uint32_t rank = 0; rank < messages_.ranks; ++rank) {
@@ -65,8 +93,9 @@ class Decoder {
     }
     // The reciprocal of a power of two gives the bits of the division.
     const bool exact = (messages_.ranks & (messages_.ranks - 1)) == 0;
+#pragma GCC unroll 16
     for (std::size_t i = 0; i < kVectors; ++i) {
-      store_floats(means + i * kVectorFloats, exact ? sums[i] * reciprocal_ : sums[i] / ranks_);
+      kStore(means + i * kVectorFloats, exact ? sums[i] * reciprocal_ : sums[i] / ranks_);
     }
   }
 

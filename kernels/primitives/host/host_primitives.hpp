@@ -164,8 +164,12 @@ class HostPrimitives {
     for_each_chunk(tools_, bucket, [&](const Part& part, const BucketView& view) {
       const Decoder<Code> decoder({messages, stride, scales_at, ranks});
       const MeanWriter writer(mean, view.elements);
-      for (std::uint64_t c = part.begin; c < part.end; ++c)
-        decoder.decode(chunk_of(view, c), writer);
+      const Chunk first = chunk_of(view, part.begin);
+      const Chunk last = chunk_of(view, part.end - 1);
+      for (std::uint32_t t = first.tensor; t <= last.tensor; ++t) {
+        decoder.decode(t, t == first.tensor ? first.begin : begin_of(view, t),
+                       t == last.tensor ? last.begin + last.count : begin_of(view, t + 1), writer);
+      }
     });
   }
 

@@ -6,6 +6,7 @@
 #include "kernels/primitives/bytes.hpp"
 #include "kernels/primitives/host/host_tools.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
+#include "kernels/primitives/host/simd.hpp"
 
 #include <cstdint>
 #include <cstring>
@@ -29,6 +30,26 @@ class MeanWriter {
     if (streams_) _mm_sfence();
   }
 #endif
+
+  [[nodiscard]] bool streams() const { return streams_; }
+  [[nodiscard]] float* address_of(std::uint64_t element) const { return mean_ + element; }
+  /// Returns the first element from this one on that begins a cache line.
+  [[nodiscard]] std::uint64_t next_line(std::uint64_t element) const {
+    return element +
+           (0 - reinterpret_cast<std::uintptr_t>(address_of(element))) % 64 / sizeof(float);
+  }
+
+  /// Writes to an address that is aligned to the vector, in the mean of a writer that streams().
+  static void stream_vector(float* to, FloatVector values) {
+#if defined(__AVX2__)
+    _mm256_stream_ps(to, values);
+#elif defined(__SSE2__)
+    _mm_stream_ps(to, values);
+#else
+    store_floats(to, values);
+#endif
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+  }
 
   /// Writes the first `count` of the values, from element `at` on.
   template <std::uint32_t kCount>
@@ -91,7 +112,7 @@ class MeanWriter {
 #endif
 
   float* mean_;
-  [[maybe_unused]] bool streams_;
+  bool streams_;
 };
 
 }  // namespace mergewise::MERGEWISE_ISA

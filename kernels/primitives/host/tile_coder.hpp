@@ -5,6 +5,7 @@
 #include "kernels/primitives/codes.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
 #include "kernels/primitives/host/philox_simd.hpp"
+#include "kernels/primitives/host/qsgd_simd.hpp"
 #include "kernels/primitives/host/random_bits.hpp"
 #include "kernels/primitives/host/tiles.hpp"
 #include "kernels/primitives/philox.hpp"
@@ -37,6 +38,12 @@ class TileCoder {
         prefetch_source<kStep / 2>(source, begin + j);
         generator.draw((drawn + j) / kDrawsPerBlock, (size + 7) / 8, draws);
         prefetch_source<kStep / 2>(source, begin + j + kStep / 2);
+        if constexpr (TunedLoops<Code>::kExist) {
+          if (size % kLanes == 0 &&
+              TunedLoops<Code>::try_code(tile.value + j, size, scale, draws, codes_.code + j)) {
+            continue;
+          }
+        }
         code(tile.value + j, size, scale, of_draws, codes_.code + j);
       } else if (Code::kDraws == Draws::kBitForZeros && tile.has_zero()) {
         const RandomBits<kStep> random_bits(generator, drawn + j, size);

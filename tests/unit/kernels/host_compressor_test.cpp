@@ -13,7 +13,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstdint>
 #include <cstring>
 #include <limits>
@@ -153,6 +155,36 @@ TEST(HostCompactEntries, GiveTheSameBitsWhereThreadsShareBlocks) {
   }
 }
 
+// The AVX2 loop estimates the levels. In each QSGD bucket, one element lies so near the boundary
+// that its draw sets that the last bit decides. The norms have all exponents, and some overflow.
+TEST(HostQsgd, GivesTheSameBitsAtTheBoundariesOfLevels) {
+  constexpr std::size_t kPiece = 32;
+  constexpr std::size_t kElements = kPiece << 15;
+  const CompressorSpec spec = spec_of({"qsgd", {{"bucket", std::int64_t{kPiece}}}});
+  SplitMix64 random(5);
+  Floats gradient(kElements);
+  for (std::size_t first = 0; first < kElements; first += kPiece) {
+    const std::size_t at = first + random.next() % kPiece;
+    const double mantissa = 1 + static_cast<double>(random.next() % 99991) / 99991;
+    const double norm = std::ldexp(mantissa, static_cast<int>(random.next() % 285) - 156);
+    const double level = static_cast<double>(random.next() % 128) +
+                         unit_of(draw({.seed = spec.seed, .stream = 1}, at));
+    const double share = std::min(level / 127, 1.0);
+    gradient[at] = finite_scale((random.next() % 2 == 0 ? norm : -norm) * share);
+    gradient[at ^ 1] = finite_scale(norm * std::sqrt(1 - share * share));
+  }
+  const BucketLayout bucket(0, {kElements});
+  const auto message_by = [&](Compressor& compressor) {
+    Floats memory = no_memory(compressor, bucket);
+    return message_of(compressor, bucket, {0, 0, 1}, gradient, memory);
+  };
+  const Message expected = message_by(*make_compressor(spec, ScalarBackend{}));
+  for (const Isa isa : available_isas()) {
+    EXPECT_TRUE(message_by(*make_host_compressor(spec, {isa, nullptr})) == expected)
+        << isa_name(isa);
+  }
+}
+
 TEST_P(HostCompressors, AllocateNothingOnceTheyAreWarm) {
   const std::vector<std::size_t> sizes{5, 30000, 1, 9001};
   const BucketLayout bucket(0, sizes);
@@ -217,7 +249,8 @@ TEST_P(LargeMeans, HaveTheSameBits) {
 }
 
 INSTANTIATE_TEST_SUITE_P(All, LargeMeans,
-                         testing::Values("bf16", "dgc", "randk", "signsgd", "terngrad"));
+                         testing::Values("bf16", "dgc", "ef_signsgd", "onebit", "qsgd", "randk",
+                                         "signsgd", "terngrad"));
 
 // Numbers around every border of half precision, and some of all exponents.
 Floats floats_of_all_exponents() {
