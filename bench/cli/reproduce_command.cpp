@@ -48,6 +48,7 @@ void check_spares_reference(const std::filesystem::path& out,
                     {std::filesystem::directory_iterator(reference / directory, missing),
                      std::filesystem::directory_iterator()});
   }
+  for (const char* file : kDdlBenchmarksFiles) check_not_input(out, "--out", {reference / file});
 }
 
 // Returns the JSON file to write, or an empty path if the results are only printed.
@@ -115,8 +116,10 @@ void add_reproduce_command(CLI::App& app, Action& action) {
   command->add_option("paper", arguments->paper, fmt::format("{} or {}", join(paper_ids()), kAll))
       ->required();
   command
-      ->add_option("--reference", arguments->reference,
-                   "Directory with published measurements: published/*.csv, traces/*.json")
+      ->add_option(
+          "--reference", arguments->reference,
+          "Published measurements: a clone of https://github.com/HKBU-HPML/ddl-benchmarks, or a "
+          "directory with published/*.csv and traces/*.json")
       ->envname("MERGEWISE_REFERENCE");
   command->add_option(
       "-o,--out,--output", arguments->out,

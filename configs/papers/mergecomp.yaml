@@ -27,7 +27,7 @@ published:
   network: "ResNet-101, ImageNet"
   cluster: v100_pcie
   ranks: 8
-  uncompressed: 53
+  uncompressed: 53               # an input: it sets the link's rate for this comparison
   scaling:
     - {id: fp16, layer_wise: 65, merged: 69}
     - {id: dgc, layer_wise: 37, merged: 90}
@@ -65,4 +65,4 @@ claims:
   pcie:
     what: "Scaling factors of ResNet-101 on 8 GPUs over PCIe, merged"
     claimed: "38 to 90 %, uncompressed 53 %"
-    cause: "Their uncompressed training scales to only 53 %, so their PCIe is far slower than the 12 GB/s that NCCL and our cluster file assume. Only the cost of compression itself is comparable, such as top-k selection."
+    cause: "The uncompressed 53 % sets the link's rate, so only the compressors are predicted. That rate is far below PCIe's own, because it stands for all that slowed their uncompressed training. The predictions omit host-device synchronization, Horovod's overhead per message, and the compute slowdown from overlap."

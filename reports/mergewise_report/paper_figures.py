@@ -160,5 +160,6 @@ def _mergecomp(paper: Paper, ident: str) -> Iterator[PaperFigure]:
             panels.append(_panel(title, Bars("%", series, rows), f"{ident}p{index}"))
     yield PaperFigure(
         table.title,
-        "The scaling factor is compute alone / iteration time, so longer bars are better. none is no compression.",
+        " ".join(["The scaling factor is compute alone / iteration time, so longer bars are better.",
+                  "none is no compression.", *table.notes]),
         panels, series)

@@ -85,14 +85,14 @@ def test_the_page_says_what_was_not_run_and_why(reproduced):
     missing = [reason for paper in papers for reason in paper["not_run"]]
     assert missing
     for reason in missing:
-        assert f"Not run: {words(reason)}." in page.visible
+        assert words(f"Not run: {reason}.".replace("`", " ")) in page.visible
 
 
 def test_the_page_draws_the_figures_and_says_where_missing_data_are(reproduced):
     _, page = reproduced
     assert page.tags.count("figure") == 3 and page.tags.count("svg") == 2 * (6 + 2 + 2)
     for said in ("Scaling efficiency from 4 to 2048 GPUs", "Iteration time that OMGS-SGD saves", "Compressing two",
-                 "github.com/HKBU-HPML/ddl-benchmarks. docs", "scripts/gmwfbp.py"):
+                 "git clone https://github.com/HKBU-HPML/ddl-benchmarks", "scripts/gmwfbp.py"):
         assert said in page.visible
 
 

@@ -47,8 +47,8 @@ struct PaperInputs {
   std::filesystem::path papers;        ///< configs/papers
   std::filesystem::path clusters;      ///< configs/clusters
   std::filesystem::path accelerators;  ///< configs/accelerators
-  /// The directory with published measurements (published/*.csv, traces/*.json). Without it, the
-  /// parts that need them are not run.
+  /// The directory with published measurements (published/*.csv, traces/*.json, or a clone of
+  /// ddl-benchmarks). Without it, the parts that need them are not run.
   std::optional<std::filesystem::path> reference;
 
   /// Returns the path of a file in `reference`. If it is missing, this adds the reason why `part`
@@ -57,6 +57,12 @@ struct PaperInputs {
                                                           const std::string& part,
                                                           Reproduction& paper) const;
 };
+
+/// Where the reference directory may have the table of ddl-benchmarks. The first that exists is
+/// read.
+inline constexpr const char* kDdlBenchmarksFiles[] = {
+    "published/ddl_benchmarks_2020.csv", "results/2020-05-29/README.md",
+    "ddl-benchmarks/results/2020-05-29/README.md"};
 
 /// The ids of the papers, in the order of their dates.
 [[nodiscard]] const std::vector<std::string>& paper_ids();

@@ -59,6 +59,35 @@ CsvRows from_header(std::string_view text, const std::string& name) {
   return best;
 }
 
+// The first headings of the table of ddl-benchmarks, with our names for them. The bars around a
+// Markdown row give it an empty field at each end.
+constexpr std::array<std::pair<const char*, const char*>, 4> kMarkdownColumns{
+    {{"DNN", "model"}, {"BS", "batch_size"}, {"CONNECTION", "network"}, {"METHOD", "method"}}};
+constexpr std::size_t kFirstRateField = 1 + kMarkdownColumns.size();
+
+bool is_markdown_header(const std::vector<CsvField>& fields) {
+  return fields.size() > kFirstRateField + 1 && fields.back().text.empty() &&
+         std::equal(
+             kMarkdownColumns.begin(), kMarkdownColumns.end(), fields.begin() + 1,
+             [](const auto& names, const CsvField& field) { return field.text == names.first; });
+}
+
+bool is_markdown_rule(const std::vector<CsvField>& fields) {
+  return std::all_of(fields.begin(), fields.end(), [](const CsvField& field) {
+    return field.text.find_first_not_of(":-") == std::string::npos;
+  });
+}
+
+// Returns the parts before and after a mark, without spaces. Without the mark, the second is empty.
+std::array<CsvField, 2> split_field(const CsvField& field, std::string_view mark) {
+  const std::string& text = field.text;
+  const std::size_t at = std::min(text.find(mark), text.size());
+  const std::size_t rest = std::min(text.find_first_not_of(' ', at + mark.size()), text.size());
+  std::string before = text.substr(0, at);
+  before.erase(before.find_last_not_of(' ') + 1);
+  return {{{before, field.column}, {text.substr(rest), field.column + rest}}};
+}
+
 struct Modeled {
   const char* id;
   const char* published;  // by ddl-benchmarks
@@ -80,12 +109,18 @@ std::size_t rank_of(const std::string& method) {
 class Reader {
  public:
   explicit Reader(const std::filesystem::path& file)
-      : text_(without_bom(read_file(file, kDataLimits))), csv_(from_header(text_, file)) {}
+      : text_(without_bom(read_file(file, kDataLimits))),
+        is_markdown_(file.extension() == ".md"),
+        csv_(is_markdown_ ? CsvRows(text_, '|', file) : from_header(text_, file)) {}
 
   PublishedTable table() {
     if (!next_line()) fail(1, "the table is empty, expected a line with the names of its columns");
-    read_header();
-    while (next_line()) read_row();
+    if (is_markdown_) {
+      read_markdown();
+    } else {
+      read_header();
+      while (next_line()) read_row();
+    }
     for (PublishedRates& entry : table_.cases) take_one_gpu(entry);
     return std::move(table_);
   }
@@ -136,6 +171,45 @@ class Reader {
       if (columns_.count(name) == 0) fail(1, fmt::format("column '{}' is missing", name));
     }
     count_ = fields_.size();
+  }
+
+  // Returns the numbers of GPUs in the headings.
+  std::vector<CsvField> read_markdown_header() {
+    while (!is_markdown_header(fields_)) {
+      if (!next_line()) {
+        fail(1,
+             "there is no table, expected one that begins | DNN | BS | CONNECTION | METHOD | 1 GPU "
+             "|");
+      }
+    }
+    for (const auto& names : kMarkdownColumns) columns_[names.second] = count_++;
+    for (const char* name : {"gpus", "samples_per_s", "stddev"}) columns_[name] = count_++;
+    std::vector<CsvField> gpus;
+    for (std::size_t i = kFirstRateField; i + 1 < fields_.size(); ++i) {
+      gpus.push_back(split_field(fields_[i], "GPU")[0]);
+      number(gpus.back(), 1, kMaxPublishedRanks, true);  // An error must name the header's line.
+    }
+    return gpus;
+  }
+
+  // Each cell, such as "900.5 +- 4.5", is read as one row of a CSV file.
+  void read_markdown() {
+    const std::vector<CsvField> gpus = read_markdown_header();
+    const std::size_t width = fields_.size();
+    while (next_line()) {
+      const std::vector<CsvField> line = fields_;
+      if (line.size() == 1 || is_markdown_rule(line)) continue;
+      if (line.size() != width || !line.back().text.empty()) {
+        fail(1, fmt::format("the row does not fit the header, expected {} cells between bars",
+                            width - 2));
+      }
+      for (std::size_t i = 0; i < gpus.size(); ++i) {
+        const auto [rate, deviation] = split_field(line[kFirstRateField + i], "+-");
+        fields_.assign(line.begin() + 1, line.begin() + kFirstRateField);
+        fields_.insert(fields_.end(), {gpus[i], rate, deviation});
+        read_row();
+      }
+    }
   }
 
   const CsvField* field(const char* name) const {
@@ -244,6 +318,7 @@ class Reader {
   }
 
   std::string text_;
+  bool is_markdown_;
   CsvRows csv_;
   std::size_t count_ = 0;  // of columns
   std::vector<CsvField> fields_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the training throughputs that a paper published, from a CSV file that the user provides.
+// Reads the training throughputs that a paper published, from a file that the user provides.
 #pragma once
 
 #include <cstdint>
@@ -41,6 +41,8 @@ struct PublishedTable {
 /// Reads a table with the columns model, batch_size, method, gpus or nodes, samples_per_s, and
 /// optionally network and stddev, in any order. Methods have our names ("wfbp") or those of
 /// ddl-benchmarks ("BSP-A2A", "WFBP-A2A", "MG-WFBP"), and others are listed in `other_methods`.
+/// A file named *.md has the Markdown table of ddl-benchmarks instead, with a column for each
+/// number of GPUs.
 /// Throws InputError with file, line and column for a malformed table, and for two rows with the
 /// same case and method. One GPU counts as a case too.
 [[nodiscard]] PublishedTable load_published_rates(const std::filesystem::path& file);

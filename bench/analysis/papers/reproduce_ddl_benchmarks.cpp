@@ -16,6 +16,26 @@
 namespace mergewise {
 namespace {
 
+constexpr const char* kV100Part = "published throughputs on V100s";
+
+/// Returns the table's file within the reference directory, or adds how to get it to `not_run`.
+std::optional<std::string> find_ddl_benchmarks(const PaperInputs& inputs, Reproduction& paper) {
+  std::string reason = fmt::format("needs the authors' repository or {}", kDdlBenchmarksFiles[0]);
+  if (inputs.reference) {
+    for (const char* file : kDdlBenchmarksFiles) {
+      std::error_code ignored;
+      if (std::filesystem::is_regular_file(*inputs.reference / file, ignored)) return file;
+    }
+    reason = fmt::format("{} is not a directory with {} or {}", inputs.reference->string(),
+                         kDdlBenchmarksFiles[1], kDdlBenchmarksFiles[0]);
+  }
+  paper.not_run.push_back(
+      fmt::format("{}: {}: run `git clone https://github.com/HKBU-HPML/ddl-benchmarks` and then "
+                  "`mergewise reproduce ddl_benchmarks --reference ddl-benchmarks`",
+                  kV100Part, reason));
+  return std::nullopt;
+}
+
 /// The costs that the authors' code planned with, by the table's name of the interconnect.
 using AuthorsCosts = std::map<std::string, Cluster>;
 
@@ -61,8 +81,9 @@ Reproduction reproduce_ddl_benchmarks(const PaperInputs& inputs) {
   const PaperConfig config("ddl_benchmarks", inputs.papers,
                            {"accelerator", "sequence_length", "min_elements", "authors_costs"});
   Reproduction paper = config.begin();
-  const auto table = find_published_rates(inputs, "published/ddl_benchmarks_2020.csv",
-                                          "published throughputs on V100s", paper);
+  const auto file = find_ddl_benchmarks(inputs, paper);
+  if (!file) return paper;
+  const auto table = find_published_rates(inputs, *file, kV100Part, paper);
   if (!table) return paper;
   const AuthorsCosts costs = authors_costs(config.root().at("authors_costs"), inputs.clusters);
   const std::int64_t min_elements = config.root().at("min_elements").as_integer(0);
@@ -85,6 +106,7 @@ Reproduction reproduce_ddl_benchmarks(const PaperInputs& inputs) {
   }
   paper.tables = tables_of(predictions, "V100, 4 per node");
   auto& notes = paper.tables.back().notes;
+  notes.push_back(fmt::format("The published throughputs are from {}.", *file));
   if (!table->other_methods.empty()) {
     notes.push_back(fmt::format("Not modeled here: {}.", join(table->other_methods)));
   }

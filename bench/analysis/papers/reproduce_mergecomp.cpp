@@ -3,6 +3,7 @@
 // with compression of two merged buckets.
 #include "bench/analysis/papers/paper_config.hpp"
 #include "bench/analysis/papers/sort_cost.hpp"
+#include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/wire.hpp"
@@ -15,6 +16,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <optional>
 #include <utility>
 
@@ -104,26 +106,53 @@ struct Case {
   }
 };
 
-std::vector<Case> all_cases(const Node& root, const PaperInputs& inputs) {
+/// What all cases are computed from.
+struct Testbed {
+  Machine machine;
+  std::vector<Compressor> compressors;
+  std::vector<Workload> workloads;
+  std::vector<Cluster> clusters;
+};
+
+Testbed testbed_from(const Node& root, const PaperInputs& inputs) {
   const Machine machine{1e3 * root.at("kernel_us").as_number(0, 1e6),
                         1 / root.at("memory_gb_per_s").as_number(1e-3, 1e6),
                         1e9 * root.at("sort_s").as_number(0, 1),
                         root.at("density").as_number(1e-9, 1)};
-  const std::vector<Compressor> compressors = compressors_from(root.at("compressors"), machine);
-  const std::vector<Workload> workloads = workloads_from(root, inputs.accelerators);
-  std::vector<Case> cases;
+  Testbed testbed{machine,
+                  compressors_from(root.at("compressors"), machine),
+                  workloads_from(root, inputs.accelerators),
+                  {}};
   for (const Node& id : root.at("clusters").as_list()) {
-    const Cluster cluster = load_cluster(id.as_string(), inputs.clusters);
+    testbed.clusters.push_back(load_cluster(id.as_string(), inputs.clusters));
+  }
+  return testbed;
+}
+
+Nanoseconds uncompressed_iteration(const Workload& workload, const Cluster& cluster, int ranks) {
+  return iteration_by("mg_wfbp",
+                      TimeModel(make_profile(workload, ranks, costs_of(cluster, ranks))));
+}
+
+/// Appends a case for each compressor.
+void add_compressor_cases(const Testbed& testbed, const Workload& workload, const Cluster& cluster,
+                          int ranks, std::vector<Case>& cases) {
+  const CollectiveCosts costs = costs_of(cluster, ranks);
+  const Nanoseconds uncompressed = uncompressed_iteration(workload, cluster, ranks);
+  for (const Compressor& compressor : testbed.compressors) {
+    cases.push_back({cluster.name, ranks, workload.name, compressor.id,
+                     outcome_of(workload, compressor, testbed.machine, costs, ranks),
+                     uncompressed});
+  }
+}
+
+std::vector<Case> all_cases(const Node& root, const Testbed& testbed) {
+  std::vector<Case> cases;
+  for (const Cluster& cluster : testbed.clusters) {
     for (const Node& count : root.at("ranks").as_list()) {
       const auto ranks = static_cast<int>(count.as_integer(2, 4096));
-      const CollectiveCosts costs = costs_of(cluster, ranks);
-      for (const Workload& workload : workloads) {
-        const TimeModel dense(make_profile(workload, ranks, costs));
-        const Nanoseconds uncompressed = iteration_by("mg_wfbp", dense);
-        for (const Compressor& compressor : compressors) {
-          cases.push_back({cluster.name, ranks, workload.name, compressor.id,
-                           outcome_of(workload, compressor, machine, costs, ranks), uncompressed});
-        }
+      for (const Workload& workload : testbed.workloads) {
+        add_compressor_cases(testbed, workload, cluster, ranks, cases);
       }
     }
   }
@@ -227,41 +256,80 @@ const Case& best_scaling(const std::vector<Case>& cases, const Node& of) {
   return *best;
 }
 
+/// Returns the cluster with the rate inside a node at which uncompressed training has this scaling
+/// factor, in percent.
+Cluster with_uncompressed_scaling(Cluster cluster, const Workload& workload, int ranks,
+                                  const Node& percent) {
+  if (!cluster.node) percent.fail("the cluster has no link inside a node, expected one to fit");
+  const Nanoseconds wanted =
+      100 * (workload.forward_ns + workload.backward_ns()) / percent.as_number(1, 100);
+  double fast = 1e-4;  // ns per byte
+  double slow = 1e3;
+  Nanoseconds reached = 0;
+  while (slow / fast > 1 + 1e-6) {
+    cluster.node->beta_ns_per_byte = std::sqrt(fast * slow);
+    reached = uncompressed_iteration(workload, cluster, ranks);
+    (reached < wanted ? fast : slow) = cluster.node->beta_ns_per_byte;
+  }
+  if (std::abs(reached / wanted - 1) > 1e-3) {
+    percent.fail(
+        "no rate of the link inside a node gives this scaling factor, expected one that the "
+        "cluster can reach");
+  }
+  return cluster;
+}
+
 /// Compares the published scaling factors of one model on one cluster with ours, and stores our
-/// range in `claim`.
-FigureTable published_table(const Node& node, const std::vector<Case>& cases, Claim& claim) {
+/// range in `claim`. The published factor without compression sets the link's rate.
+FigureTable published_table(const Node& node, const Testbed& testbed,
+                            const std::vector<Case>& nominal, Claim& claim) {
   node.allow_keys({"network", "cluster", "ranks", "uncompressed", "scaling"});
-  const std::string model_name = node.at("network").as_string();
-  const std::string cluster = node.at("cluster").as_string();
-  const auto ranks = node.at("ranks").as_integer(2);
+  const auto rows = node.at("scaling").as_list();
+  if (rows.empty()) node.at("scaling").fail("the list is empty, expected one row at least");
+  const Case& setting = find_case(nominal, node, rows.front().at("id"));
+  const Workload& workload =
+      *std::ranges::find(testbed.workloads, setting.model_name, &Workload::name);
+  const Cluster& cluster = *std::ranges::find(testbed.clusters, setting.cluster, &Cluster::name);
+  const Cluster fitted =
+      with_uncompressed_scaling(cluster, workload, setting.ranks, node.at("uncompressed"));
+  std::vector<Case> cases;
+  add_compressor_cases(testbed, workload, fitted, setting.ranks, cases);
+
   FigureTable table{fmt::format("Scaling factors of {} on {} GPUs of {}, published (read off a "
                                 "figure) and ours",
-                                model_name, ranks, cluster),
+                                workload.name, setting.ranks, cluster.name),
                     {{"compressor", "", 0},
                      {"published: layer by layer", "%", 0},
                      {"ours", "%", 0},
                      {"published: merged", "%", 0},
                      {"ours", "%", 0}},
                     {}};
-  double low = 1e300;
-  double high = 0;
-  double uncompressed = 0;
-  for (const Node& row : node.at("scaling").as_list()) {
+  std::vector<double> ours;
+  std::vector<double> errors;
+  for (const Node& row : rows) {
     row.allow_keys({"id", "layer_wise", "merged"});
     const Case& entry = find_case(cases, node, row.at("id"));
-    const double merged = 100 * entry.outcome.scaling();
-    low = std::min(low, merged);
-    high = std::max(high, merged);
-    uncompressed = 100 * entry.outcome.compute / entry.uncompressed;
+    const double theirs = row.at("merged").as_number(0, 100);
+    ours.push_back(100 * entry.outcome.scaling());
+    errors.push_back(std::abs(ours.back() - theirs));
     table.rows.push_back({entry.compressor, row.at("layer_wise").as_number(0, 100),
-                          100 * entry.outcome.compute / entry.outcome.layer_wise,
-                          row.at("merged").as_number(0, 100), merged});
+                          100 * entry.outcome.compute / entry.outcome.layer_wise, theirs,
+                          ours.back()});
   }
-  if (table.rows.empty()) node.at("scaling").fail("the list is empty, expected one row at least");
-  table.rows.push_back(
-      {"none", node.at("uncompressed").as_number(0, 100), uncompressed, Cell(), Cell()});
-  claim.ours = fmt::format("{:.0f} to {:.0f} %, uncompressed {:.0f} %", low, high, uncompressed);
-  claim.difference = "the links compared are not the same";
+  const double input = node.at("uncompressed").as_number(1, 100);
+  table.rows.push_back({"none", input,
+                        100 * cases.front().outcome.compute / cases.front().uncompressed, Cell(),
+                        Cell()});
+  table.notes = {fmt::format(
+      "The uncompressed {:g} % is an input, not a prediction. It sets the link's rate to {:.2f} "
+      "GB/s "
+      "here. The other tables use the {:.3g} GB/s of {}.",
+      input, 1 / fitted.node->beta_ns_per_byte, 1 / cluster.node->beta_ns_per_byte, cluster.name)};
+  claim.ours = fmt::format("{:.0f} to {:.0f} %, with the uncompressed {:g} % as an input",
+                           std::ranges::min(ours), std::ranges::max(ours), input);
+  const double largest = std::ranges::max(errors);
+  claim.difference =
+      fmt::format("absolute error median {:.0f} points, largest {:.0f}", median(errors), largest);
   return table;
 }
 
@@ -273,7 +341,8 @@ Reproduction reproduce_mergecomp(const PaperInputs& inputs) {
       {"accelerator", "kernel_us", "memory_gb_per_s", "sort_s", "density", "clusters", "ranks",
        "networks", "published", "scaling_of", "compressors"});
   Reproduction paper = config.begin();
-  const std::vector<Case> cases = all_cases(config.root(), inputs);
+  const Testbed testbed = testbed_from(config.root(), inputs);
+  const std::vector<Case> cases = all_cases(config.root(), testbed);
   if (cases.empty()) config.root().fail("there are no cases, expected one at least");
   const auto count = [&](auto condition) {
     return std::count_if(cases.begin(), cases.end(), condition);
@@ -285,7 +354,7 @@ Reproduction reproduce_mergecomp(const PaperInputs& inputs) {
                   count([](const Case& c) { return c.outcome.gain() < 1; }), cases.size(),
                   count([](const Case& c) { return c.outcome.merged > c.uncompressed; }))};
   Claim pcie = config.claim("pcie", "", "");
-  FigureTable published = published_table(config.root().at("published"), cases, pcie);
+  FigureTable published = published_table(config.root().at("published"), testbed, cases, pcie);
   paper.tables = {std::move(published), std::move(summary), detail_table(cases)};
   const Case& fastest = *std::max_element(
       cases.begin(), cases.end(),

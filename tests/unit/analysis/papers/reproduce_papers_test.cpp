@@ -228,6 +228,24 @@ TEST(Papers, PublishedFiguresOfACaseThatIsNotComputedAreRefused) {
   refused("network", "ResNet-7");
   refused("cluster", "pigeons");
   refused("ranks", "3");
+  refused("uncompressed", "0");
+}
+
+TEST(Papers, MergeCompsUncompressedScalingSetsTheLinkOfItsTableOnly) {
+  const TemporaryDirectory directory;
+  PaperInputs other = inputs();
+  other.papers = directory.path();
+  directory.write("mergecomp.yaml", with(text_of_paper("mergecomp"), "  uncompressed", "30"));
+  const Reproduction paper = reproduce_mergecomp(inputs());
+  const Reproduction slower = reproduce_mergecomp(other);
+  const std::size_t none = paper.tables[0].rows.size() - 1;
+  EXPECT_NEAR(number(paper.tables[0], none, "ours"), 53, 0.01);
+  EXPECT_NEAR(number(slower.tables[0], none, "ours"), 30, 0.01);
+  // Compute hides the smaller messages on both links, but not those of fp16.
+  EXPECT_LT(number(slower.tables[0], 0, "ours"), number(paper.tables[0], 0, "ours") - 10);
+  EXPECT_THAT(paper.tables[0].notes, ElementsAre(HasSubstr("53 % is an input")));
+  EXPECT_THAT(slower.claims.at(2).ours, HasSubstr("30 % as an input"));
+  EXPECT_TRUE(slower.tables.back().rows == paper.tables.back().rows);
 }
 
 TEST(Reproductions, AreEqualForEqualInput) {
