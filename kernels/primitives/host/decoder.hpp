@@ -6,6 +6,7 @@
 #include "kernels/primitives/bucket_layout.hpp"
 #include "kernels/primitives/host/instruction_set.hpp"
 #include "kernels/primitives/host/mean_writer.hpp"
+#include "kernels/primitives/host/sign_means_simd.hpp"
 #include "kernels/primitives/host/simd.hpp"
 #include "kernels/primitives/host/tiles.hpp"
 
@@ -62,11 +63,35 @@ class Decoder {
   [[gnu::noinline]] static std::uint64_t from_registers(const Decoder own, std::uint32_t tensor,
                                                         std::uint64_t begin, std::uint64_t end,
                                                         float* to) {
+#if defined(__AVX2__)
+    if (Code::kBits == 1 && own.messages_.ranks <= SignMeans::kMaxRanks) {
+      return own.from_table(tensor, begin, end, to);
+    }
+#endif
     for (; begin + kStep <= end && own.has_step(begin); begin += kStep, to += kStep) {
       own.step<MeanWriter::stream_vector>(tensor, begin, to);
     }
     return begin;
   }
+
+#if defined(__AVX2__)
+  std::uint64_t from_table(std::uint32_t tensor, std::uint64_t begin, std::uint64_t end,
+                           float* to) const {
+    const auto of_signs = [&](unsigned signs) {
+      return mean_of(tensor, [signs](std::uint32_t rank) { return signs >> rank & 1U; });
+    };
+    const SignMeans table(of_signs, static_cast<std::uint32_t>(begin % 8));
+    // The table ignores the bits of absent ranks, so any message can stand in for them.
+    const std::byte* codes[SignMeans::kMaxRanks];
+    for (std::uint32_t rank = 0; rank < SignMeans::kMaxRanks; ++rank)
+      codes[rank] = messages_.codes(rank % messages_.ranks);
+    for (; begin + SignMeans::kStep <= end && has_step(begin); begin += SignMeans::kStep) {
+      table.stream(codes, begin / 8, to);
+      to += SignMeans::kStep;
+    }
+    return begin;
+  }
+#endif
 
   void through_buffer(std::uint32_t tensor, std::uint64_t begin, std::uint64_t end,
                       const MeanWriter& mean) const {
@@ -123,13 +148,19 @@ class Decoder {
   void one_by_one(std::uint32_t tensor, std::uint64_t begin, std::uint32_t count,
                   float* means) const {
     for (std::uint32_t j = 0; j < count; ++j) {
-      float sum = 0;
-      for (std::uint32_t rank = 0; rank < messages_.ranks; ++rank) {
-        sum += Code::decoded(Code::scale(messages_.scales(rank), tensor),
-                             code_at<Code::kBits>(messages_.codes(rank), begin + j));
-      }
-      means[j] = sum / ranks_;
+      means[j] = mean_of(tensor, [&](std::uint32_t rank) {
+        return code_at<Code::kBits>(messages_.codes(rank), begin + j);
+      });
     }
+  }
+
+  template <typename F>
+  [[nodiscard]] float mean_of(std::uint32_t tensor, const F& code_of_rank) const {
+    float sum = 0;
+    for (std::uint32_t rank = 0; rank < messages_.ranks; ++rank) {
+      sum += Code::decoded(Code::scale(messages_.scales(rank), tensor), code_of_rank(rank));
+    }
+    return sum / ranks_;
   }
 
   const Messages messages_;

@@ -217,25 +217,25 @@ class LargeMeans : public testing::TestWithParam<const char*> {};
 
 // So large a mean is written past the caches. Its tensors begin at every alignment, and so do the
 // threads' parts. Nothing beside it may be touched.
-TEST_P(LargeMeans, HaveTheSameBits) {
+void expect_same_large_mean(const char* id, std::uint16_t ranks) {
   const std::vector<std::size_t> sizes{4, 70001, 9001, 8193, 13, kStreamedElements - 80000, 70};
   const BucketLayout bucket(0, sizes, {true, false, false, false, true, false, false});
   Given given;
-  if (is_sparse(GetParam())) given["density"] = 0.01;
-  const CompressorSpec spec = compressor_spec(GetParam(), Options(given), 11);
+  if (is_sparse(id)) given["density"] = 0.01;
+  const CompressorSpec spec = compressor_spec(id, Options(given), 11);
   const auto sender = make_host_compressor(spec);
   const Floats gradient = gradient_of(sizes, 1);
   Floats memory = no_memory(*sender, bucket);
   std::vector<Message> messages;
   std::vector<std::uint64_t> bytes;
-  for (std::uint16_t rank = 0; rank < 3; ++rank) {
-    messages.push_back(message_of(*sender, bucket, {0, rank, 3}, gradient, memory));
+  for (std::uint16_t rank = 0; rank < ranks; ++rank) {
+    messages.push_back(message_of(*sender, bucket, {0, rank, ranks}, gradient, memory));
     if (sender->has_variable_size()) bytes.push_back(messages.back().size());
   }
   const Message received = received_from(*sender, bucket, messages);
   const auto mean_by = [&](const Compressor& compressor) {
     Floats mean(bucket.elements() + 8, -77.0F);
-    compressor.decompress(bucket, {0, 0, 3}, received, bytes,
+    compressor.decompress(bucket, {0, 0, ranks}, received, bytes,
                           std::span(mean).subspan(4, bucket.elements()));
     return mean;
   };
@@ -246,6 +246,13 @@ TEST_P(LargeMeans, HaveTheSameBits) {
     EXPECT_EQ(std::memcmp(mean.data(), expected.data(), sizeof(float) * mean.size()), 0)
         << isa_name(isa);
   }
+}
+
+TEST_P(LargeMeans, HaveTheSameBits) { expect_same_large_mean(GetParam(), 3); }
+
+TEST(LargeMeansOfSigns, HaveTheSameBitsForTheMostRanksOfATableAndForOneMore) {
+  expect_same_large_mean("onebit", 4);
+  expect_same_large_mean("onebit", 5);
 }
 
 INSTANTIATE_TEST_SUITE_P(All, LargeMeans,
