@@ -16,10 +16,11 @@ PACKAGE = "mergewise_torch"
 
 # The subpackages and top-level modules, from the bottom up. Each may use itself and those of earlier rows.
 LAYERS = [
-    ["errors", "output", "atomic_file", "heap", "moved", "hooks"],
+    ["errors", "output", "atomic_file", "heap", "moved"],
     ["tuning_result", "plan", "plan_errors"],
     ["naming"],
     ["internals"],
+    ["reduced", "gpu_memory", "hooks"],
     ["reducer_internals", "fsdp_internals", "global_hooks"],
     ["ranks", "kernels"],
     ["quantized"],

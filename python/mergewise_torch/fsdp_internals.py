@@ -8,7 +8,7 @@ import functools
 import importlib
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Protocol, cast
 
 import torch
@@ -21,7 +21,7 @@ Layout = tuple[tuple[int, int], ...]  # for each parameter in a flat buffer, its
 
 class RootObserver(Protocol):
     def on_shard(self) -> None:
-        """fully_shard() is being applied to some module, so there is a process group."""
+        """fully_shard() has sharded the parameters of some module."""
 
     def on_root(self, module: nn.Module, units: list[Unit]) -> None:
         """The outermost sharded module has begun its first forward pass, so it gets no further units."""
@@ -47,13 +47,14 @@ def _patch_fsdp() -> None:
     """fully_shard() changes a module in place, and calls none of PyTorch's global hooks."""
     groups, states = (importlib.import_module(f"torch.distributed.fsdp._fully_shard.{name}")
                       for name in ("_fsdp_param_group", "_fsdp_state"))
-    shard, initialize, reduce = states.FSDPState.init, states.FSDPState._init_shared_state, groups.foreach_reduce
+    shard, initialize, reduce = (groups.FSDPParamGroup.__init__, states.FSDPState._init_shared_state,
+                                 groups.foreach_reduce)
 
     @functools.wraps(shard)
-    def tell_and_shard(*arguments: Any, **named: Any) -> Any:
+    def shard_and_tell(*arguments: Any, **named: Any) -> None:
+        shard(*arguments, **named)
         for observer in list(_observers):
             observer.on_shard()
-        return shard(*arguments, **named)
 
     @functools.wraps(initialize)
     def initialize_and_announce(state: Any) -> None:
@@ -67,7 +68,7 @@ def _patch_fsdp() -> None:
             note(parameters)
         return reduce(parameters, *arguments, **named)
 
-    states.FSDPState.init, states.FSDPState._init_shared_state = tell_and_shard, initialize_and_announce
+    groups.FSDPParamGroup.__init__, states.FSDPState._init_shared_state = shard_and_tell, initialize_and_announce
     vars(groups)["foreach_reduce"] = note_and_reduce
 
 
@@ -81,6 +82,13 @@ def _announce(root: Any, observer: RootObserver) -> None:
 def _groups_of(state: Any) -> list[Any]:
     several = getattr(state, "_fsdp_param_groups", None)  # Older releases have at most one group.
     return list(filter(None, [state._fsdp_param_group] if several is None else several))
+
+
+def meshes_of(parameters: Iterable[torch.Tensor]) -> list[tuple[int, ...]]:
+    """Returns the ranks of each mesh that holds some of these parameters."""
+    meshes = {parameter.device_mesh for parameter in parameters if hasattr(parameter, "device_mesh")}
+    with torch.device("cpu"):  # A mesh computes its ranks, and a model may be sharded under torch.device("meta").
+        return sorted(tuple(sorted(mesh.mesh.flatten().tolist())) for mesh in meshes)
 
 
 class Unit:
@@ -99,15 +107,13 @@ class Unit:
         group.post_backward = torch.compiler.disable(lambda *_: wrapper(lambda: type(group).post_backward(group)))
 
     @property
-    def trained_shards(self) -> list[torch.Tensor]:
-        """This rank's parts of the trained parameters, as DTensors."""
-        return [entry.sharded_param for entry in self._group.fsdp_params if entry.sharded_param.requires_grad]
+    def shards(self) -> list[torch.Tensor]:
+        """This rank's parts of the parameters, as DTensors."""
+        return [entry.sharded_param for entry in self._group.fsdp_params]
 
     @property
-    def meshes(self) -> list[list[int]]:
-        """The ranks that hold each trained parameter."""
-        meshes = {cast(Any, shard).device_mesh for shard in self.trained_shards}
-        return [sorted(mesh.mesh.flatten().tolist()) for mesh in meshes]
+    def trained_shards(self) -> list[torch.Tensor]:
+        return [shard for shard in self.shards if shard.requires_grad]
 
     @property
     def has_custom_all_reduce(self) -> bool:

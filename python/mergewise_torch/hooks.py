@@ -3,6 +3,8 @@
 
 import torch
 
+from mergewise_torch.internals import callback
+
 
 class _NodeHook:
     """A hook on the node that adds to parameter.grad, which lives only as long as somebody holds it."""
@@ -22,7 +24,7 @@ def after_gradient(parameter, call):
     A parameter that is used several times gets one call for each backward pass. Returns an object with remove().
     """
     if hasattr(parameter, "register_post_accumulate_grad_hook"):  # torch 2.1 and later
-        return parameter.register_post_accumulate_grad_hook(lambda _: call())
+        return parameter.register_post_accumulate_grad_hook(callback(call))
     with torch.enable_grad():
         node = parameter.expand_as(parameter).grad_fn.next_functions[0][0]
     return _NodeHook(node, node.register_hook(lambda *_: call()))

@@ -1,24 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """Wraps the private names of PyTorch that we use, so that a release that changes one affects few files.
 
-reducer_internals.py has those that change a DDP's reducer, and fsdp_internals.py those of FSDP2.
+reducer_internals.py has those that change a DDP's reducer, reduced.py those that list its parameters, and
+fsdp_internals.py those of FSDP2.
 """
 
 from __future__ import annotations
 
 import contextlib
 import dataclasses
+import functools
 import importlib
 import sys
 import weakref
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Protocol, cast
+from typing import Any, Protocol, TypeVar, cast
 
 import torch
 import torch.distributed as dist
 from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 from torch.utils.hooks import RemovableHandle
+
+Function = TypeVar("Function", bound=Callable[..., Any])
 
 
 def built_buckets(ddp: DistributedDataParallel) -> list[int]:
@@ -52,6 +56,19 @@ def store_values(store: dist.Store, keys: list[str]) -> list[str]:
     return [value.decode() for value in values]
 
 
+def store_swap(store: dist.Store, key: str, expected: str, value: str) -> str:
+    """Writes the value if the key has the expected one, where "" stands for none. Returns what it has then."""
+    return bytes(store.compare_set(key, expected, value)).decode()
+
+
+def store_for_thread(store: dist.Store) -> dist.Store:
+    """The main thread holds its connection for as long as it waits for a key. Not every store can open another."""
+    try:
+        return cast(dist.Store, cast(Any, store).clone())
+    except (AttributeError, RuntimeError):
+        return store
+
+
 def store_delete(store: dist.Store, keys: list[str]) -> None:
     with contextlib.suppress(RuntimeError):  # Not every store can delete.
         for key in keys:
@@ -62,7 +79,12 @@ def timeout_of(group: dist.ProcessGroup, device: torch.device) -> float:
     """Returns the timeout of the process group's collectives, in seconds."""
     # PyTorch 1.13 has no backends.
     backend: Any = group._get_backend(device) if hasattr(group, "_get_backend") else group
-    return float(backend.options._timeout.total_seconds())
+    return float(getattr(backend, "wrapped_pg", backend).options._timeout.total_seconds())
+
+
+def compares_collectives(group: dist.ProcessGroup) -> bool:
+    """Returns whether a group for CPUs was made under TORCH_DISTRIBUTED_DEBUG=DETAIL."""
+    return hasattr(group._get_backend(torch.device("cpu")), "wrapped_pg")
 
 
 def process_groups() -> list[dist.ProcessGroup]:
@@ -176,13 +198,32 @@ def delay_stream() -> None:
     torch.cuda._sleep(2_000_000)
 
 
+def uncompiled(function: Function) -> Function:
+    """Hides a function from torch.compile, which traces all hooks of a backward() inside a compiled function."""
+    # Unlike torch.compiler.disable(), this imports the compiler only in the first call. PyTorch 1.13 has neither.
+    return cast(Function, torch._disable_dynamo(function)) if hasattr(torch, "_disable_dynamo") else function
+
+
+def callback(call: Callable[[], None]) -> Callable[..., None]:
+    """Returns an uncompiled function that ignores its arguments.
+
+    uncompiled(call) would make a reference cycle, which keeps a callback's tensors until the next garbage collection.
+    """
+    return functools.partial(_run_uncompiled, call)
+
+
+@uncompiled
+def _run_uncompiled(call: Callable[[], None], *_: object) -> None:
+    call()
+
+
 def before_ddp_waits(call: Callable[[], None]) -> bool:
     """Runs `call` at the end of the backward pass, before DDP waits for its buckets. Use it in a communication hook.
 
     It returns False outside a backward pass.
     """
     try:
-        torch.autograd.Variable._execution_engine.queue_callback(call)
+        torch.autograd.Variable._execution_engine.queue_callback(callback(call))
     except RuntimeError:
         return False
     return True
@@ -192,7 +233,7 @@ def after_backward(call: Callable[[], None]) -> None:
     """Runs `call` once the backward pass has ended and DDP has written its gradients. Use it in a backward hook."""
     queue = torch.autograd.Variable._execution_engine.queue_callback
     # DDP may queue its own callback later than this. One that is queued by a callback comes after all of those.
-    queue(lambda: queue(call))
+    queue(functools.partial(queue, callback(call)))
 
 
 def hook_after_steps(call: Callable[..., None]) -> RemovableHandle:
@@ -290,15 +331,6 @@ def bypasses_buckets(ddp: DistributedDataParallel) -> str:
     return next((name for name, is_set in found.items() if is_set), "")
 
 
-def reduced_parameters(ddp: DistributedDataParallel) -> list[nn.Parameter] | None:
-    """Returns the parameters of the DDP's reducer, or None if any were frozen or unfrozen after DDP's construction."""
-    parameters = parameters_to_reduce(ddp)
-    logged = ddp._get_ddp_logging_data()
-    size = sum(map(bytes_of, parameters))
-    same = (len(parameters), size) == (logged["num_parameter_tensors"], logged["total_parameter_size_bytes"])
-    return parameters if same else None
-
-
 def live_caps(ddp: DistributedDataParallel) -> dict[str, Any]:
     """Returns the DDP arguments that reproduce this DDP's bucket sizes. They are empty for the default."""
     if getattr(ddp, "bucket_bytes_cap_list", None):
@@ -375,10 +407,6 @@ def bytes_of(tensor: torch.Tensor) -> int:
 
 def has_rebuilt_buckets(ddp: DistributedDataParallel) -> bool:
     return bool(ddp._has_rebuilt_buckets)
-
-
-def parameters_to_reduce(ddp: DistributedDataParallel) -> list[nn.Parameter]:
-    return list(ddp._build_params_for_reducer()[0])
 
 
 def buckets_after_rebuild(ddp: DistributedDataParallel, parameters: list[nn.Parameter], sparse: list[bool],

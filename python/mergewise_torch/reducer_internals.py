@@ -13,7 +13,7 @@ import torch
 import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 
 CommHook = tuple[object, Callable[..., Any]]  # the arguments of register_comm_hook()
 
@@ -103,10 +103,11 @@ class SpareReducer:
             twin.bucket_bytes_cap, twin.bucket_bytes_cap_default = max(twin.bucket_bytes_cap_list), False
             if hasattr(ddp, "_bucket_config"):
                 twin._bucket_config = twin._bucket_config.create(None, caps_mb, False)
-        self._parameters, sparse = twin._build_params_for_reducer()
-        names = twin._build_debug_param_to_name_mapping(self._parameters)
-        with self._gradients_hidden():
-            twin._ddp_init_helper(self._parameters, sparse, names, ddp.static_graph)
+        with reduced.as_constructed(ddp):
+            self._parameters, sparse = twin._build_params_for_reducer()
+            names = twin._build_debug_param_to_name_mapping(self._parameters)
+            with self._gradients_hidden():
+                twin._ddp_init_helper(self._parameters, sparse, names, ddp.static_graph)
         for state, hook in [comm_hook] if comm_hook else [(state, hook) for hook, state in ddp._comm_hooks]:
             twin.register_comm_hook(state, hook)
         self._is_to_be_static = bool(ddp.static_graph)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws sequences of steps, new DDPs, calls, saves, loads, rollbacks, overflows and uneven steps, on two ranks."""
+"""Draws orders of steps, new DDPs, calls, saves, loads, rollbacks, overflows, freezing, restarts and uneven steps."""
 
 from collections import Counter
 
@@ -24,4 +24,5 @@ def test_tune_keeps_its_word_in_any_order_of_events(seed):
 def test_the_sequences_reach_every_property(seeds):
     checked = sum((Counter(of(seed)[0]["checked"]) for seed in seeds), Counter())
     assert set(checked) == {"compressed", "dense", "buckets", "loaded", "rolled back", "late rank",
-                            "forward on one rank", "unused on one rank", "second group", "hsdp"}, checked
+                            "forward on one rank", "unused on one rank", "second group", "hsdp", "freeze", "restart",
+                            "model on one rank"}, checked

@@ -24,7 +24,7 @@ import torch
 import torch.distributed as dist
 from forked_ranks import run_over_tcp
 from gloo_threads import group_for_sparse_gradients
-from mergewise_torch import internals, tune
+from mergewise_torch import internals, reduced, tune
 from mergewise_torch.policies.search import STRATEGIES
 from mergewise_torch.search import costs
 from mergewise_torch.search.clocks import HostClock
@@ -366,7 +366,7 @@ SCENARIOS = {
     "no ddp": partial(not_under_ddp, lambda model: model),
     # It fails.
     "finding": injected(internals, "hook_forward"),
-    "private name": injected(internals, "reduced_parameters"),
+    "private name": injected(reduced, "is_unchanged"),
     "first step": injected(internals, "after_backward"),
     "signing in": injected(driver.Driver, "_sign_in"),
     "key": injected(search, "cache_key"),

@@ -18,7 +18,7 @@ from mergewise_torch import compress_gradients
 from mergewise_torch.ranks import agreement
 from torch.distributed.fsdp import fully_shard
 from train_out_of_step import Net, step, two_replicas
-from tuned_job import EACH_ALONE, RANK, TOPK, TWO_BUCKETS, WFBP, Job, main, on_all_ranks
+from tuned_job import EACH_ALONE, RANK, TOPK, TWO_BUCKETS, WFBP, Job, Sums, main, on_all_ranks, restart
 
 LENGTH = 40
 DDPS = [{}, {"gradient_as_bucket_view": True}, {"find_unused_parameters": True}, {"static_graph": True},
@@ -30,6 +30,10 @@ UNEVEN = {"late rank": 2, "forward on one rank": 3, "unused on one rank": 2, "se
 WEIGHTS = {"step": 8, "accumulate": 4, "overflow": 3, "finish the search": 3, "wrap again": 3, "call again": 2,
            "call otherwise": 1, "save": 3, "load": 2, "roll back": 2, **UNEVEN}
 HSDP_WEIGHTS = {"step": 4, "accumulate": 2, "call otherwise": 2, "roll back": 2, **UNEVEN}
+# A generator of their own puts these between the others, which stay the same for each seed.
+UPSETS = ("freeze", "model on one rank", "restart")
+UPSET_CHANCE = 0.15
+WITHOUT_UPSETS = ["291"]  # It is kept for one exact order of events.
 
 
 class Broken(Exception):
@@ -63,7 +67,7 @@ class Life:
         self.job.call(self.draw.choice(self.calls))
         self.checkpoint, self.since_save, self.repeats_exactly = None, [], False
         self.calm_steps = 0  # since the search, and since the DDP or the call last changed
-        self.checked = Counter()
+        self.checked, self.strays = Counter(), []
 
     def apply(self, operation):
         job = self.job
@@ -89,6 +93,32 @@ class Life:
             self.repeats_exactly = job.tuning.done
         elif self.checkpoint is not None:
             self.go_back(restarts=operation == "load")
+
+    def upset(self, operation, rank):
+        job = self.job
+        if operation == "model on one rank":
+            self.strays.append(model := Sums())
+            if rank == RANK:
+                compress_gradients(model, "int4")
+        elif operation == "restart":
+            if self.checkpoint is None:
+                return
+            if rank == RANK:  # The job ends with a vote that nobody has counted.
+                job.call({"spec": "int4"} if self.calls is FIXED_CALLS else {**TOPK, "steps": 11})
+            restart()
+            self.go_back(restarts=True)
+        elif job.ddp.find_unused_parameters and self.calls is FIXED_CALLS:  # A search would give up.
+            self.advance("frozen step", 1, False)
+        elif job.ddp.static_graph:
+            return
+        else:
+            job.model.requires_grad_(False)
+            with job.ddp.no_sync():
+                job.ddp(torch.ones_like(job.weights, requires_grad=True)).backward()
+            job.model.requires_grad_(True)
+            if self.calm_steps == 0:  # A call may have taken effect, but its first step is still to come.
+                self.calm_steps = -1
+        self.checked[operation] += 1
 
     def step_unevenly(self, operation, rank):
         job, unused, in_backward = self.job, None, None
@@ -124,7 +154,9 @@ class Life:
             job.call(event[1])
             return
         self.calm_steps = self.calm_steps + 1 if job.tuning.done else 0
+        job.model.weights[2].requires_grad_(event[0] != "frozen step")
         job.step(*event[1:])
+        job.model.requires_grad_(True)
         self.check_step()
 
     def check_step(self):
@@ -162,13 +194,30 @@ class Life:
 class ShardedLife:
     def __init__(self, seed, directory):
         self.draw, self.directory, self.group = random.Random(seed), directory, dist.new_group()
-        self.model, self.checked, self.steps, self.lossy_steps = Net(), Counter(), 0, 0
+        self.checked, self.strays = Counter(), []
+        self.start()
+
+    def start(self):
+        self.model, self.steps, self.lossy_steps = Net(), 0, 0
         self.call()
         fully_shard(self.model, mesh=two_replicas()).set_reduce_scatter_unused_params(True)
 
     def call(self):
         self.spec = self.draw.choice(["int8", "int4", "none"])
         self.tuning = compress_gradients(self.model, self.spec)
+
+    def upset(self, operation, rank):
+        if operation == "freeze":
+            self.model.expert.requires_grad_(self.steps == 0)  # FSDP learns in its first step what is trained.
+            self.apply("step")
+            self.model.requires_grad_(True)
+            return
+        self.strays.append(self.model if operation == "restart" else Net())
+        if rank == RANK:
+            compress_gradients(self.strays[-1], "int4", start=1)
+        if operation == "restart":
+            restart()
+            self.start()
 
     def apply(self, operation):
         rank, options = self.draw.randrange(2), {}
@@ -205,8 +254,13 @@ class ShardedLife:
 def run(name, directory):
     kind, weights = (ShardedLife, HSDP_WEIGHTS) if name.startswith("hsdp") else (Life, WEIGHTS)
     life, done = kind(int(name.removeprefix("hsdp")), directory), []
+    upsets = random.Random(name)
     try:
         for operation in life.draw.choices(list(weights), list(weights.values()), k=LENGTH):
+            if upsets.random() < UPSET_CHANCE and name not in WITHOUT_UPSETS:
+                done.append(upset := upsets.choice(UPSETS))
+                print(upset, file=sys.stderr)
+                life.upset(upset, upsets.randrange(2))
             done.append(operation)
             print(operation, file=sys.stderr)  # The test shows this after a crash or a hang.
             life.apply(operation)

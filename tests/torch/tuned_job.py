@@ -18,6 +18,7 @@ import torch.distributed as dist
 from forked_ranks import run_over_tcp
 from mergewise_torch import compress_gradients, tune
 from mergewise_torch.compressing import exchange
+from mergewise_torch.ranks import attempt
 from mergewise_torch.search.candidate import Buckets
 from mergewise_torch.tuning import compressed, search
 from torch import nn
@@ -54,6 +55,15 @@ def on_all_ranks(tensor):
     copies = [torch.empty_like(tensor) for _ in range(2)]
     dist.all_gather(copies, tensor)
     return copies
+
+
+def restart():
+    """The ranks forget their votes and the store keeps them, as under torchrun. Each agent counts its own restarts."""
+    dist.barrier()
+    if ended := attempt._attempts.pop(dist.group.WORLD, None):
+        ended._stop()
+    os.environ["TORCHELASTIC_RESTART_COUNT"] = str(int(os.environ.get("TORCHELASTIC_RESTART_COUNT", 0)) + RANK)
+    dist.barrier()
 
 
 class Job:
@@ -102,7 +112,8 @@ class Job:
             first, second = (sum(gradient_of(batch, rank) for batch in batches) for rank in (0, 1))
             if unused is not None:
                 second.split(SIZES)[unused].zero_()
-            self.dense_weights = self.dense_weights - (first + second) / 2
+            trained = torch.cat([torch.full(weight.shape, weight.requires_grad) for weight in self.model.weights])
+            self.dense_weights = self.dense_weights - trained * (first + second) / 2
         self.batch, self.steps_of_ddp = batches.stop, self.steps_of_ddp + 1
 
     def train(self, steps):

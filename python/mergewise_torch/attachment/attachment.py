@@ -23,12 +23,12 @@ import torch.distributed as dist
 from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals, output, reducer_internals
+from mergewise_torch import internals, output, reduced, reducer_internals
 from mergewise_torch.attachment import spawning, support
 from mergewise_torch.attachment.calls import Arguments, Calls, own_rank
 from mergewise_torch.attachment.checkpoint import Saved
 from mergewise_torch.attachment.compressor import Compressor
-from mergewise_torch.attachment.confirmation import Confirmation, StepWatch
+from mergewise_torch.attachment.confirmation import Confirmation, StepWatch, Voters
 from mergewise_torch.attachment.finder import WrapperFinder
 from mergewise_torch.attachment.guard import Guard
 from mergewise_torch.attachment.policy import Policy
@@ -56,6 +56,7 @@ class _Reducer:
     own_buckets: dict[str, Any]
     caps: list[float]
     guard: Guard | None = None
+    group: Callable[[], dist.ProcessGroup | None] = lambda: None  # that the setup was made for
     left_at: object = None  # the model's steps and hook when another DDP took over, if this one was running
 
 
@@ -90,9 +91,10 @@ class Attachment:
         self.calls, self.finder, self.traffic = Calls(self), WrapperFinder(self), Traffic()
         self.compressor = Compressor(self._on_hook_failure)
         self.replicas = Replicas(self)
-        self.model, self.kind = weakref.ref(model), type(model).__name__
+        self.model = weakref.ref(model)
         self.module: Callable[[], nn.Module | None] = lambda: None  # what the current DDP wraps
         self.ranks = 0  # of the current DDP
+        self.reduced_ids: set[int] = set()  # of the parameters in the current DDP's reducer
         self.is_compiled = False  # whether the current DDP runs under torch.compile
         self._ddp: Callable[[], DistributedDataParallel | None] = lambda: None
         self._reducer = _Reducer({}, [])  # of the current DDP
@@ -101,6 +103,7 @@ class Attachment:
         self._change: _Change | None = None
         self._rebuild_watch: StepWatch | None = None  # It outlasts its change if a new call ends that early.
         self._parameter_ids: set[int] = set()
+        self._searches = False  # whether the setup is that of tune()
         _attachments.append(self)
         weakref.finalize(model, self._on_model_deleted).atexit = False
 
@@ -142,9 +145,11 @@ class Attachment:
 
     def on_unusable_wrapper(self, wrapper: nn.Module, error: Exception) -> None:
         expects_vote = self.wanted or any(not call.policy.request.searches for call in self.calls.pending)
-        if expects_vote and isinstance(wrapper, DistributedDataParallel) and not isinstance(error, support.Unsupported):
-            self.calls.sign_in()  # The other ranks will ask this one in their first step.
-            Confirmation(wrapper.process_group, self.kind, "", agreement.problem_of(error)).cast()
+        if isinstance(wrapper, DistributedDataParallel) and not isinstance(error, support.Unsupported):
+            with contextlib.suppress(RuntimeError, ValueError):  # A lazy module has no shapes, and DDP rejects it.
+                self.calls.sign_in(Voters.of(wrapper))  # The other ranks will ask this one in their first step.
+                if expects_vote:
+                    Confirmation(wrapper, "", agreement.problem_of(error)).cast()
         self.calls.end_latest(error)
         self._give_up(agreement.problem_of(error), own_rank() == 0)
 
@@ -179,11 +184,12 @@ class Attachment:
             self._stop_compressing()
         if is_new:
             self._move_to(ddp)
-        elif self.phase is Phase.SWAPPING and reducer_internals.can_change_reducer(ddp):
+        if ddp.process_group is not self._reducer.group():
+            self._leave_group(ddp)
+        if self.phase is Phase.SWAPPING and reducer_internals.can_change_reducer(ddp):
             self._swap(ddp)
         if self.calls.pending:
-            group = ddp.process_group
-            self.calls.take_effect(internals.members_of(group), agreement.deadline_for(group, self._device), ddp)
+            self.calls.take_effect(Voters.of(ddp), ddp.process_group, self._device, ddp)
         try:  # Nothing below decides about a collective, except in a search, which reports its own failures.
             if self.compressor.has_residuals:
                 self._check_weights(ddp, is_new)
@@ -202,13 +208,13 @@ class Attachment:
             elif self._needs_reducer():
                 self._build_reducer(ddp, change)
 
-    def before_all_reduce(self, members: list[int], deadline: float) -> None:
+    def before_all_reduce(self, voters: Voters, group: dist.ProcessGroup, device: torch.device) -> None:
         """FSDP2 is about to reduce gradients."""
         current = self.calls.current
         if self.calls.pending:
-            self.calls.take_effect(members, deadline, None)
+            self.calls.take_effect(voters, group, device, None)
         elif self.replicas.progress is None and self.wanted.compress and current and current.takes_fsdp2:
-            self.wanted, should_log = Setup(), dist.get_rank() == members[0]  # It has been trained under DDP before.
+            self.wanted, should_log = Setup(), dist.get_rank() == voters.members[0]  # It has been under DDP before.
             try:
                 current.take_effect_in_fsdp(None, should_log)
             except (support.Unsupported, agreement.Disagreement) as error:
@@ -224,31 +230,37 @@ class Attachment:
         """
         self._end_change()
         self.wanted = self.running = setup
-        reducer, problem = self._reducer, ""
+        self._reducer.group, problem = weakref.ref(ddp.process_group), ""
+        if policy is not None:
+            self._searches = policy.request.searches
         needs_vote = setup.compress is not None or self._needs_reducer()
         try:
-            if needs_vote:
-                support.check_ddp(ddp, setup.compress, reducer.guard is not None)
-            if setup.compress is not None and reducer.guard is None:
-                guard = Guard(ddp, self.traffic, None, internals.is_learning_graph(ddp))
-                reducer_internals.register_unlisted_hook(ddp, *guard.comm_hook)
-                self._note_reducer(ddp, reducer.caps, guard)
-            if saved is None:
-                self.compressor.move_to(ddp, setup)
-            else:
-                self.compressor.restore(ddp, setup, saved.state["compression"] or {"hook": None, "owed": {}})
-                self.traffic.restore(saved.counters)
-            if self.compressor.hook is not None:
-                self.compressor.hook.wrappers.pin(ddp, setup.caps if self._needs_reducer() else None)
+            with reduced.as_constructed(ddp):
+                if needs_vote:
+                    support.check_ddp(ddp, setup.compress, self._reducer.guard is not None)
+                self._prepare(ddp, setup, saved)
         except Exception as error:
             problem = agreement.problem_of(error)
         if needs_vote:
-            confirmation = Confirmation(ddp.process_group, self.kind, repr(setup.caps), problem)
+            confirmation = Confirmation(ddp, repr(setup.caps), problem)
             self._await_votes(ddp, _Change(confirmation, policy, saved is not None))
         elif policy is not None:
             should_log = ddp.process_group.rank() == 0
             policy.not_confirmed(problem, should_log) if problem else policy.confirmed(should_log)
         self.calls.refresh()
+
+    def _prepare(self, ddp: DistributedDataParallel, setup: Setup, saved: Saved | None) -> None:
+        if setup.compress is not None and self._reducer.guard is None:
+            guard = Guard(ddp, self.traffic, None, internals.is_learning_graph(ddp))
+            reducer_internals.register_unlisted_hook(ddp, *guard.comm_hook)
+            self._note_reducer(ddp, self._reducer.caps, guard)
+        if saved is None:
+            self.compressor.move_to(ddp, setup)
+        else:
+            self.compressor.restore(ddp, setup, saved.state["compression"] or {"hook": None, "owed": {}})
+            self.traffic.restore(saved.counters)
+        if self.compressor.hook is not None:
+            self.compressor.hook.wrappers.pin(ddp, setup.caps if self._needs_reducer() else None)
 
     def _await_votes(self, ddp: DistributedDataParallel, change: _Change) -> None:
         self.phase, self._change, guard = Phase.CONFIRMING, change, self._reducer.guard
@@ -288,7 +300,8 @@ class Attachment:
         return confirmed
 
     def _needs_reducer(self) -> bool:
-        has_needless_hook = self._reducer.guard is not None and self.running.compress is None
+        """Without a compressor our hook sends as DDP does, so it is only in the way of a search."""
+        has_needless_hook = self._reducer.guard is not None and self.running.compress is None and self._searches
         return self.running.caps != self._reducer.caps or has_needless_hook
 
     def _build_reducer(self, ddp: DistributedDataParallel, change: _Change) -> None:
@@ -309,6 +322,7 @@ class Attachment:
     def _swap(self, ddp: DistributedDataParallel) -> None:
         change = self._change
         assert change is not None and change.spare is not None
+        change.spare.forget_used(ddp)
         change.spare.keep(ddp)
         self._note_reducer(ddp, self.running.caps, change.guard)
         if (hook := self.compressor.hook) is not None and hook.state is not None:
@@ -366,6 +380,10 @@ class Attachment:
         """Of several DDPs with different parts of the model, only one is ours, or the setup would move in each step."""
         if ddp.process_group.size() == 1 and self._ddp() is not None and self.ranks > 1:
             return False  # One rank alone may use such a DDP, and must then continue like the others.
+        if nested := support.nested_in(ddp):
+            self.calls.warn_once(support.NESTED)
+            if any(_parameter_ids(inner) == _parameter_ids(ddp) for inner in nested):
+                return False
         if ddp.module is self.module() or not self._parameter_ids:
             return True
         theirs = _parameter_ids(ddp.module)
@@ -389,6 +407,10 @@ class Attachment:
             weakref.finalize(ddp, self._on_ddp_deleted).atexit = False
         self._ddp, self.module, self._reducer = weakref.ref(ddp), weakref.ref(ddp.module), self._reducers[ddp]
         self._parameter_ids, self.ranks = _parameter_ids(ddp.module), ddp.process_group.size()
+        with contextlib.suppress(Exception):  # If PyTorch has changed, check_ddp() tells all ranks.
+            self.reduced_ids = set(map(id, reduced.parameters_of(ddp)))
+            if not self.reduced_ids.issuperset(map(id, reduced.trained_now(ddp))):
+                self.calls.warn_once(support.THAWED)
         self.is_compiled = ddp in self.finder.compiled or internals.has_compiled_part(ddp)
         self._device = next(ddp.parameters()).device
         if self._reducer.left_at != self._position():
@@ -407,6 +429,15 @@ class Attachment:
         if self.calls.current is not None:
             self.calls.current.leave_wrapper()
 
+    def _leave_group(self, ddp: DistributedDataParallel) -> None:
+        """The compressor, an open vote and a spare reducer all belong to the ranks of the DDP's earlier group."""
+        self._end_change()
+        self._close_rebuild_watch()
+        self._reducer.group, self.ranks = weakref.ref(ddp.process_group), ddp.process_group.size()
+        if self.running != Setup(self._reducer.caps):
+            self.running = Setup(self._reducer.caps)
+            self._give_up(support.NEW_GROUP, ddp.process_group.rank() == 0)
+
     def _note_reducer(self, ddp: DistributedDataParallel, caps: list[float], guard: Guard | None) -> None:
         reducer, reference = self._reducers[ddp], weakref.ref(ddp)
         reducer.caps, reducer.guard = caps, guard
@@ -424,7 +455,7 @@ class Attachment:
         self._note_reducer(ddp, [], None)
 
     def _check_weights(self, ddp: DistributedDataParallel, is_new: bool) -> None:
-        drops = self.compressor.drop_if_weights_were_loaded(ddp.module, self.traffic.counters.steps, is_new)
+        drops = self.compressor.drop_if_weights_were_loaded(ddp, self.traffic.counters.steps, is_new)
         if drops and (policy := self.calls.current) is not None:
             self.calls.warn_once(f"other weights were loaded into the model, so {policy.name} drops the residuals of "
                                  f"the steps before: to return to a checkpoint exactly, also call {policy.name}() with "

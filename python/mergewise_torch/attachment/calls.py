@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Takes the calls for one model. Each takes effect in the next step, on all ranks or on none.
 
-A rank signs in at the store when it makes a call, or as soon as it has a process group. So at a forward pass the others
-know that it will come, however late it is. They wait only for a rank that has not signed in, and only until a deadline.
+A rank signs in at the store once it has made a call and the model has a wrapper. So at a forward pass the others know
+that it will come, however late it is. They wait only for a rank that has not signed in, and only until a deadline. A
+model without a wrapper takes part in no vote, since the other ranks may not have it.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import atexit
 import contextlib
 import os
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -19,15 +20,17 @@ import torch
 import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import output
+from mergewise_torch import internals, output
 from mergewise_torch.attachment import checkpoint, support
 from mergewise_torch.attachment.checkpoint import Saved, Source
+from mergewise_torch.attachment.confirmation import Voters
 from mergewise_torch.attachment.policy import Policy
 from mergewise_torch.attachment.setup import Request
 from mergewise_torch.compressing.state_dict import write
 from mergewise_torch.errors import BucketError, MergewiseError
 from mergewise_torch.global_hooks import OPTIMIZER_STEPS
 from mergewise_torch.ranks import agreement
+from mergewise_torch.ranks.attempt import current_attempt
 from mergewise_torch.tuning_result import Tuning
 
 if TYPE_CHECKING:
@@ -35,6 +38,9 @@ if TYPE_CHECKING:
 
 REPLACED = "A later call replaced this one."
 CALLS_DIFFER = "the ranks called it with different arguments, or have different releases of mergewise"
+# A rank whose model has no wrapper yet is waited for during this share of the group's timeout. Its call may be for
+# another model, and then its all-reduce must not time out.
+TIMEOUT_SHARE = 0.9
 Arguments = tuple[type[Policy], Request, Source | None, str, Tuning]  # of Calls.call()
 
 _forks = 0  # of this process, while it had no process group
@@ -57,8 +63,22 @@ class _Pending:
     problem: str  # why this rank cannot follow it
     # A model's first search changes nothing at first, and finds out by itself whether all ranks take part.
     needs_all: bool
-    ballot: agreement.Ballot | None = None
+    vote: agreement.Vote | None = None
+    ballots: dict[Voters, agreement.Ballot] = field(default_factory=dict)
     saved: Saved | None = None
+
+    def own_vote(self) -> agreement.Vote:
+        """Reads the checkpoint the first time."""
+        if self.vote is None or self.vote.rank != dist.get_rank():
+            offer = {"position": "", "unreadable": ""}
+            if self.source is not None:
+                try:
+                    self.saved = Saved.read(self.source, dist.get_rank(), self.policy.request)
+                    offer["position"] = self.saved.position
+                except Exception as error:
+                    offer["unreadable"] = agreement.problem_of(error)
+            self.vote = agreement.Vote({"call": f"{self.policy.request}, {self.source is None}"}, self.problem, offer)
+        return self.vote
 
 
 class Calls:
@@ -68,6 +88,7 @@ class Calls:
         self.attachment = attachment
         self._latest: Policy | None = None
         self._results: list[Tuning] = []
+        self._voters: set[Voters] = set()  # of each wrapper that the model has had
         self._warned: set[str] = set()
         self._has_scanned_again = self._logs_at_exit = False
         self._forks = _forks
@@ -117,6 +138,8 @@ class Calls:
         support.check_torch()
         self.sign_in()
         if problem:
+            if self._owes_a_vote():
+                self.attachment.watch(policy.takes_fsdp2)
             raise BucketError(problem)
         for module in model.modules():
             support.check_wrapper(module, policy.takes_fsdp2)
@@ -133,24 +156,27 @@ class Calls:
         return [(type(call.policy), call.policy.request, call.source, call.problem, call.policy.tuning)
                 for call in self.pending]
 
-    def sign_in(self) -> None:
-        """Reads the checkpoints of the pending calls, and tells the other ranks about them. It waits for none."""
-        for call in self.pending if dist.is_initialized() else ():
-            if call.needs_all and not (call.ballot and call.ballot.is_current):
-                offer = {"position": "", "unreadable": ""}
-                if call.source is not None:
-                    try:
-                        call.saved = Saved.read(call.source, dist.get_rank(), call.policy.request)
-                        offer["position"] = call.saved.position
-                    except Exception as error:
-                        offer["unreadable"] = agreement.problem_of(error)
-                vote = agreement.Vote({"call": f"{call.policy.request}, {call.source is None}"}, call.problem, offer)
-                call.ballot = agreement.Ballot(("call", self.attachment.kind), vote)
+    def sign_in(self, *of_wrappers: Voters) -> None:
+        """Reads the checkpoints of the pending calls, and tells the ranks of these and all earlier wrappers."""
+        self._voters.update(of_wrappers)
+        calls = [call for call in self.pending if call.needs_all and dist.is_initialized()]
+        for call in calls:
+            vote = call.own_vote()
+            for voters in self._voters:
+                if voters not in call.ballots or not call.ballots[voters].is_current:
+                    call.ballots[voters] = agreement.Ballot(("call", voters), vote)
+        if calls:
+            current_attempt().promise(self, is_open=not self._voters)
 
-    def take_effect(self, members: list[int], deadline: float, ddp: DistributedDataParallel | None) -> None:
+    def _owes_a_vote(self) -> bool:
+        """Whether a call has failed on this rank, and the others must still learn that."""
+        return any(call.problem and call.needs_all and not call.ballots for call in self.pending)
+
+    def take_effect(self, voters: Voters, group: dist.ProcessGroup, device: torch.device,
+                    ddp: DistributedDataParallel | None) -> None:
         """Applies the pending calls in their order, as a rank does that has made a forward pass between them."""
-        self.sign_in()
-        calls, self.pending, is_first = self.pending, [], dist.get_rank() == members[0]
+        self.sign_in(voters)
+        calls, self.pending, is_first = self.pending, [], dist.get_rank() == voters.members[0]
         OPTIMIZER_STEPS.remove(self._on_optimizer_step)
         self._logs_at_exit = own_rank() == 0
         for call in calls:
@@ -159,7 +185,9 @@ class Calls:
             try:
                 if policy.done:
                     continue
-                saved = self._agree(call, members, deadline, ddp, has_earlier)
+                saved = self._agree(call, voters, group, device, has_earlier)
+                if isinstance(saved, Saved) and ddp is not None:
+                    saved = self._fitting(saved, ddp.module)
                 self._start(policy, saved, ddp, is_first)
             except agreement.Disagreement as error:
                 policy.rejected(_reason_of(error, "make the same call on all of them"), error.should_log, has_earlier)
@@ -171,11 +199,13 @@ class Calls:
                     earlier.end(REPLACED)
         self.refresh()
 
-    def _agree(self, call: _Pending, members: list[int], deadline: float, ddp: DistributedDataParallel | None,
+    def _agree(self, call: _Pending, voters: Voters, group: dist.ProcessGroup, device: torch.device,
                has_earlier: bool) -> Saved | MergewiseError | None:
         """Raises a Disagreement unless all ranks have made the call. Returns its checkpoint, or why none can resume."""
         try:
-            votes = call.ballot.count(members, deadline) if call.ballot else []
+            votes = [] if not call.needs_all else call.ballots[voters].count(
+                voters.members, agreement.deadline_for(group, device),
+                seconds_if_promised=TIMEOUT_SHARE * internals.timeout_of(group, device))
         except agreement.Disagreement as error:
             if has_earlier or not call.policy.request.searches:
                 raise
@@ -184,12 +214,17 @@ class Calls:
             return BucketError(unreadable)
         if len({vote.offer["position"] for vote in votes}) > 1:
             return BucketError("the ranks' files were saved at different steps")
+        return call.saved
+
+    def _fitting(self, saved: Saved, module: torch.nn.Module) -> Saved | MergewiseError:
         try:
-            if call.saved is not None and ddp is not None:
-                call.saved.check_job(ddp.module, len(members))
+            saved.check_job(self._job_of(module))
         except BucketError as error:
             return error
-        return call.saved
+        return saved
+
+    def _job_of(self, module: torch.nn.Module) -> dict[str, object]:
+        return checkpoint.job_of(module, self.attachment.ranks, self.attachment.reduced_ids)
 
     def _start(self, policy: Policy, saved: Saved | MergewiseError | None, ddp: DistributedDataParallel | None,
                should_log: bool) -> None:
@@ -243,7 +278,8 @@ class Calls:
             OPTIMIZER_STEPS.remove(self._on_optimizer_step)
         if latest is not None and latest.done:
             atexit.unregister(self._at_exit)
-            attachment.finder.stop_if_idle()
+            if not self._owes_a_vote():
+                attachment.finder.stop_if_idle()
 
     def save(self, directory: Path) -> None:
         write(checkpoint.file_in(directory, own_rank()), self._state()[0])
@@ -270,7 +306,7 @@ class Calls:
                 return state, request
         module, progress = attachment.module(), attachment.replicas.progress
         return {"schema": checkpoint.SCHEMA,
-                "job": None if module is None else checkpoint.job_of(module, attachment.ranks),
+                "job": None if module is None else self._job_of(module),
                 "question": request.question, "steps": latest.steps,
                 "verdict": latest.outcome and asdict(latest.outcome), "counters": asdict(attachment.traffic.counters),
                 "compression": None if resuming else attachment.compressor.state_dict(module),

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -82,11 +82,11 @@ class Saved:
         return repr((state["job"], state["steps"], self.outcome is None, self.counters.lossy_steps,
                      state.get("replicas")))
 
-    def check_job(self, module: nn.Module, ranks: int) -> None:
-        saved = self.state["job"] or job_of(module, ranks)
+    def check_job(self, job: dict[str, object]) -> None:
+        saved, ranks = self.state["job"] or job, job["ranks"]
         if saved["ranks"] != ranks:
             raise BucketError(f"{self.source} was saved by a job of {saved['ranks']} ranks, and this one has {ranks}")
-        if saved != job_of(module, ranks):
+        if _hashes_in(saved).isdisjoint(_hashes_in(job)):
             raise BucketError(f"{self.source} was saved for a model with other trained parameters")
 
 
@@ -94,11 +94,23 @@ def file_in(directory: Path, rank: int) -> Path:
     return directory / f"mergewise-rank{rank}.pt"
 
 
-def job_of(module: nn.Module, ranks: int) -> dict[str, object]:
-    """Returns the number of ranks and a hash of the trained parameters, which a checkpoint must match."""
-    trained = [(name, tuple(parameter.shape), str(parameter.dtype))
-               for name, parameter in internals.parameters_by_name(module).items() if parameter.requires_grad]
-    return {"ranks": ranks, "parameters": hashlib.sha256(repr(trained).encode()).hexdigest()[:16]}
+def job_of(module: nn.Module, ranks: int, reduced_ids: set[int]) -> dict[str, object]:
+    """Returns the number of ranks and a hash of the trained parameters, which a checkpoint must match.
+
+    While DDP reduces other parameters than are being trained, a match of their hash is enough too.
+    """
+    def hash_of(counts: Callable[[nn.Parameter], bool]) -> str:
+        listed = [(name, tuple(parameter.shape), str(parameter.dtype))
+                  for name, parameter in internals.parameters_by_name(module).items() if counts(parameter)]
+        return hashlib.sha256(repr(listed).encode()).hexdigest()[:16]
+
+    trained = hash_of(lambda parameter: parameter.requires_grad)
+    reduced = hash_of(lambda parameter: id(parameter) in reduced_ids)
+    return {"ranks": ranks, "parameters": trained, **({} if reduced == trained else {"reduced": reduced})}
+
+
+def _hashes_in(job: dict[str, object]) -> set[object]:
+    return {job[key] for key in ("parameters", "reduced") if key in job}
 
 
 def as_state_dict(state: State, rank: int, tuning: object, is_portable: bool) -> State:

@@ -11,7 +11,7 @@ from typing import Any
 from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals, output
+from mergewise_torch import internals, output, reduced
 from mergewise_torch.attachment.leftovers import Leftovers
 from mergewise_torch.attachment.setup import Compress, Setup
 from mergewise_torch.compressing import CompressionState, callers, settings_of
@@ -35,9 +35,15 @@ class Hook:
     caveats: list[str]  # its warnings, collected so that only one rank prints them
     on_failure: Callable[[], None]
     failure: str = ""  # Either all ranks have one, or none has.
+    has_room: bool = False  # whether a search has made sure that its memory fits
 
     def fail(self, reason: str) -> None:
+        """Frees the hook's memory before the optimizer needs it. Only residuals stay, for the next gradients."""
         self.failure = reason
+        if self.state is not None:
+            self.state.release()
+            if self.state.lossy_steps == 0:
+                self.state = None
         self.on_failure()
 
 
@@ -132,7 +138,7 @@ class Compressor:
         self.leftovers.clear()
         self._loaded_weights = None
 
-    def drop_if_weights_were_loaded(self, module: nn.Module, steps: int, is_new: bool) -> bool:
+    def drop_if_weights_were_loaded(self, ddp: DistributedDataParallel, steps: int, is_new: bool) -> bool:
         """Drops the residuals of steps that the training has taken back without resume=, and tells whether it did.
 
         Call it before each forward pass while `has_residuals`, with the steps so far and whether the DDP is new.
@@ -149,7 +155,8 @@ class Compressor:
         if not self.has_residuals:
             self._loaded_weights = None
         elif is_new or self._loaded_weights is None:
-            self._loaded_weights = LoadedWeights(module)
+            with reduced.as_constructed(ddp):
+                self._loaded_weights = LoadedWeights(ddp.module)
             self._loaded_weights.begin_pass()
         return drops
 

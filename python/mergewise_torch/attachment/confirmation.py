@@ -10,37 +10,47 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
+from typing import NamedTuple
 
 import torch
-import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 from mergewise_torch.attachment.step_end import BackwardHooks
 from mergewise_torch.ranks import agreement, failure
+
+
+class Voters(NamedTuple):
+    """Names a model in the votes of its ranks. Only its wrapper tells which ranks have it."""
+
+    members: tuple[int, ...]
+    shapes: tuple[tuple[int, ...], ...] = ()  # of the parameters under DDP
+
+    @classmethod
+    def of(cls, ddp: DistributedDataParallel) -> Voters:
+        return cls(tuple(internals.members_of(ddp.process_group)), reduced.shapes_of(ddp))
 
 
 class Confirmation:
     """`problem` is why this rank cannot have the setup. A rank `is_idle` if it has had no batch under join() so far."""
 
-    def __init__(self, group: dist.ProcessGroup, model: str, setup: str, problem: str) -> None:
+    def __init__(self, ddp: DistributedDataParallel, setup: str, problem: str) -> None:
         self.problem, self.is_idle = problem, True
-        self._group, self._setup = group, setup
+        self._group, self._setup = ddp.process_group, setup
         self.is_first = self._group.rank() == 0
-        self._members = internals.members_of(self._group)
-        self._topic = "setup", self._members, model
+        self._voters = Voters.of(ddp)
         self._ballot: agreement.Ballot | None = None
 
     def cast(self) -> agreement.Ballot:
         if self._ballot is None:
             vote = agreement.Vote({"the setup": self._setup}, self.problem, {"idle": str(self.is_idle)})
-            self._ballot = agreement.Ballot(self._topic, vote)
+            self._ballot = agreement.Ballot(("setup", self._voters), vote)
         return self._ballot
 
     def count(self, device: torch.device) -> bool:
         """Returns False if this step must be dense since a rank is idle, or raises a Disagreement."""
         ballot, self._ballot = self.cast(), None
-        votes = ballot.count(self._members, internals.timeout_of(self._group, device),
+        votes = ballot.count(self._voters.members, internals.timeout_of(self._group, device),
                              functools.partial(failure.check_connections, self._group))
         return all(vote.offer["idle"] == "False" for vote in votes)
 

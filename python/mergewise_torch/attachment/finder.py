@@ -16,8 +16,9 @@ import torch
 from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals, reducer_internals
+from mergewise_torch import internals, reduced, reducer_internals
 from mergewise_torch.attachment import support
+from mergewise_torch.attachment.confirmation import Voters
 from mergewise_torch.global_hooks import FORWARD_PASSES, REGISTRATIONS
 from mergewise_torch.heap import live_objects
 
@@ -94,11 +95,13 @@ class WrapperFinder:
         if isinstance(child, nn.ParameterList):  # It has no forward pass, so the user has not made this DDP.
             raise support.Unsupported(support.REPLICATE)
         if not internals.has_hidden_forward_hook(ddp):
+            reduced.remember(ddp, child)
             internals.hook_forward(ddp, torch.compiler.disable(self._attachment.before_forward))
             reducer_internals.observe_join(ddp, self._attachment)
             self.has_ddp = True
             FORWARD_PASSES.remove(self._before_any_forward)
-            self._attachment.calls.sign_in()
+            if ddp.process_group in internals.process_groups():  # An old DDP can outlive its group.
+                self._attachment.calls.sign_in(Voters.of(ddp))
 
 
 def _wrapped_by(parent: nn.Module) -> list[nn.Module]:

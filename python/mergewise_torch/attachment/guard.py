@@ -4,6 +4,9 @@
 A bucket is sent at once if its buffers exist. Otherwise it is held back, with all later ones, until the end of the
 backward pass, where DDP would wait for the other ranks too. There the ranks allocate, and agree that all have
 succeeded. If one has not, all of them send these buckets and all later ones dense.
+
+On a GPU, the buffers must also fit at the step's peak. The first step frees them again, so that the second one can
+measure that peak with the optimizer's state.
 """
 
 from __future__ import annotations
@@ -16,13 +19,15 @@ import torch.distributed as dist
 from torch.futures import Future
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals, reducer_internals
+from mergewise_torch import gpu_memory, internals, reduced, reducer_internals
 from mergewise_torch.attachment.compressor import Hook
+from mergewise_torch.attachment.support import NEW_GROUP
 from mergewise_torch.attachment.traffic import Traffic
 from mergewise_torch.compressing import CompressionState, compression_hook
 from mergewise_torch.compressing.exchange import Exchange
 from mergewise_torch.errors import CompressionError
 from mergewise_torch.kernels.streams import new_future
+from mergewise_torch.quantized import nccl_memory
 from mergewise_torch.ranks import agreement, failure
 
 
@@ -36,9 +41,9 @@ class Guard:
         self.confirm: Callable[[], bool] | None = None
         self._ddp, self._group, self._traffic = weakref.ref(ddp), ddp.process_group, traffic
         self._is_learning = is_learning
-        self._parameters, self._received = len(internals.parameters_to_reduce(ddp)), 0
+        self._parameters, self._received = len(reduced.parameters_of(ddp)), 0
         self._held: list[tuple[dist.GradBucket, Future[torch.Tensor]]] = []
-        self._is_counted = False
+        self._is_counted = self._has_stepped = False
         self._dense = Exchange()
 
     @property
@@ -46,6 +51,8 @@ class Guard:
         return self, compression_hook
 
     def reduce(self, bucket: dist.GradBucket) -> Future[torch.Tensor]:
+        if (ddp := self._ddp()) is not None and ddp.process_group is not self._group:
+            self._follow(ddp.process_group)
         if self._received == 0:
             self._is_counted = False
         # In a static graph's first pass, DDP calls no bucket the last one.
@@ -66,6 +73,12 @@ class Guard:
         self._is_learning &= not is_last
         return future
 
+    def _follow(self, group: dist.ProcessGroup) -> None:
+        """The old group may have failed in the middle of a step, and a call of ddp.forward() runs no other hook."""
+        self._group, self._received, self._held = group, 0, []
+        if (hook := self.hook) and hook.state and not hook.failure and not hook.state.averages_over(group):
+            hook.fail(NEW_GROUP)
+
     def _end_pass(self) -> None:
         ddp, held, self._held = self._ddp(), self._held, []
         buckets, means = [bucket for bucket, _ in held], []
@@ -81,6 +94,7 @@ class Guard:
                 with torch.no_grad():
                     for (_, future), mean in zip(held, means or self._start(buckets, confirmed), strict=True):
                         future.set_result(mean.wait())  # On a GPU only the current stream waits.
+                self._release_after_first_step(buckets[0].buffer().device)
             except Exception as error:
                 self._wake_others(error)
                 raise
@@ -89,6 +103,11 @@ class Guard:
         if self._is_learning or not internals.before_ddp_waits(finish):
             finish()
 
+    def _release_after_first_step(self, device: torch.device) -> None:
+        if not self._has_stepped and device.type == "cuda" and (hook := self.hook) and hook.state and not hook.has_room:
+            hook.state.release()
+        self._has_stepped = True
+
     def _start(self, buckets: list[dist.GradBucket], confirmed: bool | None) -> list[Future[torch.Tensor]]:
         if confirmed is None:
             confirmed = self.confirm is None or self.confirm()
@@ -96,21 +115,38 @@ class Guard:
         state = hook.state if confirmed and hook is not None and not hook.failure else None
         if hook is not None and state is not None:
             try:
-                self._prepare(state, buckets)
+                self._prepare(state, buckets, hook.has_room)
             except (CompressionError, agreement.Disagreement) as error:
                 hook.fail(str(error))
                 state = None
         return [self._send(bucket, state) for bucket in buckets]
 
-    def _prepare(self, state: CompressionState, buckets: list[dist.GradBucket]) -> None:
+    def _prepare(self, state: CompressionState, buckets: list[dist.GradBucket], has_room: bool) -> None:
         if state.needs_check:
             state.agree()
-        problem = ""
+        problem, device = "", buckets[0].buffer().device
         try:
-            state.allocate(*buckets)
+            if device.type == "cuda" and not has_room:
+                problem = self._allocate_on_gpu(state, buckets, device)
+            else:
+                state.allocate(*buckets)
         except Exception as error:
             problem = f"rank {state.rank} could not allocate memory for the compressor ({type(error).__name__})"
-        agreement.agree(agreement.Vote(problem=problem), self._group, buckets[0].buffer().device)
+        if problem:
+            state.release()  # The vote needs memory too.
+        agreement.agree(agreement.Vote(problem=problem), self._group, device)
+
+    def _allocate_on_gpu(self, state: CompressionState, buckets: list[dist.GradBucket], gpu: torch.device) -> str:
+        """Returns why the new buffers would not fit in later steps, or ""."""
+        peak, before = gpu_memory.expected_peak(gpu), torch.cuda.memory_allocated(gpu)
+        state.allocate(*buckets)
+        of_nccl = nccl_memory.due.get(self._group, 0) if state.settings.bits else 0
+        try:
+            if (added := torch.cuda.memory_allocated(gpu) - before) > 0:
+                gpu_memory.require_room(gpu, peak, added, of_nccl)
+        except MemoryError as error:
+            return f"on rank {dist.get_rank()}, {error}"
+        return ""
 
     def _send(self, bucket: dist.GradBucket, state: CompressionState | None) -> Future[torch.Tensor]:
         ddp, divisor = self._ddp(), self._group.size()

@@ -7,7 +7,7 @@ import torch
 from torch import nn
 from torch.utils.hooks import RemovableHandle
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 from mergewise_torch.kernels import streams
 
 ByParameter = dict[nn.Parameter, torch.Tensor]  # residuals without the loss scale
@@ -31,9 +31,10 @@ class Leftovers:
         for parameter, residual in residuals.items():
             if parameter in self.residuals:
                 self.residuals[parameter] += residual.to(self.residuals[parameter].device)
-            elif parameter.requires_grad:
+            else:
                 self.residuals[parameter] = residual
-                self._handles[parameter] = parameter.register_post_accumulate_grad_hook(self._add_to_gradient)
+                with reduced.thawed([parameter]):
+                    self._handles[parameter] = parameter.register_post_accumulate_grad_hook(self._add_to_gradient)
 
     def clear(self) -> None:
         for handle in self._handles.values():
@@ -56,6 +57,7 @@ class Leftovers:
             parameter.grad is not None and parameter.device == mark[1].device and _mark_of(parameter) == mark
             for parameter, mark in self._marks.items())
 
+    @internals.uncompiled
     def _add_to_gradient(self, parameter: nn.Parameter) -> None:
         # Each replay of a CUDA graph would add the residual again, from memory that has been freed.
         if parameter.grad is None or streams.is_capturing(parameter):

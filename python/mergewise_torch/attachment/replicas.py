@@ -10,6 +10,7 @@ import contextlib
 import functools
 import weakref
 import zlib
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
@@ -21,6 +22,7 @@ from torch import nn
 from mergewise_torch import fsdp_internals, internals, output, quantized
 from mergewise_torch.attachment import support
 from mergewise_torch.attachment.checkpoint import Saved
+from mergewise_torch.attachment.confirmation import Voters
 from mergewise_torch.attachment.setup import Compress
 from mergewise_torch.errors import CompressionError
 from mergewise_torch.fsdp_internals import Layout, Unit
@@ -29,6 +31,9 @@ from mergewise_torch.ranks import agreement, failure
 
 if TYPE_CHECKING:
     from mergewise_torch.attachment.attachment import Attachment
+
+MOST_BYTES_PER_ELEMENT = 6  # in the buffers of a hierarchical all-reduce of fp32
+_REPLICAS = "replicas "
 
 
 @dataclass
@@ -43,7 +48,8 @@ class Progress:
 class _Sender:
     """Runs the quantized all-reduces of one compressor."""
 
-    def __init__(self, compress: Compress, progress: Progress) -> None:
+    def __init__(self, compress: Compress, progress: Progress, most_elements: int) -> None:
+        self._buffer_bytes = MOST_BYTES_PER_ELEMENT * most_elements
         self._compress, self._progress = compress, progress
         self._bits, self._seed = compress.settings.bits, compress.settings.option("seed")
         self._peers: dict[dist.ProcessGroup, quantized.Peers | CompressionError] = {}
@@ -64,7 +70,7 @@ class _Sender:
                 problem = str(error) or type(error).__name__
             try:
                 self._peers[group] = quantized.Peers(group, device, self._compress.settings.option("topology"),
-                                                     problem=problem)
+                                                     problem=problem, buffer_bytes=self._buffer_bytes)
             except CompressionError as error:
                 self._peers[group] = error.with_traceback(None)
         if isinstance(peers := self._peers[group], CompressionError):
@@ -104,9 +110,17 @@ class Replicas:
         self.is_watching = True
         with contextlib.suppress(ImportError, AttributeError):  # DDP needs none of FSDP's private names.
             fsdp_internals.watch_roots(self, model)
+        self.on_shard()
 
     def on_shard(self) -> None:
-        self._attachment.calls.sign_in()
+        calls, model = self._attachment.calls, self._attachment.model()
+        if calls.pending and model is not None:
+            with contextlib.suppress(Exception):  # fully_shard() must not fail, and the first step signs in anyway.
+                # While a unit is gathered, the model does not have its shards.
+                calls.sign_in(*map(Voters, fsdp_internals.meshes_of([*model.parameters(), *self._shards()])))
+
+    def _shards(self) -> list[torch.Tensor]:
+        return [shard for unit in self.units for shard in unit.shards]
 
     def on_root(self, module: nn.Module, units: list[Unit]) -> None:
         if self._attachment.concerns(module):
@@ -119,11 +133,11 @@ class Replicas:
     def units(self) -> list[Unit]:
         return [unit for reference in self._units if (unit := reference()) is not None]
 
-    def _participants(self) -> tuple[list[int], dist.ProcessGroup, torch.device]:
+    def _participants(self) -> tuple[tuple[int, ...], dist.ProcessGroup, torch.device]:
         """Returns the ranks of the largest mesh, which under tensor parallelism also hold copies of some parameters."""
         units = self.units
         unit = next((unit for unit in units if unit.replicas is not None), units[0])
-        ranks = max((mesh for unit in units for mesh in unit.meshes), key=len, default=[dist.get_rank()])
+        ranks = max(fsdp_internals.meshes_of(self._shards()), key=len, default=(dist.get_rank(),))
         return ranks, unit.replicas or internals.default_group(), unit.device
 
     def use(self, compress: Compress | None, saved: Saved | None) -> None:
@@ -137,11 +151,14 @@ class Replicas:
                            for unit in self.units)
         except Exception as error:
             problem = agreement.problem_of(error)
-        ballot = agreement.Ballot(("replicas", members), agreement.Vote(problem=problem, offer={"sum": str(checksum)}))
+        offer = {"sum": str(checksum), **self._checksums_by_replicas()}
+        ballot = agreement.Ballot(("replicas", members), agreement.Vote(problem=problem, offer=offer))
         try:
             votes = ballot.count(members, internals.timeout_of(group, device), lambda: failure.check_connections(group))
         except agreement.RankFailed as error:
             raise support.Unsupported(str(error)) from None
+        if self.progress is None and dist.get_rank() == members[0]:
+            _warn_if_unequal(votes)
         progress = self.progress or Progress(int(votes[0].offer["sum"]))
         if saved is not None:
             progress = Progress(**saved.state.get("replicas") or {"weights": int(votes[0].offer["sum"])})
@@ -149,7 +166,20 @@ class Replicas:
         elif str(compress) != str(self.compress):
             progress = replace(progress, steps=0)
         self.compress, self.progress = compress, progress
-        self._seen, self._sender = {}, _Sender(compress, progress) if compress else None
+        largest = max(sum(internals.local_part(shard.detach()).numel() for shard in unit.trained_shards)
+                      for unit in self.units)
+        self._seen, self._sender = {}, _Sender(compress, progress, largest) if compress else None
+
+    def _checksums_by_replicas(self) -> dict[str, str]:
+        """Returns a checksum of this rank's shards, also the frozen ones, for each group that must have the same."""
+        sums: Counter[str] = Counter()
+        for unit in self.units:
+            if unit.replicas is not None:
+                name = f"{_REPLICAS}{zlib.crc32(repr(internals.members_of(unit.replicas)).encode())}"
+                shards = [internals.local_part(shard.detach()) for shard in unit.shards]
+                with contextlib.suppress(Exception):  # A quantized tensor class need not show its bits.
+                    sums[name] += quantized.checksum_of(shards)
+        return {name: str(total) for name, total in sums.items()}
 
     def _reduce(self, unit: Unit, reduce: Callable[[], None]) -> None:
         if not unit.all_reduces:
@@ -176,7 +206,7 @@ class Replicas:
     def _take_calls(self) -> None:
         if self._attachment.calls.pending or (self.progress is None and self._attachment.wanted):
             members, group, device = self._participants()
-            self._attachment.before_all_reduce(members, agreement.deadline_for(group, device))
+            self._attachment.before_all_reduce(Voters(members), group, device)
 
     def _count_step(self, unit: Unit) -> None:
         """A pipeline reduces outside any backward pass, so only a unit that comes again can show a new step.
@@ -225,6 +255,17 @@ class Replicas:
             self._warned.add(reason)
             if all(unit.shard == 0 and (unit.replicas is None or unit.replicas.rank() == 0) for unit in self.units):
                 output.warn(f"FSDP all-reduces gradients without compression: {reason}.")
+
+
+def _warn_if_unequal(votes: list[agreement.Vote]) -> None:
+    firsts: dict[str, agreement.Vote] = {}
+    for vote in votes:
+        for name, checksum in vote.offer.items():
+            if name.startswith(_REPLICAS) and (first := firsts.setdefault(name, vote)).offer[name] != checksum:
+                return output.warn(
+                    f"FSDP's replicas on ranks {first.rank} and {vote.rank} have different weights and will stay "
+                    "unequal, since fully_shard() broadcasts nothing: build the model with the same seed on all ranks, "
+                    "or broadcast its weights before you shard it.")
 
 
 def _check_buffer(buffer: torch.Tensor, op: dist.ReduceOp.RedOpType, layout: Layout) -> None:

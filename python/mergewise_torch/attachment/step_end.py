@@ -12,7 +12,7 @@ from collections.abc import Callable
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 
 
 class BackwardHooks(abc.ABC):
@@ -26,8 +26,8 @@ class BackwardHooks(abc.ABC):
         self._is_learning = self._is_queued = False
 
     def _register(self, ddp: DistributedDataParallel, on_outputs: bool) -> None:
-        with contextlib.ExitStack() as hooks:
-            for index, parameter in enumerate(internals.parameters_to_reduce(ddp)):
+        with contextlib.ExitStack() as hooks, reduced.as_constructed(ddp):
+            for index, parameter in enumerate(reduced.parameters_of(ddp)):
                 # The reducer's hooks are on the same nodes, so ours run exactly when they do.
                 node = torch.autograd.graph.get_gradient_edge(parameter).node
                 hooks.callback(node.register_hook(self._guarded(functools.partial(self._on_gradient, index))).remove)

@@ -10,13 +10,18 @@ import torch.distributed as dist
 from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 from mergewise_torch.attachment.setup import Compress
 from mergewise_torch.errors import BucketError
 from mergewise_torch.kernels.arguments import COMPRESSED_TYPES
 
 SINGLE_RANK = "a single rank reduces nothing"
 FROZEN = "parameters were frozen or unfrozen after DDP was made"
+NEW_GROUP = "DDP got another process group"
+NESTED = ("the model is in a DistributedDataParallel inside another one, so its gradients are sent twice: remove your "
+          "own DDP if a framework such as Accelerate, Trainer or Lightning makes one.")
+THAWED = ("parameters that were frozen when DDP was made are being trained, and DDP does not average their gradients: "
+          "wrap the model in a new DDP after you unfreeze them.")
 FSDP2 = ("FSDP reduces this model's gradients, and has no buckets to tune: if it has replicas (HSDP), "
          'mergewise.compress_gradients(model, "int8") compresses the all-reduce between them')
 REPLICATE = ("torch.distributed._composable.replicate reduces this model's gradients, and is not supported: use "
@@ -85,9 +90,15 @@ def check_ddp(ddp: DistributedDataParallel, compress: Compress | None, has_our_h
     if len(devices) > 1 or not (takes_any_device or all(device.type in ("cpu", "cuda") for device in devices)):
         raise Unsupported(f"the model is on {' and '.join(sorted(map(str, devices)))}, expected the CPU or one CUDA "
                           "device")
-    if internals.reduced_parameters(ddp) is None:
+    if not reduced.is_unchanged(ddp):
         raise Unsupported(FROZEN)
     _check_hooks(ddp, has_our_hook)
+
+
+def nested_in(ddp: DistributedDataParallel) -> list[DistributedDataParallel]:
+    """Returns the DDPs inside this one that reduce some of its gradients too."""
+    return [inner for inner in ddp.module.modules() if isinstance(inner, DistributedDataParallel)
+            and set(reduced.parameters_of(inner)) & set(reduced.parameters_of(ddp))]
 
 
 def check_replicas(groups: list[dist.ProcessGroup | None], compress: Compress | None) -> None:

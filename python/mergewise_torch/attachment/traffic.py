@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 from mergewise_torch.attachment.support import STATELESS_HOOKS
 from mergewise_torch.reducer_internals import ReductionWatch
 
@@ -43,7 +43,7 @@ class Traffic:
             sent_as = STATELESS_HOOKS.get(internals.comm_hook_name(ddp))
             self._sized_for = id(ddp), hooks
             self._dense_bytes = sum(parameter.numel() * (sent_as or parameter.dtype).itemsize
-                                    for parameter in internals.parameters_to_reduce(ddp))
+                                    for parameter in reduced.parameters_of(ddp))
         self.watch, self._is_counted = ReductionWatch(ddp), False
 
     def count(self, steps: int, lossy_steps: int, bytes_sent: int) -> None:

@@ -8,7 +8,7 @@ from functools import partial
 import torch
 from torch.utils.hooks import RemovableHandle
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 
 Names = tuple[str, ...]
 
@@ -20,6 +20,7 @@ class Parameters:
         self.by_name = internals.parameters_by_name(internals.unwrapped(model))
         self.indices = {name: index for index, name in enumerate(self.by_name)}
         self._names = {id(parameter): name for name, parameter in self.by_name.items()}
+        self._once_trained = {name for name, parameter in self.by_name.items() if parameter.requires_grad}
         # The parameters that got a gradient since their bucket was last sent, in the order in which they got it.
         self.used: dict[str, None] = {}
         # Weak references to methods, which are called before a backward pass adds to any parameter's gradient.
@@ -29,13 +30,16 @@ class Parameters:
 
     @property
     def trained(self) -> list[torch.nn.Parameter]:
-        return [parameter for parameter in self.by_name.values() if parameter.requires_grad]
+        """It includes those that have been frozen since this object was made, because DDP still reduces them."""
+        return [parameter for name, parameter in self.by_name.items()
+                if parameter.requires_grad or name in self._once_trained]
 
     def watch(self) -> None:
         """Keeps `used` up to date while this object lives. Neither pickle nor deepcopy takes a tensor's hooks along."""
         if not self._handles:
-            self._handles += [parameter.register_hook(partial(_note_use, self.used, self.before_gradient, name))
-                              for name, parameter in self.by_name.items() if parameter.requires_grad]
+            with reduced.thawed(self.trained):
+                self._handles += [parameter.register_hook(partial(_note_use, self.used, self.before_gradient, name))
+                                  for name, parameter in self.by_name.items() if parameter.requires_grad]
 
     def stop_watching(self) -> None:
         _remove(self._handles)
@@ -79,6 +83,7 @@ def _is_dense(tensor: torch.Tensor) -> bool:
     return True
 
 
+@internals.uncompiled
 def _note_use(used: dict[str, None], before_gradient: list[weakref.WeakMethod[Callable[[], None]]], name: str,
               gradient: torch.Tensor | None) -> None:
     for reference in before_gradient:

@@ -61,8 +61,8 @@ class QuantizedState(CompressionState):
     def keep_buckets(self) -> None:
         """Only an uncompressed all-reduce depends on the buckets, by the order in which it adds."""
         if self.steps < self.start or not all(
-                self._is_compressible((name,), parameter.dtype, parameter.layout)
-                for name, parameter in self._parameters.by_name.items() if parameter.requires_grad):
+                self._is_compressible(self._parameters.names_of([parameter]), parameter.dtype, parameter.layout)
+                for parameter in self._parameters.trained):
             super().keep_buckets()
 
     def close(self) -> None:

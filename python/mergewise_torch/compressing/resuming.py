@@ -17,7 +17,7 @@ import torch.distributed as dist
 from torch.futures import Future
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 from mergewise_torch.compressing.parameters import Names, Parameters
 from mergewise_torch.kernels.streams import new_future
 
@@ -69,7 +69,7 @@ class Resumption:
         if self._ddp is None or not self._ddp.static_graph:
             return False
         if self._reduced is None:
-            self._reduced = set(self._parameters.names_of(internals.parameters_to_reduce(self._ddp)))
+            self._reduced = set(self._parameters.names_of(reduced.parameters_of(self._ddp)))
         return self._reduced <= seen
 
     def collect(self, names: Names, buffer: torch.Tensor) -> Future[torch.Tensor]:

@@ -54,6 +54,9 @@ class CompressionState:
         self._seen: set[str] = set()  # The parameters of the buckets that DDP has handed over in this step.
         self._tensors_sent = 0
 
+    def averages_over(self, group: dist.ProcessGroup) -> bool:
+        return group is self._group
+
     def _use_group(self, group: dist.ProcessGroup) -> None:
         self._group = group
         self.rank: int = dist.get_rank(group)
@@ -226,6 +229,12 @@ class CompressionState:
             self._exchange_of(names, kind).allocate(self.lossy_steps - (not begins))
             first_id += len(names)
 
+    def release(self) -> None:
+        """Frees what allocate() has allocated, except for the residuals. It waits until a GPU is done with that."""
+        if self._device.type == "cuda":
+            torch.cuda.synchronize(self._device)
+        self._exchanges = {}
+
     def _place(self, bucket: dist.GradBucket) -> tuple[Names, bool]:
         """Returns the bucket's parameters, and whether it begins a step. Any number of calls does the same."""
         names = self._parameters.names_of(bucket.parameters())
@@ -233,8 +242,9 @@ class CompressionState:
         # step, every bucket has the index 0 and none is the last.
         if not (self._latest_index is None or bucket.index() < self._latest_index or names[0] in self._seen):
             return names, False
-        # The state may be in another DDP now.
-        if names not in self._exchanges and (group := self._wrappers.group(self)) is not self._group:
+        # The state may be in another DDP now, or its DDP in another group.
+        may_have_moved = names not in self._exchanges or self._wrappers.have_left(self._group)
+        if may_have_moved and (group := self._wrappers.group(self)) is not self._group:
             self._use_group(group)
         if self._resumes:
             self._resumes = False
@@ -314,6 +324,7 @@ class DetachedState:
 
 
 # DDP compares these annotations, and looks for an argument that is called `bucket`.
+@internals.uncompiled
 def compression_hook(state: CompressionState, bucket: dist.GradBucket) -> torch.futures.Future[torch.Tensor]:
     with torch.no_grad():
         return state.reduce(bucket)

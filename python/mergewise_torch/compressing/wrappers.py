@@ -50,6 +50,16 @@ class Wrappers:
                 self._running = []
                 return output.warn(DIVIDES_BY_ALL)
 
+    def have_left(self, group: dist.ProcessGroup) -> bool:
+        """Returns whether the DDPs that have run the hook have another process group now."""
+        if self._group is not None:
+            return False
+        groups = [ddp.process_group for reference in self._running or () if (ddp := reference()) is not None]
+        if not groups or group in groups:
+            return False
+        self._running = None
+        return True
+
     def that_may_run(self, state: object = None) -> list[DistributedDataParallel]:
         """Returns the DDPs for which there is the best evidence that they have the hook with this state."""
         given = self._given()

@@ -130,6 +130,8 @@ class Search(Policy):
         if self.done:
             return
         if self._driver is None:
+            if not any(parameter.requires_grad for parameter in ddp.parameters()):
+                return  # This pass reduces nothing, as when a GAN's critic serves the generator's step.
             # A search that begins again in a new DDP gets what is left of the steps, but enough for a result.
             request = self.request
             searched = max(self._steps_made - request.steps_to_wait, 0)

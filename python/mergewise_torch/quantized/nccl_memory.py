@@ -11,25 +11,21 @@ from collections.abc import Sequence
 import torch
 import torch.distributed as dist
 
+from mergewise_torch import gpu_memory
+
 CHANNEL_BYTES = 12 << 20  # for one peer, in both directions
 # These are the channels to each peer on a host with NVSwitch, and on one whose GPUs cannot reach each other's memory.
 MOST_CHANNELS, FEWEST_CHANNELS = 32, 4
 BETWEEN_HOSTS_BYTES = 100_000_000
 
-_connected: weakref.WeakSet[dist.ProcessGroup] = weakref.WeakSet()
+# The bytes that each group's first exchange will take. They are 0 once it has run.
+due: weakref.WeakKeyDictionary[dist.ProcessGroup, int] = weakref.WeakKeyDictionary()
 
 
-def require_room(group: dist.ProcessGroup, hosts: Sequence[str], gpu: torch.device) -> None:
+def require_room(group: dist.ProcessGroup, hosts: Sequence[str], gpu: torch.device, own_bytes: int = 0) -> None:
     """Raises MemoryError if the buffers may not fit. NCCL's own failure to allocate them would end the training."""
-    if group in _connected:
-        return
-    size = connection_bytes(hosts, group.rank(), gpu)
-    if torch.cuda.mem_get_info(gpu)[0] < size:
-        torch.cuda.empty_cache()
-        if (free := torch.cuda.mem_get_info(gpu)[0]) < size:
-            raise MemoryError(f"NCCL's buffers for the exchange take up to {size / 2**20:.0f} MiB, and only "
-                              f"{free / 2**20:.0f} MiB are free: set NCCL_MAX_P2P_NCHANNELS=2 to make them smaller")
-    _connected.add(group)
+    if due.setdefault(group, connection_bytes(hosts, group.rank(), gpu)) or own_bytes:
+        gpu_memory.require_room(gpu, gpu_memory.expected_peak(gpu), own_bytes, due[group])
 
 
 def connection_bytes(hosts: Sequence[str], rank: int, gpu: torch.device) -> int:

@@ -22,10 +22,11 @@ class Peers:
 
     `topology` is the compressor's option. `checksum` is this rank's checksum of the weights, and the attribute of that
     name is the first rank's. If any rank has a `problem`, or the topology is impossible, all raise CompressionError.
+    They also do if NCCL's buffers and the caller's `buffer_bytes` do not fit on a GPU.
     """
 
     def __init__(self, group: dist.ProcessGroup | None, device: torch.device | str, topology: str = "auto", *,
-                 checksum: int = 0, problem: str = "") -> None:
+                 checksum: int = 0, problem: str = "", buffer_bytes: int = 0) -> None:
         group = internals.default_group() if group is None else group
         self.device = torch.empty(0, device=device).device
         self.rank, here = dist.get_rank(group), f"on rank {dist.get_rank()}"
@@ -42,7 +43,7 @@ class Peers:
             if _uses_gloo(group, self.device):
                 self.transport = GlooMessages(group, self.device, votes[0].name, len(set(hosts)) > 1)
             elif self.device.type == "cuda" and "nccl" in backends_of(group):
-                nccl_memory.require_room(group, hosts, self.device)
+                nccl_memory.require_room(group, hosts, self.device, buffer_bytes)
         except MemoryError as error:
             problem = f"{here}, {error}"
         except RuntimeError as error:

@@ -17,6 +17,7 @@ import torch.distributed as dist
 from torch.futures import Future
 
 from mergewise_torch.kernels import streams
+from mergewise_torch.quantized import nccl_memory
 from mergewise_torch.ranks.group import start_all_gather
 
 Kernel = Callable[[], object]
@@ -100,6 +101,7 @@ class Collectives:
                 works = start()
             _wait_for(works)
             future.set_result(finish())
+        nccl_memory.due[self._group] = 0
         return future
 
     def _operations(self, peer: int, sent: torch.Tensor, received: torch.Tensor) -> list[dist.P2POp]:

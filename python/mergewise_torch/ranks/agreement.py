@@ -11,8 +11,6 @@ import hashlib
 import json
 import os
 import time
-import weakref
-from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import TypeVar
@@ -22,6 +20,7 @@ import torch.distributed as dist
 
 from mergewise_torch import internals
 from mergewise_torch.errors import BucketError, CompressionError, MergewiseError
+from mergewise_torch.ranks.attempt import current_attempt, text_of
 
 FIRST_STEP_TIMEOUT = 300.0  # seconds to wait for a rank that has not made a call
 VOTE_BYTES = 4096  # Earlier releases gather as many, so ranks with different releases can still tell each other so.
@@ -125,59 +124,72 @@ def problem_of(error: BaseException) -> str:
     return f"rank {rank} raised {type(error).__name__}: {text[:PROBLEM_CHARACTERS]}"
 
 
-# For each job of this process, the number of this rank's next ballot on each topic.
-_numbers: weakref.WeakKeyDictionary[dist.ProcessGroup, Counter[str]] = weakref.WeakKeyDictionary()
-
-
 class Ballot:
     """This rank's vote in the store. Casting it waits for no other rank.
 
     The ballots on one topic are matched by their order. A vote never changes, and a rank that has not voted in time is
     marked as absent in its place. So all ranks that count get the same result, whenever they do, and the absent rank's
-    next vote joins the next ballot.
+    next vote joins the next ballot. A place that was filled before the job restarted counts as empty.
     """
 
     def __init__(self, topic: object, vote: Vote) -> None:
-        job, self._store = internals.default_group(), internals.default_store()
-        # torchrun keeps its store when it restarts a job.
-        name = _digest((topic, os.environ.get("TORCHELASTIC_RESTART_COUNT")))
-        numbers, text = _numbers.setdefault(job, Counter()), vote.encoded().encode(errors="replace").decode()
-        self._job = weakref.ref(job)
+        self._attempt, self._store = current_attempt(), internals.default_store()
+        name, text = _digest(topic), vote.encoded().encode(errors="replace").decode()
         while True:
-            self._prefix = f"mergewise/{name}/{numbers[name]}"
-            numbers[name] += 1
+            self._prefix = f"mergewise/{name}/{self._attempt.ballots[name]}"
+            self._attempt.ballots[name] += 1
             if self._fill(vote.rank, text) == text:
                 break
 
     @property
     def is_current(self) -> bool:
-        """It is not if the process group has been destroyed since."""
-        return dist.is_initialized() and self._job() is internals.default_group()
+        return self._attempt.is_running
 
-    def count(self, members: Sequence[int], seconds: float, check: Callable[[], None] = lambda: None) -> list[Vote]:
+    def count(self, members: Sequence[int], seconds: float, check: Callable[[], None] = lambda: None,
+              seconds_if_promised: float = 0) -> list[Vote]:
         """Returns the votes of these ranks, or raises a Disagreement. It waits only for ranks that have not voted yet.
 
         `check` runs every second of that wait, and may raise.
         """
-        keys, start, checks, pause = [f"{self._prefix}/{rank}" for rank in members], time.monotonic(), 1, 0.001
-        while not (is_complete := internals.store_has(self._store, keys)) and time.monotonic() < start + seconds:
+        texts = self._wait_for(members, seconds, check)
+        if not texts and seconds_if_promised > seconds and all(
+                self._attempt.has_promised(rank) or self._read([rank], waits=True) for rank in members):
+            texts, seconds = self._wait_for(members, seconds_if_promised - seconds, check), seconds_if_promised
+        texts = texts or [self._fill(rank, _ABSENT) for rank in members]
+        votes = [decoded(text) for text in texts if text != _ABSENT]
+        if len(votes) < len(members):
+            raise RankAbsent(members[texts.index(_ABSENT)], seconds, votes[0].rank)
+        counted = f"{self._prefix}/counted/{votes[0].name}"
+        if self._store.add(counted, 1) == len(members):
+            internals.store_delete(self._store, [*map(self._key_of, members), counted])
+        return unanimous(votes)
+
+    def _key_of(self, rank: int) -> str:
+        return f"{self._prefix}/{rank}"
+
+    def _wait_for(self, members: Sequence[int], seconds: float, check: Callable[[], None]) -> list[str]:
+        start, checks, pause = time.monotonic(), 1, 0.001
+        while not (texts := self._read(members, waits=False)) and time.monotonic() < start + seconds:
             time.sleep(pause := min(2 * pause, 0.02))
             if time.monotonic() > start + checks:
                 checks += 1
                 check()
-        texts = internals.store_values(self._store, keys) if is_complete else [
-            self._fill(rank, _ABSENT) for rank in members]
-        votes = [decoded(text) for text in texts if text != _ABSENT]
-        if len(votes) < len(members):
-            raise RankAbsent(members[texts.index(_ABSENT)], seconds, votes[0].rank)
-        counted = f"{self._prefix}/counted/{_digest(list(members))}"
-        if self._store.add(counted, 1) == len(members):
-            internals.store_delete(self._store, [*keys, counted])
-        return unanimous(votes)
+        return texts
+
+    def _read(self, members: Sequence[int], waits: bool) -> list[str]:
+        """Returns what is in the places of these ranks, or nothing if one is empty."""
+        keys = list(map(self._key_of, members))
+        entries = internals.store_values(self._store, keys) if internals.store_has(self._store, keys) else []
+        return list(map(text_of, entries)) if all(self._attempt.has_written(entry, waits) for entry in entries) else []
 
     def _fill(self, rank: int, text: str) -> str:
         """Writes the text unless the rank's place is taken, and returns what is there."""
-        return bytes(self._store.compare_set(f"{self._prefix}/{rank}", "", text)).decode()
+        entry = ""
+        while True:
+            entry = internals.store_swap(self._store, self._key_of(rank), entry, self._attempt.signed(text))
+            # No other rank can have voted in this rank's place, so there is no answer to wait for.
+            if self._attempt.has_written(entry, waits=_ABSENT in (text, text_of(entry))):
+                return text_of(entry)
 
 
 def _digest(value: object) -> str:

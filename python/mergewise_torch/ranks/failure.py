@@ -17,7 +17,7 @@ import torch
 import torch.distributed as dist
 
 from mergewise_torch.errors import BucketError
-from mergewise_torch.internals import default_store, process_groups
+from mergewise_torch.internals import compares_collectives, default_store, process_groups, store_for_thread
 
 # The wait for the end of an action is this many grace periods, since a first step is much slower on some ranks.
 TIMEOUT_FACTOR = 2
@@ -82,8 +82,7 @@ class FailureChannel:
 
         def watch() -> None:
             with contextlib.suppress(RuntimeError):
-                # The main thread holds its connection to the store for as long as it waits for a key.
-                store = self._store.clone() if hasattr(self._store, "clone") else self._store
+                store = store_for_thread(self._store)
                 while not over.wait(WATCH_SECONDS):
                     self._close_what_is_due(store, with_gloo=False)
 
@@ -144,7 +143,7 @@ def close_gloo_connections(group: dist.ProcessGroup | dist.ProcessGroupGloo) -> 
 
 
 def wake_others(group: dist.ProcessGroup) -> None:
-    """Makes the collectives of the other ranks fail, since this one cannot take part. The group is unusable then."""
+    """Closes the group, since this rank cannot take part. Only with Gloo do the others' collectives fail at once."""
     if "gloo" in backends_of(group):
         close_gloo_connections(group)
     if "nccl" in backends_of(group) and hasattr(group, "abort"):
@@ -153,6 +152,7 @@ def wake_others(group: dist.ProcessGroup) -> None:
 
 def check_connections(group: dist.ProcessGroup) -> None:
     """Raises the error that a collective would get if a rank has ended. Only Gloo notices that."""
-    if backends_of(group).startswith("cpu:gloo"):
+    # A receive raises the group's sequence number on this rank alone, which PyTorch's debug mode takes for a mismatch.
+    if backends_of(group).startswith("cpu:gloo") and not compares_collectives(group):
         for peer in set(range(group.size())) - {group.rank()}:
             group.recv([torch.zeros(1)], peer, UNUSED_TAG)

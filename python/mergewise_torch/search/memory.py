@@ -8,12 +8,11 @@ from pathlib import Path
 
 import torch
 
+from mergewise_torch.gpu_memory import RESERVE, limit_of
 from mergewise_torch.ranks.group import Ranks
 from mergewise_torch.search.model_info import DdpModelInfo
 
 USABLE = 0.9  # This share of the free memory can be used. The rest is lost to fragmentation, or taken by NCCL.
-# This share of the GPU's peak memory stays free, because a later batch may be larger than those so far.
-RESERVE = 0.1
 CGROUP = Path("/sys/fs/cgroup")
 
 
@@ -56,7 +55,4 @@ class MemoryHeadroom:
         neighbours = ranks.gather(socket.gethostname()).count(socket.gethostname())
         if self._gpu is None:
             return size <= USABLE * free_on_host() / neighbours
-        free, total = torch.cuda.mem_get_info(self._gpu)
-        limit = min(free + torch.cuda.memory_reserved(self._gpu),
-                    total * torch.cuda.get_per_process_memory_fraction(self._gpu))
-        return bool(size <= USABLE * (limit - (1 + RESERVE) * self._peak))
+        return size <= USABLE * (limit_of(self._gpu) - (1 + RESERVE) * self._peak)

@@ -191,7 +191,7 @@ class CompressedSearch(Search):
     def _hook_for(self, ddp: DistributedDataParallel) -> Guard:
         """All spare reducers share one state, and so the same residuals."""
         if self._compressor.hook is None:
-            self._compressor.use(self._compressor.new_hook(ddp, self._compress))
+            self._compressor.use(replace(self._compressor.new_hook(ddp, self._compress), has_room=True))
         self._expect_unused(self._info.finds_unused or self._info.static)
         return Guard(ddp, self._traffic, self._compressor.hook, ddp.static_graph)
 

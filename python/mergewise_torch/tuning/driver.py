@@ -24,6 +24,7 @@ from torch.nn.parallel import DistributedDataParallel
 from mergewise_torch import internals
 from mergewise_torch.attachment import support
 from mergewise_torch.attachment.attachment import Attachment
+from mergewise_torch.attachment.confirmation import Voters
 from mergewise_torch.attachment.guard import Guard
 from mergewise_torch.attachment.setup import Outcome, Request
 from mergewise_torch.ranks import agreement
@@ -77,7 +78,7 @@ class Driver:
     def _begin(self, ddp: DistributedDataParallel) -> None:
         request, self._group = self._request, ddp.process_group
         self._members, self._should_log = internals.members_of(self._group), self._group.rank() == 0
-        self._topic = "search", self._members, self._attachment.kind
+        self._topic = "search", Voters.of(ddp)
         support.check_ddp(ddp, request.compress)
         support.check_step(ddp)
         if request.steps < (needed := min_steps(request, ddp.static_graph)):

@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 from mergewise_torch.attachment.guard import Guard
 from mergewise_torch.attachment.setup import Outcome, Request
 from mergewise_torch.attachment.support import FROZEN, STATELESS_HOOKS
@@ -55,7 +55,6 @@ class Search:
         self._wrapper = weakref.ref(ddp)
         self._info, self._step_hooks, self._ranks, self._request = info, step_hooks, ranks, request
         self.guard: Guard | None = None  # the communication hook of the spare reducer
-        self._reduced = [id(parameter) for parameter in internals.reduced_parameters(ddp) or ()]
         self._hook = internals.comm_hook_name(ddp)
         self._headroom = MemoryHeadroom(info)
         self._has_built = False  # From then on the peak of memory includes our buckets.
@@ -230,7 +229,7 @@ class Search:
 
     def _build(self, caps: list[float], hook_for: HookFor | None, hook_bytes: int) -> None:
         ddp = self._ddp()
-        if [id(parameter) for parameter in internals.reduced_parameters(ddp) or ()] != self._reduced:
+        if not reduced.is_unchanged(ddp):
             raise BucketError(FROZEN)
         size = self._info.gradient_bytes + hook_bytes
         if not self._headroom.fits(size, self._ranks):

@@ -13,7 +13,7 @@ from typing import Protocol
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals
+from mergewise_torch import internals, reduced
 from mergewise_torch.attachment.step_end import BackwardHooks
 from mergewise_torch.reducer_internals import SpareReducer
 from mergewise_torch.search.model_info import DdpModelInfo
@@ -63,7 +63,7 @@ class StepHooks(BackwardHooks):
         self.spare: SpareReducer | None = None
         self.saw_unused = False
         self._info, self._listener = info, listener
-        self._count = len(internals.parameters_to_reduce(ddp))
+        self._count = len(reduced.parameters_of(ddp))
         info.clock = _GuardedClock(info, listener.note)
         self._step = Step()
         self._start: object = None
