@@ -67,6 +67,17 @@ def end(process: subprocess.Popen, seconds: float) -> tuple[int, str]:
     return process.returncode, err
 
 
+def wait_for_a_block(rank: int) -> None:
+    """Waits until the rank's compute stream runs. Progress is printed between two blocks, when no bucket is in flight."""
+    (thread,) = [task for task in Path(f"/proc/{rank}/task").iterdir() if (task / "comm").read_text() == "mw-compute\n"]
+
+    def sleeps() -> str:
+        return (thread / "status").read_text().partition("\nvoluntary_ctxt_switches:")[2].split()[0]
+
+    before = sleeps()
+    wait_until(lambda: sleeps() != before, what="a block of iterations")
+
+
 def kill_a_rank(process: subprocess.Popen, ranks: int, victim: int) -> str:
     """Kills one of the local ranks of a running program. The program must end in time with code 3 and one message,
     which names the rank; returns that message."""

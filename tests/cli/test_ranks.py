@@ -8,7 +8,7 @@ import socket
 
 import pytest
 
-from processes import end, kill_a_rank, lines_until, ranks_of, result_of, wait_until
+from processes import end, kill_a_rank, lines_until, ranks_of, result_of, wait_for_a_block, wait_until
 
 
 def start_ranks(program, config, out, ranks, *arguments, world_size=None):
@@ -118,6 +118,7 @@ def test_a_killed_rank_is_named_once_and_nothing_finished_is_lost(program, make_
     config.write_text(json.dumps(document))
     process = program.start("run", config, "--out", out)
     lines_until(process, "endless / wfbp, 3 ranks: warming up")
+    wait_for_a_block(ranks_of(process.pid)[victim])
     told = kill_a_rank(process, 3, victim)
     assert "bucket" in told
     assert "endless" in told
