@@ -32,32 +32,7 @@ struct TopK {
       on.top_k(a.gradient, n, k, sent, a.stats, nullptr);
       return;
     }
-    if constexpr (requires { on.top_k_with_residual(a.gradient, a.state, n, k, sent, a.stats); }) {
-      on.top_k_with_residual(a.gradient, a.state, n, k, sent, a.stats);
-    } else {
-      select_in_passes(on, a, sent);
-    }
-  }
-
-  /// This is the fallback for primitives without top_k_with_residual().
-  template <typename On>
-  static void select_in_passes(const On& on, const CompressArguments& arguments,
-                               const SparseEntries& entries) {
-    const CompressArguments a = arguments;
-    const SparseEntries sent = entries;
-    const std::uint64_t n = a.bucket.elements;
-    const std::uint64_t k = a.settings.selected;
-    on.for_each(n, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i) { a.state[i] += a.gradient[i]; });
-    on.top_k(a.state, n, k, sent, a.stats, nullptr);
-    on.for_each(k, [=] MERGEWISE_HD_LAMBDA(std::uint64_t j) {
-      const std::int64_t index = sent.index(j);
-      if (index == kNoIndex) return;
-      prefetch_for_store(a.state + index);
-      a.state[index] = 0;
-    });
-    on.for_each_if(a.stats, n, [=] MERGEWISE_HD_LAMBDA(std::uint64_t i) {
-      a.state[i] = finite_or_zero(a.state[i]);
-    });
+    on.top_k_with_residual(a.gradient, a.state, n, k, sent, a.stats);
   }
 
   template <typename On>

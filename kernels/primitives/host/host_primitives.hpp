@@ -233,6 +233,18 @@ class HostPrimitives {
     select_top_k(*tools_.scratch, values, n, k, entries, stats, selected);
   }
 
+  void top_k_with_residual(const float* gradient, float* residual, std::uint64_t n, std::uint64_t k,
+                           const SparseEntries& entries, CompressStats* stats) const {
+    select_top_k_of_sums(*tools_.scratch, gradient, residual, n, k, entries, stats);
+    for_each(k, [=](std::uint64_t j) {
+      const std::int64_t index = entries.index(j);
+      if (index == kNoIndex) return;
+      __builtin_prefetch(residual + index, 1);
+      residual[index] = 0;
+    });
+    for_each_if(stats, n, [=](std::uint64_t i) { residual[i] = finite_or_zero(residual[i]); });
+  }
+
   template <typename F>
   void sampled_thresholds(const BucketView& bucket, const RngKey& key, double density,
                           const F& magnitude, float* thresholds, float* scratch) const {

@@ -15,11 +15,13 @@ namespace {
 template <typename Index>
 void select_by(HostRun run, TopKScratch<Index>& scratch, std::span<const float> values,
                std::uint64_t k, const SparseEntries& entries, CompressStats* stats,
-               std::uint64_t* selected) {
+               std::uint64_t* selected, const float* addends = nullptr, float* sums = nullptr) {
   const std::span indices(reinterpret_cast<Index*>(entries.indices), k);
   const std::span sent(reinterpret_cast<float*>(entries.values), k);
-  const TopKCounts counts =
-      top_k(values, static_cast<std::int64_t>(k), indices, sent, scratch, run);
+  const auto wanted = static_cast<std::int64_t>(k);
+  const TopKCounts counts = addends == nullptr ? top_k(values, wanted, indices, sent, scratch, run)
+                                               : top_k_of_sums({sums, values.size()}, addends,
+                                                               wanted, indices, sent, scratch, run);
   for (auto j = static_cast<std::uint64_t>(counts.selected); j < k; ++j) {
     entries.set(j, kNoIndex, 0);
   }
@@ -53,6 +55,16 @@ void select_top_k(HostScratch& scratch, const float* values, std::uint64_t n, st
     select_by(scratch.run, scratch.narrow, all, k, entries, stats, selected);
   } else {
     select_by(scratch.run, scratch.wide, all, k, entries, stats, selected);
+  }
+}
+
+void select_top_k_of_sums(HostScratch& scratch, const float* addends, float* sums, std::uint64_t n,
+                          std::uint64_t k, const SparseEntries& entries, CompressStats* stats) {
+  const std::span all(sums, n);
+  if (entries.index_size == sizeof(std::int32_t)) {
+    select_by(scratch.run, scratch.narrow, all, k, entries, stats, nullptr, addends, sums);
+  } else {
+    select_by(scratch.run, scratch.wide, all, k, entries, stats, nullptr, addends, sums);
   }
 }
 

@@ -37,6 +37,9 @@ struct HostTools {
 /// kNoIndex. `stats` and `selected` may be null.
 void select_top_k(HostScratch& scratch, const float* values, std::uint64_t n, std::uint64_t k,
                   const SparseEntries& entries, CompressStats* stats, std::uint64_t* selected);
+/// Does the same for `sums`, after it has added `addends` to them.
+void select_top_k_of_sums(HostScratch& scratch, const float* addends, float* sums, std::uint64_t n,
+                          std::uint64_t k, const SparseEntries& entries, CompressStats* stats);
 
 /// The position of one chunk's hits in ChunkHits.
 struct HitRange {

@@ -109,8 +109,8 @@ class AscendingSum {
       : entries_(entries), max_count_(max_count), ranks_(ranks), factor_(factor) {}
 
   void write(const Part& part, float* mean, std::uint64_t elements) const {
-    if (elements >= kStreamedElements && ranks_ <= kMaxRanks) {
-      return in_blocks(part, MeanWriter(mean, elements));
+    if (elements >= kMinBlockedElements && ranks_ <= kMaxRanks) {
+      return in_blocks(part, MeanWriter(mean, kStreamedElements));
     }
     std::memset(mean + part.begin, 0, (part.end - part.begin) * sizeof(float));
     for (std::uint32_t rank = 0; rank < ranks_; ++rank) {
@@ -121,6 +121,8 @@ class AscendingSum {
  private:
   static constexpr std::uint32_t kBlock = 4096;
   static constexpr std::uint32_t kMaxRanks = 1024;
+  // A sparse mean costs little more than its stores, so even one of 1 MiB is streamed.
+  static constexpr std::uint64_t kMinBlockedElements = 1 << 18;
 
   // Each entry would miss the caches, so a block gets all of its entries before it is written.
   void in_blocks(const Part& part, const MeanWriter& writer) const {

@@ -11,7 +11,6 @@
 #include <bit>
 #include <cmath>
 #include <functional>
-#include <limits>
 #include <numeric>
 #include <optional>
 
@@ -25,6 +24,9 @@ constexpr std::int64_t kSmall = 1 << 14;
 constexpr std::int64_t kCached = 1 << 18;
 // Waking a thread costs about as much as reading this many elements.
 constexpr std::int64_t kMinParallelElements = 1 << 16;
+// A sampled element costs a cache miss, so a denser sample would take as long as a whole pass.
+constexpr std::int64_t kSampleStride = 256;
+constexpr std::int64_t kMinSample = 1 << 10;
 constexpr std::int64_t kMaxSample = 1 << 15;
 
 // The position and the width of one radix digit in the magnitude's 31 bits.
@@ -49,7 +51,7 @@ Sizes sizes_for(std::int64_t n, std::int64_t k, int parts) {
   Sizes sizes;
   sizes.bins = n > kCached ? kBins : kCachedBins;
   if (n > kSmall && k <= n / 8) {
-    sizes.sample = std::min(kMaxSample, n / 16);
+    sizes.sample = std::clamp(n / kSampleStride, kMinSample, kMaxSample);
     // All candidates may lie in one part: tensors differ in scale.
     sizes.candidates =
         std::min(slice_of(n, parts, 0).count, 2 * k + std::max<std::int64_t>(kSmall, n / 1024));
@@ -135,10 +137,23 @@ class TopKSelection {
         loops_(loops_for(how.isa)),
         pool_(how.pool) {}
 
+  // `sums` are the values.
+  TopKSelection& adding(const float* addends, float* sums) {
+    addends_ = addends;
+    sums_ = sums;
+    return *this;
+  }
+
   TopKCounts run(Index* indices, float* selected) {
     const std::optional<std::int32_t> bound = sampled_bound();
     const bool among_candidates = bound && collect_candidates(*bound);
     if (!among_candidates) take_input();
+    if (!bound && addends_ != nullptr) {
+      for_each_part([this](int i) {
+        const Slice slice = slice_of(n_, count_, i);
+        loops_.add(sums_ + slice.begin, addends_ + slice.begin, slice.count);
+      });
+    }
     find_threshold();
     emit(indices, selected);
     return {k_, among_candidates ? nans_ : n_ - numbers_};
@@ -164,7 +179,7 @@ class TopKSelection {
     work_ = n_;
   }
 
-  // Returns a magnitude that almost certainly more than k elements reach, but not many more.
+  // Returns a magnitude that almost certainly more than k elements reach, and not many more exceed.
   // Returns nothing if the sample has no such magnitude.
   std::optional<std::int32_t> sampled_bound() {
     if (sizes_.sample == 0) return std::nullopt;
@@ -173,7 +188,8 @@ class TopKSelection {
     const auto stride = static_cast<std::uint64_t>(n_ / sizes_.sample);
     std::size_t found = 0;
     for (std::uint64_t i = 0; i < sample.size(); ++i) {
-      const float value = values_[sample_place(i, stride)];
+      const std::size_t place = sample_place(i, stride);
+      const float value = values_[place] + (addends_ != nullptr ? addends_[place] : 0.0F);
       const std::int32_t bits = std::bit_cast<std::int32_t>(value) & 0x7fffffff;
       sample[found] = bits;
       found += bits <= kInfinityBits ? 1 : 0;
@@ -186,25 +202,21 @@ class TopKSelection {
     const auto nth = sample.begin() + static_cast<std::ptrdiff_t>(rank - 1);
     const auto end = sample.begin() + static_cast<std::ptrdiff_t>(found);
     std::nth_element(sample.begin(), nth, end, std::greater<>());
-    const auto reaching =
-        std::count_if(nth, end, [bound = *nth](std::int32_t bits) { return bits == bound; });
-    const double predicted =
-        scale * (static_cast<double>(rank - 1) + static_cast<double>(reaching));
-    if (predicted > static_cast<double>(sizes_.candidates) * count_) return std::nullopt;
     return *nth;
   }
 
-  // Fills the parts with the elements that reach the bound. Returns false if there are too few or
-  // too many.
+  // Fills the parts with the elements that reach the bound. Ties go to the lower index, so a part
+  // needs only its first k of those that equal it. Returns false if there are too few or too many.
   bool collect_candidates(std::int32_t bound) {
     take_input();
     for_each_part([this, bound](int i) {
       Part& part = parts_[static_cast<std::size_t>(i)];
       float* const values = scratch_.candidate_values_.data() + i * sizes_.candidates;
       Index* const indices = scratch_.candidate_indices_.data() + i * sizes_.candidates;
+      const std::int64_t offset = addends_ != nullptr ? part.first : 0;
       const Collected found =
-          collect({part.values, part.count, nullptr, static_cast<Index>(part.first), bound,
-                   std::numeric_limits<std::int64_t>::max(), sizes_.candidates, indices, values});
+          collect({part.values, part.count, nullptr, static_cast<Index>(part.first), bound, k_,
+                   sizes_.candidates, indices, values, addends_ + offset, sums_ + offset});
       const bool complete = found.read == part.count;
       part = {values, indices, 0, found.taken, 0, 0, 0, found.nans, complete};
     });
@@ -294,9 +306,9 @@ class TopKSelection {
       Part& part = parts_[static_cast<std::size_t>(i)];
       const std::int64_t room = part.above + part.ties;
       if (room == 0) return;
-      const Collected found =
-          collect({part.values, part.count, part.indices, static_cast<Index>(part.first),
-                   threshold_, part.ties, room, indices + part.begin, selected + part.begin});
+      const Collected found = collect(
+          {part.values, part.count, part.indices, static_cast<Index>(part.first), threshold_,
+           part.ties, room, indices + part.begin, selected + part.begin, nullptr, nullptr});
       part.complete = found.taken == room;
     });
     const bool complete =
@@ -315,6 +327,8 @@ class TopKSelection {
   std::span<Part> parts_;
   const TopKLoops& loops_;
   ThreadPool* pool_;
+  const float* addends_ = nullptr;
+  float* sums_ = nullptr;
 
   std::int64_t work_ = 0;     // elements of the parts
   std::int64_t nans_ = 0;     // of the input, when there are candidates
@@ -326,9 +340,12 @@ class TopKSelection {
   std::int64_t remaining_ = 0;
 };
 
+namespace {
+
 template <typename Index>
-TopKCounts top_k(std::span<const float> values, std::int64_t k, std::span<Index> indices,
-                 std::span<float> selected, TopKScratch<Index>& scratch, HostRun how) {
+TopKSelection<Index> checked_selection(std::span<const float> values, std::int64_t k,
+                                       std::span<Index> indices, std::span<float> selected,
+                                       TopKScratch<Index>& scratch, HostRun how) {
   const std::int64_t n = std::ssize(values);
   if (k < 0) throw InputError(fmt::format("top_k cannot select {} elements: k must be >= 0.", k));
   if (sizeof(Index) < sizeof(std::int64_t) && !fits_int32_index(n)) {
@@ -342,7 +359,25 @@ TopKCounts top_k(std::span<const float> values, std::int64_t k, std::span<Index>
         indices.size(), selected.size()));
   }
   scratch.reserve(n, wanted, how.pool != nullptr ? how.pool->size() : 1);
-  return TopKSelection<Index>(values, wanted, scratch, how).run(indices.data(), selected.data());
+  return {values, wanted, scratch, how};
+}
+
+}  // namespace
+
+template <typename Index>
+TopKCounts top_k(std::span<const float> values, std::int64_t k, std::span<Index> indices,
+                 std::span<float> selected, TopKScratch<Index>& scratch, HostRun how) {
+  return checked_selection(values, k, indices, selected, scratch, how)
+      .run(indices.data(), selected.data());
+}
+
+template <typename Index>
+TopKCounts top_k_of_sums(std::span<float> sums, const float* addends, std::int64_t k,
+                         std::span<Index> indices, std::span<float> selected,
+                         TopKScratch<Index>& scratch, HostRun how) {
+  return checked_selection(sums, k, indices, selected, scratch, how)
+      .adding(addends, sums.data())
+      .run(indices.data(), selected.data());
 }
 
 template class TopKScratch<std::int32_t>;
@@ -351,5 +386,11 @@ template TopKCounts top_k(std::span<const float>, std::int64_t, std::span<std::i
                           std::span<float>, TopKScratch<std::int32_t>&, HostRun);
 template TopKCounts top_k(std::span<const float>, std::int64_t, std::span<std::int64_t>,
                           std::span<float>, TopKScratch<std::int64_t>&, HostRun);
+template TopKCounts top_k_of_sums(std::span<float>, const float*, std::int64_t,
+                                  std::span<std::int32_t>, std::span<float>,
+                                  TopKScratch<std::int32_t>&, HostRun);
+template TopKCounts top_k_of_sums(std::span<float>, const float*, std::int64_t,
+                                  std::span<std::int64_t>, std::span<float>,
+                                  TopKScratch<std::int64_t>&, HostRun);
 
 }  // namespace mergewise

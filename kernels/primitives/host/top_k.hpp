@@ -76,11 +76,18 @@ class TopKScratch {
 /// A sample gives a lower bound of the threshold, and one pass collects the candidates that reach
 /// it. A radix select among them, with two or three histograms, finds the threshold. If that fails,
 /// the radix select runs on the input itself. The input is therefore usually read once. It is read
-/// 3 times if k > n/8 or the sample shows too many ties, as in an input of zeros, and 4 times if
+/// 3 times if k > n/8, and 4 times if
 /// the bound proves wrong. Inputs of up to 2^18 elements, which stay in a cache, take one more
 /// pass. Those of up to 2^14 always take 4.
 template <typename Index>
 TopKCounts top_k(std::span<const float> values, std::int64_t k, std::span<Index> indices,
                  std::span<float> selected, TopKScratch<Index>& scratch, HostRun how = {});
+
+/// Adds as many `addends`, which overlap nothing, to `sums`, and then selects from them as top_k()
+/// does. Adding is a part of the first pass.
+template <typename Index>
+TopKCounts top_k_of_sums(std::span<float> sums, const float* addends, std::int64_t k,
+                         std::span<Index> indices, std::span<float> selected,
+                         TopKScratch<Index>& scratch, HostRun how = {});
 
 }  // namespace mergewise

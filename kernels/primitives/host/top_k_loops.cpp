@@ -11,6 +11,10 @@ namespace {
 
 std::int32_t magnitude(float value) { return __builtin_bit_cast(std::int32_t, value) & 0x7fffffff; }
 
+void add(float* __restrict sums, const float* __restrict addends, std::int64_t count) {
+  for (std::int64_t i = 0; i < count; ++i) sums[i] += addends[i];
+}
+
 template <typename Index>
 Collected collect(const CollectJob<Index>& given) {
   const CollectJob<Index> job = given;  // The output might alias the original.
@@ -21,11 +25,19 @@ Collected collect(const CollectJob<Index>& given) {
     prefetch_floats<kSize>(job.values + begin);
     const auto size =
         static_cast<std::uint32_t>(job.count - begin < kSize ? job.count - begin : kSize);
+    if (job.addends != nullptr) {
+      prefetch_floats<kSize>(job.addends + begin);
+      add(job.sums + begin, job.addends + begin, size);
+    }
     const std::uint32_t found =
         hits.find(job.values + begin, size, job.threshold + (ties == 0 ? 1 : 0));
     for (std::uint32_t hit = 0; hit < found; ++hit) {
       const std::int64_t i = begin + hits[hit];
-      if (taken == job.room) return {taken, nans, i};
+      if (taken == job.room) {
+        const std::int64_t end = begin + size;
+        if (job.addends != nullptr) add(job.sums + end, job.addends + end, job.count - end);
+        return {taken, nans, i};
+      }
       const std::int32_t bits = magnitude(job.values[i]);
       job.out_values[taken] = job.values[i];
       job.out_indices[taken] =
@@ -41,12 +53,16 @@ Collected collect(const CollectJob<Index>& given) {
   return {taken, nans, job.count};
 }
 
-void histogram(const HistogramJob& job) {
+void histogram(const HistogramJob& given) {
+  const HistogramJob job = given;  // The bins might alias the original.
   const std::int32_t mask = (1 << job.bits) - 1;
   const auto count_one = [&job, mask](std::int64_t i, std::int64_t* bins) {
     const std::int32_t bits = magnitude(job.values[i]);
     const bool counts = (bits >> job.prefix_shift == job.prefix) & (bits <= kInfinityBits);
-    bins[(bits >> job.shift) & mask] += counts ? 1 : 0;
+    // Values with few bits share their last digit, and adding 0 to its bin would wait for it too.
+    const std::int32_t elsewhere =
+        static_cast<std::int32_t>(i & 255) & (static_cast<std::int32_t>(counts) - 1);
+    bins[((bits >> job.shift) ^ elsewhere) & mask] += counts ? 1 : 0;
   };
   std::int64_t* const second = job.copies == 2 ? job.bins + mask + 1 : job.bins;
   std::int64_t i = 0;
@@ -57,7 +73,7 @@ void histogram(const HistogramJob& job) {
   if (i < job.count) count_one(i, job.bins);
 }
 
-constexpr TopKLoops kLoops{collect<std::int32_t>, collect<std::int64_t>, histogram};
+constexpr TopKLoops kLoops{collect<std::int32_t>, collect<std::int64_t>, histogram, add};
 
 }  // namespace
 

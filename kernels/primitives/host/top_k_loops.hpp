@@ -23,6 +23,10 @@ struct CollectJob {
   std::int64_t room;  ///< the output's capacity; the loop stops before exceeding it
   Index* out_indices;
   float* out_values;
+  /// Unless they are null, the addends are first added to all values, even if the loop stops early.
+  /// `sums` then points to the values too.
+  const float* addends;
+  float* sums;
 };
 
 struct Collected {
@@ -49,6 +53,7 @@ struct TopKLoops {
   Collected (*collect32)(const CollectJob<std::int32_t>& job);
   Collected (*collect64)(const CollectJob<std::int64_t>& job);
   void (*histogram)(const HistogramJob& job);
+  void (*add)(float* sums, const float* addends, std::int64_t count);
 };
 
 namespace baseline {

@@ -229,6 +229,29 @@ TEST(TopK, IsRightWhereTheSampleIsWrong) {
   }
 }
 
+// The input has no sample, a right one, one whose bound is too high, or one that overfills the
+// list.
+TEST(TopK, AddsEveryElementOnceOnEveryPath) {
+  ThreadPool pool(2);
+  for (const auto& [n, sampled] :
+       {std::pair{999L, 1.0F}, {300001L, 1.0F}, {300001L, 99.0F}, {300001L, 0.01F}}) {
+    std::vector<float> addends = made(normal, static_cast<std::size_t>(n));
+    const std::int64_t k = n / 50;
+    for (const std::int64_t i : top_k_sample(n, k)) addends[static_cast<std::size_t>(i)] *= sampled;
+    std::vector<float> doubled = addends;
+    for (float& value : doubled) value += value;
+    for (const HostRun how : {HostRun{}, HostRun{best_isa(), &pool}}) {
+      std::vector<float> sums = addends;
+      std::vector<std::int32_t> indices(static_cast<std::size_t>(k));
+      std::vector<float> selected(indices.size());
+      TopKScratch<std::int32_t> scratch;
+      top_k_of_sums<std::int32_t>(sums, addends.data(), k, indices, selected, scratch, how);
+      EXPECT_EQ(sums, doubled);
+      EXPECT_EQ(indices, select<std::int32_t>(doubled, k).indices);
+    }
+  }
+}
+
 TEST(TopK, SamplesPlacesInsideTheInput) {
   for (const std::int64_t n : {16385L, 1000003L, 123456789L}) {
     const std::vector<std::int64_t> places = top_k_sample(n, 1);
