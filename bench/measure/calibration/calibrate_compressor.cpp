@@ -21,12 +21,20 @@ constexpr Bytes kFloatBytes = static_cast<Bytes>(sizeof(float));
 // Each rank reads the same random sequence at a different offset, so the ranks select different
 // elements.
 constexpr std::size_t kShift = 1021;
+// A step touches each bucket once, so its elements come from memory. One bucket that was timed
+// again and again would stay in the caches, so up to this many of one size take turns.
+constexpr std::size_t kMaxPlaces = 256;
+constexpr std::size_t kPlaceAlignment = 64;
 
-/// The buffers for a bucket of one size. `received` is set once it holds all ranks' messages.
+/// The buckets of one size, which share their messages. `received` is set once it holds those of
+/// all ranks.
 struct BucketBuffers {
-  MessageBuffers buffers;
+  std::vector<MessageBuffers> places;
+  std::size_t turn = 0;
   std::unique_ptr<Buffer> received{};
   std::unique_ptr<Buffer> received_bytes{};
+
+  MessageBuffers& next() { return places[turn++ % places.size()]; }
 };
 
 /// Enqueues compressions and decompressions of buckets of the given sizes on one stream.
@@ -61,18 +69,18 @@ class CompressorLoad {
     message_ = device.allocate(static_cast<Bytes>(message));
     scratch_ = device.allocate(static_cast<Bytes>(scratch));
     facts_ = device.allocate(static_cast<Bytes>(sizeof(CompressStats)));
-    for (const Bytes bytes : sizes) add(bytes);
+    for (const Bytes bytes : sizes) add(bytes, max_elements);
   }
 
   void compress(Bytes bytes) {
-    compressor_.compress(sizes_.at(bytes).buffers, step(rank_, kSteadyIteration + ++compressed_),
+    compressor_.compress(sizes_.at(bytes).next(), step(rank_, kSteadyIteration + ++compressed_),
                          facts(), stream_);
   }
 
   void decompress(Bytes bytes) {
     BucketBuffers& bucket = sizes_.at(bytes);
     if (bucket.received == nullptr) receive(bucket);
-    compressor_.decompress(bucket.buffers, step(rank_, kSteadyIteration), stream_);
+    compressor_.decompress(bucket.next(), step(rank_, kSteadyIteration), stream_);
   }
 
  private:
@@ -95,31 +103,37 @@ class CompressorLoad {
     return {iteration, static_cast<std::uint16_t>(rank), static_cast<std::uint32_t>(ranks_)};
   }
   [[nodiscard]] CompressStats& facts() { return *reinterpret_cast<CompressStats*>(facts_->data()); }
-  void use_gradient_of(int rank, MessageBuffers& buffers) {
+  void use_gradient_of(int rank, MessageBuffers& buffers, std::size_t first = 0) {
     const Bytes element = size_of(dtype_);
     const Bytes off =
+        static_cast<Bytes>(first) * element +
         detail::bytes_off(static_cast<Bytes>(buffers.layout.elements()) * element, dtype_);
     const Bytes shift = rank * static_cast<Bytes>(kShift) * element;
     buffers.place(dtype_, gradients_->data() + off + shift, mean_->data() + off,
                   wide_ ? wide_->data() : nullptr);
   }
 
-  void add(Bytes bytes) {
+  void add(Bytes bytes, std::size_t max_elements) {
     const std::size_t off = detail::elements_off(bytes);
     const std::size_t elements = elements_of(bytes);
     const std::size_t floats_each = format_.state_floats();
     MessageBuffers buffers{BucketLayout(0, {elements})};
-    use_gradient_of(rank_, buffers);
-    buffers.state = of(*state_, floats_each * off, floats_each * elements);
     buffers.message = bytes_of(*message_).first(format_.message_bytes(buffers.layout));
     buffers.scratch = bytes_of(*scratch_);
-    sizes_.emplace(bytes, BucketBuffers{std::move(buffers)});
+    const std::size_t count =
+        std::min(max_elements / std::max<std::size_t>(elements, 1), kMaxPlaces);
+    for (std::size_t place = 0; place < count; ++place) {
+      const std::size_t first = max_elements / count * place / kPlaceAlignment * kPlaceAlignment;
+      use_gradient_of(rank_, buffers, first);
+      buffers.state = of(*state_, floats_each * (first + off), floats_each * elements);
+      sizes_[bytes].places.push_back(buffers);
+    }
   }
 
   // Fills the receive buffer as if every rank had sent its message. Summed messages need only one,
   // since their sum takes as long to decompress.
   void receive(BucketBuffers& bucket) {
-    MessageBuffers& buffers = bucket.buffers;
+    MessageBuffers& buffers = bucket.places.front();
     const auto ranks = static_cast<std::size_t>(format_.summed_as() ? 1 : ranks_);
     bucket.received = device_.allocate(static_cast<Bytes>(buffers.message.size() * ranks));
     buffers.received = bytes_of(*bucket.received);
@@ -130,14 +144,18 @@ class CompressorLoad {
     }
     for (std::size_t rank = 0; rank < ranks; ++rank) {
       stream_.synchronize();
-      DeviceFloats(device_).clear(state_->data(),
-                                  static_cast<std::size_t>(state_->size() / kFloatBytes));
+      DeviceFloats(device_).clear(buffers.state.data(), buffers.state.size());
       use_gradient_of(static_cast<int>(rank), buffers);
       compressor_.compress(buffers, step(static_cast<int>(rank), kSteadyIteration), facts(),
                            stream_);
       receive_message(buffers, rank);
     }
-    compressor_.arrive(buffers, stream_);
+    stream_.synchronize();
+    for (MessageBuffers& place : bucket.places) {
+      place.received = buffers.received;
+      place.received_bytes = buffers.received_bytes;
+      compressor_.arrive(place, stream_);
+    }
   }
 
   // Copies the message to where the collective would have put it.

@@ -16,8 +16,12 @@
 namespace mergewise::detail {
 namespace {
 
-// A back-to-back measurement needs at least two operations.
-int min_repetitions(CostVariant variant) { return variant == CostVariant::kIsolated ? 1 : 2; }
+// A back-to-back measurement needs two operations, unless one is so long that its start does not
+// matter.
+int min_repetitions(CostVariant variant, Nanoseconds operation) {
+  constexpr Nanoseconds kLongOperation = 100e6;
+  return variant == CostVariant::kIsolated || operation >= kLongOperation ? 1 : 2;
+}
 
 // Only this fraction of the budget is scheduled, so that the last measurement ends within it.
 constexpr double kUsable = 0.9;
@@ -64,14 +68,14 @@ void Calibrator::try_sizes() {
     const Bytes bytes = settings_.sizes[i];
     observe(bytes, settings_.variants.front(), -1);
     // This warm-up opens lazy connections and touches the memory.
-    (void)measure(bytes, CostVariant::kBackToBack, 1);
+    const Nanoseconds first = measure(bytes, CostVariant::kBackToBack, 1);
     for (std::size_t variant = 0; variant < trials_.size() && !stopped_; ++variant) {
       if (!is_active(trials_[variant])) continue;
       // Where the first size alone takes the whole budget, not every variant is tried.
       if (out_of_time_) {
         trials_[variant].left_out = sizes_from(i);
       } else {
-        try_size(variant, bytes);
+        try_size(variant, bytes, first);
       }
     }
   }
@@ -95,8 +99,9 @@ std::vector<Bytes> Calibrator::sizes_from(std::size_t size) const {
   return {settings_.sizes.begin() + static_cast<std::ptrdiff_t>(size), settings_.sizes.end()};
 }
 
-void Calibrator::try_size(std::size_t variant, Bytes bytes) {
-  Cell cell{variant, bytes, 0, 0, min_repetitions(settings_.variants[variant]), 0, {}};
+void Calibrator::try_size(std::size_t variant, Bytes bytes, Nanoseconds estimate) {
+  const int repetitions = min_repetitions(settings_.variants[variant], estimate);
+  Cell cell{variant, bytes, 0, repetitions, 0, repetitions, 0, {}};
   cell.trial = measure(bytes, settings_.variants[variant], cell.repetitions);
   Trials& trials = trials_[variant];
   trials.operations = cell.trial * cell.repetitions;
@@ -114,7 +119,7 @@ void Calibrator::set_repetitions() {
                                 static_cast<double>(cells_.size()));
   }
   for (Cell& cell : cells_) {
-    const double min_count = min_repetitions(settings_.variants[cell.variant]);
+    const double min_count = min_repetitions(settings_.variants[cell.variant], cell.trial);
     const double max_count = std::max(min_count, static_cast<double>(settings_.max_repetitions));
     const double fitting = (share - cell.overhead) / std::max(cell.trial, 1.0);
     cell.repetitions = static_cast<int>(std::clamp(fitting, min_count, max_count));
@@ -216,7 +221,7 @@ MeasuredCosts Calibrator::result() const {
     point.ns = cell.samples.empty() ? cell.trial : median(cell.samples);
     point.low_ns = point.high_ns = std::numeric_limits<double>::quiet_NaN();
     point.repetitions = cell.samples.empty()
-                            ? min_repetitions(settings_.variants[cell.variant])
+                            ? cell.trial_repetitions
                             : cell.repetitions * static_cast<int>(cell.samples.size());
     if (cell.samples.size() > 1) {
       const Interval interval = bootstrap_median(cell.samples, 1, settings_.seed);

@@ -38,7 +38,8 @@ class Calibrator {
   struct Cell {
     std::size_t variant;
     Bytes bytes;
-    Nanoseconds trial = 0;     // with the fewest repetitions
+    Nanoseconds trial = 0;  // with the fewest repetitions
+    int trial_repetitions = 0;
     Nanoseconds overhead = 0;  // a measurement's time outside its operations
     int repetitions = 0;
     Nanoseconds wall = 0;  // one measurement's wall time: estimated, then the latest
@@ -56,7 +57,7 @@ class Calibrator {
   void try_sizes();
   void leave_out_from(std::size_t size);
   [[nodiscard]] std::vector<Bytes> sizes_from(std::size_t size) const;
-  void try_size(std::size_t variant, Bytes bytes);
+  void try_size(std::size_t variant, Bytes bytes, Nanoseconds estimate);
   void set_repetitions();
   void measure_round(int round);
   [[nodiscard]] Nanoseconds measure(Bytes bytes, CostVariant variant, int repetitions);

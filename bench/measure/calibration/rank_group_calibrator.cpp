@@ -17,6 +17,7 @@ constexpr int kMaxRepetitions = 50;
 CalibrationSettings quick_settings(Bytes largest, Nanoseconds time_ns) {
   CalibrationSettings settings;
   settings.sizes = calibration_sizes(largest);
+  settings.time_per_point_ns = 100e6;
   // All sizes and rounds together aim at a tenth of the time. On a link that is too slow for that,
   // they take at most a third.
   if (time_ns > 0) {
