@@ -29,9 +29,12 @@ class Compute {
   [[nodiscard]] virtual std::string id() const = 0;  ///< "timed", "gemm"
   /// Returns zeros unless a GPU runs real GEMMs.
   [[nodiscard]] virtual ConvolutionCounts convolutions() const { return {}; }
-  /// Call this at the start of each iteration and after enqueueing other work, such as packing or
-  /// waiting, so that the time of that work does not count as compute time.
+  /// Call this at the start of each iteration and after enqueueing a wait, so that its time
+  /// does not count as compute time.
   virtual void resume(Stream& stream) = 0;
+  /// Call this instead after other work that never waits, such as packing. Simulated compute can
+  /// then make up for a sleep that ended late before that work, as it does between two layers.
+  virtual void resume_after_work(Stream& stream) { resume(stream); }
   /// Returns the number of steps in the forward pass. Strategies can wait between steps.
   [[nodiscard]] virtual std::size_t forward_steps() const = 0;
   /// Enqueues the steps [begin, end) at once.

@@ -14,15 +14,29 @@ class HostTimedCompute final : public TimedCompute {
  public:
   using TimedCompute::TimedCompute;
 
- private:
-  void start(Stream& stream) override {
-    as_host(stream).enqueue([this] { started_ = now(); });
-  }
-  void hold_until(Stream& stream, Stamp elapsed) override {
-    as_host(stream).enqueue([this, elapsed] { sleep_until(started_ + elapsed); });
+  void resume_after_work(Stream& stream) override {
+    as_host(stream).enqueue([this] { carried_ = overslept_; });
+    resume(stream);
   }
 
-  Stamp started_ = 0;  // Only the stream's thread accesses it.
+ private:
+  void start(Stream& stream) override {
+    as_host(stream).enqueue([this] {
+      overslept_ = std::exchange(carried_, 0);
+      started_ = now() - overslept_;
+    });
+  }
+  void hold_until(Stream& stream, Stamp elapsed) override {
+    as_host(stream).enqueue([this, elapsed] {
+      sleep_until(started_ + elapsed);
+      overslept_ = now() - started_ - elapsed;
+    });
+  }
+
+  // Only the stream's thread accesses these.
+  Stamp started_ = 0;
+  Stamp overslept_ = 0;  // how far the stream is behind its latest deadline
+  Stamp carried_ = 0;    // the part of that which the next start keeps
 };
 
 }  // namespace

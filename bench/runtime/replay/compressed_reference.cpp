@@ -2,6 +2,7 @@
 #include "bench/runtime/replay/compressed_reference.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/runtime/device/host/host_memory.hpp"
 #include "bench/runtime/replay/gradients.hpp"
 #include "bench/runtime/replay/local_collective.hpp"
 #include "kernels/compress/host_compressor.hpp"
@@ -10,12 +11,21 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <cstring>
 
 namespace mergewise {
 namespace {
 
 // Bits of a half's mantissa, the hidden one included.
 int precision_of(DType dtype) { return dtype == DType::kFloat16 ? 11 : 8; }
+
+// The old values are not kept.
+void make_room(std::vector<float>& values, std::size_t count) {
+  if (count <= values.capacity()) return;
+  values = std::vector<float>();
+  values.reserve(count);
+  prefer_huge_pages(values.data(), count * sizeof(float));
+}
 
 }  // namespace
 
@@ -32,8 +42,8 @@ CompressedReference::Expected CompressedReference::of(
     const std::vector<std::size_t>& tensor_elements) {
   const std::size_t elements = layout.elements();
   const auto ranks = static_cast<std::size_t>(ranks_);
+  make_room(gradient_, elements);
   gradient_.resize(elements);
-  mean_.resize(elements);
   message_.resize(compressor_->message_bytes(layout));
   received_.assign(received_size(*compressor_, message_.size(), ranks_), std::byte{0});
   received_bytes_.assign(compressor_->has_variable_size() ? ranks : 0, 0);
@@ -50,15 +60,17 @@ CompressedReference::Expected CompressedReference::of(
   }
   const CompressStep step{iteration_, static_cast<std::uint16_t>(rank_),
                           static_cast<std::uint32_t>(ranks_)};
-  compressor_->decompress(layout, step, received_, received_bytes_, mean_);
-  round_to(dtype_, mean_);
-  return {mean_, own_state_, tolerance()};
+  const std::span<float> mean = gradient_;
+  compressor_->decompress(layout, step, received_, received_bytes_, mean);
+  round_to(dtype_, mean);
+  return {mean, own_state_, tolerance()};
 }
 
 // Compresses the gradient, and puts the message where the collective would.
 void CompressedReference::take_message(const BucketLayout& layout, int rank) {
   const CompressStep step{iteration_, static_cast<std::uint16_t>(rank),
                           static_cast<std::uint32_t>(ranks_)};
+  make_room(state_, compressor_->state_floats() * gradient_.size());
   state_.assign(compressor_->state_floats() * gradient_.size(), 0.0F);
   CompressStats facts;
   compressor_->compress(layout, step, gradient_, state_, message_,
@@ -85,6 +97,9 @@ float CompressedReference::tolerance() const {
 
 std::size_t first_unexpected(std::span<const float> found, std::span<const float> expected,
                              float tolerance) {
+  if (found.empty() ||
+      (tolerance == 0 && std::memcmp(found.data(), expected.data(), found.size_bytes()) == 0))
+    return found.size();
   for (std::size_t i = 0; i < found.size(); ++i) {
     const bool equal = tolerance == 0 ? std::bit_cast<std::uint32_t>(found[i]) ==
                                             std::bit_cast<std::uint32_t>(expected[i])

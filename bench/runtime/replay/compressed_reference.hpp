@@ -44,10 +44,9 @@ class CompressedReference {
   int rank_;
   int ranks_;
   DType dtype_;
-  std::vector<float> gradient_;
+  std::vector<float> gradient_;  // of one rank after the other, and at last their mean
   std::vector<float> state_;
   std::vector<float> own_state_;
-  std::vector<float> mean_;
   std::vector<std::byte> message_;
   std::vector<std::byte> received_;
   std::vector<std::uint64_t> received_bytes_;

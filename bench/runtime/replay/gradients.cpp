@@ -17,9 +17,16 @@ struct Pattern {
 };
 
 // The multipliers spread neighbouring elements and tensors; a swapped or shifted element shows.
+// Loops over the elements are vectorized only if all arithmetic has at most 32 bits.
+std::uint32_t mix(std::size_t tensor, std::size_t element) {
+  return static_cast<std::uint32_t>(element) * 2654435761U +
+         static_cast<std::uint32_t>(tensor) * 2246822519U;
+}
+
 Pattern pattern(std::size_t tensor, std::size_t element) {
-  const auto mixed = static_cast<std::uint32_t>(element * 2654435761U + tensor * 2246822519U);
-  return {static_cast<int>((mixed >> 16U) % 127U) - 63, static_cast<int>((mixed >> 9U) % 5U) + 1};
+  const std::uint32_t mixed = mix(tensor, element);
+  return {static_cast<std::uint16_t>(mixed >> 16U) % 127 - 63,
+          static_cast<int>((mixed >> 9U) % 5U) + 1};
 }
 
 // Sum of (rank % kRankPeriod) over ranks 0..ranks-1.
@@ -48,12 +55,12 @@ void fill_gradient(std::span<float> values, int rank, std::size_t tensor, std::s
 }
 
 float small_gradient(int rank, std::size_t tensor, std::size_t element) {
-  auto mixed = static_cast<std::uint32_t>(element * 2654435761U + tensor * 2246822519U +
-                                          static_cast<std::size_t>(rank) * 3266489917U);
+  std::uint32_t mixed = mix(tensor, element) + static_cast<std::uint32_t>(rank) * 3266489917U;
   // Ranks and tensors must not be shifts of one another.
   mixed = (mixed ^ (mixed >> 15U)) * 2246822519U;
-  constexpr auto kValues = static_cast<std::uint32_t>(2 * kLargestSmallGradient + 1);
-  return static_cast<float>((mixed >> 16U) % kValues) - kLargestSmallGradient;
+  constexpr auto kValues = static_cast<std::uint16_t>(2 * kLargestSmallGradient + 1);
+  return static_cast<float>(static_cast<std::uint16_t>(mixed >> 16U) % kValues) -
+         kLargestSmallGradient;
 }
 
 void fill_small_gradient(std::span<float> values, int rank, std::size_t tensor, std::size_t first) {
@@ -68,19 +75,25 @@ void fill_normal(std::span<float> values, std::uint64_t seed) {
   const float deviation = std::sqrt(static_cast<float>(kFields) / 12.0F) * 65536.0F;
   SplitMix64 random(seed);
   for (float& value : values) {
-    std::uint32_t sum = 0;
+    constexpr std::uint64_t kEvenFields = 0x0000FFFF0000FFFFU;
+    std::uint64_t halves = 0;
     for (int word = 0; word < 2; ++word) {
-      for (std::uint64_t bits = random.next(), field = 0; field < 4; ++field, bits >>= 16U) {
-        sum += static_cast<std::uint32_t>(bits & 0xFFFFU);
-      }
+      const std::uint64_t bits = random.next();
+      halves += (bits & kEvenFields) + (bits >> 16U & kEvenFields);
     }
-    value = 0.01F * (static_cast<float>(sum) - kMean) / deviation;
+    value = static_cast<float>(static_cast<std::int32_t>(halves + (halves >> 32U)));
   }
+  for (float& value : values) value = 0.01F * (value - kMean) / deviation;
 }
 
 std::optional<GradientMismatch> find_mismatch(std::span<const float> values, int ranks,
                                               std::size_t tensor, std::size_t first) {
+  // A loop without an exit is vectorized.
+  int differs = 0;
   for (std::size_t i = 0; i < values.size(); ++i) {
+    differs |= static_cast<int>(values[i] != reduced_gradient(ranks, tensor, first + i));
+  }
+  for (std::size_t i = 0; differs != 0 && i < values.size(); ++i) {
     const float expected = reduced_gradient(ranks, tensor, first + i);
     // Written so that NaN counts as a mismatch.
     if (!(values[i] == expected)) return GradientMismatch{first + i, values[i], expected};

@@ -20,6 +20,8 @@ namespace {
 
 // The first one starts from a barrier and is left out.
 constexpr int kSpanIterations = 4;
+// From this length on, an iteration averages out short disturbances itself.
+constexpr Nanoseconds kLongIteration = 100e6;
 // Each round runs half a block with the graph and half a block without it.
 constexpr int kLaunchRounds = 2;
 
@@ -32,9 +34,14 @@ class PlanBenchmark {
         cases_(cases),
         settings_(settings),
         observer_(observer),
+        spare_ns_(from_rank0(control, settings.spare_ns)),
         random_(settings.seed),
         estimates_(cases.size(), 0.0) {
     result_.cases.resize(cases.size());
+    for (std::size_t i = 0; i < cases.size(); ++i) {
+      result_.cases[i].same_plan_as = cases[i].same_plan_as;
+      if (!cases[i].same_plan_as) ++distinct_plans_;
+    }
   }
 
   BenchmarkResult run() {
@@ -45,6 +52,7 @@ class PlanBenchmark {
     for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) warm_up(i);
     measure();
     for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) {
+      if (share_timeline(i)) continue;
       compare_launches(i);
       repeat_compute_alone(i);
       record_spans(i);
@@ -53,7 +61,10 @@ class PlanBenchmark {
     for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) {
       observe_activity(i);
     }
-    for (std::size_t i = 0; i < cases_.size(); ++i) count_messages(i);
+    for (std::size_t i = 0; i < cases_.size(); ++i) {
+      count_messages(i);
+      result_.cases[i].estimate_ns = estimates_[i];
+    }
     result_.interrupted = ranks_.interrupted();
     return std::move(result_);
   }
@@ -66,8 +77,13 @@ class PlanBenchmark {
   // So that comparing launches takes no more than two blocks.
   [[nodiscard]] int half_block(std::size_t i) const { return (block_for(i) + 1) / 2; }
 
+  // Finding a late rank takes six recorded iterations, which three plans have with one less each.
+  [[nodiscard]] int span_iterations(std::size_t i) const {
+    return kSpanIterations - (estimates_[i] >= kLongIteration && distinct_plans_ >= 3 ? 1 : 0);
+  }
+
   [[nodiscard]] Nanoseconds span_time(std::size_t i) const {
-    return estimates_[i] * kSpanIterations;
+    return estimates_[i] * span_iterations(i);
   }
 
   // Estimates the time of all passes that follow the measured blocks.
@@ -82,7 +98,7 @@ class PlanBenchmark {
   [[nodiscard]] Nanoseconds reserve() const {
     Nanoseconds total = 0;
     for (std::size_t i = 0; i < cases_.size(); ++i) {
-      total += 1.25 * closing_time(i);
+      if (!cases_[i].same_plan_as) total += 1.25 * closing_time(i);
       if (result_.cases[i].samples_ns.empty()) total += block_time(i);
     }
     return total;
@@ -90,8 +106,9 @@ class PlanBenchmark {
 
   // Returns whether another block of case i fits the budget. A first block may use the reserve.
   [[nodiscard]] bool affordable(std::size_t i) const {
-    const bool first = result_.cases[i].samples_ns.empty();
-    return ranks_.remaining() >= block_time(i) + (first ? 0 : reserve());
+    const auto samples = std::ssize(result_.cases[i].samples_ns);
+    return ranks_.remaining() >= block_time(i) + (samples == 0 ? 0 : reserve()) +
+                                     (samples < settings_.stopping.min_iterations ? 0 : spare_ns_);
   }
 
   void report(std::size_t i, const char* phase, Nanoseconds time_left) {
@@ -137,6 +154,10 @@ class PlanBenchmark {
     }
   }
 
+  [[nodiscard]] const BenchmarkCaseResult* twin_of(std::size_t i) const {
+    return cases_[i].same_plan_as ? &result_.cases[*cases_[i].same_plan_as] : nullptr;
+  }
+
   void end_for_budget(std::size_t i) {
     result_.cases[i].stopped = "budget";
     result_.out_of_budget = true;
@@ -145,14 +166,23 @@ class PlanBenchmark {
   // Runs one iteration with known gradients, whose duration is the first estimate. A wrong sum
   // fails the case on all ranks.
   void verify(std::size_t i) {
+    const Stamp begin = now();
     turn_to(i, "verifying", "verification");
     const std::string& before = cases_[i].failure;
     if (before.empty() && ranks_.remaining() <= 0) return end_for_budget(i);
-    Lockstep::Verified verified =
-        before.empty() ? ranks_.verify(plans_[i]) : Lockstep::Verified{0, before};
+    // A wrong plan is verified again, since the error names the strategy. Each case has its own
+    // graph.
+    const BenchmarkCaseResult* const twin = twin_of(i);
+    Lockstep::Verified verified{0, before};
+    if (before.empty() && twin != nullptr && twin->verified && !settings_.graphs) {
+      verified.time_ns = estimates_[*cases_[i].same_plan_as];
+    } else if (before.empty()) {
+      verified = ranks_.verify(plans_[i]);
+    }
     if (settings_.graphs && verified.failure.empty()) verified = verify_graph(plans_[i]);
     result_.cases[i].verified = verified.failure.empty();
     result_.cases[i].failure = verified.failure;
+    result_.cases[i].verification_ns = static_cast<double>(now() - begin);
     // A wrong one takes no further part.
     estimates_[i] = verified.failure.empty() ? verified.time_ns : 0;
     report(i, "verifying", ranks_.remaining());
@@ -166,9 +196,9 @@ class PlanBenchmark {
   void measure_compute_alone() {
     ranks_.control().set_phase(fmt::format("{}, compute alone", settings_.title));
     turn_to_compute_alone();
-    (void)ranks_.run_block(alone_, 1);
+    const Nanoseconds first = ranks_.run_block(alone_, 1).front();
     if (settings_.graphs && ranks_.replayer() != nullptr) ranks_.replayer()->capture(alone_);
-    result_.compute_alone_ns = ranks_.run_block(alone_, ranks_.block());
+    result_.compute_alone_ns = ranks_.run_block(alone_, ranks_.block_of(first));
   }
 
   void repeat_compute_alone(std::size_t i) {
@@ -183,16 +213,28 @@ class PlanBenchmark {
   void warm_up(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
     if (!result.verified) return;
+    // Its own events and messages were never used, which only a short iteration would notice.
+    const BenchmarkCaseResult* const twin = twin_of(i);
+    if (twin != nullptr && twin->verified && !twin->unstable && estimates_[i] >= kLongIteration)
+      return;
     turn_to(i, "warming up", "warm-up");
+    // Verifying long iterations and timing their compute have warmed the device, like a first
+    // block.
+    WarmupRule rule = settings_.warmup;
+    if (estimates_[i] >= kLongIteration) {
+      --rule.min_blocks;
+      --rule.max_blocks;
+    }
     std::vector<double> medians;
     Warmup verdict = Warmup::kContinue;
     while (verdict == Warmup::kContinue && !ranks_.interrupted() &&
            ranks_.remaining() >= block_time(i) + reserve()) {
-      const auto block = ranks_.run_block(plans_[i], block_for(i));
+      const bool halved = medians.empty() && estimates_[i] >= kLongIteration;
+      const auto block = ranks_.run_block(plans_[i], halved ? half_block(i) : block_for(i));
       result.warmup_ns.insert(result.warmup_ns.end(), block.begin(), block.end());
       medians.push_back(median(block));
       estimates_[i] = medians.back();
-      verdict = judge_warmup(settings_.warmup, medians);
+      verdict = judge_warmup(rule, medians);
       report(i, "warming up", time_left());
     }
     result.unstable = verdict != Warmup::kStable;
@@ -283,6 +325,16 @@ class PlanBenchmark {
     return result.launches ? result.launches->pieces_ns : median(result.samples_ns);
   }
 
+  bool share_timeline(std::size_t i) {
+    const BenchmarkCaseResult* const twin = twin_of(i);
+    BenchmarkCaseResult& result = result_.cases[i];
+    if (twin == nullptr || !twin->breakdown || result.samples_ns.empty()) return false;
+    result.launches = twin->launches;
+    result.breakdown = twin->breakdown;
+    result.spans = twin->spans;
+    return true;
+  }
+
   void record_spans(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
     if (result.samples_ns.empty() || ranks_.remaining() < span_time(i)) return;
@@ -290,7 +342,7 @@ class PlanBenchmark {
     RankStamps mine{ranks_.control().rank(), ranks_.control().sample_clock(), {}, {}};
     ranks_.control().barrier();
     if (ranks_.replayer() != nullptr) {
-      mine.iterations = ranks_.replayer()->run_with_spans(plans_[i], kSpanIterations);
+      mine.iterations = ranks_.replayer()->run_with_spans(plans_[i], span_iterations(i));
     }
     mine.after = ranks_.control().sample_clock();
     std::vector<RankStamps> ranks;
@@ -345,6 +397,8 @@ class PlanBenchmark {
   const std::vector<BenchmarkCase>& cases_;
   const BenchmarkSettings& settings_;
   const BenchmarkObserver& observer_;
+  const Nanoseconds spare_ns_;
+  int distinct_plans_ = 0;
   SplitMix64 random_;
   std::vector<Nanoseconds> estimates_;  // iteration time by case; 0 for a case that is not run
   std::vector<PreparedPlan> plans_;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Benchmarks several bucketing plans of one workload against each other. Each plan is verified and
 // warmed up. Their timed blocks are then interleaved in a recorded random order. Timelines come
-// from a second pass, so that recording them does not affect the reported times.
+// from a second pass, so that recording them does not affect the reported times. Cases with the
+// same plan share its verification and its timeline, but each has its own samples.
 #pragma once
 
 #include "bench/distributed/control/control_plane.hpp"
@@ -32,11 +33,16 @@ struct BenchmarkCase {
   Replayer* replayer = nullptr;
   const EmulatedLink* link = nullptr;
   std::string range{};  ///< its name in profilers: "resnet50, batch 32, ddp, int8"
+  /// An earlier case with the same plan and replayer, and with no such case before it.
+  std::optional<std::size_t> same_plan_as{};
 };
 
 struct BenchmarkSettings {
   std::string title;  ///< of the whole benchmark, for phases: "resnet50, 4 ranks"
   BlockSchedule schedule;
+  /// This much of the budget belongs to later benchmarks. It is used only for what this one needs
+  /// to reach `stopping.min_iterations`. Rank 0's value applies.
+  Nanoseconds spare_ns = 0;
   WarmupRule warmup;
   StoppingRule stopping;
   std::uint64_t seed = 1;
@@ -54,6 +60,10 @@ struct BenchmarkSettings {
 struct BenchmarkCaseResult {
   bool verified = false;
   std::string failure;  ///< the first rank's verification error, or the case's earlier failure
+  /// The earlier case with the same plan, whose `stamps` count for this one too.
+  std::optional<std::size_t> same_plan_as;
+  Nanoseconds verification_ns = 0;     ///< with filling and checking the gradients, on this rank
+  Nanoseconds estimate_ns = 0;         ///< of an iteration; 0 if none has run
   std::vector<Nanoseconds> warmup_ns;  ///< per iteration the maximum over ranks
   std::vector<Nanoseconds> samples_ns;
   bool unstable = false;  ///< warm-up never settled

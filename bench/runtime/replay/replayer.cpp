@@ -200,7 +200,7 @@ void Replayer::enqueue_communicating_backward(const Pass& pass) {
       compressor_->compress(*pass.plan.messages, i, compute);
     }
     if (buffers_ == Buffers::kCopy || compressor_) {
-      compute_.resume(compute);
+      compute_.resume_after_work(compute);
       close(pass, Activity::kPack, i);
     }
     compute.record(*bucket.ready);

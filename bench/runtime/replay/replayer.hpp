@@ -185,6 +185,7 @@ class Replayer {
   void close(const Pass& pass, Activity activity, std::size_t index);
   void copy_tensors(const PreparedPlan::PreparedBucket& bucket, Buffer& from, Buffer& to);
   [[nodiscard]] std::size_t forward_step_of(const Group& bucket) const;
+  void clear_outputs();
   void reset_gradients();
   void fill_known_gradients(const PreparedPlan& plan);
   void check_sums(const PreparedPlan& plan);

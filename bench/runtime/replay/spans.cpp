@@ -214,7 +214,7 @@ SpanSummary summarize_spans(const std::vector<RankStamps>& ranks) {
   std::sort(by_length.begin(), by_length.end(), [&](std::size_t a, std::size_t b) {
     return summary.iterations_ns[a] < summary.iterations_ns[b];
   });
-  summary.spans = std::move(spans_by_iteration[by_length[by_length.size() / 2]]);
+  summary.spans = std::move(spans_by_iteration[by_length[(by_length.size() - 1) / 2]]);
   return summary;
 }
 

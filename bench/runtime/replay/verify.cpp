@@ -38,16 +38,21 @@ void gather_words(Device& device, Communicator& communicator, Stream& stream,
 
 }  // namespace
 
-void Replayer::reset_gradients() {
+void Replayer::clear_outputs() {
   if (fusion_buffer_) floats_.clear(send_buffer(), elements());
+  if (!compressor_) return;
+  floats_.clear(results(), elements());
+  state_io_.clear(compressor_state().data(), compressor_state().size());
+}
+
+void Replayer::reset_gradients() {
+  clear_outputs();
   if (!compressor_) return floats_.clear(gradients(), elements());
   // Each piece of each rank gets its own seed.
   const std::uint64_t seed = static_cast<std::uint64_t>(communicator_.rank()) << 40U;
   floats_.fill(gradients(), elements(), [&](std::span<float> piece, std::size_t first) {
     fill_normal(piece, seed + first);
   });
-  floats_.clear(results(), elements());
-  state_io_.clear(compressor_state().data(), compressor_state().size());
 }
 
 void Replayer::fill_known_gradients(const PreparedPlan& plan) {
@@ -65,7 +70,7 @@ void Replayer::fill_known_gradients(const PreparedPlan& plan) {
 }
 
 Nanoseconds Replayer::verify(PreparedPlan& plan) {
-  reset_gradients();
+  clear_outputs();
   fill_known_gradients(plan);
   const std::uint32_t iteration = compressor_ ? compressor_->iteration() : 0;
   std::vector<Stamp> stamps;

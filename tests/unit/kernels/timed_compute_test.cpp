@@ -91,6 +91,20 @@ TEST(TimedCompute, IsLateWithoutResumeAndOnTimeAgainAfterIt) {
   EXPECT_GE(now() - foreign_work_done, 1'000'000);
 }
 
+TEST(TimedCompute, MakingUpForALateSleepHidesNoWork) {
+  const auto compute = make_timed_compute({}, {1e6});
+  RecordingStream stream;
+  compute->resume(stream);
+  for (int bucket = 0; bucket < 3; ++bucket) {
+    compute->backward(stream, 0);
+    stream.enqueue([] { sleep_until(now() + 2'000'000); });
+    compute->resume_after_work(stream);
+  }
+  const Stamp begin = now();
+  stream.synchronize();
+  EXPECT_GE(now() - begin, 9'000'000);
+}
+
 TEST(TimedCompute, EndsNoEarlierThanItsTimesOnARealStream) {
   const auto device = make_host_device();
   const auto stream = device->create_stream(StreamRole::kCompute);

@@ -4,6 +4,7 @@
 #include "bench/core/error.hpp"
 
 #include <fmt/format.h>
+#include <sys/mman.h>
 
 #include <algorithm>
 #include <cstring>
@@ -75,7 +76,9 @@ class HostBuffer final : public Buffer {
       : size_(size),
         data_(static_cast<std::byte*>(
             ::operator new(static_cast<std::size_t>(size), kAlignment, std::nothrow))) {
-    if (data_ != nullptr) std::memset(data_, 0, static_cast<std::size_t>(size));
+    if (data_ == nullptr) return;
+    prefer_huge_pages(data_, static_cast<std::size_t>(size));
+    std::memset(data_, 0, static_cast<std::size_t>(size));
   }
   ~HostBuffer() override { ::operator delete(data_, kAlignment); }
   HostBuffer(const HostBuffer&) = delete;
@@ -91,6 +94,13 @@ class HostBuffer final : public Buffer {
 };
 
 }  // namespace
+
+void prefer_huge_pages(void* data, std::size_t bytes) {
+  constexpr std::size_t kHugePage = std::size_t{2} << 20U;
+  if (std::align(kHugePage, kHugePage, data, bytes) == nullptr) return;
+  // A kernel without huge pages refuses, and the memory works as it is.
+  (void)madvise(data, bytes / kHugePage * kHugePage, MADV_HUGEPAGE);
+}
 
 Bytes available_memory(const fs::path& root) {
   Bytes available = kUnlimited;

@@ -16,6 +16,9 @@ namespace mergewise {
 /// `root` for /proc and /sys.
 [[nodiscard]] Bytes available_memory(const std::filesystem::path& root = "/");
 
+/// Asks for huge pages for memory that was not touched yet, which saves most of its page faults.
+void prefer_huge_pages(void* data, std::size_t bytes);
+
 /// Allocates a buffer and zeroes it, so that page faults happen now and not in the first iteration.
 /// Throws BackendError if `size` exceeds `available`.
 [[nodiscard]] std::unique_ptr<Buffer> make_host_buffer(Bytes size,

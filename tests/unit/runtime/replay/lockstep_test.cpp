@@ -52,7 +52,7 @@ TEST(Lockstep, ABenchmarkFollowsTheScheduleOfRank0) {
     settings.stopping = {1e-9, 4, 6};
     const BenchmarkResult result = benchmark_plans(
         control, &rank.replayer, {{"a", plan_from_ends("a", {1, 2}), 1}}, settings, {});
-    EXPECT_EQ(result.compute_alone_ns.size(), 5U);
+    EXPECT_EQ(result.compute_alone_ns.size(), 2U);
     EXPECT_EQ(result.order.size(), 3U) << "blocks of two";
     EXPECT_EQ(result.cases[0].stopped, "max");
   });

@@ -53,6 +53,29 @@ TEST(PlanBenchmark, EveryoneIsVerifiedWarmedUpMeasuredAndSpanned) {
   EXPECT_FALSE(result.interrupted);
 }
 
+TEST(PlanBenchmark, ACaseWithAnEarlierPlanSharesItsTimelineButNotItsSamples) {
+  BenchmarkRig benchmark;
+  benchmark.cases[2].same_plan_as = 0;
+  const BenchmarkResult result = benchmark.run();
+  EXPECT_TRUE(result.cases[2].verified);
+  EXPECT_EQ(result.cases[2].breakdown->busy_ns, result.cases[0].breakdown->busy_ns);
+  EXPECT_TRUE(result.cases[2].stamps.empty()) << "a late rank would be counted twice";
+  EXPECT_EQ(std::ranges::count(result.order, 2U), 6);
+  benchmark.communicator.loses_last = true;
+  EXPECT_NE(benchmark.run().cases[2].failure.find("strategy 'c'"), std::string::npos);
+}
+
+TEST(PlanBenchmark, TakesOnlyItsMinimumFromTheTimeOfLaterOnes) {
+  BenchmarkRig benchmark;
+  benchmark.settings.spare_ns = 3600e9;
+  benchmark.settings.schedule.finish_by = now() + 3'600'000'000'000;
+  for (const BenchmarkCaseResult& one : benchmark.run().cases) {
+    EXPECT_EQ(one.samples_ns.size(), 4U);
+    EXPECT_EQ(one.stopped, "budget");
+    EXPECT_TRUE(one.breakdown.has_value());
+  }
+}
+
 /// Has seen nothing.
 class BlindWatch : public ActivityWatch {
  public:
