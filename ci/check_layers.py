@@ -54,6 +54,7 @@ ALLOWED = {
     "bench/analysis/papers": [*PLANNING, "bench/loaders"],
     FRAMEWORK_EXPORT: [*PLANNING, "bench/loaders"],
     "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
+    "bench/analysis/ranking": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     "bench/analysis/torch_trace/fsdp": [
         *PLANNING, "bench/stats", TRACE_READER, TRACE_STEPS, ADVICE, "bench/analysis/sharding",
@@ -71,7 +72,7 @@ ALLOWED = {
     ],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
-        ADVICE,
+        ADVICE, "bench/analysis/ranking",
     ],
     "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],
     "bench/cli/help": "*",

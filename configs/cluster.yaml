@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# A first benchmark of a GPU cluster: five models under the main strategies, with and without int8, within ten minutes.
+# A first benchmark of a GPU cluster: five models under the main strategies, without compression, with int8 and
+# with top-k, within ten minutes.
 #   mergewise run cluster --dry-run --ranks 16                              validates it on a login node
 #   srun -K -N2 --ntasks-per-node=8 --gpus-per-node=8 mergewise run cluster
 #   mergewise run cluster                                                   the GPUs of this host
@@ -14,7 +15,9 @@ workloads:
   - {model: gpt2, batch: 4, sequence_length: 512}
 
 strategies: [wfbp, single, ddp, mg_wfbp, mergecomp, optimal]
-compressors: [none, int8]
+compressors: [none, int8, topk]
+strategies_by_compressor:
+  topk: [ddp, mg_wfbp, omgs, mergecomp]
 # mergecomp tries its candidate plans in the calibrated performance model. The chosen plan is measured.
 search: model
 

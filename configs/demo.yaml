@@ -1,22 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
-# When bucketing and compression pay, in about half a minute on two cores:
+# Which merge strategy overlaps best, and what compression adds, in about a minute on two cores:
 #   mergewise run demo
 # Two local processes train a simulated DenseNet-121 over an emulated link, about as fast as TCP on 1 Gbit/s Ethernet.
-# Sending the gradients takes 1.5 times as long as the backward pass. Better buckets overlap more of that time, and int8
-# removes most of it.
+# Sending the gradients takes 1.5 times as long as the backward pass. Better buckets overlap more of that time, and
+# compression removes most of it.
 name: demo
 
 # The profile pins the costs, so a busy machine makes the same plans as an idle one. The times are still measured.
-# It has the layer times of a V100 in fp32 at batch 96, the costs of the link below, and round figures for the compressors.
-# Those of int8 lie between a fast and a slow CPU core's, because a case that misses its prediction by 5 % is distrusted.
-# To calibrate the costs on this machine instead, write {model: densenet121, batch: 96}.
+# It has the layer times of a V100 in fp32 at batch 96, and the costs of the link below. Those of the compressors are
+# the lines that this command fitted, on two cores of an AMD EPYC with AVX2:
+#   mergewise calibrate --model densenet121 --batch 96 --accelerator v100 --ranks 2 --compressor topk --compressor int8
+# To calibrate all costs on this machine instead, write {model: densenet121, batch: 96}.
 workloads:
   - {profile: profiles/demo.json}
 
-# Each case takes about 8 s. Try single and mg_wfbp too, or the compressor {topk: {density: 0.01}}.
-# Two cores cannot keep up with the 364 all-reduces that wfbp has in every step.
-strategies: [ddp, optimal]
-compressors: [none, int8]
+# Each case takes about 7 s. Two cores cannot keep up with the 364 all-reduces that wfbp has in every step.
+strategies: [ddp, single, mg_wfbp, optimal]
+compressors: [none, topk, int8]
+# OMGS-SGD and MergeComp were made for compressed gradients.
+strategies_by_compressor:
+  topk: [ddp, omgs, mergecomp]
+  int8: [ddp]
+# MergeComp tries its candidate plans in the performance model. The chosen plan is measured.
+search: model
 ranks: [2]
 
 # If you change the link or the ranks, the pinned costs no longer apply.

@@ -3,6 +3,7 @@
 // says whether and how to bucket the gradients.
 #include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/framework_export/export_ddp.hpp"
+#include "bench/analysis/ranking/ranking.hpp"
 #include "bench/analysis/recommend/recommendation.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/compressor_option.hpp"
@@ -22,7 +23,6 @@
 #include "bench/measure/result/untimed.hpp"
 #include "bench/measure/session/device_line.hpp"
 #include "bench/measure/session/placement_summary.hpp"
-#include "bench/measure/session/ranking.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/strategies/registry.hpp"

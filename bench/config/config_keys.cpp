@@ -20,9 +20,23 @@ using Keys = std::vector<std::string>;
 constexpr std::int64_t kMaxImplicitRunRanks = 8;
 
 const Keys& own_keys(ConfigReader reader) {
-  static const Keys kOfRun{
-      "device", "collective", "compute",  "link", "nccl",   "buffers",  "iterations", "search",
-      "budget", "seed",       "deadline", "nvtx", "graphs", "activity", "nccl_sweep", "placement"};
+  static const Keys kOfRun{"device",
+                           "collective",
+                           "compute",
+                           "link",
+                           "nccl",
+                           "buffers",
+                           "iterations",
+                           "search",
+                           "budget",
+                           "seed",
+                           "deadline",
+                           "nvtx",
+                           "graphs",
+                           "activity",
+                           "nccl_sweep",
+                           "placement",
+                           "strategies_by_compressor"};
   static const Keys kOfSimulate{"accelerators",    "clusters",         "simulated_ranks",
                                 "bandwidths_gbps", "compressor_costs", "pack",
                                 "unpack",          "update",           "hardware"};

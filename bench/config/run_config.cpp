@@ -155,13 +155,32 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
   }
 }
 
+void read_pairs(const Node& node, const std::filesystem::path& directory,
+                const ConfigVocabulary& vocabulary, RunConfig& config) {
+  std::vector<std::string> ids;
+  for (const auto& [id, specs] : vocabulary.compressors) ids.push_back(id);
+  for (const auto& [key, value] : node.as_map()) {
+    const std::string id = one_of(key, "compressor", ids);
+    if (std::ranges::count(config.compressors, id, &ChoiceConfig::id) == 0)
+      key.fail(fmt::format("'{}' is not in `compressors`: add it there, or leave it out here", id));
+    if (config.strategies_by_compressor.contains(id))
+      key.fail(fmt::format("'{}' is given twice; keep one of them", id));
+    config.strategies_by_compressor[id] = detail::read_strategies(value, directory, vocabulary);
+  }
+}
+
 void reject_too_many_cases(const Node& root, const RunConfig& config) {
+  std::size_t pairs = 0;
+  for (const ChoiceConfig& compressor : config.compressors) {
+    const auto own = config.strategies_by_compressor.find(compressor.id);
+    pairs +=
+        (own == config.strategies_by_compressor.end() ? config.strategies : own->second).size();
+  }
   // Each list is far below 2^20 long, as the file is, so the product fits in a double exactly
   // enough.
-  const double cases =
-      static_cast<double>(config.workloads.size()) * static_cast<double>(config.strategies.size()) *
-      static_cast<double>(config.compressors.size()) * static_cast<double>(config.ranks.size()) *
-      static_cast<double>(1 + config.nccl_sweep.size());
+  const double cases = static_cast<double>(config.workloads.size()) * static_cast<double>(pairs) *
+                       static_cast<double>(config.ranks.size()) *
+                       static_cast<double>(1 + config.nccl_sweep.size());
   if (cases > kMaxCases) {
     root.at("workloads")
         .fail(
@@ -195,6 +214,8 @@ RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
   if (auto node = root.find("compressors")) {
     config.compressors = detail::read_compressors(*node, vocabulary);
   }
+  if (auto node = root.find("strategies_by_compressor"))
+    read_pairs(*node, directory, vocabulary, config);
   if (auto node = root.find("ranks"); node && !detail::is_all(*node))
     config.ranks = detail::read_ranks(*node);
   read_settings(root, directory, vocabulary, config);

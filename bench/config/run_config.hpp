@@ -67,6 +67,8 @@ struct RunConfig {
   std::vector<WorkloadConfig> workloads;
   std::vector<ChoiceConfig> strategies;
   std::vector<ChoiceConfig> compressors{{"none", {}}};
+  /// By a compressor's id, the strategies that it is measured with instead of `strategies`.
+  std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor;
   std::vector<int> ranks{1};  ///< The world sizes to measure.
   /// Selects the ranks of a case that needs fewer than are running. "spread" takes them from all
   /// hosts round-robin, and "packed" fills one host before the next.

@@ -96,6 +96,9 @@ json to_json(const RunConfig& config) {
   if (config.compute.convolutions != RunConfig().compute.convolutions) {
     object["compute"]["convolutions"] = config.compute.convolutions;
   }
+  for (const auto& [id, strategies] : config.strategies_by_compressor) {
+    object["strategies_by_compressor"][id] = detail::json_list(strategies, detail::choice_json);
+  }
   if (config.link) object["link"] = link_json(*config.link);
   if (config.nccl) object["nccl"] = nccl_json(*config.nccl);
   if (!config.nccl_sweep.empty()) {

@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <numeric>
 #include <set>
 #include <utility>
@@ -49,8 +50,8 @@ LoadedWorkload from_profile(const std::filesystem::path& file) {
 }
 
 // Rejects strategies that can only be simulated, before any rank starts.
-void check_replayable(const RunConfig& config) {
-  for (const ChoiceConfig& choice : config.strategies) {
+void check_replayable(const RunConfig& config, const std::vector<ChoiceConfig>& strategies) {
+  for (const ChoiceConfig& choice : strategies) {
     if (make_strategy(choice.id)->replayable()) continue;
     throw InputError(
         fmt::format("{}: plans of strategy '{}' cannot be replayed: leave it out, and predict them "
@@ -225,7 +226,9 @@ Bytes LoadedWorkload::total_bytes() const {
 }
 
 std::vector<LoadedWorkload> load_workloads(RunConfig& config, const ExplicitSettings& overrides) {
-  check_replayable(config);
+  check_replayable(config, config.strategies);
+  for (const auto& [id, strategies] : config.strategies_by_compressor)
+    check_replayable(config, strategies);
   std::vector<LoadedWorkload> workloads;
   const auto dtype = overrides.grad_dtype ? std::optional(config.grad_dtype) : std::nullopt;
   for (const WorkloadConfig& workload : config.workloads) {
@@ -245,6 +248,8 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, const ExplicitSett
     Profile whole = loaded.profile;
     whole.tensors = times_of(loaded.workload).tensors;
     loaded.cases = cases_of(whole, config.strategies, compressors);
+    for (const auto& [id, strategies] : config.strategies_by_compressor)
+      loaded.strategies_by_compressor[id] = cases_of(whole, strategies, compressors).strategies;
     if (overrides.all_strategies) keep_plannable(*loaded.cases, whole);
     loaded.cases->compressors =
         compressors_for(config.grad_dtype, loaded.cases->compressors, false, where);
@@ -255,7 +260,24 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, const ExplicitSett
       if (labels.insert(label_of(compressor)).second) config.compressors.push_back(compressor);
     }
   }
+  // `--compressor` may have replaced a compressor, and the stored config must be valid.
+  std::erase_if(config.strategies_by_compressor, [&](const auto& pair) {
+    return std::ranges::count(config.compressors, pair.first, &ChoiceConfig::id) == 0;
+  });
   return workloads;
+}
+
+const std::vector<ChoiceConfig>& compressors_of(const RunConfig& config,
+                                                const LoadedWorkload& loaded) {
+  return loaded.cases ? loaded.cases->compressors : config.compressors;
+}
+
+const std::vector<ChoiceConfig>& strategies_of(const RunConfig& config,
+                                               const LoadedWorkload& loaded,
+                                               const ChoiceConfig& compressor) {
+  const auto own = loaded.strategies_by_compressor.find(compressor.id);
+  if (own != loaded.strategies_by_compressor.end()) return own->second;
+  return loaded.cases ? loaded.cases->strategies : config.strategies;
 }
 
 std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload& loaded) {

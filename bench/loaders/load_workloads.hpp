@@ -8,6 +8,7 @@
 #include "bench/loaders/profile_cases.hpp"
 #include "workloads/workload.hpp"
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,6 +25,8 @@ struct LoadedWorkload {
   Profile profile{};
   std::optional<ProfileCases> cases{};    ///< if empty, the config's choices apply unchanged
   std::optional<DType> converted_from{};  ///< the original dtype, if it was overridden
+  /// The config's member of this name, with the profile's options.
+  std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor{};
 
   [[nodiscard]] std::vector<Bytes> tensor_bytes() const;
   [[nodiscard]] bool has_copy_costs() const {
@@ -57,6 +60,14 @@ struct ExplicitSettings {
 /// same name and batch size, and for `compute: gemm` with a workload that has no layer shapes.
 [[nodiscard]] std::vector<LoadedWorkload> load_workloads(RunConfig& config,
                                                          const ExplicitSettings& overrides);
+
+/// These return what a run measures of a workload. The references point into the first two
+/// arguments.
+[[nodiscard]] const std::vector<ChoiceConfig>& compressors_of(const RunConfig& config,
+                                                              const LoadedWorkload& loaded);
+[[nodiscard]] const std::vector<ChoiceConfig>& strategies_of(const RunConfig& config,
+                                                             const LoadedWorkload& loaded,
+                                                             const ChoiceConfig& compressor);
 
 /// Returns notes on the parts of the workload's profile that a run ignores, or predicts without
 /// replaying them.

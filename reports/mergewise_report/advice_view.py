@@ -12,7 +12,7 @@ from mergewise_report.figures.advised_step import Step
 from mergewise_report.older_results import with_advice
 from mergewise_report.rendering import render
 from mergewise_report.results import Case, Result, load
-from mergewise_report.units import percent
+from mergewise_report.units import duration, percent
 
 # Maps an outcome to its word in a map, its kind of square, and its entry in the legend.
 _OUTCOMES = {
@@ -24,6 +24,7 @@ _OUTCOMES = {
     "undecided": ("undecided", "same", ""),
     "unknown": ("no advice", "same", ""),
 }
+_MAX_STRATEGY_STEPS = 10
 
 
 @dataclass(frozen=True)
@@ -63,6 +64,30 @@ def steps(result: Result, advice: SettingAdvice | None, setting: gains.Scenario 
         cases = {case.index: case for case in (default, shortest) if case and (case.fits or case is default)}
         found = [_of_case(case, case.full_name) for case in cases.values()]
     return [step for step in found if step.end_ns > 0]
+
+
+def strategy_steps(advice: SettingAdvice | None, setting: gains.Scenario | None) -> list[Step]:
+    """Returns a measured step of each strategy. Of many, it keeps the default, the advised and the fastest plans."""
+    if setting is None or setting.simulated:
+        return []
+    advised = advice.advised.case if advice and advice.advised and advice.advised is not advice.baseline else None
+    default = advice.baseline.case if advice and advice.baseline else None
+    places = {}
+    for compressor in {one.compressor for one in setting.candidates}:
+        for place, one in enumerate(one for one in setting.candidates if one.compressor == compressor):
+            places |= {case.index: (case.index not in (advised, default), twin, place)
+                       for twin, case in enumerate(one.cases)}
+    cases = [case for case in setting.cases
+             if case.index in places and any(s.end_ns > 0 for s in timeline.spans_of(case))]
+    kept = sorted(cases, key=lambda case: places[case.index])[:_MAX_STRATEGY_STEPS]
+    return [Step("advised: " * (case.index == advised) + case.full_name, _median_and_hidden(case),
+                 timeline.spans_of(case)) for case in sorted(kept, key=lambda case: case.index)]
+
+
+def _median_and_hidden(case: Case) -> str:
+    hidden = metrics.hidden_share(case)
+    return (f"{duration(metrics.time_of(case), 4)}{'' if hidden is None else f', {100 * hidden:.0f} % hidden'}"
+            + ", unsure" * bool(case.distrust))
 
 
 def _of_candidate(result: Result, candidate: Candidate, prefix: str) -> Step:

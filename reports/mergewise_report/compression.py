@@ -141,6 +141,8 @@ def _doubt(best: Case, others: list[Case]) -> str:
     verdicts = ["same" if metrics.same_plan(best, other) else metrics.compare(best, other) for other in others]
     if "unclear" in verdicts:
         return "from too few samples to call it fastest"
+    if any(metrics.stored_verdict(best, other) == "inconclusive" for other in others):
+        return "from times too noisy to call it fastest"
     if "same" in verdicts:
         return f"with no measurable difference from {plural(verdicts.count('same'), 'other')}"
     return "" if others else "with nothing to compare it with"

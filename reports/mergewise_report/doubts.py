@@ -10,7 +10,6 @@ from mergewise_report.results import Case, Result
 from mergewise_report.units import duration, join_words, plural, size
 
 _DISTRUST = "Do not trust these times:"
-_AGAIN = ", so run again"
 
 
 def distrusted(cases: Iterable[Case]) -> bool:
@@ -36,6 +35,8 @@ def _whose(cases: Sequence[Case]) -> str:
         lambda case: f"{case.full_name} on {case.workload.name} with {plural(case.ranks or 1, 'rank')}",
     ]
     name = next((one for one in namings if set(map(one, bad)).isdisjoint(map(one, good))), namings[-1])
+    if name is namings[-1] and len(bad) > 1:
+        return f"{len(bad)} times of {listed(list(dict.fromkeys(case.workload.name for case in bad)), 3, ' and ')}"
     return f"the time{'s' * (len(bad) > 1)} of {listed(list(dict.fromkeys(map(name, bad))), 3, ' and ')}"
 
 
@@ -47,8 +48,7 @@ def distrust(result: Result) -> list[tuple[str, str, str]]:
         return []
     causes = [f"{count} of {plural(len(timed), 'case')} {judgements.CAUSES.get(cause, f'have the flag {cause}')}"
               for cause, count in counts.items()]
-    _, _, remedy = result.distrust_text.partition(_AGAIN)
-    text = f"{join_words(causes)}{_AGAIN}{remedy or ' on an idle machine.'}"
+    text = f"{join_words(causes)}, so {result.distrust_remedy or 'run again on an idle machine'}."
     if all(case.distrust for case in timed):
         return [("failure", _DISTRUST, result.distrust_text.removeprefix(_DISTRUST).strip() or text)]
     return [("warning", f"Do not trust {_whose(timed)}:", text)]
@@ -58,7 +58,8 @@ def cautions(result: Result) -> list[tuple[str, str]]:
     """Returns the title and text of each other doubt. The advice and the rankings repeat what concerns them."""
     found = []
     if result.low_power:
-        found.append(("Too noisy to rank all plans:", result.low_power.partition(":")[2].strip()))
+        found.append(("Too noisy to rank all plans.",
+                      "A difference of over 5 % may be hidden, so measure more iterations on an idle machine."))
     # Advice to shard already says what DDP would need.
     settings = result.advice.settings if result.advice else ()
     answered = {index for one in settings if one.outcome == "shard" for index in one.cases}
@@ -86,7 +87,7 @@ def needs(case: Case) -> str:
 
 
 def uncertain_plans(section: metrics.Section) -> list[str]:
-    """Returns a sentence with both predictions for each plan that changes within the uncertainty of the costs."""
+    """Returns one sentence on the plans that uncertain costs change, with the predictions that differ most."""
     found = []
     for row in section.rows:
         case, other = row.case, row.case.other_plan
@@ -94,8 +95,8 @@ def uncertain_plans(section: metrics.Section) -> list[str]:
             continue
         costs = ("the emulated link's nominal costs" if other.costs == "link"
                  else f"costs at the {other.costs} end of their intervals")
-        found.append(
-            f"The plan of {row.name} is uncertain: the calibrated costs give {plural(len(case.plan.groups), 'bucket')} "
-            f"(predicted {duration(case.predicted_ns)}), but {costs} give {plural(other.buckets, 'bucket')} "
-            f"(predicted {duration(other.predicted_ns)}).")
-    return found
+        found.append((abs((other.predicted_ns or 0) - (case.predicted_ns or 0)),
+                      f"{row.name} has {plural(len(case.plan.groups), 'bucket')} "
+                      f"(predicted {duration(case.predicted_ns)}), but {costs} give {plural(other.buckets, 'bucket')} "
+                      f"(predicted {duration(other.predicted_ns)})"))
+    return [f"{plural(len(found), 'uncertain plan')}: {max(found)[-1]}."] if found else []

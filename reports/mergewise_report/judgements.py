@@ -35,6 +35,24 @@ class Shortfall:
     available_bytes: float | None
 
 
+@dataclass(frozen=True)
+class Conclusion:
+    """The sentences on one compressor, and the indices of the cases that no other beats in their job."""
+
+    compressor: str
+    sentences: tuple[str, ...] = ()
+    leaders: frozenset[int] = frozenset()
+
+
+def conclusions(stored: Node, count: int) -> tuple[Conclusion, ...]:
+    return tuple(
+        Conclusion(node["compressor"].text(),
+                   tuple(filter(None, (node["text"].text(), node["compression_text"].text()))),
+                   frozenset(index for job in node["jobs"].items() for index in _indices(job["leaders"], count)
+                             if job["outcome"].text() in ("winner", "tie", "inconclusive")))
+        for node in stored.items())
+
+
 def distrust(case: Node) -> tuple[str, ...]:
     """Returns the causes for which the case's times are not trusted, or () if they are."""
     flagged = tuple(flag for node in case["flags"].items() if (flag := node.text()) in CAUSES)
@@ -48,6 +66,11 @@ def distrust(case: Node) -> tuple[str, ...]:
 def distrust_text(root: Node) -> str:
     trust = root.get("trust")
     return "" if trust.is_null() else str(trust["text"].text())
+
+
+def distrust_remedy(root: Node) -> str:
+    trust = root.get("trust")
+    return "" if trust.is_null() else str(trust.get("remedy").text())
 
 
 def verdicts(comparisons: Node, count: int) -> Sequence[dict[int, str] | None]:

@@ -69,8 +69,12 @@ class Sweep:
     @property
     def ties(self) -> str:
         cases = [one.case for one in self.candidates]
-        tied = [case.sweep for case in cases[1:] if metrics.compare(cases[0], case) != "different"]
-        return f"There is no measurable difference from {join_words(tied)}." if tied else ""
+        undecided = [case.sweep for case in cases[1:] if metrics.compare(cases[0], case) == "unclear"
+                     or metrics.stored_verdict(cases[0], case) == "inconclusive"]
+        tied = [case.sweep for case in cases[1:]
+                if metrics.compare(cases[0], case) == "same" and case.sweep not in undecided]
+        said = {"There is no measurable difference from": tied, "It is undecided against": undecided}
+        return " ".join(f"{words} {join_words(names)}." for words, names in said.items() if names)
 
 
 def unswept(result: Result) -> Result:

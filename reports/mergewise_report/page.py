@@ -4,9 +4,9 @@
 import json
 from dataclasses import dataclass, field
 
-from mergewise_report import advice, advice_view, buckets, compression, doubts, exposure, fields, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
+from mergewise_report import advice, advice_view, buckets, compression, conclusion_view, doubts, exposure, fields, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
 from mergewise_report.exposure import Table
-from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, overlap_slowdown, overview, prediction, samples, time_against_memory, timeline
+from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, overlap_slowdown, overview, prediction, samples, strategy_steps, time_against_memory, timeline
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
@@ -106,6 +106,7 @@ class RunView:
     phrases: list = field(default_factory=list)  # (strategy, phrase); without them the rankings have the phrases
     maps: list = field(default_factory=list)  # advice_view.AdviceMap
     groups: dict = field(default_factory=dict)  # gains.key_of() -> SettingView
+    conclusion: list = field(default_factory=list)  # conclusion_view.CompressorTable
 
 
 def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
@@ -173,6 +174,7 @@ def _run(whole, ident, left, errors):
         headline=_headline(whole, advised) if result.cases else "",
         gains_most=next(iter(_by_saving(advised)), None),
         overview=chart,
+        conclusion=conclusion_view.tables(result, settings),
         phrases=strategy_descriptions.explained(result.cases) if chart or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
     )
@@ -201,7 +203,9 @@ def _groups(whole, advised, views, compressions, settings, ident):
         for index, one in enumerate(advised.get(key, [None]), 1):
             is_drawn = id(one) in drawn if one else number <= MOST_SETTINGS_WITH_TIMELINES
             steps = advice_view.steps(whole, one, scenarios.get(key)) if is_drawn else []
-            drawing = canvas.Drawing(advised_step, steps, f"{group.ident}a{index}-step", canvas.WIDE)
+            of_strategies = advice_view.strategy_steps(one, scenarios.get(key)) if is_drawn else []
+            module, steps = (strategy_steps, of_strategies) if len(of_strategies) > len(steps) else (advised_step, steps)
+            drawing = canvas.Drawing(module, steps, f"{group.ident}a{index}-step", canvas.WIDE)
             group.answers.append((one, Figure(drawing, advised_step.legend(steps), False) if steps else None))
             if one and number <= MOST_SETTINGS_WITH_TIMELINES and time_against_memory.is_drawable(one):
                 drawing = canvas.Drawing(time_against_memory, one, f"{group.ident}-memory", canvas.WIDE)

@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass, field, replace
 
-from mergewise_report import advice, causes, document, gpu, judgements, limits, wire
+from mergewise_report import advice, causes, document, gpu, judgements, limits, strategy_names, wire
 from mergewise_report.advice import Advice
 from mergewise_report.document import Node
 from mergewise_report.host_records import HostRecords, host_records
@@ -135,8 +135,12 @@ class Case:
     verdicts: dict[int, str] | None = field(default=None, compare=False, repr=False)
 
     @property
-    def name(self) -> str:
+    def label(self) -> str:
         return f"{self.strategy} ({self.variant})" if self.variant else self.strategy
+
+    @property
+    def name(self) -> str:
+        return strategy_names.of(self.strategy) + (f" ({self.variant})" if self.variant else "")
 
     @property
     def full_name(self) -> str:
@@ -200,6 +204,8 @@ class Result:
     distrust_text: str = ""
     low_power: str = ""
     pairs: tuple[tuple[int, str], ...] = ()  # Each comparison of two plans has its first case and its verdict.
+    distrust_remedy: str = ""
+    conclusions: tuple[judgements.Conclusion, ...] = ()
 
 
 def load(path):
@@ -226,6 +232,8 @@ def result_from(root: Node):
         cases=_told_apart([_case(n) for n in root["cases"].items()], root.get("comparisons")),
         advice=_optional(root.get("advice"), lambda node: advice.advice_from(node, len(root["cases"].items()))),
         distrust_text=judgements.distrust_text(root),
+        distrust_remedy=judgements.distrust_remedy(root),
+        conclusions=judgements.conclusions(root.get("conclusion"), len(root["cases"].items())),
         low_power=root.get("low_power").text(),
         pairs=judgements.pairs(root.get("comparisons")),
     )

@@ -3,6 +3,7 @@
 
 from collections.abc import Iterable
 
+from mergewise_report import strategy_names
 from mergewise_report.results import Case
 
 DESCRIPTIONS = {
@@ -11,7 +12,7 @@ DESCRIPTIONS = {
     "ddp": "PyTorch DDP's buckets, filled up to a size cap",
     "horovod": "Horovod's tensor fusion of whatever is ready in each cycle",
     "mg_wfbp": "merges while waiting costs less than the latency it saves",
-    "omgs": "like mg_wfbp, but also counts the compression time",
+    "omgs": "like MG-WFBP, but also counts the compression time",
     "mergecomp": "a few buckets, found by timing candidate plans",
     "dear": "reduce-scatter in the backward pass, all-gather in the next forward pass",
     "bytescheduler": "tensors split into chunks and sent by priority",
@@ -27,9 +28,9 @@ DESCRIPTIONS = {
 
 
 def of(strategy: str) -> str:
-    return DESCRIPTIONS.get(strategy, "")
+    return DESCRIPTIONS.get(strategy, "") + f" ({strategy} in configs)" * (strategy in strategy_names.PUBLISHED)
 
 
 def explained(cases: Iterable[Case]) -> list[tuple[str, str]]:
     """Returns (name, description) for each strategy of the cases. Unknown strategies are omitted."""
-    return [(strategy, of(strategy)) for strategy in dict.fromkeys(case.strategy for case in cases) if of(strategy)]
+    return [(strategy_names.of(one), of(one)) for one in dict.fromkeys(case.strategy for case in cases) if of(one)]

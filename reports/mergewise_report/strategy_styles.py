@@ -4,6 +4,7 @@
 import zlib
 from collections.abc import Iterable
 
+from mergewise_report import strategy_names
 from mergewise_report.figures.canvas import SERIES
 
 # The position is the colour in report.css, so a new strategy goes to the end.
@@ -27,4 +28,5 @@ def of(names: Iterable[str]) -> dict[str, int]:
 
 
 def _colour(strategy: str) -> int:
-    return KNOWN.index(strategy) if strategy in KNOWN else zlib.crc32(strategy.encode()) % SERIES
+    known = [index for index, one in enumerate(KNOWN) if strategy in (one, strategy_names.of(one))]
+    return known[0] if known else zlib.crc32(strategy.encode()) % SERIES

@@ -12,6 +12,7 @@ FLAGS = {
     "one_host": "one host, no network",
     "one_rank": "one rank, nothing sent",
     "throttled": "GPU throttled",
+    "faster_than_eager": "computes far faster than eager PyTorch",
     "oversubscribed": "more threads than CPUs",
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",
@@ -343,12 +344,17 @@ def _flag_banners(result):
         "plan_sensitive": (
             "Plan depends on uncertain costs",
             "The strategy makes another plan within the uncertainty of the calibrated costs, so the next run may differ. "
-            "Its section has both predictions.",
+            "Its section has the two predictions that differ most.",
         ),
         "one_host": ("One host, no network", "All ranks ran on one host, so no data crossed a network."),
         "one_rank": ("One rank, nothing sent", "There is no verdict on the strategies. Start more ranks, or let one GPU "
                      "emulate its peers with the config one_gpu."),
         "throttled": ("GPU throttled", "Power or heat lowered a GPU's clocks. Slower compute hides more communication."),
+        "faster_than_eager": (
+            "Compute is far faster than eager PyTorch",
+            "It takes less than two thirds of the modeled time for this GPU. The replay launches from C++ and has no "
+            "optimizer, so a training may hide more communication and gain less.",
+        ),
         "oversubscribed": (
             "More threads than CPUs",
             "The ranks competed for CPUs. Times are longer and noisier than with a CPU for each thread.",

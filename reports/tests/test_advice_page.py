@@ -67,7 +67,17 @@ def test_broken_advice_is_rejected_at_its_place(read: Read, document: Document, 
         read(advised(document, **{key: value}))
 
 
+def test_the_timeline_of_a_run_has_every_strategy_or_the_ten_that_matter(read: Read, document: Document) -> None:
+    result = read(advised(document))
+    assert [step.spans for step in steps_of(result)] == [case.spans for case in result.cases]
+    assert [step.name for step in steps_of(result)][3:] == ["MG-WFBP", "advised: optimal"]
+    document["cases"] *= 3
+    steps = steps_of(read(advised(document)))
+    assert len(steps) == 10 and steps[-1].name == "advised: optimal"
+
+
 def test_the_timeline_has_the_default_and_the_advised_step_whole(read: Read, document: Document) -> None:
+    document["cases"] = document["cases"][:2]
     document = advised(document)
     result = read(document)
     assert [(step.name, step.spans) for step in steps_of(result)] == [
@@ -77,6 +87,7 @@ def test_the_timeline_has_the_default_and_the_advised_step_whole(read: Read, doc
     default, other = steps = steps_of(read(document))
     assert default.remark.startswith("measured") and (other.remark, other.end_ns) == ("predicted", 1e6)
     assert advised_step.draw(steps, canvas.WIDE).axes[0].get_xlim()[1] == pytest.approx(default.end_ns / 1e6)
+    document["cases"][1]["spans"] = []
     assert [step.name for step in steps_of(read(advised(document, outcome="keep", advised=0)))] == ["DDP's default"]
 
 

@@ -116,7 +116,7 @@ def test_equal_plans_are_pointed_out(read, document):
     for case in document["cases"][3:]:
         case["plan"]["hash"] = "0123456789abcdef"
     rows = metrics.sections(read(document))[0].timed
-    assert [r.same_plan_as for r in rows if r.name == "mg_wfbp"] == ["optimal"]
+    assert [r.same_plan_as for r in rows if r.name == "MG-WFBP"] == ["optimal"]
 
 
 def test_the_parts_of_a_bar_sum_to_the_median(read, document):

@@ -177,7 +177,7 @@ def test_a_real_network_is_not_called_emulated(page_of):
         "Warm-up never settled (1 of 4 cases).",
         "Few samples (1 of 4 cases).",
         "single failed verification and has no timing.",
-        "Stopped early: mg_wfbp.",
+        "Stopped early: MG-WFBP.",
         "stopped early after 7 samples",
         "rank 2: layer4.2.conv3.weight[17] is 12, expected 24",
         "the budget of 150s was used up",

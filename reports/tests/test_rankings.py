@@ -73,12 +73,12 @@ def test_strategies_with_the_same_plan_are_never_ranked_against_each_other(read)
     (section,) = metrics.sections(result)
     rows = {row.name: (row.place, plain(row.longer)) for row in tables.ranking(section, ("ms", 1e6))}
     assert rows == {
-        "mg_wfbp": ("=1", "–"), "single": ("=1", "same plan"), "ddp": ("=1", "+10 %"), "wfbp": ("4", "+100 %")}
+        "MG-WFBP": ("=1", "–"), "single": ("=1", "same plan"), "ddp": ("=1", "+10 %"), "wfbp": ("4", "+100 %")}
     assert "fastest" not in words.headline(section)[0]
     (block,) = overview.overview(gains.scenarios(result)).blocks
-    assert block.rows["dense"]["single"] == block.rows["dense"]["mg_wfbp"]
+    assert block.rows["dense"]["single"] == block.rows["dense"]["MG-WFBP"]
     (alone,) = metrics.sections(read(document_of(*twins)))
-    assert plain(words.headline(alone)[0]) == "mg_wfbp and single have the same plan, which takes 100 to 120 ms."
+    assert plain(words.headline(alone)[0]) == "MG-WFBP and single have the same plan, which takes 100 to 120 ms."
 
 
 def test_the_same_buckets_sent_in_another_way_are_another_plan(read):

@@ -116,7 +116,7 @@ def test_a_measured_strategy_below_the_optimum_says_by_what(page_of, document):
 
 def test_the_plans_that_a_search_tried_are_listed(small_page):
     text = words_of(small_page)
-    assert "tried 3 plans" in text and "Plans that mergecomp tried: 3" in text
+    assert "tried 3 plans" in text and "Plans that MergeComp tried: 3" in text
     assert "1 2 buckets 49, 99" in text and "+2.0 %" in text
 
 

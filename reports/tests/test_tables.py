@@ -43,7 +43,7 @@ def test_a_shared_place_is_marked(read, document):
     second["summary"] = dict(first["summary"])
     section = metrics.sections(read(document))[0]
     rows = {r.name: r for r in tables.ranking(section, tables.unit_of(section))}
-    assert rows["optimal"].place == rows["mg_wfbp"].place
+    assert rows["optimal"].place == rows["MG-WFBP"].place
     assert rows["optimal"].place.startswith("=")
 
 

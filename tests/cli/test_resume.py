@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 from collections.abc import Callable
@@ -31,8 +32,9 @@ def test_a_killed_run_goes_on_after_its_finished_sets_on_another_host(
     done = program.run("run", config, "--out", out, "--resume", "--budget", "10m", SLURMD_NODENAME="n2")
     assert done.returncode == 0, done.stderr
     assert f"resuming after {len(finished)} finished cases" in done.stderr and "quick" not in done.stderr
-    # The first line counts the disturbed cases of the whole run, so it differs on a busy machine.
-    assert table.partition("\n")[2] in done.stdout and "2 ranks on n1" in done.stdout
+    # Which remarks hold for all cases depends on the later ones too.
+    rows = re.findall(r"(?m)^single .* %", table)
+    assert len(rows) >= 2 and all(row in done.stdout for row in rows) and "2 ranks on n1" in done.stdout
     after = result_of(out)
     assert after["complete"] and after["cases"][:len(finished)] == finished
     assert [case["hosts"] for case in after["cases"][len(finished):]] == [["n2", "n2"]] * (4 - len(finished))

@@ -10,7 +10,7 @@ from page_text import page_of
 from processes import ROOT, result_of
 
 DEMO_PROFILE = ROOT / "configs/profiles/demo.json"
-PINNED_COMPRESSORS = ["none", "int8", {"topk": {"density": 0.01}}]
+PINNED_COMPRESSORS = ["none", "int8", "topk"]
 
 
 def simulated(program: Any, directory: Path, **config: object) -> tuple[str, list[dict[str, Any]]]:
@@ -73,8 +73,11 @@ def test_the_demos_profile_is_its_model_and_promises_clear_gains(program: Any, t
 @pytest.mark.nightly
 def test_the_demo_measures_the_plans_that_its_profile_predicts(program: Any, tmp_path: Path) -> None:
     _, predicted = simulated(program, tmp_path, workloads=[{"profile": str(DEMO_PROFILE)}],
-                             strategies=["ddp", "optimal"], compressors=["none", "int8"])
-    done = program.run("run", "demo", "--budget", "60s", "--no-report", "--out", tmp_path / "demo")
+                             strategies=["ddp", "single", "mg_wfbp", "omgs", "mergecomp", "optimal"],
+                             compressors=PINNED_COMPRESSORS)
+    done = program.run("run", "demo", "--no-report", "--out", tmp_path / "demo", timeout=240)
     assert done.returncode in (0, 3) and "pinned by the profile" in done.stdout, done.stderr
     measured = result_of(tmp_path / "demo")["cases"]
-    assert [case["plan"]["groups"] for case in measured] == [case["plan"]["groups"] for case in predicted]
+    plans = {(case["strategy"], case["compressor"]): case["plan"]["groups"] for case in predicted}
+    assert len(measured) == 8
+    assert all(case["plan"]["groups"] == plans[case["strategy"], case["compressor"]] for case in measured)

@@ -146,3 +146,15 @@ def test_match_takes_sizes_as_a_config_does(mergewise, sizes, code):
             file.write_text(json.dumps(json.loads(file.read_text()) | {"config": config}))
     done = mergewise(f"compare a b --match cap_bytes={sizes}")
     assert done.code == code and ("1 slower" in done.out if code == 1 else "pairs nothing" in done.err)
+
+
+def test_the_options_of_paired_strategies_tell_their_cases_apart(mergewise):
+    for directory in "ab":
+        results(directory, {"ddp": 1, "wfbp": 2})
+        for file in Path(directory).rglob("*.json"):
+            document = json.loads(file.read_text())
+            for cap, case in enumerate(document["cases"], 1):
+                case.update(strategy="ddp", options={"cap_bytes": cap}, compressor="topk density=0.01")
+            document["config"] = {"strategies_by_compressor": {"topk": [{"ddp": {"cap_bytes": cap}} for cap in (1, 2)]}}
+            file.write_text(json.dumps(document))
+    assert list(mergewise(COMPARE).verdicts.values()) == ["same", "same"]

@@ -20,11 +20,6 @@ namespace {
 
 using CaseIndices = std::vector<std::size_t>;
 
-bool ran_same_plan(const CaseRecord& a, const CaseRecord& b) {
-  return a.compressor == b.compressor && a.sweep == b.sweep && a.plan.groups == b.plan.groups &&
-         *a.stored_sends == *b.stored_sends;
-}
-
 // A case with too few samples counts only if no other case ran its plan with enough.
 CaseIndices with_intervals(std::span<const CaseRecord> cases, const CaseIndices& indices) {
   CaseIndices kept = indices;
@@ -44,6 +39,11 @@ std::string pair_text(const CaseRecord& one, const CaseRecord& other) {
 }
 
 }  // namespace
+
+bool ran_same_plan(const CaseRecord& a, const CaseRecord& b) {
+  return a.compressor == b.compressor && a.sweep == b.sweep && a.plan.groups == b.plan.groups &&
+         *a.stored_sends == *b.stored_sends;
+}
 
 std::size_t typical_case(std::span<const CaseRecord> cases, const CaseIndices& of_plan) {
   CaseIndices indices = with_intervals(cases, of_plan);

@@ -23,6 +23,9 @@ struct PlanComparison {
   Ordering ordering = Ordering::kTooFewSamples;
 };
 
+/// Returns whether two cases of one job sent the same buckets in the same way.
+[[nodiscard]] bool ran_same_plan(const CaseRecord& a, const CaseRecord& b);
+
 /// Returns the index of the case that stands for several timed cases of one plan. The lowest median
 /// would be luck, so it has the middle one.
 [[nodiscard]] std::size_t typical_case(std::span<const CaseRecord> cases,

@@ -39,11 +39,12 @@ void to_json(nlohmann::json& out, const GpuCompute& compute) {
          {"cudnn_convolutions", compute.cudnn_convolutions},
          {"gemm_convolutions", compute.gemm_convolutions},
          {"gemm_reason", compute.gemm_reason}};
+  if (compute.eager_ns > 0) out["eager_ns"] = compute.eager_ns;
 }
 
 void from_json(const nlohmann::json& in, GpuCompute& compute) {
   compute = {in.at("precision"), in.at("cudnn_convolutions"), in.at("gemm_convolutions"),
-             in.at("gemm_reason")};
+             in.at("gemm_reason"), in.value("eager_ns", 0.0)};
 }
 
 void to_json(nlohmann::json& out, const GpuClocks& clocks) {

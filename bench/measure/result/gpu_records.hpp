@@ -16,7 +16,12 @@ struct GpuCompute {
   int cudnn_convolutions = 0;
   int gemm_convolutions = 0;
   std::string gemm_reason{};  ///< why the latter did not use cuDNN, as a clause
+  /// The modeled compute of a step on this GPU under eager PyTorch, or 0 if there is no such model.
+  double eager_ns = 0;
 };
+
+/// The flag of a case whose compute alone is far below GpuCompute::eager_ns.
+inline constexpr const char* kFasterThanEagerFlag = "faster_than_eager";
 
 /// The lowest values of some readings of NVML. A value that is not known is 0.
 struct GpuClocks {

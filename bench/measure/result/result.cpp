@@ -391,6 +391,7 @@ json to_json(const Result& result) {
            {"order", result.order},
            {"cases", std::move(cases)}};
   if (!result.advice->is_null()) out["advice"] = *result.advice;
+  if (!result.conclusion->is_null()) out["conclusion"] = *result.conclusion;
   if (!result.setup->is_null()) out["setup"] = *result.setup;
   if (!result.earlier->is_null()) add_earlier(out, *result.earlier);
   if (!result.simulated) add_verdicts(out, result.cases);

@@ -203,7 +203,8 @@ struct Result {
   /// profiles, calibrations and cases from the earlier file. Those cases are also the first ones in
   /// `cases`, but they are written from this JSON.
   JsonMember earlier;
-  JsonMember advice;  ///< which setting to train with; null until the run has ended
+  JsonMember conclusion;  ///< which strategies won the finished case sets; null in a simulation
+  JsonMember advice;      ///< which setting to train with; null until the run has ended
 };
 
 /// These convert to JSON. NaN and infinity become null.

@@ -82,6 +82,10 @@ void read_measurements(CaseRecord& record, const json& document) {
     record.compression = compression_from(part);
   if (const json& part = document.at("breakdown"); !part.is_null()) {
     Breakdown& breakdown = record.breakdown.emplace();
+    breakdown.iteration_ns = number_or_nan(part, "iteration_ns");
+    for (const auto& label : part.at("labels_ns").items())
+      breakdown.labels_ns.emplace_back(label.key(),
+                                       number_or_nan(part["labels_ns"], label.key().c_str()));
     breakdown.busy_ns = number_or_nan(part, "busy_ns");
     breakdown.hidden_ns = number_or_nan(part, "hidden_ns");
   }

@@ -60,6 +60,22 @@ nlohmann::json level_and_causes(const TimedCases& cases) {
   return {{"level", causes.empty() ? "trusted" : "distrusted"}, {"causes", causes}};
 }
 
+std::string distrust_remedy(const TimedCases& timed) {
+  const TimedCases few = with_flag(timed, "few_samples");
+  const TimedCases unstable = with_flag(timed, "unstable");
+  std::vector<std::string> changes;
+  // The budget also cuts the warm-up short.
+  if (any_stopped_by(few, "budget") || any_stopped_by(unstable, "budget")) {
+    changes.emplace_back("a larger --budget");
+  }
+  if (any_stopped_by(few, "max") || any_stopped_by(few, "target")) {
+    changes.emplace_back("iterations.max of 10 or more in the config");
+  }
+  return fmt::format("run again on an idle machine{}{}",
+                     changes.empty() ? "" : " with " + listed_with_and(changes),
+                     with_flag(timed, "machine_bound").empty() ? "" : ", or emulate a slower link");
+}
+
 }  // namespace
 
 bool is_timed(const CaseRecord& record) {
@@ -71,6 +87,7 @@ nlohmann::json trust_json(const CaseRecord& record) { return level_and_causes({&
 nlohmann::json trust_json(std::span<const CaseRecord> cases) {
   nlohmann::json trust = level_and_causes(timed_cases(cases));
   trust["text"] = distrust_text(cases);
+  if (!trust["causes"].empty()) trust["remedy"] = distrust_remedy(timed_cases(cases));
   return trust;
 }
 
@@ -89,19 +106,8 @@ std::string distrust_text(std::span<const CaseRecord> cases) {
   if (!bound.empty()) add_cause(bound, "measured this machine instead of the emulated link");
   if (!unstable.empty()) add_cause(unstable, "did not settle during warm-up");
   if (causes.empty()) return "";
-
-  std::vector<std::string> changes;
-  // The budget also cuts the warm-up short.
-  if (any_stopped_by(few, "budget") || any_stopped_by(unstable, "budget")) {
-    changes.emplace_back("a larger --budget");
-  }
-  if (any_stopped_by(few, "max") || any_stopped_by(few, "target")) {
-    changes.emplace_back("iterations.max of 10 or more in the config");
-  }
-  return fmt::format("Do not trust these times: {}, so run again on an idle machine{}{}.",
-                     listed_with_and(causes),
-                     changes.empty() ? "" : " with " + listed_with_and(changes),
-                     bound.empty() ? "" : ", or emulate a slower link");
+  return fmt::format("Do not trust these times: {}, so {}.", listed_with_and(causes),
+                     distrust_remedy(timed));
 }
 
 }  // namespace mergewise

@@ -21,7 +21,7 @@ namespace mergewise {
 
 /// Returns {level, causes} of a timed case.
 [[nodiscard]] nlohmann::json trust_json(const CaseRecord& record);
-/// Returns {level, causes, text} of all timed cases together.
+/// Returns {level, causes, text} of all timed cases together, and a `remedy` if there is a cause.
 [[nodiscard]] nlohmann::json trust_json(std::span<const CaseRecord> cases);
 
 }  // namespace mergewise

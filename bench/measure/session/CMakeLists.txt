@@ -2,8 +2,8 @@
 mergewise_library(session
   SOURCES calibration_session.cpp case_set.cpp device_line.cpp dry_run.cpp
           check_session.cpp costs_text.cpp plan_sensitivity.cpp shutdown.cpp measured_evaluator.cpp progress.cpp
-          ranking.cpp records.cpp result_writer.cpp resume_session.cpp run_session.cpp session.cpp
-          session_costs.cpp stop_signals.cpp sweep.cpp sweep_table.cpp placement_summary.cpp workload_compute.cpp
-          verdict_text.cpp
-  DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check
+          records.cpp result_writer.cpp resume_session.cpp run_session.cpp session.cpp
+          session_costs.cpp stop_signals.cpp sweep.cpp placement_summary.cpp workload_compute.cpp
+          budget.cpp session_budget.cpp
+  DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check mergewise::ranking
   PRIVATE fmt::fmt mergewise::advice mergewise::diagnose)

@@ -170,6 +170,11 @@ std::vector<BenchmarkCase> benchmark_cases_of(const CaseSet& set) {
          strategy.planned.plan, strategy.hash, strategy.failure});
     cases.back().range =
         fmt::format("{}, {}, {}", set.range, labels[cases.size() - 1], label_of(set.compressor));
+    const auto first = std::ranges::find_if(set.strategies, [&](const PlannedStrategy& other) {
+      return same_plan(other.planned.plan, strategy.planned.plan);
+    });
+    if (!strategy.swept && &*first != &strategy)
+      cases.back().same_plan_as = static_cast<std::size_t>(first - set.strategies.begin());
     if (!strategy.swept) continue;
     cases.back().replayer = strategy.swept->replayer;
     cases.back().link = strategy.swept->link;

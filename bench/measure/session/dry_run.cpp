@@ -6,6 +6,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/result/json_values.hpp"
+#include "bench/measure/session/budget.hpp"
 #include "bench/measure/session/case_set.hpp"
 #include "bench/measure/session/sweep.hpp"
 #include "bench/measure/session/workload_compute.hpp"
@@ -29,6 +30,7 @@ struct DryGroup {
   std::vector<std::string> skipped{};
   std::size_t cases = 0;  // the strategies times the NCCL settings
   Bytes memory = 0;
+  Nanoseconds need_ns = 0;
 };
 
 struct DryRun {
@@ -37,22 +39,30 @@ struct DryRun {
   Bytes memory = 0;
   std::optional<Nanoseconds> longest_ns;
   std::optional<Nanoseconds> compute_ns;  // of all samples; unknown for real GEMMs
+  std::optional<Nanoseconds> needed_ns;   // of one launch; unknown for real GEMMs on CPUs
+  std::optional<std::size_t> fitting_cases;
 };
 
-// Whether a strategy can be planned depends on which costs exist, and not on their values. So any
-// costs can stand in for those that a run calibrates.
+// Whether a strategy can be planned depends on which costs exist, and not on their values. So
+// nominal costs can stand in for those that a run calibrates.
 CaseSet plan_without_calibrating(const RunConfig& config, const LoadedWorkload& loaded, int ranks,
                                  const ChoiceConfig& compressor) {
-  CollectiveCost any;
-  any.isolated = CostModel(LinearCost{50e3, 1});
+  const RunConfig::Link link = config.link.value_or(RunConfig::Link{50, 10});
+  const int costed = link.ranks > 0 ? link.ranks : ranks;
+  const auto nominal = [&](Collective collective) {
+    return CollectiveCost{
+        LinearCost{link.a_us * 1e3, bus_factor(collective, costed) * 8 / link.gbps}, {}, {}};
+  };
+  const CollectiveCosts costs{nominal(Collective::kAllReduce), nominal(Collective::kAllGather),
+                              nominal(Collective::kReduceScatter), nominal(Collective::kAllToAll)};
   CaseSet set;
-  set.profile = make_profile(
-      loaded.workload, config.link && config.link->ranks > 0 ? config.link->ranks : ranks,
-      loaded.costs.all_reduce ? loaded.costs : CollectiveCosts{any, any, any, any});
+  set.profile =
+      make_profile(loaded.workload, costed, loaded.costs.all_reduce ? loaded.costs : costs);
+  set.profile.accumulation = config.accumulation;
   const auto pinned = loaded.profile.compressors.find(compressor.id);
   const bool is_pinned = loaded.costs.all_reduce && pinned != loaded.profile.compressors.end();
   compress_set(set, compressor, is_pinned ? pinned->second : CompressorCost{}, config.seed);
-  plan_strategies(set, loaded.cases ? loaded.cases->strategies : config.strategies);
+  plan_strategies(set, strategies_of(config, loaded, compressor));
   return set;
 }
 
@@ -67,6 +77,9 @@ DryGroup dry_group(const RunConfig& config, const LoadedWorkload& loaded, int ra
       1 + std::count_if(config.nccl_sweep.begin(), config.nccl_sweep.end(),
                         [&](const auto& nccl) { return can_be_swept(config, nccl, ranks); });
   group.cases = group.strategies.size() * static_cast<std::size_t>(settings);
+  for (const PlannedStrategy& planned : set.strategies)
+    group.need_ns +=
+        static_cast<double>(settings) * case_need(config, planned.planned.timeline.iteration_ns);
   group.memory = settings * gradient_memory(config, loaded, {compressor}, ranks);
   if (config.compute.mode == "gemm") {
     const std::vector<LayerWork>& layers = loaded.workload.layers;
@@ -77,12 +90,25 @@ DryGroup dry_group(const RunConfig& config, const LoadedWorkload& loaded, int ra
   return group;
 }
 
+// Calibrating takes about a tenth of a run, unless the costs are pinned.
+void fit_into_budget(const RunConfig& config, bool calibrates, DryRun& run) {
+  if (config.compute.mode == "gemm" && config.device == "cpu") return;
+  Nanoseconds needed = 0;
+  std::size_t fitting = 0;
+  for (const DryGroup& group : run.groups) {
+    needed += group.need_ns * (calibrates ? 1.1 : 1);
+    if (config.budget_ns <= 0 || needed <= config.budget_ns) fitting += group.cases;
+  }
+  run.needed_ns = needed;
+  run.fitting_cases = fitting;
+}
+
 DryRun work_out(const RunConfig& config, const std::vector<LoadedWorkload>& workloads,
                 int launches) {
   DryRun run;
   for (const int ranks : config.ranks) {
     for (const LoadedWorkload& loaded : workloads) {
-      for (const auto& compressor : loaded.cases ? loaded.cases->compressors : config.compressors)
+      for (const auto& compressor : compressors_of(config, loaded))
         run.groups.push_back(dry_group(config, loaded, ranks, compressor));
     }
   }
@@ -96,6 +122,8 @@ DryRun work_out(const RunConfig& config, const std::vector<LoadedWorkload>& work
   if (config.budget_ns > 0) run.longest_ns = config.budget_ns * launches;
   if (config.compute.mode == "timed")
     run.compute_ns = passes_ns * config.accumulation * config.iterations.max * launches;
+  const auto unpinned = [](const LoadedWorkload& loaded) { return !loaded.costs.all_reduce; };
+  fit_into_budget(config, std::ranges::any_of(workloads, unpinned), run);
   return run;
 }
 
@@ -113,6 +141,19 @@ std::string longest_time_text(const DryRun& run) {
          minutes_text(*run.compute_ns);
 }
 
+std::string fitting_text(const RunConfig& config, const DryRun& run) {
+  if (!run.needed_ns || !run.fitting_cases)
+    return "unknown, since only a run measures GEMMs on a CPU";
+  const std::string text = fmt::format(
+      "{} {}; all need about {}, assuming {}{}",
+      run.fitting_cases == run.cases ? "all" : fmt::format("about {} of", *run.fitting_cases),
+      counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(*run.needed_ns),
+      config.compute.mode == "gemm" ? "the layer times of " + config.compute.accelerator + " and "
+                                    : "",
+      config.link ? "the emulated link" : "10 Gbit/s unless the costs are pinned");
+  return run.fitting_cases == run.cases ? text : text + ": raise --budget, or go on with --resume";
+}
+
 std::string dry_run_text(const RunConfig& config, const DryRun& run) {
   std::vector<std::vector<std::string>> rows;
   for (const DryGroup& group : run.groups) {
@@ -125,13 +166,13 @@ std::string dry_run_text(const RunConfig& config, const DryRun& run) {
   const bool gpu = config.device == "cuda";
   return fmt::format(
       "Device: {}; collective library: {}\n\n{}\nCases:        {}\n"
-      "Memory:       at least {} {}\nLongest time: {}\n"
+      "Memory:       at least {} {}\nLongest time: {}\nWill fit:     {}\n"
       "The config is valid. Nothing was started{}.\n",
       config.device, gpu ? "NCCL" : "Gloo",
       format_table({"workload", "compressor", "strategies", "ranks", "cases", "memory"}, rows, 3),
       run.cases, human_bytes(run.memory),
       gpu ? "on each rank's GPU, plus that of CUDA and NCCL" : "for each rank",
-      longest_time_text(run), gpu ? ", and no GPU was checked" : "");
+      longest_time_text(run), fitting_text(config, run), gpu ? ", and no GPU was checked" : "");
 }
 
 nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
@@ -152,6 +193,8 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
           {"cases", run.cases},
           {"memory_bytes", run.memory},
           {"longest_ns", or_null(run.longest_ns)},
+          {"needed_ns", or_null(run.needed_ns)},
+          {"fitting_cases", or_null(run.fitting_cases)},
           {"simulated_compute_ns", or_null(run.compute_ns)}};
 }
 

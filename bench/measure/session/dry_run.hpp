@@ -11,8 +11,9 @@
 
 namespace mergewise {
 
-/// Returns the cases, the memory of a rank and the longest time of `launches` runs. `format` is
-/// "table" or "json". Throws the error that a run would meet when it plans a strategy.
+/// Returns the cases, the memory of a rank, the longest time of `launches` runs, and what fits the
+/// budget. `format` is "table" or "json". Throws the error that a run would meet when it plans a
+/// strategy.
 [[nodiscard]] std::string dry_run(const RunConfig& config,
                                   const std::vector<LoadedWorkload>& workloads, int launches,
                                   const std::string& format);

@@ -23,6 +23,8 @@ namespace {
 constexpr std::size_t kFewSamples = 10;
 // With a larger prediction error, the emulated link was not the bottleneck.
 constexpr double kMachineBound = 0.05;
+// The modeled layer times are often off by a quarter, so a smaller factor says nothing.
+constexpr double kEagerFactor = 1.5;
 
 void set_status(CaseRecord& record, const BenchmarkCaseResult& measured,
                 const BenchmarkResult& benchmark) {
@@ -63,6 +65,10 @@ void set_flags(CaseRecord& record, const CaseSet& set, const BenchmarkCaseResult
     if (longer >= shorter * (1 + kMinDifference)) record.flags.emplace_back("plan_sensitive");
   }
   if (measured.unstable && !measured.warmup_ns.empty()) record.flags.emplace_back("unstable");
+  if (record.compute && record.compute_alone_ns && !why_untimed(set.flags) &&
+      *record.compute_alone_ns * kEagerFactor < record.compute->eager_ns) {
+    record.flags.emplace_back(kFasterThanEagerFlag);
+  }
   if (!record.summary) return;
   if (record.summary->count < kFewSamples) record.flags.emplace_back("few_samples");
   if (set.link && record.predicted_ns &&
@@ -225,7 +231,9 @@ void add_slow_hosts(std::vector<CaseRecord>& records, const CaseSet& set,
   const bool oversubscribed = std::count(set.flags.begin(), set.flags.end(), "oversubscribed") > 0;
   std::vector<Finding> findings = find_stragglers(stamps, set.host_list, oversubscribed);
   for (std::size_t i = 0; i < records.size(); ++i) {
-    records[i].arrivals = arrivals_of(*stamps[i]);
+    const std::size_t recorded =
+        stamps[i]->empty() ? benchmark.cases[i].same_plan_as.value_or(i) : i;
+    records[i].arrivals = arrivals_of(*stamps[recorded]);
     records[i].neighbours = set.neighbours.links;
     records[i].findings.insert(records[i].findings.end(), findings.begin(), findings.end());
   }

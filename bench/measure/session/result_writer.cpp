@@ -4,6 +4,7 @@
 #include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
+#include "bench/analysis/ranking/conclusion_text.hpp"
 #include "bench/core/error.hpp"
 #include "bench/distributed/net/host_name.hpp"
 #include "bench/measure/result/resume.hpp"
@@ -106,6 +107,7 @@ void ResultWriter::resume() {
   if (std::filesystem::exists(directory / "result.json"))
     resume_from(result_, directory / "result.json");
   if (result_.cases.empty()) return;
+  *result_.conclusion = conclusion_json(result_.cases);
   *earlier_events_ = read_chrome_events(directory / "trace.json");
   write();
 }
@@ -129,15 +131,16 @@ void ResultWriter::finish_set(std::vector<CaseRecord> cases, std::vector<TraceCa
                  std::make_move_iterator(traces.end()));
   result_.order.insert(result_.order.end(), order.begin(), order.end());
   diagnose_cases(std::span(result_.cases).last(cases.size()), result_.profiles, false);
+  *result_.conclusion = conclusion_json(result_.cases);
   partial_.clear();
   trace_.clear();
   next_write_ = 0;
   write();
 }
 
-void ResultWriter::complete(const AdviceRequest& request) {
+void ResultWriter::complete(const AdviceRequest& request, bool all_started) {
   const std::scoped_lock lock(mutex_);
-  result_.complete = count_partial(result_.cases) == 0;
+  result_.complete = all_started && count_partial(result_.cases) == 0;
   // Only now can every set be compared with those of all other compressors.
   diagnose_cases(result_.cases, result_.profiles, false);
   const std::vector<SettingAdvice> settings = advise_on(result_, request);

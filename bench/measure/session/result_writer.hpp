@@ -37,8 +37,9 @@ class ResultWriter {
   /// Adds a finished case set, discards the partial records, and writes the files.
   void finish_set(std::vector<CaseRecord> cases, std::vector<TraceCase> traces,
                   const std::vector<std::string>& order);
-  /// Writes the final result. It is marked complete unless the budget cut a case short.
-  void complete(const AdviceRequest& request);
+  /// Writes the final result. It is marked complete if all case sets were started, unless the
+  /// budget cut a case short.
+  void complete(const AdviceRequest& request, bool all_started);
   /// Ends the run early and saves the partial cases with `reason`. Returns a clause that tells what
   /// was saved and where. Waits at most five seconds for another thread's write.
   [[nodiscard]] std::string abandon(const std::string& reason);

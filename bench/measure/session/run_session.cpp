@@ -2,6 +2,8 @@
 #include "bench/measure/session/run_session.hpp"
 
 #include "bench/analysis/advice/advice_text.hpp"
+#include "bench/analysis/ranking/conclusion_text.hpp"
+#include "bench/analysis/ranking/ranking.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/measure/result/result_directory.hpp"
@@ -9,7 +11,6 @@
 #include "bench/measure/session/costs_text.hpp"
 #include "bench/measure/session/device_line.hpp"
 #include "bench/measure/session/placement_summary.hpp"
-#include "bench/measure/session/ranking.hpp"
 #include "bench/measure/session/result_writer.hpp"
 #include "bench/measure/session/resume_session.hpp"
 #include "bench/measure/session/session.hpp"
@@ -21,6 +22,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdio>
 #include <memory>
 #include <system_error>
@@ -46,26 +48,41 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   } else {
     const std::string details = placement_summary(result.cases) +
                                 costs_text(config, workloads, result, options.local_launch);
-    fmt::print("{}\n{}{}\n{}{}", fit_to_terminal(device_line(result)), ranking(result.cases),
-               fit_to_terminal(details), advice_text(*result.advice), writer.files_text());
+    fmt::print("{}\n{}{}\n{}{}{}", fit_to_terminal(device_line(result)), ranking(result.cases),
+               fit_to_terminal(details), conclusion_text(result.cases), advice_text(*result.advice),
+               writer.files_text());
   }
   writer.check_saved();
   const bool skipped =
       std::all_of(result.cases.begin(), result.cases.end(),
                   [](const CaseRecord& record) { return record.status == CaseStatus::kSkipped; });
-  if (skipped) {
+  if (skipped && result.complete) {
     throw UnsupportedError(
         fmt::format("{}: no case could be measured: {}", result.name, result.cases.front().reason));
   }
-  return exit_code_of(result.cases);
+  return result.complete ? exit_code_of(result.cases) : ExitCode::kRunFailed;
 }
 
-void warn_if_incomplete(const Result& result, const RunConfig& config) {
+std::string budget_option(Nanoseconds time) {
+  return time < 120e9 ? fmt::format("--budget {:.0f}s", std::ceil(time / 1e9))
+                      : fmt::format("--budget {:.0f}m", std::ceil(time / 60e9));
+}
+
+void warn_if_incomplete(const Result& result, const RunConfig& config,
+                        const BudgetShortfall& shortfall, bool resumable) {
   if (result.complete) return;
+  std::string remedy = "give more with --budget";
+  if (const std::string next = budget_option(shortfall.next_ns); resumable) {
+    const std::string all = budget_option(shortfall.all_ns);
+    remedy = "finish it with --resume " + all +
+             (next == all ? "" : ", or go on in parts with at least " + next);
+  }
   fmt::print(stderr,
              "mergewise: the budget of {} ran out before {} of {} cases were measured, so the "
-             "result is not complete: give more with --budget\n",
-             human_time(config.budget_ns), count_partial(result.cases), result.cases.size());
+             "result is not complete: {}\n",
+             human_time(config.budget_ns),
+             static_cast<std::size_t>(count_partial(result.cases)) + shortfall.unstarted_cases,
+             result.cases.size() + shortfall.unstarted_cases, remedy);
 }
 
 // Sends the table of finished cases to every rank, since rank 0 may be the one that fails.
@@ -125,15 +142,20 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
     return ExitCode::kBadInput;
   }
   std::string last_error;
+  BudgetShortfall shortfall;
   try {
     // The session must be destroyed before the control plane disconnects.
-    const bool finished =
-        Session(config, workloads, *control, network, *backend, writer.get(), options.shortlist)
-            .run(resumed.finished, after_set);
+    const bool finished = [&] {
+      Session session(config, workloads, *control, network, *backend, writer.get(),
+                      options.shortlist);
+      const bool ended = session.run(resumed.finished, after_set);
+      shortfall = session.shortfall();
+      return ended;
+    }();
     if (!finished) shutdown.stop_together(*control);
     if (writer) {
       writer->set_environment(environment_of(*backend));
-      writer->complete(options.advice);
+      writer->complete(options.advice, shortfall.unstarted_cases == 0);
     }
     // No rank reports success before the result is on disk.
     last_error = control->broadcast(writer ? writer->last_error() : "");
@@ -147,7 +169,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
                                            : conclude(*writer, config, workloads, options);
     if (std::fflush(stdout) == 0) {
       control.reset();
-      warn_if_incomplete(writer->snapshot(), config);
+      warn_if_incomplete(writer->snapshot(), config, shortfall, options.shortlist == 0);
       if (options.afterwards && writer->saved())
         options.afterwards(writer->file("result"), options.format);
       return code;

@@ -5,9 +5,11 @@
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/eager_time.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/measure/calibration/compression_error.hpp"
+#include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/environment.hpp"
 #include "bench/measure/result/resume.hpp"
 #include "bench/measure/result/untimed.hpp"
@@ -22,7 +24,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
 
 namespace mergewise {
 namespace {
@@ -95,41 +96,6 @@ Session::Session(const RunConfig& config, const std::vector<LoadedWorkload>& wor
   network_.all_pairs = any_in_two_rounds(config.compressors);
 }
 
-bool Session::run(const std::set<std::string>& done, const std::function<void()>& after_set) {
-  check_memory();
-  const auto compressors_of = [&](const LoadedWorkload& loaded, int ranks) {
-    auto wanted = loaded.cases ? loaded.cases->compressors : config_.compressors;
-    std::erase_if(wanted, [&](const ChoiceConfig& choice) {
-      return done.contains(
-          set_id(loaded.workload.name, loaded.workload.batch, ranks, label_of(choice)));
-    });
-    return wanted;
-  };
-  const auto sets_of = [&](int ranks) {
-    std::size_t sets = 0;
-    for (const LoadedWorkload& workload : workloads_)
-      sets += compressors_of(workload, ranks).size();
-    return sets;
-  };
-  std::size_t sets_left = 0;
-  for (const int ranks : config_.ranks) sets_left += sets_of(ranks);
-  for (const int ranks : config_.ranks) {
-    if (sets_of(ranks) == 0) continue;
-    control_.choose(ranks);
-    if (!prepare_group(ranks)) return false;
-    for (const LoadedWorkload& workload : workloads_) {
-      layer_times_.reset();
-      for (const ChoiceConfig& compressor : compressors_of(workload, ranks)) {
-        if (!run_set(workload, ranks, compressor, sets_left)) return false;
-        --sets_left;
-        after_set();
-      }
-    }
-  }
-  progress_.end_line();
-  return true;
-}
-
 // Checks that the compute buffers and gradients of all ranks on this host fit in memory. It ends
 // with a barrier, so no rank allocates before all have checked.
 void Session::check_memory() {
@@ -141,8 +107,7 @@ void Session::check_memory() {
       try {
         backend_.check_memory(
             timed_ ? no_work : loaded.workload.layers,
-            gradient_memory(config_, loaded,
-                            loaded.cases ? loaded.cases->compressors : config_.compressors, ranks),
+            gradient_memory(config_, loaded, compressors_of(config_, loaded), ranks),
             control_.chosen_on_this_machine());
       } catch (const BackendError& error) {
         throw BackendError(fmt::format("workload '{}': {}", loaded.workload.name, error.what()));
@@ -248,8 +213,7 @@ Replay Session::make_replay(const LoadedWorkload& loaded, const ChoiceConfig& co
   return replay;
 }
 
-bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfig& compressor,
-                      std::size_t sets_left) {
+bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfig& compressor) {
   Workload workload = loaded.workload;
   const RankGroup& group = groups_.at(ranks);
   announce(fmt::format("{}, {}: preparing", workload.name, counted(ranks, "rank")));
@@ -269,14 +233,22 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
   CaseSet set = describe_set(loaded, workload, ranks, compressor);
   if (!timed_ && config_.device == "cuda") {
     set.compute = gather_compute(control_, compute.get(), config_.compute.precision);
-    if (writer_ != nullptr)
-      check_same_convolutions(writer_->snapshot(), set.workload, set.batch, *set.compute);
+    if (writer_ != nullptr) {
+      const Result so_far = writer_->snapshot();
+      check_same_convolutions(so_far, set.workload, set.batch, *set.compute);
+      const auto index = static_cast<std::size_t>(&loaded - workloads_.data());
+      set.compute->eager_ns =
+          config_.accumulation * eager_time(config_.workloads.at(index),
+                                            fact_text(*so_far.environment, "/gpu/name"),
+                                            set.compute->precision);
+    }
   }
   if (!loaded.has_copy_costs() && !add_packing(set.profile, ranks, loaded.total_bytes()))
     return false;
   const bool by_model = shortlist_ > 0 || config_.search == "model";
-  const auto& strategies = loaded.cases ? loaded.cases->strategies : config_.strategies;
-  plan_strategies(set, strategies, by_model ? Searcher{} : searcher(set, replayer, sets_left));
+  const auto& strategies = strategies_of(config_, loaded, compressor);
+  preparation_ns_ = static_cast<double>(now() - set_began_);
+  plan_strategies(set, strategies, by_model ? Searcher{} : searcher(set, replayer, strategies));
   if (stopped_searching_) return false;
   if (shortlist_ > 0) keep_best(set, shortlist_);
   measure_errors(set);
@@ -286,12 +258,11 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
     find_other_plans(set, strategies, calibrations);
   const std::vector<Replay> swept = add_swept_cases(set, sweep_, replay_over);
   add_to_result(set, calibrations);
-  return measure_set(set, replayer, sets_left);
+  return measure_set(set, replayer);
 }
 
-bool Session::measure_set(CaseSet& set, Replayer* replayer, std::size_t sets_left) {
-  BenchmarkSettings settings =
-      benchmark_settings(groups_.at(set.ranks), set.strategies.size(), sets_left);
+bool Session::measure_set(CaseSet& set, Replayer* replayer) {
+  BenchmarkSettings settings = benchmark_settings(groups_.at(set.ranks), set.strategies.size());
   settings.title = fmt::format("{}, {}", title_of(set), counted(set.ranks, "rank"));
   settings.range = set.range;
   std::vector<GpuClocks> clocks(set.strategies.size());
@@ -302,6 +273,7 @@ bool Session::measure_set(CaseSet& set, Replayer* replayer, std::size_t sets_lef
                         observe(set, progress, so_far);
                       });
   if (benchmark.interrupted) return false;
+  charge_budget(set, benchmark);
   if (config_.device == "cuda") set.clocks = gather_clocks(control_, clocks);
   if (writer_ != nullptr) {
     writer_->finish_set(make_records(set, benchmark, block(), config_.seed),
@@ -311,9 +283,10 @@ bool Session::measure_set(CaseSet& set, Replayer* replayer, std::size_t sets_lef
 }
 
 // All searches of a set together may take a third of its time.
-Searcher Session::searcher(const CaseSet& set, Replayer* replayer, std::size_t sets_left) {
-  return [this, &set, replayer, sets_left](const Strategy& strategy, const Options& options,
-                                           const TimeModel& model) {
+Searcher Session::searcher(const CaseSet& set, Replayer* replayer,
+                           const std::vector<ChoiceConfig>& strategies) {
+  return [this, &set, replayer, &strategies](const Strategy& strategy, const Options& options,
+                                             const TimeModel& model) {
     if (replayer != nullptr) {
       replayer->set_phase(
           fmt::format("{}, {}, {}, search", set.range, strategy.id(), label_of(set.compressor)));
@@ -325,10 +298,10 @@ Searcher Session::searcher(const CaseSet& set, Replayer* replayer, std::size_t s
     settings.schedule.block_limit_ns = config_.deadline_ns / 4;
     if (config_.budget_ns > 0) {
       const auto searches = std::count_if(
-          config_.strategies.begin(), config_.strategies.end(),
+          strategies.begin(), strategies.end(),
           [](const ChoiceConfig& choice) { return make_strategy(choice.id)->searches(); });
       const double share = 3.0 * static_cast<double>(searches);
-      settings.schedule.finish_by = now() + static_cast<Stamp>(time_left(sets_left) / share);
+      settings.schedule.finish_by = now() + static_cast<Stamp>(set_share() / share);
     }
     settings.stop_requested = stop_requested;
     settings.observe = [&](const Probe& probe) {
@@ -349,15 +322,9 @@ Searcher Session::searcher(const CaseSet& set, Replayer* replayer, std::size_t s
   };
 }
 
-// Returns each remaining set's share of the remaining budget.
-Nanoseconds Session::time_left(std::size_t sets_left) const {
-  return (config_.budget_ns - static_cast<double>(now() - begin_)) / static_cast<double>(sets_left);
-}
-
 std::size_t Session::block() const { return static_cast<std::size_t>(config_.iterations.block); }
 
-BenchmarkSettings Session::benchmark_settings(const RankGroup& group, std::size_t cases,
-                                              std::size_t sets_left) const {
+BenchmarkSettings Session::benchmark_settings(const RankGroup& group, std::size_t cases) const {
   BenchmarkSettings settings;
   settings.schedule.block = config_.iterations.block;
   // A block stays well below the timeout, so that a busy rank is not taken for an unresponsive one.
@@ -368,12 +335,13 @@ BenchmarkSettings Session::benchmark_settings(const RankGroup& group, std::size_
       std::min(settings.stopping.min_iterations, config_.iterations.max);
   settings.seed = config_.seed;
   if (config_.budget_ns > 0) {
-    const Nanoseconds left = time_left(sets_left);
-    settings.schedule.finish_by = now() + static_cast<Stamp>(left);
+    const Nanoseconds share = set_share();
+    settings.schedule.finish_by = now() + static_cast<Stamp>(budget_left());
+    settings.spare_ns = std::max(budget_left() - share, 0.0);
     // Warming up all cases, with up to six blocks each, may take at most half of the time.
     const double blocks = 12.0 * static_cast<double>(cases);
     settings.schedule.block_limit_ns =
-        std::min(settings.schedule.block_limit_ns, std::max(left, 0.0) / blocks);
+        std::min(settings.schedule.block_limit_ns, std::max(share, 0.0) / blocks);
   }
   settings.stop_requested = stop_requested;
   settings.graphs = config_.graphs;

@@ -9,6 +9,7 @@
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/measure/calibration/rank_group.hpp"
 #include "bench/measure/calibration/rank_group_calibrator.hpp"
+#include "bench/measure/session/budget.hpp"
 #include "bench/measure/session/case_set.hpp"
 #include "bench/measure/session/progress.hpp"
 #include "bench/measure/session/result_writer.hpp"
@@ -44,8 +45,20 @@ class Session {
   /// cases as partial ones.
   [[nodiscard]] bool run(
       const std::set<std::string>& done = {}, const std::function<void()>& after_set = [] {});
+  /// Returns what the budget left undone. Only rank 0's times count.
+  [[nodiscard]] const BudgetShortfall& shortfall() const { return shortfall_; }
 
  private:
+  struct OpenSet {
+    int ranks;
+    const LoadedWorkload* loaded;
+    const ChoiceConfig* compressor;
+  };
+
+  [[nodiscard]] std::vector<OpenSet> open_sets(const std::set<std::string>& done) const;
+  void record_unmeasured(const OpenSet& open);
+  void charge_budget(const CaseSet& set, const BenchmarkResult& benchmark);
+  void note_shortfall(Nanoseconds next_need, Nanoseconds whole_need);
   void check_memory();
   [[nodiscard]] bool prepare_group(int ranks);
   [[nodiscard]] bool calibrate(RankGroup& group, Bytes largest);
@@ -60,22 +73,25 @@ class Session {
                                    Compute& compute, Communicator& communicator,
                                    const RunConfig::Nccl& nccl);
   [[nodiscard]] bool run_set(const LoadedWorkload& loaded, int ranks,
-                             const ChoiceConfig& compressor, std::size_t sets_left);
+                             const ChoiceConfig& compressor);
   [[nodiscard]] CaseSet describe_set(const LoadedWorkload& loaded, const Workload& workload,
                                      int ranks, const ChoiceConfig& compressor) const;
-  [[nodiscard]] bool measure_set(CaseSet& set, Replayer* replayer, std::size_t sets_left);
+  [[nodiscard]] bool measure_set(CaseSet& set, Replayer* replayer);
   void measure_errors(CaseSet& set) const;
   [[nodiscard]] bool add_packing(Profile& profile, int ranks, Bytes largest);
   void add_to_result(const CaseSet& set, const std::vector<Calibration>& calibrations);
   [[nodiscard]] RankGroupCalibrator calibrator(RankGroup& group) const;
   [[nodiscard]] Nanoseconds calibration_share(std::size_t parts) const;
-  [[nodiscard]] Searcher searcher(const CaseSet& set, Replayer* replayer, std::size_t sets_left);
-  [[nodiscard]] BenchmarkSettings benchmark_settings(const RankGroup& group, std::size_t cases,
-                                                     std::size_t sets_left) const;
+  [[nodiscard]] Searcher searcher(const CaseSet& set, Replayer* replayer,
+                                  const std::vector<ChoiceConfig>& strategies);
+  [[nodiscard]] BenchmarkSettings benchmark_settings(const RankGroup& group,
+                                                     std::size_t cases) const;
   [[nodiscard]] bool oversubscribed() const;
   [[nodiscard]] bool takes_part(int ranks) const { return control_.rank() < ranks; }
   [[nodiscard]] std::size_t block() const;
-  [[nodiscard]] Nanoseconds time_left(std::size_t sets_left) const;
+  // The current set may use the first, and should take the second.
+  [[nodiscard]] Nanoseconds budget_left() const;
+  [[nodiscard]] Nanoseconds set_share() const;
   void announce(const std::string& phase);
   void observe(const CaseSet& set, const BenchmarkProgress& progress,
                const BenchmarkResult& so_far);
@@ -90,6 +106,11 @@ class Session {
   Progress progress_;
   bool timed_;  // Compute is simulated.
   Stamp begin_;
+  BudgetShares shares_;
+  BudgetShortfall shortfall_;
+  Nanoseconds calibration_ns_ = 0;  // of the latest number of ranks
+  Stamp set_began_ = 0;
+  Nanoseconds preparation_ns_ = 0;  // of the current set, until it was planned
   std::optional<LinkModel> link_;
   std::map<int, RankGroup> groups_;                  // by number of ranks
   std::vector<SweptConnection> sweep_;               // for the current number of ranks

@@ -59,8 +59,8 @@ std::vector<Collective> Session::wanted_collectives(const RankGroup& group) cons
   std::vector<Collective> wanted;
   for (const LoadedWorkload& loaded : workloads_) {
     if (loaded.costs.all_reduce) continue;
-    for (const Collective collective :
-         collectives_of(config_.strategies, compressors, loaded.workload)) {
+    for (const Collective collective : collectives_of(strategies_of(config_, loaded, {"none", {}}),
+                                                      compressors, loaded.workload)) {
       if (std::find(wanted.begin(), wanted.end(), collective) == wanted.end()) {
         wanted.push_back(collective);
       }
@@ -76,8 +76,12 @@ Bytes Session::largest_sent(Collective collective, int ranks, Bytes largest) con
   if (!gathers && collective != Collective::kAllToAll) return largest;
   const Bytes element = size_of(config_.grad_dtype);
   std::size_t tensors = 0;
+  bool gathers_shards = false;
   for (const LoadedWorkload& loaded : workloads_) {
     tensors = std::max(tensors, loaded.workload.tensors.size());
+    const ChoiceConfig none{"none", {}};
+    const auto used = collectives_of(strategies_of(config_, loaded, none), {none}, loaded.workload);
+    gathers_shards = gathers_shards || std::ranges::count(used, Collective::kAllGather) > 0;
   }
   Bytes max_bytes = 0;
   for (const ChoiceConfig& choice : config_.compressors) {
@@ -88,7 +92,7 @@ Bytes Session::largest_sent(Collective collective, int ranks, Bytes largest) con
     if (wire.spec().bits != 0) {
       max_bytes = std::max(max_bytes, share_bytes(wire, message, ranks) * (gathers ? 1 : ranks));
     } else if (gathers && wire.dense()) {
-      max_bytes = std::max(max_bytes, part);
+      if (gathers_shards) max_bytes = std::max(max_bytes, part);
     } else if (wire.collective() == collective) {
       max_bytes = std::max(max_bytes, message);
     }

@@ -45,7 +45,7 @@ def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
         for index, case in enumerate(result.cases):
             yield {
                 "file": result.file, "run": result.name, "case": index, "simulated": result.simulated,
-                "workload": case.workload.name, "batch": case.workload.batch, "label": case.name,
+                "workload": case.workload.name, "batch": case.workload.batch, "label": case.label,
                 "network_gbps": case.link.gbps if case.link else case.gbps, "flags": " ".join(case.flags),
                 "options": json.dumps(case.options, ensure_ascii=False),
                 **_take(case, "accelerator", "cluster", "ranks", "compressor", "strategy", "sweep", "status"),

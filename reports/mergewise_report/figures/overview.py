@@ -111,6 +111,8 @@ def _cell(one: Scenario, other: Candidate, base: Candidate) -> tuple[str, str]:
     text = ("+" if change > 0 else MINUS) + f"{size:.{1 if size < 9.95 else 0}f}" if size >= 0.05 else "0"
     if change >= 0.995:
         text = f"{number(1 + change, 2, 1)}×"
+    if verdict in ("noisy", "unclear"):
+        return text, "caution"
     shade = bisect_right(_SHADES, abs(change))
     return text, {"faster": f"gain{shade}", "slower": f"loss{shade}"}.get(verdict, "page")
 
@@ -118,7 +120,8 @@ def _cell(one: Scenario, other: Candidate, base: Candidate) -> tuple[str, str]:
 def legend(chart: Overview, simulated: bool) -> list[tuple[str, str]]:
     same = "within 1\u00a0%" if simulated else "within 1\u00a0%, or no measurable difference"
     shown = {colour[:4] for _, colour in chart.cells}
-    entries = [("gain2", f"faster than {chart.against}"), ("loss2", "slower"), ("page", same)]
+    entries = [("gain2", f"faster than {chart.against}"), ("loss2", "slower"), ("page", same),
+               ("caution", "undecided: too few samples, or too noisy")]
     return [entry for entry in entries if entry[0][:4] in shown]
 
 

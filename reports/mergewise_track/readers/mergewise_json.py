@@ -98,6 +98,7 @@ class Calibrated(Struct):
 
 class Config(Struct):
     strategies: list[str | dict[str, dict[str, Any]]] = []
+    strategies_by_compressor: dict[str, list[str | dict[str, dict[str, Any]]]] = {}
     compute: dict[str, Any] = {}
     buffers: str | None = None
     accumulation: int | None = None
@@ -167,7 +168,8 @@ def _dtype_field(dtype: str) -> Fields:
 
 def _fields(case: Case, config: Config) -> Fields:
     # Only the options that the config names count, so that a release with a new option still finds its cases.
-    given = [entry[case.strategy] for entry in config.strategies if isinstance(entry, dict) and case.strategy in entry]
+    listed = config.strategies_by_compressor.get(case.compressor.partition(" ")[0], config.strategies)
+    given = [entry[case.strategy] for entry in listed if isinstance(entry, dict) and case.strategy in entry]
     # A result contains the value that "auto" was resolved to.
     fitting = [options for options in given
                if all(value in ("auto", case.options.get(name)) for name, value in options.items())]

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/session/ranking.hpp"
+#include "bench/analysis/ranking/ranking.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -53,6 +53,17 @@ TEST(Ranking, SaysWhenCompressingSendsMore) {
   EXPECT_THAT(ranking({record}), Not(HasSubstr("more than")));
   sent.copies = 3;
   EXPECT_THAT(ranking({record}), HasSubstr("sends more than none: 1.20 times the bytes"));
+}
+
+TEST(Ranking, MakesARemarkOnAllRowsOnce) {
+  std::vector cases{ranked_case(5, 1), ranked_case(5, 2), ranked_case(5, 1)};
+  cases[0].flags = cases[1].flags = {"link_emulated", "oversubscribed"};
+  cases[2].flags = {"link_emulated"};
+  cases[2].ranks = 2;
+  const std::string text = ranking(cases);
+  EXPECT_THAT(text,
+              ContainsRegex("All of these cases: oversubscribed\n.*All cases: link_emulated\n"));
+  for (const std::string& flag : cases[0].flags) EXPECT_EQ(text.find(flag), text.rfind(flag));
 }
 
 CaseRecord flagged_case(std::size_t samples, const char* stopped, std::vector<std::string> flags) {

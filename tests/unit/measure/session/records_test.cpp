@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/records.hpp"
 
+#include "bench/analysis/ranking/ranking.hpp"
 #include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/session/ranking.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -59,6 +59,15 @@ TEST(Records, APlanAndItsPredictionStandInTheRecord) {
   EXPECT_DOUBLE_EQ(*records[0].optimal_ns, 4e6);
   EXPECT_EQ(records[0].status, CaseStatus::kOk);
   EXPECT_DOUBLE_EQ(*records[0].compute_alone_ns, 3e6);
+}
+
+TEST(Records, SayWhenTheComputeIsFarBelowEagerPyTorch) {
+  CaseSet set = two_strategies();
+  set.compute = GpuCompute{"bf16", 0, 0, "", 4e6};
+  EXPECT_THAT(ranking(make_records(set, measured(set, 4e6), 5, 1)), Not(HasSubstr("eager")));
+  set.compute->eager_ns = 9e6;
+  EXPECT_THAT(ranking(make_records(set, measured(set, 4e6), 5, 1)),
+              HasSubstr("the compute takes 3.0 ms, but about 9.0 ms under eager PyTorch"));
 }
 
 TEST(Records, ARecordSaysWhetherItsStrategyMayBeatTheOptimum) {

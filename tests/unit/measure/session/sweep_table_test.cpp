@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/session/ranking.hpp"
+#include "bench/analysis/ranking/ranking.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

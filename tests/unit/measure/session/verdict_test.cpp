@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/advice/result_advice.hpp"
+#include "bench/analysis/ranking/ranking.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/result/comparisons.hpp"
 #include "bench/measure/result/result_reader.hpp"
 #include "bench/measure/session/plan_sensitivity.hpp"
-#include "bench/measure/session/ranking.hpp"
 #include "bench/measure/session/records.hpp"
 #include "bench/strategies/registry.hpp"
 
@@ -151,10 +151,10 @@ TEST(OtherPlan, IsReportedWithBothPredictionsWhereTheIntervalHoldsAThreshold) {
   EXPECT_EQ(records[0].other_plan->costs, "low");
   EXPECT_THAT(records[0].flags, testing::Contains("plan_sensitive"));
   EXPECT_FALSE(records[1].other_plan);
-  EXPECT_THAT(ranking(records), testing::ContainsRegex(
-                                    "The plan of mg_wfbp is uncertain: the calibrated costs give 1 "
-                                    "bucket .predicted 53.0 ms., but costs at the low end of their "
-                                    "intervals give [2-8] buckets .predicted 4[0-9.]+ ms."));
+  EXPECT_THAT(ranking(records),
+              testing::ContainsRegex("could change 1 plan .* by up to -[0-9.]+ % .mg_wfbp on"));
+  EXPECT_NEAR(records[0].predicted_ns.value(), 53e6, 0.05e6);
+  EXPECT_NEAR(records[0].other_plan->predicted_ns, 45e6, 5e6);
   const auto written = document_with(records)["cases"][0];
   EXPECT_EQ(case_from_json(written).other_plan->predicted_ns, records[0].other_plan->predicted_ns);
 }

@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A run pairs strategies with compressors, names its winners, and spends a small budget on whole models."""
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+from page_text import page_of
+from processes import result_of
+
+
+def models(make_config: Any, count: int, backward_ms: float) -> list[dict[str, str]]:
+    for index in range(count):
+        make_config(f"net{index}", tensors=[(40000, backward_ms / 2)] * 2)
+    return [{"file": f"net{index}.model.yaml"} for index in range(count)]
+
+
+def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
+        program: Any, make_config: Any, tmp_path: Path) -> None:
+    config = make_config(workloads=models(make_config, 2, 2), strategies=["ddp", "wfbp", "mg_wfbp"], search="model",
+                         compressors=["none", {"topk": {"density": 0.01}}], link={"a_us": 100, "gbps": 0.2},
+                         strategies_by_compressor={"TopK": ["ddp", "omgs", "mergecomp"]})
+    done = program.run("run", config, "--out", tmp_path)
+    assert done.returncode == 0, done.stderr
+    result = result_of(tmp_path)
+    cases, page = result["cases"], page_of(tmp_path / "result.json")
+    assert [case["strategy"] for case in cases] == ["ddp", "wfbp", "mg_wfbp", "ddp", "omgs", "mergecomp"] * 2
+    assert done.stdout.count("link_emulated") == 1 and done.stdout.count("Uncertain costs") <= 1
+    between = done.stdout[done.stdout.index("Costs:"):done.stdout.index("Measured:")]
+    assert len(re.findall(r"strategy +net0 +net1\n", between)) == 2
+    assert "With topk density=0.01 ddp OMGS-SGD MergeComp net0" in page
+    dense, compressed = result["conclusion"]
+    assert compressed["compression_text"] in between and "net1" in compressed["compression_text"]
+    for one in (dense, compressed):
+        assert one["text"] in between and re.sub("[` ]", "", one["text"]) in page.replace(" ", "")
+        for gain in (job["over_ddp"] for job in one["jobs"]):
+            fastest, ddp = (cases[gain[key]]["summary"]["median_ns"] for key in ("case", "against"))
+            assert sum(gain["parts_ns"].values()) == pytest.approx(ddp - fastest, abs=1)
+    assert program.run("run", config, "--out", tmp_path, "--resume").returncode == 0
+    assert result_of(tmp_path)["conclusion"] == result["conclusion"]
+
+
+@pytest.mark.parametrize(("pairs", "said"), [
+    ({"int8": ["ddp"]}, "'int8' is not in `compressors`"), ({"tpok": ["ddp"]}, "did you mean 'topk'"),
+    ({"topk": []}, "the list is empty"), ({"topk": ["bytescheduler"]}, "cannot be replayed"),
+    (["ddp"], "expected a map"), ({"topk": ["ddp"], "TOPK": ["omgs"]}, "twice")])
+def test_a_wrong_pair_is_named(program: Any, make_config: Any, pairs: object, said: str) -> None:
+    done = program.run("run", make_config(compressors=["topk"], strategies_by_compressor=pairs), "--dry-run")
+    assert done.returncode == 2 and said in done.stderr
+
+
+def test_the_stored_config_is_valid_after_another_compressor_was_chosen(program: Any, tmp_path: Path) -> None:
+    found = program.json("run", "demo", "--dry-run", "--format", "json", "--compressor", "int8")
+    (tmp_path / "again.yaml").write_text(json.dumps(found["config"]))
+    assert program.json("run", tmp_path / "again.yaml", "--dry-run", "--format", "json")["cases"] == 1
+
+
+def test_a_small_budget_finishes_the_first_models_and_each_resume_more(
+        program: Any, make_config: Any, tmp_path: Path) -> None:
+    config = make_config(workloads=models(make_config, 30, 100), strategies=["single"], ranks=[1],
+                         iterations={"block": 1, "max": 5})
+    dry = program.json("run", config, "--dry-run", "--format", "json", "--budget", "4s")
+    assert (dry["fitting_cases"], dry["cases"]) == (2, 30)
+    starved = program.run("run", config, "--out", tmp_path, "--budget", "150ms")
+    assert starved.returncode == 3 and "before 30 of 30 cases" in starved.stderr
+    (budget,) = re.findall(r"at least --budget (\w+)", starved.stderr)
+    finished = 0
+    for _ in range(2):
+        done = program.run("run", config, "--out", tmp_path, "--budget", budget, "--resume")
+        result = result_of(tmp_path)
+        before, finished = finished, sum(case["status"] == "ok" for case in result["cases"])
+        assert before < finished and done.returncode == 3 and not result["complete"]
+        assert f"before {30 - finished} of 30 cases" in done.stderr
+
+
+def test_a_compressor_that_the_budget_leaves_out_keeps_the_advice_open(
+        program: Any, make_config: Any, tmp_path: Path) -> None:
+    config = make_config(tensors=[(4000, 100)], strategies=["ddp"], compressors=["none", "int8"], budget="8s",
+                         strategies_by_compressor={"int8": [{"ddp": {"cap_bytes": 10**6 + i}} for i in range(20)]})
+    assert program.run("run", config, "--out", tmp_path).returncode == 3
+    result = result_of(tmp_path)
+    assert [case["status"] for case in result["cases"]] == ["ok"] + ["partial"] * 20
+    assert result["advice"]["settings"][0]["outcome"] == "undecided"
