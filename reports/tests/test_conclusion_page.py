@@ -3,7 +3,7 @@
 
 from mergewise_report import gains, page, strategy_styles
 from mergewise_report.export import csv_export
-from mergewise_report.figures import overview
+from mergewise_report.figures import canvas, overview
 from test_page import words_of
 from test_rankings import case, document_of
 
@@ -38,3 +38,4 @@ def test_a_large_factor_from_few_samples_is_undecided(read):
     chart = overview.overview(gains.scenarios(result))
     text, colour = chart.blocks[0].rows["dense"]["wfbp"]
     assert text == "8.3×" and dict(overview.legend(chart, False))[colour].startswith("undecided")
+    assert all(f"var(--{colour})" in svg for _, svg in canvas.Drawing(overview, chart, "chart", canvas.WIDE))

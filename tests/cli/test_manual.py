@@ -100,7 +100,7 @@ def refusal(program: Program, folder: Path) -> Refusal:
 
 def test_the_page_has_exactly_the_keys_of_the_reader(refusal: Refusal) -> None:
     known = valid_names(refusal(config_with("no_such_key", 1)))
-    for parent in sorted(known):
+    for parent in sorted(known - {"strategies_by_compressor"}):  # Its keys are the ids of the compressors.
         known |= {f"{parent}.{name}" for name in valid_names(refusal(config_with(f"{parent}.no_such_key", 1)))}
     ignored = re.findall(r"`(\w+)`", rows_of(CONFIG_PAGE, "read by")["simulate"]["keys"])
     assert set(KEYS) == known - set(ignored) and set(ignored) < known

@@ -32,7 +32,7 @@ INKS = (
     "s12 s13 s14 s15 s16"
 ).split()
 SERIES = 17  # colours that tell strategies apart
-INKS += ["page", *(f"{kind}{shade}" for kind in ("gain", "loss") for shade in range(4))]
+INKS += ["page", *(f"{kind}{shade}" for kind in ("gain", "loss") for shade in range(4)), "caution"]
 _PLACEHOLDER = re.compile(r"#fe01([0-9a-f]{2})")
 _PALETTE: ContextVar[dict[str, str] | None] = ContextVar("palette", default=None)
 _SETTINGS = {
