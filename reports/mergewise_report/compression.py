@@ -38,9 +38,10 @@ class Field:
 
     @property
     def strategies(self):
-        """Those that were timed with more than dense gradients, layer-wise first."""
+        """Those that were timed and could send more than dense gradients, layer-wise first."""
         names = dict.fromkeys(
-            c.name for own in self.cases.values() for c in own if c.compression and metrics.is_timed(c)
+            c.name for own in self.cases.values() for c in own
+            if (c.compression or c.within_optimal) and metrics.is_timed(c)
         )
         return sorted(names, key=lambda name: name.partition(" ")[0] != ALONE)
 
