@@ -155,6 +155,10 @@ void note_single_rank(const RunArguments& arguments, const Node& root, const Run
   if (takes_all && max_ranks(config) == 1 && !config.link) print_notes({kOneRankText});
 }
 
+void print_workload_notes(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
+  for (const LoadedWorkload& workload : workloads) print_notes(notes_on(config, workload));
+}
+
 ExitCode run(const RunArguments& arguments) {
   const RankIdentity identity = identity_of(arguments.rank);
   const auto local = local_launch();
@@ -187,9 +191,7 @@ ExitCode run(const RunArguments& arguments) {
       arguments.grad_dtype || root.find("grad_dtype"), names_all_strategies(root)};
   const auto workloads = load_workloads(config, overrides);
   check_device_rules(config);  // Profiles may have brought compressors.
-  for (const LoadedWorkload& workload : workloads) {
-    if (should_log) print_notes(notes_on(config, workload));
-  }
+  if (should_log) print_workload_notes(config, workloads);
   if (arguments.launches > 1 && !alone && !local) {
     throw InputError("--launches starts the ranks anew each time: leave it out under a launcher");
   }

@@ -72,7 +72,7 @@ def strategy_steps(advice: SettingAdvice | None, setting: gains.Scenario | None)
         return []
     advised = advice.advised.case if advice and advice.advised and advice.advised is not advice.baseline else None
     default = advice.baseline.case if advice and advice.baseline else None
-    places = {}
+    places: dict[int, tuple[bool, int, int]] = {}
     for compressor in {one.compressor for one in setting.candidates}:
         for place, one in enumerate(one for one in setting.candidates if one.compressor == compressor):
             places |= {case.index: (case.index not in (advised, default), twin, place)

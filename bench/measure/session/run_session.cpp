@@ -144,14 +144,11 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   std::string last_error;
   BudgetShortfall shortfall;
   try {
-    // The session must be destroyed before the control plane disconnects.
-    const bool finished = [&] {
-      Session session(config, workloads, *control, network, *backend, writer.get(),
-                      options.shortlist);
-      const bool ended = session.run(resumed.finished, after_set);
-      shortfall = session.shortfall();
-      return ended;
-    }();
+    auto session = std::make_unique<Session>(config, workloads, *control, network, *backend,
+                                             writer.get(), options.shortlist);
+    const bool finished = session->run(resumed.finished, after_set);
+    shortfall = session->shortfall();
+    session.reset();  // It must be destroyed before the control plane disconnects.
     if (!finished) shutdown.stop_together(*control);
     if (writer) {
       writer->set_environment(environment_of(*backend));

@@ -195,6 +195,16 @@ class ScalarPrimitives {
     }
   }
 
+  void top_k_with_residual(const float* gradient, float* state, std::uint64_t n, std::uint64_t k,
+                           const SparseEntries& entries, CompressStats* stats) const {
+    for (std::uint64_t i = 0; i < n; ++i) state[i] += gradient[i];
+    top_k(state, n, k, entries, stats, nullptr);
+    for (std::uint64_t j = 0; j < k; ++j) {
+      if (entries.index(j) != kNoIndex) state[entries.index(j)] = 0;
+    }
+    for (std::uint64_t i = 0; i < n; ++i) state[i] = finite_or_zero(state[i]);
+  }
+
   template <typename F>
   void sampled_thresholds(const BucketView& bucket, const RngKey& key, double density,
                           const F& magnitude, float* thresholds, float* scratch) const {
