@@ -198,6 +198,7 @@ LoadedWorkload load_as_given(const WorkloadConfig& config, const std::string& ac
 LoadedWorkload load_workload(const WorkloadConfig& config, const std::string& accelerator,
                              std::optional<DType> grad_dtype) {
   LoadedWorkload loaded = load_as_given(config, accelerator);
+  loaded.source = config;
   if (grad_dtype && *grad_dtype != loaded.workload.grad_dtype) {
     loaded.converted_from = loaded.workload.grad_dtype;
     set_grad_dtype(loaded.workload, *grad_dtype);

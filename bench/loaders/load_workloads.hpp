@@ -27,6 +27,7 @@ struct LoadedWorkload {
   std::optional<DType> converted_from{};  ///< the original dtype, if it was overridden
   /// The config's member of this name, with the profile's options.
   std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor{};
+  WorkloadConfig source{};  ///< what load_workload() was given; empty for any other workload
 
   [[nodiscard]] std::vector<Bytes> tensor_bytes() const;
   [[nodiscard]] bool has_copy_costs() const {

@@ -236,11 +236,9 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
     if (writer_ != nullptr) {
       const Result so_far = writer_->snapshot();
       check_same_convolutions(so_far, set.workload, set.batch, *set.compute);
-      const auto index = static_cast<std::size_t>(&loaded - workloads_.data());
-      set.compute->eager_ns =
-          config_.accumulation * eager_time(config_.workloads.at(index),
-                                            fact_text(*so_far.environment, "/gpu/name"),
-                                            set.compute->precision);
+      set.compute->eager_ns = config_.accumulation *
+                              eager_time(loaded.source, fact_text(*so_far.environment, "/gpu/name"),
+                                         set.compute->precision);
     }
   }
   if (!loaded.has_copy_costs() && !add_packing(set.profile, ranks, loaded.total_bytes()))

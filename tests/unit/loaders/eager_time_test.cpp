@@ -21,6 +21,8 @@ TEST(EagerTime, KnowsAGpuByItsDriversName) {
     const Workload modeled = load_workload(config, id).workload;
     EXPECT_EQ(eager_time(config, name, "fp16"), modeled.forward_ns + modeled.backward_ns()) << name;
   }
+  EXPECT_EQ(eager_time(load_workload(config, "v100").source, "Tesla T4", "fp16"),
+            eager_time(config, "Tesla T4", "fp16"));
   EXPECT_EQ(eager_time(config, "NVIDIA RTX A1000", "fp16"), 0);
   EXPECT_EQ(eager_time(config, "Tesla T4", "bf16"), 0);
 }
