@@ -75,6 +75,11 @@ def test_buckets_are_planned_only_from_recorded_gradients(diagnose: Diagnose, tm
     assert full["predicted_step_ns"] == diagnose(traces)["predicted_step_ns"] < 0.9 * full["step_ns"]
 
 
+def test_the_code_is_for_the_given_framework(diagnose: Diagnose, tmp_path: Path) -> None:
+    export = export_of(training(after_backward=True), tmp_path / "full.sqlite", emit_nvtx=True)
+    assert "DDPStrategy" in diagnose([export], "--framework", "lightning")["code"]
+
+
 def test_the_ranks_come_from_the_launcher_or_the_files(diagnose: Diagnose, tmp_path: Path) -> None:
     files = [export_of([trace], tmp_path / f"run.{8 + rank}.sqlite") for rank, trace in enumerate(training())]
     assert diagnose([tmp_path])["late_ranks"] == [2]

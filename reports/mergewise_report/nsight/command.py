@@ -23,7 +23,7 @@ from mergewise_report.outputs import write_atomically
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="mergewise diagnose")
-    for name in ("program", "out", "format", "step", "cluster", "profile-out"):
+    for name in ("program", "out", "format", "step", "cluster", "profile-out", "framework"):
         parser.add_argument(f"--{name}", required=True)
     for name in ("world-size", "report"):
         parser.add_argument(f"--{name}", required=True, type=int)
@@ -57,7 +57,7 @@ def _diagnose(options: argparse.Namespace, scratch: Path) -> int:
         return 0
     write_traces(training_in(exports, options.step, options.world_size or None), scratch)
     given = {"out": options.out, "format": options.format, "cluster": options.cluster,
-             "profile-out": options.profile_out}
+             "profile-out": options.profile_out, "framework": options.framework}
     words = [f"--{name}={value}" for name, value in given.items() if value] + ["--no-report"]
     code = subprocess.call([options.program, "diagnose", scratch, *words])
     if code == 0:

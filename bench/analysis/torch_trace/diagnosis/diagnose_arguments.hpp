@@ -25,11 +25,13 @@ struct DiagnoseArguments {
 
 /// Returns the arguments of mergewise-report that mergewise_report/nsight/command.py parses.
 [[nodiscard]] inline std::vector<std::string> nsight_command(const DiagnoseArguments& given) {
+  const std::string framework = given.framework ? rules_of(*given.framework).id : "";
   std::vector<std::string> words{"diagnose-nsight",
                                  "--program=" + program_file().string(),
                                  "--out=" + given.out,
                                  "--format=" + given.format,
                                  "--step=" + given.step,
+                                 "--framework=" + framework,
                                  "--cluster=" + given.cluster,
                                  "--profile-out=" + given.profile_out,
                                  "--world-size=" + std::to_string(given.world_size),
