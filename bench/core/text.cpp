@@ -33,6 +33,12 @@ std::string join(std::span<const std::string> words, std::string_view separator)
   return fmt::format("{}", fmt::join(words, separator));
 }
 
+std::string join_with_and(std::span<const std::string> words, std::size_t most) {
+  if (words.size() < 2) return join(words);
+  if (words.size() <= most) return join(words.first(words.size() - 1)) + " and " + words.back();
+  return fmt::format("{} and {} more", join(words.first(most - 1)), words.size() - most + 1);
+}
+
 std::string counted(std::int64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }

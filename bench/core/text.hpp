@@ -15,6 +15,11 @@ namespace mergewise {
 [[nodiscard]] std::string join(std::span<const std::string> words,
                                std::string_view separator = ", ");
 
+/// Joins words as in "a, b and c". With more than `most`, the last place counts the rest: "a, b and
+/// 3 more".
+[[nodiscard]] std::string join_with_and(std::span<const std::string> words,
+                                        std::size_t most = SIZE_MAX);
+
 /// Formats a count with its noun in the singular or plural: "1 rank", "4 ranks".
 [[nodiscard]] std::string counted(std::int64_t count, std::string_view noun);
 

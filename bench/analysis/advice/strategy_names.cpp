@@ -31,8 +31,7 @@ std::string strategy_names(std::vector<std::string> ids) {
   std::ranges::stable_sort(ids, {}, find_published_name);
   ids.resize(std::min<std::size_t>(ids.size(), 3));
   for (std::string& id : ids) id = strategy_name(id);
-  if (ids.size() < 2) return join(ids);
-  return join(std::span(ids).first(ids.size() - 1)) + " and " + ids.back();
+  return join_with_and(ids);
 }
 
 }  // namespace mergewise

@@ -18,10 +18,6 @@ namespace {
 using RunCases = std::span<const CaseRecord>;
 using CaseNumbers = std::vector<std::size_t>;
 
-bool same_job(const CaseRecord& a, const CaseRecord& b) {
-  return a.workload == b.workload && a.batch == b.batch && a.ranks == b.ranks;
-}
-
 // Returns the job's cases that ran the plan of this one.
 CaseNumbers twins_of(RunCases cases, const JobConclusion& job, std::size_t one) {
   CaseNumbers twins = job.cases;
@@ -90,8 +86,7 @@ void rank_job(RunCases cases, JobConclusion& job) {
     job.standing = std::max(job.standing, standing);
   }
   const auto unmeasured = [&](const CaseRecord& other) {
-    return other.status == CaseStatus::kPartial && !other.summary && same_job(other, cases[best]) &&
-           other.compressor == cases[best].compressor;
+    return other.status == CaseStatus::kPartial && !other.summary && same_set(other, cases[best]);
   };
   if (std::ranges::any_of(cases, unmeasured)) job.standing = Standing::kTooFewSamples;
   if (const auto ddp = ddp_case(cases, job))
@@ -140,13 +135,20 @@ void compare_with_dense(RunCases cases, JobConclusion& job, const CompressorConc
 
 }  // namespace
 
+bool same_job(const CaseRecord& a, const CaseRecord& b) {
+  return a.workload == b.workload && a.batch == b.batch && a.ranks == b.ranks;
+}
+
+bool same_set(const CaseRecord& a, const CaseRecord& b) {
+  return same_job(a, b) && a.compressor == b.compressor;
+}
+
 std::vector<std::string> strategy_labels(RunCases cases) {
   std::vector<std::string> labels;
   while (labels.size() < cases.size()) {
     const RunCases rest = cases.subspan(labels.size());
-    const auto end = std::ranges::find_if(rest, [&](const CaseRecord& other) {
-      return !same_job(other, rest[0]) || other.compressor != rest[0].compressor;
-    });
+    const auto end = std::ranges::find_if(
+        rest, [&](const CaseRecord& other) { return !same_set(other, rest[0]); });
     for (std::string& label : labels_of({rest.begin(), end})) labels.push_back(std::move(label));
   }
   return labels;

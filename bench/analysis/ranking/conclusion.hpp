@@ -57,6 +57,10 @@ struct CompressorConclusion {
       largest_gain{};  ///< the largest measurable one of a winner over DDP's buckets
 };
 
+[[nodiscard]] bool same_job(const CaseRecord& a, const CaseRecord& b);
+/// A set is a job with one compressor.
+[[nodiscard]] bool same_set(const CaseRecord& a, const CaseRecord& b);
+
 /// Returns a conclusion for each compressor with timed cases, in the order of the cases. Cases that
 /// send nothing, or that change NCCL's settings, are left out.
 [[nodiscard]] std::vector<CompressorConclusion> conclude_run(std::span<const CaseRecord> cases);

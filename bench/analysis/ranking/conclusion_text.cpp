@@ -18,15 +18,7 @@
 namespace mergewise {
 namespace {
 
-std::string enumeration(std::vector<std::string> parts) {
-  constexpr std::size_t kMaxParts = 5;
-  if (parts.size() > kMaxParts) {
-    parts[kMaxParts - 1] = fmt::format("{} more", parts.size() - kMaxParts + 1);
-    parts.resize(kMaxParts);
-  }
-  if (parts.size() < 2) return join(parts);
-  return join(std::span(parts).first(parts.size() - 1)) + " and " + parts.back();
-}
+constexpr std::size_t kMaxEnumerated = 5;
 
 // The last part takes the rounding errors, so that the printed figures add up too.
 std::string split_text(const StepGain& gain) {
@@ -56,10 +48,8 @@ class ConclusionWriter {
   explicit ConclusionWriter(std::span<const CaseRecord> cases)
       : cases_(cases),
         labels_(strategy_labels(cases)),
-        several_(std::ranges::any_of(cases, [&](const CaseRecord& other) {
-          return other.workload != cases[0].workload || other.batch != cases[0].batch ||
-                 other.ranks != cases[0].ranks;
-        })) {}
+        several_(std::ranges::any_of(
+            cases, [&](const CaseRecord& other) { return !same_job(other, cases[0]); })) {}
 
   [[nodiscard]] bool has_several_jobs() const { return several_; }
 
@@ -92,7 +82,7 @@ class ConclusionWriter {
     }
     return fmt::format("The compression itself, which is lossy, changes {} by {}.",
                        with_ddp ? "the step with DDP's buckets" : "the fastest step",
-                       enumeration(changes));
+                       join_with_and(changes, kMaxEnumerated));
   }
 
  private:
@@ -126,7 +116,7 @@ class ConclusionWriter {
   [[nodiscard]] std::string leaders(const CompressorConclusion& found) const {
     std::vector<std::string> names;
     for (const std::size_t i : found.winners) names.push_back(name(i));
-    std::string text = enumeration(names);
+    std::string text = join_with_and(names, kMaxEnumerated);
     const bool alone = found.standing == Standing::kWinner;
     if (found.standing == Standing::kNoisy) {
       text = "the times are too noisy to decide between " + text;

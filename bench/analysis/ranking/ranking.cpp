@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/ranking/ranking.hpp"
 
+#include "bench/analysis/ranking/conclusion.hpp"
 #include "bench/analysis/ranking/sweep_table.hpp"
 #include "bench/analysis/ranking/verdict_text.hpp"
 #include "bench/core/table.hpp"
@@ -114,11 +115,6 @@ std::vector<std::string> row_of(const CaseRecord& record, const std::vector<std:
   for (const std::string& one : said) std::erase(remarks, one);
   row.push_back(join(remarks));
   return row;
-}
-
-bool same_set(const CaseRecord& a, const CaseRecord& b) {
-  return a.workload == b.workload && a.batch == b.batch && a.ranks == b.ranks &&
-         a.compressor == b.compressor;
 }
 
 double order_key(const CaseRecord& record) {

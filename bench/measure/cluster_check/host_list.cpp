@@ -42,12 +42,7 @@ HostList list_hosts(ControlPlane& control, int ranks) {
 
 std::string join_names(const std::vector<std::string>& names) {
   constexpr std::size_t kMaxNamedHosts = 4;
-  if (names.size() < 2) return join(names);
-  const std::span<const std::string> all(names);
-  if (names.size() <= kMaxNamedHosts)
-    return join(all.first(all.size() - 1)) + " and " + names.back();
-  return fmt::format("{} and {} more", join(all.first(kMaxNamedHosts - 1)),
-                     names.size() - kMaxNamedHosts + 1);
+  return join_with_and(names, kMaxNamedHosts);
 }
 
 std::string gbps_text(double gbps) {

@@ -38,12 +38,6 @@ std::string sample_count_text(const TimedCases& cases) {
          counted(static_cast<std::int64_t>(high), "sample");
 }
 
-std::string listed_with_and(std::vector<std::string> parts) {
-  const std::string last = parts.back();
-  parts.pop_back();
-  return parts.empty() ? last : join(parts) + " and " + last;
-}
-
 TimedCases timed_cases(std::span<const CaseRecord> cases) {
   TimedCases timed;
   for (const CaseRecord& record : cases) {
@@ -72,7 +66,7 @@ std::string distrust_remedy(const TimedCases& timed) {
     changes.emplace_back("iterations.max of 10 or more in the config");
   }
   return fmt::format("run again on an idle machine{}{}",
-                     changes.empty() ? "" : " with " + listed_with_and(changes),
+                     changes.empty() ? "" : " with " + join_with_and(changes),
                      with_flag(timed, "machine_bound").empty() ? "" : ", or emulate a slower link");
 }
 
@@ -106,7 +100,7 @@ std::string distrust_text(std::span<const CaseRecord> cases) {
   if (!bound.empty()) add_cause(bound, "measured this machine instead of the emulated link");
   if (!unstable.empty()) add_cause(unstable, "did not settle during warm-up");
   if (causes.empty()) return "";
-  return fmt::format("Do not trust these times: {}, so {}.", listed_with_and(causes),
+  return fmt::format("Do not trust these times: {}, so {}.", join_with_and(causes),
                      distrust_remedy(timed));
 }
 

@@ -21,6 +21,9 @@ TEST(Join, SeparatesWords) {
   EXPECT_EQ(join(std::vector<std::string>{"a", "b"}, " | "), "a | b");
   EXPECT_EQ(join(std::vector<std::string>{}), "");
   EXPECT_EQ(join(std::vector<std::string>{"one"}), "one");
+  EXPECT_EQ(join_with_and(std::vector<std::string>{"one"}), "one");
+  EXPECT_EQ(join_with_and(strategies(), 5), "wfbp, single, ddp, mg_wfbp and optimal");
+  EXPECT_EQ(join_with_and(strategies(), 4), "wfbp, single, ddp and 2 more");
 }
 
 TEST(Counted, IsPluralForAllButOne) {

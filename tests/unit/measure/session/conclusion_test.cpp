@@ -2,6 +2,7 @@
 #include "bench/analysis/ranking/conclusion.hpp"
 
 #include "bench/analysis/ranking/conclusion_text.hpp"
+#include "bench/measure/result/untimed.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -107,7 +108,7 @@ TEST_F(RunConclusion, HasATableForEachCompressorAndStatesItsGainApart) {
 }
 
 TEST_F(RunConclusion, LeavesOutTimesThatRankNothing) {
-  for (const char* flag : {"pretended", "one_rank"}) add("ddp", 1, 100, 80, 50).flags = {flag};
+  for (const char* flag : {kEmulatedGpuFlag, "one_rank"}) add("ddp", 1, 100, 80, 50).flags = {flag};
   EXPECT_EQ(conclusion_text(cases), "");
   add("ddp", 1, 100, 80, 50);
   EXPECT_THAT(conclusion_text(cases), Not(HasSubstr("wins")));
