@@ -6,7 +6,8 @@ from mergewise_report import units
 from mergewise_report.figures import canvas, timeline
 from mergewise_report.results import Case
 
-ROWS = {("ddp", "none"): "DDP's default buckets", ("mg_wfbp", "none"): "MG-WFBP",
+ROWS = {("single", "none"): "One all-reduce, no buckets",
+        ("ddp", "none"): "DDP's default buckets", ("mg_wfbp", "none"): "MG-WFBP's buckets",
         ("optimal", "none"): "Optimal buckets", ("mergecomp", "topk"): "MergeComp with top-k (lossy)"}
 LEGEND = (("forward", "forward"), ("compute", "backward"), ("transfer", "a bucket's transfer"),
           ("pack", "compression"), ("wait", "wait for a rank"), ("bad", "exposed time"))

@@ -33,7 +33,8 @@ def number(cell):
 def test_the_readme_has_the_measured_figures():
     rows = {row["strategy"]: row for row in table("strategy")}
     assert f"takes {rows['optimal']['median iteration']} with the optimal buckets" in README
-    assert set(rows) == {"optimal", "ddp"} and f" {rows['ddp']['relative to optimal']} for DDP's default" in README
+    assert set(rows) == {"optimal", "mg_wfbp", "ddp", "single"}
+    assert f" {rows['ddp']['relative to optimal']} for DDP's default" in README
     for said in (r"The run measured (.*? latency)", r"(Machine: .*?) <!--"):
         assert re.search(said, " ".join(FIGURES.split()))[1] in README
 
