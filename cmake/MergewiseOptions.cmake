@@ -21,6 +21,8 @@ target_compile_options(mergewise_options INTERFACE
   "$<$<COMPILE_LANGUAGE:CXX>:${warnings}>" "$<$<COMPILE_LANGUAGE:CUDA>:${cuda_warnings}>")
 # With the checkout's path out of __FILE__, a compiler cache serves other checkouts too.
 target_compile_options(mergewise_options INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=>")
+# On Arm the compiler would fuse multiplications and additions, which changes how the planners break ties.
+target_compile_options(mergewise_options INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-ffp-contract=off>)
 
 if(MERGEWISE_SANITIZE)
   # Applied to the link of every target, so that gtest's main carries the runtime too.

@@ -35,7 +35,7 @@ foreach(isa ${isas})
   target_link_libraries(mergewise_kernels_${isa} PRIVATE mergewise_options)
   target_compile_definitions(mergewise_kernels_${isa} PRIVATE MERGEWISE_ISA=${isa})
   target_compile_options(mergewise_kernels_${isa} PRIVATE
-                         ${flags_${isa}} -ffp-contract=off -fno-trapping-math -fno-math-errno
+                         ${flags_${isa}} -fno-trapping-math -fno-math-errno
                          # GCC 12 warns about its own intrinsics.
                          $<$<CXX_COMPILER_ID:GNU>:-Wno-uninitialized;-Wno-maybe-uninitialized>)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT isa STREQUAL "baseline")

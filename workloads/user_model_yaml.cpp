@@ -3,6 +3,7 @@
 #include "workloads/workload.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 namespace mergewise {

@@ -8,6 +8,7 @@
 #include "workloads/roofline.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>

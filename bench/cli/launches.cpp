@@ -9,6 +9,7 @@
 #include "bench/measure/result/untimed.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>

@@ -6,6 +6,7 @@
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <cctype>
 

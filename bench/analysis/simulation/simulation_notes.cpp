@@ -8,6 +8,7 @@
 #include "bench/measure/result/case_labels.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>

@@ -12,6 +12,7 @@
 #include "workloads/models/hugging_face.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>

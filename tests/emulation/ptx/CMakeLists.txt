@@ -3,8 +3,8 @@ mergewise_library(ptx
   SOURCES control_instructions.cpp float_instructions.cpp instruction_set.cpp integer_instructions.cpp launch.cpp
           memory.cpp memory_instructions.cpp module.cpp move_instructions.cpp races.cpp scheduler.cpp syntax.cpp
   PRIVATE fmt::fmt)
-# Each instruction rounds by itself. -O3 would compile for longer than it saves.
-target_compile_options(mergewise_ptx PRIVATE -ffp-contract=off $<$<CONFIG:Release>:-O2>)
+# -O3 would compile for longer than it saves.
+target_compile_options(mergewise_ptx PRIVATE $<$<CONFIG:Release>:-O2>)
 # It runs where it was built, and a warp fits vector instructions well.
 file(STRINGS /proc/cpuinfo processor REGEX "^flags" LIMIT_COUNT 1)
 if(processor MATCHES " avx2" AND NOT CMAKE_CROSSCOMPILING)

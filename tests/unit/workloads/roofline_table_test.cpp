@@ -5,6 +5,7 @@
 #include "workloads/workload.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gmock/gmock.h>
 
 #include <algorithm>

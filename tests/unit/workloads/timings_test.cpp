@@ -9,6 +9,7 @@
 #include "tests/temporary_directory.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gmock/gmock.h>
 
 #include <filesystem>

@@ -6,6 +6,7 @@
 #include "tests/temporary_directory.hpp"
 #include "tests/unit/analysis/torch_trace/trace_writer.hpp"
 
+#include <fmt/ranges.h>
 #include <gmock/gmock.h>
 
 #include <string>
