@@ -29,11 +29,24 @@ std::int64_t widest_hidden_output(const Model& model) {
   return widest;
 }
 
+// As in Liger Kernel, a chunk has as many logits as the head has inputs. The gradient of the head's
+// weight is summed over the chunks, which takes two terms and their sum.
+double chunked_loss_bytes(const Model& model, std::int64_t batch, Bytes element) {
+  for (auto head = model.layers.rbegin(); head != model.layers.rend(); ++head) {
+    if (head->outputs() != model.logits || head->gemms.empty()) continue;
+    return 3 * 4 * static_cast<double>(batch) * static_cast<double>(head->inputs) +
+           static_cast<double>(3 * element * head->gemms[0].n * head->gemms[0].k);
+  }
+  return 0;
+}
+
 }  // namespace
 
 double Activations::total_saved() const { return std::accumulate(saved.begin(), saved.end(), 0.0); }
 
-Activations activations_of(const Model& model, std::int64_t batch, DType dtype, bool autocast) {
+Activations activations_of(const Model& model, std::int64_t batch, DType dtype, bool autocast,
+                           const MemoryConfig& memory) {
+  const bool masked = memory.attention != AttentionKind::kFlash;
   const Bytes element = size_of(dtype);
   const bool casts = autocast && dtype != DType::kFloat32;
   const auto of_batch = [&](Bytes sample) {
@@ -46,6 +59,7 @@ Activations activations_of(const Model& model, std::int64_t batch, DType dtype, 
       const SavedTensors saved = saved_by(model, index);
       bytes +=
           element * saved.elements + 4 * saved.fp32_elements + (casts ? saved.autocast_bytes : 0);
+      if (masked) bytes += element * saved.masked_elements;
       for (const std::size_t tied : model.layers[index].shared) {
         activations.tied_gradient += static_cast<double>(element * model.tensors[tied].elements());
       }
@@ -59,10 +73,14 @@ Activations activations_of(const Model& model, std::int64_t batch, DType dtype, 
   if (model.logits > 0) {
     constexpr Bytes kSmallTensorsPerToken = 2048;  // ids, labels, rotary tables, norms' statistics
     activations.saved.back() += of_batch(kSmallTensorsPerToken * model.input_shape[0]);
-    activations.mask = of_batch(model.input_shape[0] * model.input_shape[0]);
+    if (masked) activations.mask = of_batch(model.input_shape[0] * model.input_shape[0]);
   }
   // The backward pass of the log-softmax has its output and two gradients.
-  activations.logits = of_batch(3 * (model.fp32_loss || casts ? 4 : element) * model.logits);
+  Bytes logit = model.fp32_loss || casts ? 4 : element;
+  if (memory.loss == LossKind::kBf16) logit = 2;
+  activations.logits = of_batch(3 * logit * model.logits);
+  if (memory.loss == LossKind::kChunked)
+    activations.logits = chunked_loss_bytes(model, batch, element);
   return activations;
 }
 

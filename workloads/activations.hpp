@@ -2,6 +2,7 @@
 // Estimates the memory that a forward pass leaves for the backward pass, in eager PyTorch.
 #pragma once
 
+#include "bench/config/memory_config.hpp"
 #include "bench/core/dtype.hpp"
 #include "workloads/model.hpp"
 
@@ -26,6 +27,6 @@ struct Activations {
 /// `autocast`, the parameters stay in fp32, as under DDP. Otherwise they have that type, as under
 /// FSDP.
 [[nodiscard]] Activations activations_of(const Model& model, std::int64_t batch, DType dtype,
-                                         bool autocast);
+                                         bool autocast, const MemoryConfig& memory = {});
 
 }  // namespace mergewise

@@ -10,6 +10,7 @@ namespace mergewise {
 namespace {
 
 constexpr Bytes kElementBytes = 4;
+constexpr std::int64_t kMostActivations = std::int64_t{1} << 59;  // Their bytes must not overflow.
 
 double flops(const std::vector<Gemm>& gemms) {
   double sum = 0;
@@ -89,6 +90,12 @@ std::vector<LayerWork> layer_work(const Model& model, std::int64_t batch) {
   std::vector<LayerWork> works;
   works.reserve(model.layers.size());
   for (const Layer& layer : model.layers) {
+    if (layer.activations > kMostActivations / batch) {
+      throw InputError(
+          fmt::format("model '{}': layer '{}' moves more than 2^59 elements at batch {}, expected "
+                      "fewer: take a smaller batch or input",
+                      model.name, layer.name, batch));
+    }
     LayerWork work;
     work.layer = layer.name;
     work.kind = layer.kind;

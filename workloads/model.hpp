@@ -48,9 +48,10 @@ struct Gemm {
 
 /// What autograd saves of one sample for the backward pass.
 struct SavedTensors {
-  std::int64_t elements = 0;        ///< in the type of the arithmetic
-  std::int64_t fp32_elements = 0;   ///< in fp32, whatever the arithmetic is
-  std::int64_t autocast_bytes = 0;  ///< what torch.autocast adds, whose residual stream is fp32
+  std::int64_t elements = 0;         ///< in the type of the arithmetic
+  std::int64_t fp32_elements = 0;    ///< in fp32, whatever the arithmetic is
+  std::int64_t autocast_bytes = 0;   ///< what torch.autocast adds, whose residual stream is fp32
+  std::int64_t masked_elements = 0;  ///< like `elements`, but flash attention does not save them
 };
 
 /// One module in forward order.
@@ -72,7 +73,9 @@ struct Layer {
   bool first = false;  ///< reads the model's input, which needs no gradient
   /// In a language model, what was saved since the previous layer that has a value here.
   SavedTensors saved{};
-  std::optional<Convolution> convolution{};    ///< for one sample; a model file may lack it
+  std::optional<Convolution> convolution{};  ///< for one sample; a model file may lack it
+  /// A checkpoint repeats its block only until the last tensor is saved, so it may skip this layer.
+  bool recomputed = true;
   [[nodiscard]] std::int64_t outputs() const;  ///< elements of `output`
 };
 

@@ -11,6 +11,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 namespace mergewise {
@@ -38,34 +39,76 @@ std::string scale_note(const PublishedThroughput& published, const Model& refere
   return note;
 }
 
-/// Returns the factor by which the roofline's times reproduce the published run, with that run's
-/// input and batch. The same factor is used for every batch.
-Scale scale_to_published(const Model& model, std::int64_t batch, const Accelerator& accelerator) {
-  const PublishedThroughput* published = nullptr;
-  Model reference;
-  std::pair<bool, double> distance;  // another input?, ratio of the batches
-  for (const PublishedThroughput& candidate : accelerator.throughput) {
-    if (candidate.model != model.name || candidate.compare_only || model.from_config) {
-      continue;
-    }
-    Model built = build_model(candidate.model, candidate.arguments);
-    const auto [less, more] = std::minmax(candidate.batch, batch);
-    const std::pair own(built.input_shape != model.input_shape,
-                        static_cast<double>(more) / static_cast<double>(less));
-    if (published == nullptr || own < distance) {
-      published = &candidate;
-      reference = std::move(built);
-      distance = own;
-    }
+/// A published run, applied to a model that may have another input.
+struct Reference {
+  const PublishedThroughput* published;
+  Model built;         ///< with the run's input
+  Nanoseconds passes;  ///< the run's step without its optimizer
+  double factor;       ///< by which the roofline's times reproduce the run
+};
+
+/// Returns the runs of this model by increasing batch. If any has its input, only those count.
+std::vector<Reference> references_of(const Model& model, const Accelerator& accelerator) {
+  const Accelerator& measured = accelerator.measured_on ? *accelerator.measured_on : accelerator;
+  std::vector<Reference> references;
+  for (const PublishedThroughput& run : accelerator.throughput) {
+    if (run.model != model.name || run.compare_only || run.outdated || model.from_config) continue;
+    Model built = build_model(run.model, run.arguments);
+    const Nanoseconds passes = 1e9 * static_cast<double>(run.batch) / run.samples_per_s -
+                               update_time(run, built, measured);
+    const double factor = passes / compute_time(run, built, measured);
+    references.push_back({&run, std::move(built), passes, factor});
   }
-  if (published == nullptr) {
-    return {1, ", not scaled"};
+  const auto has_other_input = [&](const Reference& one) {
+    return one.built.input_shape != model.input_shape;
+  };
+  if (!std::ranges::all_of(references, has_other_input)) std::erase_if(references, has_other_input);
+  const auto batch_of = [](const Reference& one) { return one.published->batch; };
+  std::ranges::stable_sort(references, {}, batch_of);
+  references.erase(std::ranges::unique(references, {}, batch_of).begin(), references.end());
+  return references;
+}
+
+Nanoseconds unscaled_time(const Model& model, std::int64_t batch, const Accelerator& accelerator) {
+  PublishedThroughput whole;
+  whole.batch = batch;
+  return compute_time(whole, model, accelerator);
+}
+
+/// Outside the published batches, the nearest run's factor holds. Between two, the time is linear
+/// in the roofline's. A run counts as no faster than one with a smaller batch.
+Scale scale_to_published(const Model& model, std::int64_t batch, const Accelerator& accelerator,
+                         const std::vector<Reference>& references) {
+  Scale below{1, ", not scaled"};
+  Nanoseconds low = 0;  // the unscaled time at the batch of `below`
+  for (const Reference& reference : references) {
+    const PublishedThroughput& run = *reference.published;
+    const Nanoseconds high = unscaled_time(model, run.batch, accelerator);
+    Scale above{std::max(reference.factor, below.factor * low / high),
+                scale_note(run, reference.built, model, batch)};
+    if (above.factor > reference.factor) above.note += " but no faster than a smaller batch";
+    if (run.batch == batch || (run.batch > batch && low == 0)) return above;
+    if (run.batch > batch) {
+      const Nanoseconds own = unscaled_time(model, batch, accelerator);
+      return {std::lerp(below.factor * low, above.factor * high, (own - low) / (high - low)) / own,
+              fmt::format("{} and {} at batch {}", below.note, run.samples_per_s, run.batch)};
+    }
+    below = std::move(above);
+    low = high;
   }
-  const Nanoseconds iteration =
-      1e9 * static_cast<double>(published->batch) / published->samples_per_s;
-  return {(iteration - update_time(*published, reference, accelerator)) /
-              compute_time(*published, reference, accelerator),
-          scale_note(*published, reference, model, batch)};
+  return below;
+}
+
+Scale scale_of(const Model& model, std::int64_t batch, const Accelerator& accelerator) {
+  const std::vector<Reference> references = references_of(model, accelerator);
+  Scale scale = scale_to_published(model, batch, accelerator, references);
+  if (!references.empty() && accelerator.measured_on)
+    scale.note += " on " + accelerator.measured_on->name;
+  Nanoseconds host = accelerator.host_per_tensor_ns * static_cast<double>(model.tensors.size());
+  // A published run proves that a host can be that fast.
+  for (const Reference& reference : references) host = std::min(host, reference.passes);
+  const double least = host / unscaled_time(model, batch, accelerator);
+  return least > scale.factor ? Scale{least, ", limited by the host"} : scale;
 }
 
 }  // namespace
@@ -130,7 +173,7 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
   workload.layers = layer_work(model, batch);
   workload.backward_layers = assign_backward_layers(model);
   const LayerTimes times = roofline(model, workload.layers, accelerator);
-  const Scale scale = scale_to_published(model, batch, accelerator);
+  const Scale scale = scale_of(model, batch, accelerator);
   workload.times = TimesKind::kModeled;
   workload.times_from =
       fmt::format("roofline {} ({}){}", accelerator.name, accelerator.arithmetic, scale.note);
@@ -154,6 +197,8 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
       tensor.forward_ns += scale.factor * times.forward[layer];
       tensor.backward_ns += scale.factor * times.backward[layer];
     }
+    const std::vector<std::size_t>& layers = workload.backward_layers[ready];
+    tensor.recomputed = layers.empty() || model.layers[layers.back()].recomputed;
     workload.forward_ns += tensor.forward_ns;
     workload.tensors.push_back(std::move(tensor));
   }

@@ -29,6 +29,7 @@ struct PublishedThroughput {
   bool compare_only = false;  ///< from a similar device, so no times are scaled to it
   double update_passes = 0;   ///< optimizer's memory traffic, in multiples of the parameters
   std::string source{};       ///< where, with which software, when
+  bool outdated = false;  ///< far slower than today's software, so only `reproduce` scales to it
 };
 
 /// The fractions of the device's peak rates that a kind of layer achieves. A fraction exceeds 1
@@ -61,6 +62,15 @@ struct Accelerator {
   std::shared_ptr<const Accelerator> fp32{};  ///< in fp32, if its own arithmetic is another
   /// The usual rate between two such GPUs in one node, in Gbit/s. It is 0 if it is not known.
   double node_gbps = 0;
+  double network_gbps = 0;  ///< the same for one GPU's share of its node's network
+  std::optional<Bytes> memory_bytes{};
+  /// Both passes together take at least this for each tensor, since the host launches their
+  /// kernels.
+  Nanoseconds host_per_tensor_ns = 0;
+  std::vector<std::string> names{};  ///< as nvidia-smi prints them
+  bool fitted = true;                ///< false if the file says that its fractions are only assumed
+  /// The base on which `throughput` was measured, or null if that is this device.
+  std::shared_ptr<const Accelerator> measured_on{};
 
   [[nodiscard]] bool has_16_bits() const { return arithmetic == "bf16" || arithmetic == "fp16"; }
 };
@@ -68,8 +78,12 @@ struct Accelerator {
 /// Model::trains_in_bf16 decides. Throws InputError for an arithmetic that the device lacks.
 [[nodiscard]] const Accelerator& in_arithmetic(const Accelerator& device, const Model& model,
                                                const std::string& arithmetic);
-/// Loads `id` from the accelerator directory, or a path ending in .yaml. Throws InputError with
-/// file, line and column, or with the ids that exist.
+/// Returns the id of the GPU that has this id or name, such as "NVIDIA GeForce RTX 4090". Case,
+/// separators and the brand do not matter. A path or an unknown name is returned as it is.
+[[nodiscard]] std::string accelerator_id(const std::string& name,
+                                         const std::filesystem::path& directory);
+/// Loads such a GPU from the accelerator directory, or a path ending in .yaml. Throws InputError
+/// with file, line and column, or with the ids that exist.
 [[nodiscard]] Accelerator load_accelerator(const std::string& id,
                                            const std::filesystem::path& directory);
 [[nodiscard]] std::vector<std::string> accelerator_ids(const std::filesystem::path& directory);
@@ -84,6 +98,7 @@ struct WorkloadTensor {
   Nanoseconds backward_ns = 0;  ///< backward work that ends with this tensor ready
   /// Its place in the order in which the model defines its parameters, where that is known.
   std::optional<std::int64_t> registered{};
+  bool recomputed = true;  ///< whether a checkpoint repeats `forward_ns`
 };
 
 /// Where layer times come from.
@@ -121,8 +136,8 @@ void set_grad_dtype(Workload& workload, DType dtype);
 /// If the accelerator lists a published training run of this model, all times are scaled by the
 /// factor that reproduces that run's throughput, with its input, batch, layers and optimizer step.
 /// The same factor applies to other inputs and batches, and `times_from` says what differs. Among
-/// several runs, one with this model's input is preferred, then the one with the nearest batch by
-/// ratio, then the first.
+/// several runs, those with this model's input are preferred. Between their batches the time is
+/// interpolated, and it never falls as the batch grows. It is at least what the host needs.
 /// A layer's backward time belongs to the first of its tensors to become ready, and its other
 /// tensors get 0. A layer without tensors adds to the next tensor that becomes ready, or to the
 /// last one. The tensors' forward times add up to `forward_ns`.

@@ -31,6 +31,7 @@ struct Entry {
   std::string id;
   std::string summary;
   std::vector<OptionSpec> options;
+  nlohmann::json more = nlohmann::json::object();  // only for --json
 };
 
 // Describes this machine's GPUs, or says why there are none.
@@ -63,8 +64,10 @@ std::vector<Entry> entries(const std::string& kind) {
          {}});
   }
   for (const std::string& id : words.accelerators) {
-    all.push_back(
-        {"accelerators", id, load_accelerator(id, accelerators_directory()).description, {}});
+    const Accelerator gpu = load_accelerator(id, accelerators_directory());
+    all.push_back({"accelerators", id, gpu.description + (gpu.fitted ? "" : "; not fitted"), {}});
+    all.back().more = {
+        {"names", gpu.names}, {"node_gbps", gpu.node_gbps}, {"network_gbps", gpu.network_gbps}};
   }
   for (const std::string& id : cluster_ids(clusters_directory())) {
     all.push_back({"clusters", id, load_cluster(id, clusters_directory()).description, {}});
@@ -113,6 +116,7 @@ void print_entries(const std::vector<Entry>& all, const std::string& format) {
       }
       document[entry.kind].push_back(
           {{"id", entry.id}, {"summary", entry.summary}, {"options", options}});
+      document[entry.kind].back().update(entry.more);
     }
     fmt::print("{}\n", document.dump(2));
     return;

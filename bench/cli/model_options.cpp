@@ -14,13 +14,33 @@
 #include <filesystem>
 
 namespace mergewise {
+namespace {
+
+template <typename Value>
+void add_named_option(CLI::App& command, const char* flag, std::optional<Value>& value,
+                      const std::map<std::string, Value>& values, const char* help) {
+  const auto set = [&value, &values](const std::string& name) { value = values.at(name); };
+  command.add_option_function<std::string>(flag, set, help)->check(CLI::IsMember(values));
+}
+
+}  // namespace
 
 void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype) {
-  const auto set = [&dtype](const std::string& name) { dtype = grad_dtypes().at(name); };
-  command
-      .add_option_function<std::string>("--grad-dtype", set,
-                                        "Gradient dtype, instead of the model's own")
-      ->check(CLI::IsMember(grad_dtypes()));
+  add_named_option(command, "--grad-dtype", dtype, grad_dtypes(),
+                   "Gradient dtype, instead of the model's own");
+}
+
+void add_memory_options(CLI::App& command, MemoryConfig& memory) {
+  add_named_option(command, "--loss", memory.loss, loss_kinds(),
+                   "How your loss holds the logits, for the memory (default: fp32)");
+  add_named_option(command, "--attention", memory.attention, attention_kinds(),
+                   "Your attention kernel, for the memory (default: masked)");
+  add_named_option(
+      command, "--weight-dtype", memory.weight_dtype, weight_dtypes(),
+      "Dtype of weights and Adam (default: fp32, or bf16 for DDP with bf16 gradients)");
+  command.add_option_function<std::string>(
+      "--gpu-memory", [&memory](const auto& text) { memory.gpu_bytes = parse_gpu_memory(text); },
+      "Memory of each GPU, in GiB or with a unit (default: the GPU's own)");
 }
 
 CLI::Option* add_arithmetic_option(CLI::App& command, std::string& arithmetic) {

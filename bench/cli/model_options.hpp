@@ -3,6 +3,7 @@
 // `--grad-dtype`.
 #pragma once
 
+#include "bench/config/memory_config.hpp"
 #include "bench/config/run_config.hpp"
 
 #include <cstdint>
@@ -25,6 +26,8 @@ struct ModelOptions {
 };
 
 void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype);
+/// Adds `--loss`, `--attention`, `--weight-dtype` and `--gpu-memory`.
+void add_memory_options(CLI::App& command, MemoryConfig& memory);
 /// Adds `--arithmetic`.
 CLI::Option* add_arithmetic_option(CLI::App& command, std::string& arithmetic);
 

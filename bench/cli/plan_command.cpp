@@ -26,6 +26,7 @@
 #include "bench/measure/result/output_checks.hpp"
 #include "bench/measure/result/result.hpp"
 #include "bench/strategies/ddp.hpp"
+#include "bench/strategies/fsdp.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <CLI/CLI.hpp>
@@ -106,6 +107,8 @@ void print(const PlanArguments& arguments, const Options& given, const PlannedCa
     fmt::print("{}\n", document.dump(2));
   } else {
     std::string text = bucket_table(planned, model) + "\n" + plan_summary(planned, profile);
+    if (planned.plan.sharded)
+      text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));
     if (arguments.explain) text += "\n" + explanation_text(planned, decisions, profile);
     fmt::print("{}", fit_to_terminal(text));
   }

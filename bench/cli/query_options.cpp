@@ -50,11 +50,12 @@ void add_query_options(CLI::App& command, SimulationQuery& query, const std::str
   command
       .add_option("--sequence-length", query.sequence_length,
                   "Tokens per input sequence (default: the model's own)")
-      ->check(CLI::Range(1, 1 << 16));
+      ->check(CLI::Range(1, 1 << 20));
   command.add_option("--accumulation", query.accumulation, "Micro-batches per step (default: 1)")
       ->check(CLI::Range(1, 1'000'000));
   add_arithmetic_option(command, query.arithmetic);
   add_grad_dtype_option(command, query.grad_dtype);
+  add_memory_options(command, query.memory);
   command.option_defaults()->group(usual);
 }
 

@@ -135,9 +135,10 @@ void add_simulate_command(CLI::App& app, Action& action) {
       ->add_option_function<std::vector<std::string>>(
           "--option",
           [arguments](const auto& given) {
-            arguments->query.ddp_options = parse_strategy_options(given);
+            arguments->query.options = parse_strategy_options(given);
           },
-          "Your present setting of DDP, such as bucket_cap_mb=100, for the advice to compare with")
+          "Your present setting of DDP or FSDP, such as bucket_cap_mb=100 or checkpointing=true, "
+          "for the advice to compare with")
       ->group(heading);
   command->callback(
       [&action, arguments] { action = [arguments] { return run_simulation(*arguments); }; });

@@ -16,11 +16,14 @@ bool contains(const std::vector<std::string>& words, const std::string& word) {
   return std::find(words.begin(), words.end(), word) != words.end();
 }
 
-// Many users have a GPU that is not built in, so that message must not be a dead end.
+// Many users have a GPU that is not built in, so that message must not be a dead end. It has no
+// spelling hint, because similar names are those of very different GPUs.
 std::string unknown_choice(std::string_view kind, const std::string& word,
                            const std::vector<std::string>& choices) {
-  return unknown_name(kind, word, choices) +
-         (kind == "accelerator" ? ", or the path of an accelerator file (docs/models.md)" : "");
+  if (kind != "accelerator") return unknown_name(kind, word, choices);
+  return fmt::format(
+      "unknown accelerator '{}'. Valid: {}, or the path of an accelerator file (docs/models.md)",
+      excerpt(word), join(choices));
 }
 
 OptionValue option_value(const Node& node) {

@@ -37,9 +37,9 @@ const Keys& own_keys(ConfigReader reader) {
                            "nccl_sweep",
                            "placement",
                            "strategies_by_compressor"};
-  static const Keys kOfSimulate{"accelerators",    "clusters",         "simulated_ranks",
-                                "bandwidths_gbps", "compressor_costs", "pack",
-                                "unpack",          "update",           "hardware"};
+  static const Keys kOfSimulate{
+      "accelerators", "clusters", "simulated_ranks", "bandwidths_gbps", "compressor_costs",
+      "pack",         "unpack",   "update",          "hardware",        "memory"};
   return reader == ConfigReader::kRun ? kOfRun : kOfSimulate;
 }
 

@@ -13,7 +13,8 @@ namespace mergewise::detail {
 namespace {
 
 constexpr std::int64_t kMaxBatch = 1 << 20;
-constexpr std::int64_t kMaxSize = 1 << 16;  // of an image's side or a sequence
+constexpr std::int64_t kMaxSize = 1 << 16;  // of an image's side
+constexpr std::int64_t kMaxTokens = 1 << 20;
 
 // Returns the id of a built-in model, or the path of a Hugging Face config.
 std::string read_model(const Node& model, const std::filesystem::path& directory,
@@ -46,7 +47,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
     workload.batch = node.at("batch").as_integer(1, kMaxBatch);
     if (auto size = node.find("image_size")) workload.image_size = size->as_integer(1, kMaxSize);
     if (auto length = node.find("sequence_length")) {
-      workload.sequence_length = length->as_integer(1, kMaxSize);
+      workload.sequence_length = length->as_integer(1, kMaxTokens);
     }
     if (auto arithmetic = node.find("arithmetic")) {
       workload.arithmetic = one_of(*arithmetic, "arithmetic", {"fp32", "tf32", "bf16", "fp16"});
@@ -245,6 +246,14 @@ std::string id_or_file(const Node& node, std::string_view kind, const std::vecto
                        const std::filesystem::path& directory) {
   return names_a_file(node.text()) ? existing_file(node, directory).string()
                                    : one_of(node, kind, ids);
+}
+
+std::string read_accelerator(const Node& node, const ConfigVocabulary& vocabulary,
+                             const std::filesystem::path& directory) {
+  if (vocabulary.accelerator_id) {
+    if (std::string id = vocabulary.accelerator_id(node.text()); id != node.text()) return id;
+  }
+  return id_or_file(node, "accelerator", vocabulary.accelerators, directory);
 }
 
 }  // namespace mergewise::detail

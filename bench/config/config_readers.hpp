@@ -75,6 +75,9 @@ auto read_distinct(const Node& node, std::string_view what, const Read& read) {
 [[nodiscard]] std::string id_or_file(const Node& node, std::string_view kind,
                                      const std::vector<std::string>& ids,
                                      const std::filesystem::path& directory);
+/// Does the same for a GPU, which may have the name that nvidia-smi prints.
+[[nodiscard]] std::string read_accelerator(const Node& node, const ConfigVocabulary& vocabulary,
+                                           const std::filesystem::path& directory);
 [[nodiscard]] std::string read_name(const Node& node);
 [[nodiscard]] std::vector<WorkloadConfig> read_workloads(const Node& node,
                                                          const std::filesystem::path& directory,

@@ -13,7 +13,6 @@
 namespace mergewise {
 namespace {
 
-using detail::id_or_file;
 using detail::positive_number;
 using detail::small_integer;
 using detail::with_location;
@@ -33,8 +32,7 @@ RunConfig::Compute read_compute(const Node& node, const std::filesystem::path& d
   if (auto mode = node.find("mode"))
     compute.mode = one_of(*mode, "compute mode", {"timed", "gemm"});
   if (auto accelerator = node.find("accelerator")) {
-    compute.accelerator =
-        id_or_file(*accelerator, "accelerator", vocabulary.accelerators, directory);
+    compute.accelerator = detail::read_accelerator(*accelerator, vocabulary, directory);
   }
   if (auto precision = node.find("precision")) {
     compute.precision = one_of(*precision, "precision", {"fp32", "tf32", "bf16", "fp16", "mixed"});

@@ -43,6 +43,9 @@ struct ConfigVocabulary {
   /// The ids that `strategies: all` expands to, in order. If this is empty, it expands to all keys
   /// of `strategies`.
   std::vector<std::string> all_strategies{};
+  /// An optional callback that turns another name of a GPU into its id, and returns other text as
+  /// is.
+  std::function<std::string(const std::string&)> accelerator_id{};
 };
 
 /// One entry of a config's `workloads`: `{model: resnet50, batch: 64}`, `{profile: FILE}` or

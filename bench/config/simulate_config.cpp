@@ -27,7 +27,7 @@ void read_accelerators(const Node& root, const std::filesystem::path& directory,
   const auto node = root.find("accelerators");
   if (!node) return;
   config.accelerators = detail::read_distinct(*node, "accelerator", [&](const Node& entry) {
-    return detail::id_or_file(entry, "accelerator", vocabulary.accelerators, directory);
+    return detail::read_accelerator(entry, vocabulary, directory);
   });
   if (count_models(config) > 0) return;
   if (config.accelerators.size() > 1) {
@@ -150,6 +150,7 @@ SimulateConfig simulate_config_from(const Node& root, const std::filesystem::pat
   if (const auto node = root.find("accumulation")) {
     config.accumulation = detail::small_integer(*node, 1, kMaxAccumulation);
   }
+  if (const auto node = root.find("memory")) config.memory = read_memory_config(*node);
   read_costs(root, vocabulary, config);
   reject_too_many_cases(root, config);
   return config;
@@ -177,6 +178,7 @@ nlohmann::json to_json(const SimulateConfig& config) {
   if (!config.uses_own_costs()) object["ranks"] = config.ranks;
   if (config.hardware) object["hardware"] = to_json(*config.hardware);
   if (!config.bandwidths_gbps.empty()) object["bandwidths_gbps"] = config.bandwidths_gbps;
+  if (config.memory != MemoryConfig{}) object["memory"] = to_json(config.memory);
   if (config.grad_dtype) object["grad_dtype"] = *config.grad_dtype;
   if (config.accumulation) object["accumulation"] = *config.accumulation;
   return object;

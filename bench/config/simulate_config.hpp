@@ -3,6 +3,7 @@
 // the performance model and starts no ranks. docs/simulation.md describes every key.
 #pragma once
 
+#include "bench/config/memory_config.hpp"
 #include "bench/config/node.hpp"
 #include "bench/config/run_config.hpp"
 
@@ -60,6 +61,7 @@ struct SimulateConfig {
   /// report a line and column.
   std::optional<Node> root;
   std::optional<HardwareConfig> hardware{};
+  MemoryConfig memory{};
 
   /// Returns whether the profiles' own collective costs are used.
   [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }

@@ -146,7 +146,6 @@ Cluster cluster_from(const Node& root, const std::filesystem::path& file) {
   Cluster cluster;
   // One id everywhere: results name the cluster, so the name must lead back to the file.
   cluster.name = file.stem().string();
-  if (const auto name = root.find("name")) (void)one_of(*name, "cluster name", {cluster.name});
   if (const auto text = root.find("description")) cluster.description = said(*text, "description");
   if (const auto text = root.find("source")) cluster.source = said(*text, "source");
   if (const auto accelerator = root.find("accelerator")) {

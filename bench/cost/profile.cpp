@@ -23,6 +23,7 @@ json tensor_json(const ProfileTensor& tensor) {
   if (!tensor.shape.empty()) out["shape"] = tensor.shape;
   if (tensor.registered) out["registered"] = *tensor.registered;
   if (!tensor.dtype.empty()) out["dtype"] = tensor.dtype;
+  if (!tensor.recomputed) out["recomputed"] = false;
   return out;
 }
 

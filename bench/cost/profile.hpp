@@ -45,6 +45,7 @@ struct ProfileTensor {
   /// The name of the element type if it differs from the profile's grad_dtype, and otherwise empty.
   /// Any name is valid. It matters because DDP never mixes types in a bucket.
   std::string dtype{};
+  bool recomputed = true;  ///< Whether a checkpoint of the tensor's block repeats `forward_ns`.
   friend bool operator==(const ProfileTensor&, const ProfileTensor&) = default;
 };
 

@@ -133,8 +133,8 @@ std::vector<std::int64_t> read_shape(const Node& node) {
 
 // One pass over the entries, since a profile may have millions of tensors.
 ProfileTensor read_tensor(const Node& node) {
-  static const Words kKeys{"name",  "bytes", "backward_ns", "forward_ns",
-                           "layer", "shape", "registered",  "dtype"};
+  static const Words kKeys{"name",  "bytes",      "backward_ns", "forward_ns", "layer",
+                           "shape", "registered", "dtype",       "recomputed"};
   ProfileTensor tensor;
   int required = 0;
   for (const auto& [key, value] : node.as_map()) {
@@ -156,6 +156,8 @@ ProfileTensor read_tensor(const Node& node) {
       tensor.shape = read_shape(value);
     } else if (name == "registered") {
       tensor.registered = value.as_integer(0);
+    } else if (name == "recomputed") {
+      tensor.recomputed = value.as_bool();
     } else if (name == "dtype") {
       tensor.dtype = as_id(value.as_string());
     } else {

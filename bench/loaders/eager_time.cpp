@@ -22,6 +22,9 @@ Nanoseconds eager_time(const WorkloadConfig& workload, const std::string& gpu_na
   }
   WorkloadConfig modeled = workload;
   modeled.arithmetic = precision;
+  // A variant that is not listed, such as the H100 NVL, counts as the GPU whose id its name has.
+  const std::string listed = accelerator_id(gpu_name, accelerators_directory());
+  if (listed != gpu_name) words = " " + listed + " ";
   for (const std::string& id : accelerator_ids(accelerators_directory())) {
     if (words.find(" " + id + " ") == std::string::npos) continue;
     try {

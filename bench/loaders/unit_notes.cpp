@@ -76,4 +76,13 @@ std::vector<std::string> accelerator_notes(const std::string& accelerator) {
   return notes;
 }
 
+std::vector<std::string> gpu_name_notes(const std::string& name) {
+  const std::string id = accelerator_id(name, accelerators_directory());
+  if (id == name || as_id(name).find("pcie") == std::string::npos) return {};
+  return {
+      fmt::format("'{}' is simulated as {}, which is the faster SXM model with NVLink: correct "
+                  "that with --node-link pcie and --compute-ms",
+                  excerpt(name), id)};
+}
+
 }  // namespace mergewise

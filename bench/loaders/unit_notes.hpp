@@ -18,4 +18,7 @@ namespace mergewise {
 /// InputError if the accelerator cannot be loaded.
 [[nodiscard]] std::vector<std::string> accelerator_notes(const std::string& accelerator);
 
+/// Returns a note if the user named a PCIe card of which only the SXM model is built in.
+[[nodiscard]] std::vector<std::string> gpu_name_notes(const std::string& name);
+
 }  // namespace mergewise

@@ -24,6 +24,9 @@ ConfigVocabulary vocabulary() {
   }
   words.check_compressor = check_compressor;
   words.accelerators = accelerator_ids(accelerators_directory());
+  words.accelerator_id = [](const std::string& name) {
+    return accelerator_id(name, accelerators_directory());
+  };
   words.devices = device_ids();
   for (const DeviceRules& device : device_rules())
     words.collectives.emplace_back(device.collective);

@@ -13,6 +13,7 @@ Profile times_of(const Workload& workload) {
   for (const WorkloadTensor& tensor : workload.tensors) {
     profile.tensors.push_back({tensor.name, tensor.bytes, tensor.backward_ns, tensor.forward_ns,
                                tensor.layer, tensor.shape, tensor.registered});
+    profile.tensors.back().recomputed = tensor.recomputed;
   }
   return profile;
 }

@@ -25,6 +25,7 @@ struct FsdpUnit {
 struct BucketWork {
   Nanoseconds forward = 0;
   Nanoseconds backward = 0;
+  Nanoseconds recompute = 0;
   std::optional<FsdpUnit> block{};  // It is empty if the root has the bucket's parameters.
 };
 
@@ -45,6 +46,7 @@ FsdpJob fsdp_job(const TimeModel& model, const MergePlan& plan) {
     BucketWork& work = job.buckets.emplace_back();
     for (std::size_t tensor = group.begin; tensor < group.end; ++tensor) {
       work.forward += model.forward(tensor);
+      work.recompute += model.recompute(tensor);
       work.backward += model.backward(tensor);
     }
     FsdpUnit& unit = group.in_root ? job.root : work.block.emplace();
@@ -100,7 +102,8 @@ class MicroBatch {
       if (work.block) {
         may_gather_ = now_ = std::max(now_, gathered);
         gathered = prefetch_from(index + 1);
-        if (sharding_.checkpointing) compute(Activity::kForward, gather_index(index), work.forward);
+        if (sharding_.checkpointing)
+          compute(Activity::kForward, gather_index(index), work.recompute);
       }
       compute(Activity::kBackward, index, work.backward);
       // The first layer's input has no gradient, so only the root's final callback reduces it.

@@ -121,6 +121,7 @@ TimeModel::TimeModel(const Profile& profile)
     ready += tensor.backward_ns;
     backward_.push_back(tensor.backward_ns);
     ready_.push_back(ready);
+    recomputed_.push_back(tensor.recomputed);
     bytes_.push_back(tensor.bytes);
     offset_.push_back(offset_.back() + tensor.bytes);
     counted_.push_back(counted_.back() + (tensor.bytes > 0 ? 1 : 0));
@@ -173,6 +174,7 @@ TimeModel TimeModel::merged(const std::vector<std::size_t>& ends) const {
   TimeModel coarse = *this;
   for (auto* values : {&coarse.tensor_forward_, &coarse.backward_, &coarse.ready_}) values->clear();
   coarse.bytes_.clear();
+  coarse.recomputed_.assign(ends.size(), true);
   coarse.offset_ = {0};
   coarse.counted_ = {0};
   coarse.vectors_ = {0};

@@ -52,6 +52,10 @@ class TimeModel {
   /// or equally if those are all 0. If every tensor has a forward time, the remainder goes to the
   /// last tensor, whose layer runs first.
   [[nodiscard]] Nanoseconds forward(std::size_t tensor) const { return tensor_forward_[tensor]; }
+  /// Returns the part of that share which activation checkpointing repeats.
+  [[nodiscard]] Nanoseconds recompute(std::size_t tensor) const {
+    return recomputed_[tensor] ? tensor_forward_[tensor] : 0;
+  }
   /// Returns the backward time from when the previous tensor is ready until this one is.
   [[nodiscard]] Nanoseconds backward(std::size_t tensor) const { return backward_[tensor]; }
   /// Returns the time from the start of the backward pass until the tensor is ready, without
@@ -195,6 +199,7 @@ class TimeModel {
   Nanoseconds forward_ = 0;
   int accumulation_ = 1;
   std::vector<Nanoseconds> tensor_forward_;
+  std::vector<bool> recomputed_;
   std::vector<Nanoseconds> backward_;
   std::vector<Nanoseconds> ready_;
   std::vector<Bytes> bytes_;

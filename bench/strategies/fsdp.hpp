@@ -18,6 +18,11 @@ namespace mergewise {
 /// Returns the plan of this job. Throws UnsupportedError if the model lacks one of its costs.
 [[nodiscard]] MergePlan fsdp_plan(const TimeModel& model, const Sharding& sharding);
 
+/// Names one of the two schedules that a profile can get. Only FSDP2's plans have a Sharding.
+[[nodiscard]] inline const char* fsdp_schedule_name(bool has_sharding) {
+  return has_sharding ? "FSDP2's schedule" : "simple schedule";
+}
+
 /// Follows Zhao et al., VLDB 2023 (arXiv 2304.11277). Only replicas can compress. The plan can
 /// only be simulated, because a replay has no parameters to gather in its backward pass. Planning
 /// takes linear time.

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # The peaks are NVIDIA's dense rates with fp32 sums. The achieved fractions are those of a100.yaml.
-# No published timing was compared with this file.
 schema: mergewise/accelerator/1
 name: a10
 description: NVIDIA A10 (2021), TF32 GEMMs on fp32 tensors, or bf16
+fitted: false
 
 arithmetic: tf32
 peak_flops: 62.5e12
@@ -11,6 +11,7 @@ flops_fraction: 0.6
 memory_bytes: 22.5GiB            # what programs can use of the nominal 24 GB
 memory_bytes_per_s: 600e9
 bandwidth_fraction: 0.7
+host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000
 node_gbps: 192                   # PCIe 4.0 x16, of which NCCL assumes 24 GB/s
 

@@ -4,6 +4,7 @@
 schema: mergewise/accelerator/1
 name: a100
 description: NVIDIA A100 SXM 80 GB (2020), TF32 GEMMs on fp32 tensors, or bf16
+names: [A100-SXM4-80GB, A100-SXM-80GB, A100 80GB PCIe, A100-PCIE-80GB, A100 80GB]
 
 arithmetic: tf32
 peak_flops: 156e12               # NVIDIA A100 data sheet, TF32 tensor cores, dense
@@ -11,8 +12,10 @@ flops_fraction: 0.6              # large GEMMs reach 0.74: 116 of 156 TFLOP/s, g
 memory_bytes: 80GiB              # NVIDIA A100 data sheet, 80 GB SXM
 memory_bytes_per_s: 2039e9       # NVIDIA A100 data sheet, 80 GB SXM
 bandwidth_fraction: 0.7          # assumed: streaming kernels commonly reach 0.7 to 0.85 of the data sheet's rate
+host_per_tensor_ns: 220000       # fitted to batch 12 in github.com/ryujaehun/pytorch-gpu-benchmark
 layer_overhead_ns: 30000         # assumed, as in v100.yaml
 node_gbps: 1880                  # NVLink, as in the cluster a100_nvlink
+network_gbps: 200                # for each GPU of NVIDIA's DGX
 
 achieved:                        # round numbers fitted to the throughputs below, not measurements
   conv: {flops: 0.22}            # thin GEMMs leave tensor cores idle; layout conversions come before and after

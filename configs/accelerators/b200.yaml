@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # The peaks are NVIDIA's dense rates with fp32 sums. The achieved fractions are those of h100.yaml.
-# No published timing was compared with this file.
 schema: mergewise/accelerator/1
 name: b200
 description: NVIDIA B200 of an HGX board (2025), TF32 GEMMs on fp32 tensors, or bf16
+fitted: false
 
 arithmetic: tf32
 peak_flops: 1125e12
@@ -11,8 +11,10 @@ flops_fraction: 0.35
 memory_bytes: 179GiB             # what programs can use of the nominal 180 GB
 memory_bytes_per_s: 7700e9
 bandwidth_fraction: 0.7
+host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000
 node_gbps: 5774                  # NVLink: 18 links, for each of which NCCL assumes 40.1 GB/s
+network_gbps: 400                # for each GPU of NVIDIA's DGX
 
 achieved:
   conv: {flops: 0.17}

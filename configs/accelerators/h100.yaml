@@ -4,6 +4,7 @@
 schema: mergewise/accelerator/1
 name: h100
 description: NVIDIA H100 SXM (2022), TF32 GEMMs on fp32 tensors, or bf16
+names: [H100 80GB HBM3, H100 PCIe, H100 80GB, H100 SXM]
 
 arithmetic: tf32
 peak_flops: 494.7e12             # NVIDIA H100 data sheet, TF32 tensor cores: 989.4e12 with sparsity, half of it dense
@@ -11,8 +12,10 @@ flops_fraction: 0.35             # BERT's GEMMs are more memory-bound than on th
 memory_bytes: 80GiB              # NVIDIA H100 data sheet, SXM
 memory_bytes_per_s: 3350e9       # NVIDIA H100 data sheet, SXM, HBM3
 bandwidth_fraction: 0.7          # assumed, as in a100.yaml
+host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000         # assumed, as in v100.yaml
 node_gbps: 2966                  # NVLink, as in the cluster h100_nvlink
+network_gbps: 400                # for each GPU of NVIDIA's DGX
 
 achieved:                        # round numbers fitted to the throughputs below, not measurements
   conv: {flops: 0.17}            # as in a100.yaml; the peak grew 3.2 times, the memory bandwidth 1.6 times

@@ -5,6 +5,7 @@
 schema: mergewise/accelerator/1
 name: v100
 description: NVIDIA Tesla V100 SXM2 (2017), fp32 or fp16
+names: [V100-SXM2-32GB, V100-SXM2-32GB-LS, V100-SXM3-32GB, V100-PCIE-32GB, V100 32GB]
 
 arithmetic: fp32
 peak_flops: 15.7e12              # NVIDIA V100 data sheet, single precision, SXM2
@@ -12,8 +13,10 @@ flops_fraction: 0.75             # large GEMMs reach 0.88: 14 of 16 TFLOP/s, git
 memory_bytes: 32GiB              # the larger of the two models; the other has 16 GiB
 memory_bytes_per_s: 900e9        # NVIDIA V100 data sheet, HBM2
 bandwidth_fraction: 0.8          # assumed: streaming kernels commonly reach 0.75 to 0.9 of the data sheet's rate
+host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000         # assumed: a pass is some kernels of an eager framework, each 5 to 10 us to launch and drain
 node_gbps: 960                   # NVLink, as in the cluster v100_nvlink
+network_gbps: 50                 # for each GPU of NVIDIA's DGX
 
 achieved:                        # round numbers fitted to the throughputs below, not measurements
   conv: {flops: 0.55}            # mostly 1x1: little arithmetic for each byte, and the weight gradient is a thin GEMM
@@ -31,6 +34,7 @@ throughput:                      # on one GPU; a model's times are scaled to mat
   - model: resnet50
     samples_per_s: 253.1
     batch: 64
+    outdated: true               # four other sources have 329 to 374
     source: "PyTorch 1.4, fp32: github.com/HKBU-HPML/ddl-benchmarks, results of 2020-05-29 (arXiv 2005.13247)"
   - model: resnet50
     samples_per_s: 367

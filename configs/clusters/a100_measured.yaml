@@ -4,7 +4,7 @@ name: a100_measured
 description: "nodes of 8 A100 with InfiniBand HDR for each GPU, measured on 8 and 16 ranks"
 source: "in-place times (all-to-all: out-of-place) of nccl-tests on two systems with A100-SXM4-40GB. 8 ranks: github.com/microsoft/superbenchmark at 700d6501, tests/data. 16 ranks: the median of two runs on two DGX A100 in github.com/argonne-lcf/alcf-nccl-tests at 385be33, results_sophia; the network is inferred from the bandwidth"
 
-accelerator: a100
+accelerator: a100_40gb
 gpus_per_node: 8
 # Costs without measured points come from the formulas for these links, scaled to the nearest measurement.
 network: {alpha_us: 9.6, gbps: 1426}  # gbps: the bus bandwidth of the runs

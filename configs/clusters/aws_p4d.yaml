@@ -4,7 +4,7 @@ name: aws_p4d
 description: "AWS p4d: nodes of 8 A100 with 400 Gbit/s EFA, all-reduce measured on 16 ranks"
 source: "in-place times of nccl-tests with NCCL 2.9.9 in the README of github.com/aws-samples/aws-efa-eks at 9d6557e; the instance type is inferred from the log"
 
-accelerator: a100
+accelerator: a100_40gb
 gpus_per_node: 8
 # Costs without measured points come from the formulas for these links, scaled to the nearest measurement.
 network: {alpha_us: 9.6, gbps: 400}  # gbps: the instance's line rate

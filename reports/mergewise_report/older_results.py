@@ -21,7 +21,7 @@ def with_advice(result: Result) -> Result:
 
 
 def _asked(result: Result) -> Advice:
-    binary, file = _find_binary(), Path(result.file).resolve()
+    binary, file = find_binary(), Path(result.file).resolve()
     if binary is None:
         return Advice(f"{MISSING} To get it, make the page again where the `mergewise` binary is installed.")
     if not file.is_file():
@@ -36,7 +36,7 @@ def _asked(result: Result) -> Advice:
         return Advice(f"{MISSING} `mergewise diagnose RESULT --advice` gave none either. Run it to see why.")
 
 
-def _find_binary() -> str | None:
+def find_binary() -> str | None:
     """It looks where mergewise_torch does, which cannot be imported without PyTorch."""
     if named := os.environ.get("MERGEWISE_PROGRAM"):
         return shutil.which(named)

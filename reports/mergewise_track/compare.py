@@ -4,11 +4,12 @@
 import math
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import pairwise
 from statistics import median
 
 from mergewise_report.lists import listed
 
-from mergewise_track import causes, details, inference
+from mergewise_track import causes, details, inference, modeled_times
 from mergewise_track.cases import (
     TOO_SHORT,
     Measurement,
@@ -84,6 +85,12 @@ def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
     return f"the runs of one side differ in {mixed[0].partition(':')[0]}: compare them separately" if mixed else ""
 
 
+def _releases_differ(old: list[Measurement], new: list[Measurement]) -> str:
+    runs = [(one.details, one.software) for one in old + new if one.value]
+    change = next(filter(None, (modeled_times.change_between(*one, *other) for one, other in pairwise(runs))), "")
+    return change and f"{change}: measure both sides with one release"
+
+
 def _is_zero(side: list[Measurement]) -> bool:
     return bool(side) and all(one.problem == TOO_SHORT for one in side)
 
@@ -135,7 +142,7 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
     row.changed = changes(*(merge_fields(one.software for one in side) for side in (old, new)))
     if plan := causes.plan_change(_details(old), _details(new)):
         row.changed.append(printable(f"plan of {name}: {plan}"))
-    if why := _machines_differ(old, new):
+    if why := _machines_differ(old, new) or _releases_differ(old, new):
         row.new = row.new if new[0].unit == row.unit else None
         return replace(row, verdict="not comparable", advice=why, low_power=True)
     lacking = inference.MIN_RUNS - min(len(row.base_launches), len(row.new_launches))

@@ -24,6 +24,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     distrust: tuple[str, ...] = ()  # The flags for which the benchmark said not to trust its times.
     margin: Amount | None = None  # Half the width of the value's 95 % interval, as a difference of logarithms.
     resolution: Amount = 0  # Values below this cannot be told apart.
+    modeled: bool = False  # The run waited for layer times that its release of Mergewise estimated.
 
 
 NO_DETAILS = Details()
@@ -56,4 +57,4 @@ def pooled(runs: Sequence[Details]) -> Details:
                    {key: median(values) for key, values in by_key(run.costs for run in runs).items()},
                    any(run.pinned for run in runs), median(computes) if computes else None,
                    tuple(sorted({flag for run in runs for flag in run.distrust})),
-                   resolution=max(run.resolution for run in runs))
+                   resolution=max(run.resolution for run in runs), modeled=all(run.modeled for run in runs))

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from mergewise_export.command_line import fit_to_standard_error
 
-from mergewise_track import measured_cluster, output
+from mergewise_track import gpus, measured_cluster, output
 from mergewise_track.cases import ExcludedRun, Run, escape_ci_commands, printable
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.measured_cluster import COLLECTIVES, Cluster, Found, size_text
@@ -121,13 +121,18 @@ def _accelerator(cluster: Cluster, given: str | None) -> list[str]:
     if given:
         # In a cluster file, a relative path would start at that file.
         return [f"accelerator: {_quoted(str(Path(given).resolve()) if Path(given).is_file() else given)}"]
-    if not cluster.accelerator:
+    if cluster.gpu and not gpus.built_in():
+        cluster.notes.append("the `mergewise` binary gave no list of GPUs, so the file has the GPU's name in the logs")
+        return [f"accelerator: {_quoted(cluster.gpu)}"]
+    if not (known := cluster.accelerator):
         cluster.notes.append(f"no built-in accelerator is known for {cluster.gpu or 'a GPU without a name'}: give "
                              "--accelerator, or `accelerators` in the simulation's config")
         return []
     if "pcie" in cluster.gpu.lower() or "nvl" in cluster.gpu.lower():
-        cluster.notes.append(f"the accelerator {cluster.accelerator} is the SXM model, not the {cluster.gpu}")
-    return [f"accelerator: {cluster.accelerator}"]
+        cluster.notes.append(f"the accelerator {known.id} is the SXM model, not the {cluster.gpu}")
+    elif not known.is_called(cluster.gpu):
+        cluster.notes.append(f"the accelerator {known.id} may differ from the {cluster.gpu} in speed and memory")
+    return [f"accelerator: {known.id}"]
 
 
 def _file(cluster: Cluster, options: argparse.Namespace) -> str:

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Derives the cost curves and link bandwidths of a cluster file for `mergewise simulate` from nccl-tests runs."""
 
-import re
 from collections import defaultdict
 from dataclasses import dataclass, field
 from itertools import accumulate
@@ -9,6 +8,7 @@ from statistics import median, median_high
 from typing import NamedTuple
 
 from mergewise_track.errors import BadInput
+from mergewise_track.gpus import Gpu, find
 from mergewise_track.readers.nccl_run import IN_PLACE, OUT_OF_PLACE, NcclRun
 from mergewise_track.readers.nccl_tests import cycles_of, problem_of
 
@@ -17,8 +17,7 @@ _TESTS = ("all_reduce", "all_gather", "reduce_scatter", "alltoall")  # These are
 MIN_BANDWIDTH_BYTES = 1 << 20
 # The latencies per step in NCCL's own model, which the built-in clusters use too. Measurements scale them.
 NODE_ALPHA_US, NETWORK_ALPHA_US = 3.4, 9.6
-# The Gbit/s assumed for an unmeasured link: NVLink, and the network per GPU in NVIDIA's own servers.
-_USUAL_GBPS = {"v100": (960, 50), "a100": (1880, 200), "h100": (2966, 400)}
+# The Gbit/s assumed for an unmeasured link, where the GPU's file gives none.
 _PCIE_GBPS, _ADAPTER_GBPS = 192, 100
 
 
@@ -70,8 +69,8 @@ class Cluster:
     notes: list[str] = field(default_factory=list)
 
     @property
-    def accelerator(self) -> str | None:
-        return next((name for name in _USUAL_GBPS if re.search(rf"(?i)\b{name}\b", self.gpu)), None)
+    def accelerator(self) -> Gpu | None:
+        return find(self.gpu)
 
     def _best_curve(self, between_nodes: bool) -> Curve | None:
         curves = [curve for curve in self.curves if (curve.ranks > self.gpus_per_node) == between_nodes
@@ -99,7 +98,8 @@ class Cluster:
         return self._network_gbps(best) if between_nodes else best.link_gbps(best.ranks)
 
     def assumed_gbps(self, between_nodes: bool) -> float:
-        node, adapter = _USUAL_GBPS.get(self.accelerator or "", (_PCIE_GBPS, _ADAPTER_GBPS))
+        known = self.accelerator or Gpu("")
+        node, adapter = known.node_gbps or _PCIE_GBPS, known.network_gbps or _ADAPTER_GBPS
         if between_nodes:
             return adapter * self.gpus_per_node
         # The data of a ring that spans nodes went through these links too.

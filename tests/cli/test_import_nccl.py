@@ -157,11 +157,11 @@ def test_a_cluster_brings_its_gpu_unless_the_config_gives_one(simulate, make_con
         return {case["cluster"]: case[key] for case in simulate(ranks=[16], **keys)[0]["cases"]}
 
     clusters = ["h100_nvlink", "ethernet_10g", "aws_p4d", "aws_p5"]
-    assert gpus(clusters=clusters) == dict(zip(clusters, ["h100", "v100", "a100", "h100"], strict=True))
+    assert gpus(clusters=clusters) == dict(zip(clusters, ["h100", "v100", "a100_40gb", "h100"], strict=True))
     assert gpus(clusters=clusters, accelerators=["v100"]) == dict.fromkeys(clusters, "v100")
     make_config()
     assert gpus("compression_modelled_on", workloads=[{"file": "small.model.yaml"}], clusters=clusters[2:],
-                compressors=["topk"]) == {"aws_p4d": "a100", "aws_p5": "h100"}
+                compressors=["topk"]) == {"aws_p4d": "a100_40gb", "aws_p5": "h100"}
 
 
 def test_the_shipped_clusters_cover_every_rank_count(simulate):

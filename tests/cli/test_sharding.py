@@ -135,16 +135,19 @@ def test_ddp_stays_the_baseline_if_it_fits(simulate):
 
 @pytest.mark.extended
 def test_each_remedy_for_too_little_memory_works_and_a_smaller_step_does_not(simulate):
-    def advice(batch=4, length=8192, ranks=24):
+    def advice(batch=4, length=8192, ranks=24, more=()):
         return advice_of(simulate("--model", "llama_3_70b", "--gpu", "h200", "--cluster", "h100_nvlink",
                                   "--ranks", ranks, "--batch", batch, "--sequence-length", length,
-                                  "--strategy", "fsdp", "--compressor", "none"))
+                                  "--strategy", "fsdp", "--compressor", "none", *more))
 
-    said = re.search(r"checkpointing.*batch of (\d+).*length of (\d+).* (\d+) GPUs", advice()["action"])
-    batch, length, ranks = map(int, said.groups())
-    for changed in advice(batch=batch), advice(length=length), advice(ranks=ranks):
+    said = re.search(r"batch of (\d+) and an accumulation of (\d+).*?`(.+?)`.* (\d+) GPUs.*length of (\d+)",
+                     advice()["action"])
+    batch, accumulation, ranks, length = map(int, said.group(1, 2, 4, 5))
+    assert batch * accumulation == 4
+    for changed in (advice(batch=batch, more=("--accumulation", accumulation)), advice(more=said[3].split()),
+                    advice(length=length), advice(ranks=ranks)):
         assert changed["advised"]["sharding"]["checkpointing"] and has_headroom(changed["advised"])
-    assert advice(batch=batch + 1)["outcome"] == advice(ranks=ranks - 8)["outcome"] == "too_large"
+    assert advice(batch=2 * batch)["outcome"] == advice(ranks=ranks - 8)["outcome"] == "too_large"
     assert "batch" not in advice(batch=1, ranks=8)["action"]
 
 
@@ -160,3 +163,49 @@ def test_a_model_file_is_never_said_to_fit_and_its_names_stay_text(simulate, tmp
     assert all(("memory" in case) == ("exceeds_memory" in case["flags"]) for case in result["cases"])
     lists = [ast.literal_eval(node) for node in ast.walk(ast.parse(advice["code"])) if isinstance(node, ast.List)]
     assert lists == [blocks]
+
+
+def test_the_users_software_changes_the_memory_and_the_code(simulate):
+    def answer(*flags):
+        result = simulate("--model", "llama_3_8b", "--gpu", "h100", "--ranks", 8, "--strategy", "fsdp", *flags)
+        return result["cases"][0]["memory"], result["text"]
+
+    usual, text = answer()
+    assert re.search("`--loss fp32`.*eager execution, fused Adam.*model.float", text)
+    lean, text = answer("--loss", "BF16", "--attention", "flash", "--weight-dtype", "bf16", "--gpu-memory", 40)
+    assert (usual["logits_bytes"], lean["logits_bytes"]) == (12 * 8192 * 128256, 6 * 8192 * 128256)
+    assert usual["activations_bytes"] - lean["activations_bytes"] == 32 * 8192 * 2 * (8192 + 2 * 24 * 128)
+    assert lean["state_bytes"] == pytest.approx(6 * 8.03e9 / 8, rel=0.001) and lean["available_bytes"] == 40 * GIB
+    assert re.search(r"# The memory .* flash attention. model.bfloat16\(\).train\(\) # lossy", text)
+
+
+def test_bf16_gradients_mean_bf16_weights_only_under_ddp(simulate):
+    ddp, fsdp = simulate(clusters=["h100_nvlink"], ranks=[8], grad_dtype="bf16", strategies=["ddp", "fsdp"])["cases"]
+    assert [one["memory"]["state_bytes"] / 8.03e9 for one in (ddp, fsdp)] == pytest.approx([6, 12 / 8], rel=0.001)
+
+
+def test_checkpointing_skips_the_last_gemm_and_counts_in_the_limit(simulate):
+    result = simulate("--model", "llama_3_8b", "--batch", 32, "--sequence-length", 512, "--gpu", "a100", "--ranks", 8,
+                      "--node-gbps", 1e6, "--strategy", "fsdp", "--option", "checkpointing=True")
+    advice, (case,) = advice_of(result), result["cases"]
+    assert advice["baseline"]["sharding"]["checkpointing"]
+    assert case["predicted_ns"] / case["compute_alone_ns"] == pytest.approx(1.24, abs=0.02)
+    assert float(advice["rows"][-1]["cells"][1].split()[0]) == pytest.approx(case["predicted_ns"] / 1e9, rel=0.01)
+
+
+def test_the_fewest_gpus_are_whole_nodes_only_if_the_user_named_their_size(simulate):
+    def advice(*flags):
+        return advice_of(simulate("--model", "llama_3_8b", "--sequence-length", 512, "--gpu", "a100_40gb",
+                                  "--strategy", "fsdp", *flags))
+
+    assert "with 4 GPUs" in advice("--ranks", 3)["action"] and advice("--ranks", 4)["outcome"] == "shard"
+    assert "with 6 GPUs" in advice("--gpus-per-node", 3)["action"]
+
+
+def test_a_profile_names_its_schedule_of_fsdp(simulate, tmp_path):
+    (profile,) = simulate(clusters=["h100_nvlink"], ranks=[8],
+                          workloads=[{**LLAMA, "sequence_length": 131072}])["profiles"].values()
+    del profile["param_dtype"]
+    (tmp_path / "p.json").write_text(json.dumps(profile))
+    for options, name in ({}, "simple schedule"), ({"shard_ranks": 8}, "FSDP2's schedule"):
+        assert name in simulate(workloads=[{"profile": "p.json"}], strategies=[{"fsdp": options}])["text"]

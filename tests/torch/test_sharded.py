@@ -119,12 +119,14 @@ MEMORY_SETTINGS = {
     "keep after backward": (2, {"reshard_after_backward": False, "checkpointing": True}),
     "all-reduce once": (2, {"shard_ranks": 4, "sync": "all_reduce_last", "reduce_dtype": "bf16"}),
     "no shards": (1, {"shard_ranks": 1, "checkpointing": True}), "fp32": (1, {"param_dtype": "fp32"}),
+    "two shards": (1, {"shard_ranks": 2, "reduce_dtype": "bf16"}),
     "all": (3, {**KEPT, "shard_ranks": 4, "sync": "last", "reduce_dtype": "bf16", "checkpointing": True})}
 # Each entry has a config, a batch size and a sequence length.
 MEMORY_MODELS = {
     "small": (decoder("Llama", 3, 1024, 3584, 8, 2, 32000), 1, 2048),
     "wide": (decoder("Llama", 3, 4096, 11008, 32, 32, 8000), 2, 4096),
     "short": (decoder("Qwen2", 3, 2048, 8192, 16, 2, 151936, tie_word_embeddings=True), 1, 128),
+    "wordy": (decoder("Llama", 2, 4096, 14336, 32, 8, 128256), 1, 512),
     **{name: (CONFIGS[name], *sizes) for name, sizes in {
         "Llama-3-8B": (1, 2048), "Llama-3.2-1B": (1, 8192), "Mistral-7B": (1, 512), "Qwen2.5-7B": (1, 4096),
         "Qwen3-0.6B": (2, 1024), "GPT-2": (8, 1024), "BERT": (16, 512)}.items()}}
@@ -134,20 +136,39 @@ ALL_MEMORY = [*itertools.product(["wide"], MEMORY_SETTINGS), ("small", "default"
               ("BERT", "default"), ("BERT", "checkpointing"), ("Qwen3-0.6B", "default"),
               ("Llama-3.2-1B", "checkpointing"), ("Llama-3-8B", "keep after forward"), ("Llama-3-8B", "checkpointing"),
               ("Qwen2.5-7B", "all-reduce once"), ("Mistral-7B", "reduce once")]
+SOFTWARE = {"usual": {}, "bf16 loss": {"loss": "bf16"}, "chunked": {"loss": "chunked"}, "flash": {"attention": "flash"},
+            "bf16 weights": {"weight_dtype": "bf16"},
+            "lean": {"loss": "chunked", "attention": "flash", "weight_dtype": "bf16"}}
+DDP_SETTINGS = {"ddp": (1, None), "ddp with accumulation": (2, None)}
+MEMORY_JOBS = list(dict.fromkeys([
+    *((*one, "usual") for one in ALL_MEMORY), *itertools.product(["small"], ["default", "ddp"], SOFTWARE),
+    *itertools.product(["short"], ["default", "all", *DDP_SETTINGS], ["usual", "bf16 weights"]),
+    *itertools.product(["wordy"], MEMORY_SETTINGS | DDP_SETTINGS, ["usual", "lean"]),
+    ("small", "checkpointing", "lean"), ("small", "hsdp", "bf16 weights"), ("wide", "checkpointing", "flash"),
+    ("small", "ddp with accumulation", "lean"), ("GPT-2", "default", "lean"), ("BERT", "default", "flash")]))
+QUICK_JOBS = [*((*one, "usual") for one in QUICK_MEMORY), ("small", "default", "lean")]
 
 
-@pytest.mark.parametrize(("name", "setting"), [one if one in QUICK_MEMORY else nightly(*one) for one in ALL_MEMORY])
-def test_the_peak_is_no_less_than_that_of_pytorchs_tracker_and_at_most_a_tenth_more(tmp_path, name, setting):
-    (config, batch, tokens), (accumulation, changes) = MEMORY_MODELS[name], MEMORY_SETTINGS[setting]
+def estimate_and_job(directory, name, setting, software):
+    """Returns our estimate of the memory, and the same job for PyTorch's tracker."""
+    (config, batch, tokens), (accumulation, changes) = MEMORY_MODELS[name], (MEMORY_SETTINGS | DDP_SETTINGS)[setting]
     # With dropout, attention on a CPU would store its probabilities, which a GPU's kernels do not.
-    model = write_config(tmp_path, {**config, "use_cache": False, "attn_pdrop": 0, "attention_probs_dropout_prob": 0})
-    options = {**DEFAULT, "shard_ranks": 8, **changes}
+    model = write_config(directory, {**config, "use_cache": False, "attn_pdrop": 0, "attention_probs_dropout_prob": 0})
+    options = {**DEFAULT, "shard_ranks": 8, **(changes or {})}
     workload = {"model": str(model), "batch": batch, "sequence_length": tokens, "arithmetic": options["param_dtype"]}
-    ours = simulate(tmp_path, [options], workloads=[workload], clusters=["a100_nvlink"], ranks=[8],
-                    accumulation=accumulation)["cases"][0]["memory"]
-    (theirs,) = ask_pytorch(tmp_path, "peak_memory", directory=model, ranks=8, batch=batch, tokens=tokens,
-                            accumulation=accumulation, options=options)
-    print(f"{name}, {setting}: {ours['needed_bytes'] / theirs['Total'] - 1:+.2%} of {theirs['Total'] / 2**30:.2f} GiB")
+    shared = {"accumulation": accumulation, "memory": SOFTWARE[software]}
+    ddp, fsdp = simulate(directory, [], strategies=["ddp", {"fsdp": options}], workloads=[workload],
+                         clusters=["a100_nvlink"], ranks=[8], **shared)["cases"]
+    job = {"directory": model, "batch": batch, "tokens": tokens, **shared}
+    return (ddp["memory"], job) if changes is None else (fsdp["memory"], {**job, "ranks": 8, "options": options})
+
+
+@pytest.mark.parametrize(("name", "setting", "software"),
+                         [one if one in QUICK_JOBS else nightly(*one) for one in MEMORY_JOBS])
+def test_the_peak_is_no_less_than_that_of_pytorchs_tracker_and_at_most_a_tenth_more(tmp_path, name, setting, software):
+    ours, job = estimate_and_job(tmp_path, name, setting, software)
+    (theirs,) = ask_pytorch(tmp_path, "peak_memory", **job)
+    print(f"{ours['needed_bytes'] / theirs['Total'] - 1:+.2%} of {theirs['Total'] / 2**30:.2f} GiB")
     assert theirs["Total"] <= ours["needed_bytes"] <= 1.1 * theirs["Total"], (ours, theirs)
 
 

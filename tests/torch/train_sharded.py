@@ -10,11 +10,10 @@ import forked_ranks
 import fsdp_clock
 import torch
 import torch.distributed as dist
+import tracked_memory
 import transformers
 from fsdp_jobs import batch_for, blocks_of, build_model, micro_batches, shard
 from mergewise_torch import quantized
-from torch._subclasses.fake_tensor import FakeTensorMode
-from torch.distributed._tools.fsdp2_mem_tracker import FSDPMemTracker
 from torch.distributed.fsdp import FSDPModule
 from torch.testing._internal.distributed.fake_pg import FakeStore
 
@@ -41,25 +40,8 @@ def step_times(jobs):
     return [fsdp_clock.step_time(**job) for job in jobs]
 
 
-def peak_memory(directory, ranks, batch, tokens, accumulation, options):
-    dist.init_process_group("fake", rank=0, world_size=ranks, store=FakeStore())
-    with torch.device("meta"):
-        model = build_model(directory)
-    if options["checkpointing"]:
-        model.gradient_checkpointing_enable()
-    shard(model, blocks_of(model), options)
-    with FakeTensorMode(allow_non_fake_inputs=True):
-        model.to_empty(device="cpu")
-        optimizer, inputs = torch.optim.AdamW(model.parameters()), batch_for(model, batch, tokens)
-        with FSDPMemTracker(model, optimizer) as tracker:
-            for count in (1, accumulation):  # The first step only creates Adam's state.
-                for _ in micro_batches(model, options, count):
-                    tracker.reset_mod_stats()
-                    model(**inputs).loss.backward()
-                optimizer.step()
-                optimizer.zero_grad()
-    peak = tracker.get_tracker_snapshot("peak")[torch.device("cpu")]
-    return {getattr(kind, "value", kind): size for kind, size in peak.items()}
+def peak_memory(**job):
+    return (tracked_memory.under_fsdp if "options" in job else tracked_memory.under_ddp)(**job)
 
 
 def count_collectives():

@@ -79,11 +79,12 @@ Model bert(const TransformerSize& size, const ModelArguments& arguments,
     const auto scope = net.scope(fmt::format("bert.encoder.layer.{}", layer));
     x = encoder_layer(net, x, size);
     // Transformers fuses the attention, which saves four tensors and a mask but no probabilities.
-    const std::int64_t norms_and_attention = 8 * size.hidden + length;
+    const std::int64_t norms_and_attention = 8 * size.hidden;
     net.save_per_token({.elements = norms_and_attention + 2 * dropout_mask +
                                     size.activation_tensors * size.intermediate,
                         .fp32_elements = size.heads,
-                        .autocast_bytes = 8 * size.hidden});
+                        .autocast_bytes = 8 * size.hidden,
+                        .masked_elements = length});
   }
   Value pooled = first_position(x);
   if (options.next_sentence) {

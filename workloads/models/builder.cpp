@@ -13,9 +13,9 @@
 namespace mergewise {
 namespace {
 
-// Larger inputs than these are typing errors; below them no product of sizes overflows 64 bits.
+// Larger inputs than these are typing errors. Below them, one layer's sizes fit into 64 bits.
 constexpr std::int64_t kMaxImageSize = 16384;
-constexpr std::int64_t kMaxSequenceLength = 1 << 16;
+constexpr std::int64_t kMaxSequenceLength = 1 << 20;
 
 std::int64_t element_count(const Shape& shape) {
   return std::accumulate(shape.begin(), shape.end(), std::int64_t{1}, std::multiplies<>());
@@ -318,7 +318,14 @@ Value Builder::fused_attention(std::string_view name, const Value& query, const 
 void Builder::save_per_token(const SavedTensors& saved) {
   const std::int64_t tokens = model_.input_shape.front();
   model_.layers.back().saved = {tokens * saved.elements, tokens * saved.fp32_elements,
-                                tokens * saved.autocast_bytes};
+                                tokens * saved.autocast_bytes, tokens * saved.masked_elements};
+}
+
+void Builder::end_checkpoint_before_last_gemm() {
+  for (auto layer = model_.layers.rbegin(); layer != model_.layers.rend(); ++layer) {
+    layer->recomputed = false;
+    if (layer->kind == LayerKind::kLinear) return;
+  }
 }
 
 void Builder::define_before(std::string_view prefix, std::string_view anchor) {
@@ -356,6 +363,13 @@ void Builder::define_before(std::string_view prefix, std::string_view anchor) {
 }
 
 Model Builder::build() {
+  double macs = 0;
+  for (const Layer& layer : model_.layers) macs += static_cast<double>(layer.macs);
+  if (macs > 0x1p62) {
+    throw InputError(fmt::format(
+        "model '{}' has {:.1e} multiply-adds a sample, expected at most 2^62: shorten its input",
+        model_.name, macs));
+  }
   // The backward pass runs the layers in reverse. A shared tensor belongs to the first layer that
   // uses it, which is the last to add to its gradient.
   for (auto layer = model_.layers.rbegin(); layer != model_.layers.rend(); ++layer) {

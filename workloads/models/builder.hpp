@@ -119,6 +119,9 @@ class Builder {
   /// Records what autograd has saved of each position of the input since the last such call.
   void save_per_token(const SavedTensors& saved);
 
+  /// Records that nothing saves the output of the latest linear layer, or of the layers after it.
+  void end_checkpoint_before_last_gemm();
+
   /// Moves the tensors whose full names begin with `prefix` to directly before the first one that
   /// begins with `anchor`.
   void define_before(std::string_view prefix, std::string_view anchor);

@@ -45,8 +45,8 @@ Model gpt2(const TransformerSize& size, const ModelArguments& arguments) {
   for (std::int64_t block = 0; block < size.layers; ++block) {
     const auto scope = net.scope(fmt::format("transformer.h.{}", block));
     x = gpt2_block(net, x, size);
-    // These are the inputs and outputs of both norms, and the attention's four tensors and mask.
-    const std::int64_t norms_and_attention = 8 * size.hidden + length;
+    // These are the inputs and outputs of both norms, and the attention's four tensors.
+    const std::int64_t norms_and_attention = 8 * size.hidden;
     // Autocast computes an activation function of several operations in fp32.
     net.save_per_token(
         {.elements =
@@ -54,7 +54,9 @@ Model gpt2(const TransformerSize& size, const ModelArguments& arguments) {
          .fp32_elements = size.heads,
          .autocast_bytes =
              4 * size.hidden +
-             2 * std::max<std::int64_t>(size.activation_tensors - 2, 0) * size.intermediate});
+             2 * std::max<std::int64_t>(size.activation_tensors - 2, 0) * size.intermediate,
+         .masked_elements = length});
+    if (!size.dropout) net.end_checkpoint_before_last_gemm();
   }
   net.linear("lm_head", net.layer_norm("transformer.ln_f", x), size.vocabulary,
              {.tied_weight = size.tied ? "transformer.wte.weight" : "", .bias = false});

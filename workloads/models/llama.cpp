@@ -43,13 +43,14 @@ Value llama_mlp(Builder& net, const Value& x, std::int64_t intermediate, bool bi
 // input.
 SavedTensors saved_by_llama_block(const TransformerSize& size, const LlamaOptions& options,
                                   std::int64_t length) {
-  const std::int64_t attention = 4 * size.heads * options.head_width + length;
+  const std::int64_t attention = 2 * (size.heads + options.key_heads) * options.head_width;
   const std::int64_t mlp = (size.activation_tensors + 2) * size.intermediate;
   const std::int64_t qk_norms =
       options.qk_norm ? (size.heads + options.key_heads) * options.head_width : 0;
   return {.elements = 4 * size.hidden + qk_norms + attention + mlp,
           .fp32_elements = 2 * size.hidden + qk_norms + qk_norms / options.head_width + size.heads,
-          .autocast_bytes = 10 * size.hidden};
+          .autocast_bytes = 10 * size.hidden,
+          .masked_elements = 2 * (size.heads - options.key_heads) * options.head_width + length};
 }
 
 }  // namespace
@@ -71,6 +72,7 @@ Model llama(const TransformerSize& size, const ModelArguments& arguments,
     const Value normalised = net.rms_norm("post_attention_layernorm", x);
     x = net.add("add", {x, llama_mlp(net, normalised, size.intermediate, options.mlp_bias)});
     net.save_per_token(saved_by_llama_block(size, complete, length));
+    net.end_checkpoint_before_last_gemm();
     if (options.qk_norm) {
       net.define_before(name + ".self_attn.q_norm", name + ".post_attention_layernorm");
       net.define_before(name + ".self_attn.k_norm", name + ".post_attention_layernorm");

@@ -28,7 +28,7 @@ class SettingsTableWriter {
                                 content_.is_traced ? "added memory" : "memory",
                                 of_default ? "against default" : "against yours", ""});
     for (const std::size_t index : content_.shown) add_row(index);
-    if (const auto least = content_.compute_ns) {
+    if (const auto least = limit()) {
       table_.rows.push_back(
           {std::nullopt, in_columns({"no communication", step_text(*least, all_[0].predicted), "",
                                      "", change_text(*least), "limit"})});
@@ -47,6 +47,14 @@ class SettingsTableWriter {
     if (has_memory_) row.push_back(cells.memory);
     row.insert(row.end(), {cells.change, cells.remarks});
     return row;
+  }
+
+  // The limit is that of the advised setting, whose checkpoints repeat most of the forward pass.
+  [[nodiscard]] std::optional<Nanoseconds> limit() const {
+    if (!content_.compute_ns || !content_.advised) return content_.compute_ns;
+    const Candidate& advised = all_[*content_.advised];
+    const bool recomputes = advised.shards() && advised.sharding().checkpointing;
+    return recomputes && advised.compute_ns ? advised.compute_ns : content_.compute_ns;
   }
 
   [[nodiscard]] std::string change_text(Nanoseconds step) const {

@@ -61,9 +61,15 @@ double PaperConfig::claimed_value(const std::string& key) const {
   return root_.at("claims").at(key).at("value").as_number(-1e9, 1e9);
 }
 
+Accelerator paper_accelerator(const Node& root, const std::filesystem::path& accelerators) {
+  Accelerator accelerator = load_accelerator(root.at("accelerator").as_string(), accelerators);
+  accelerator.host_per_tensor_ns = 0;
+  for (PublishedThroughput& published : accelerator.throughput) published.outdated = false;
+  return accelerator;
+}
+
 std::vector<Workload> workloads_from(const Node& root, const std::filesystem::path& accelerators) {
-  const Accelerator accelerator =
-      load_accelerator(root.at("accelerator").as_string(), accelerators);
+  const Accelerator accelerator = paper_accelerator(root, accelerators);
   std::vector<Workload> workloads;
   for (const Node& node : root.at("networks").as_list()) {
     node.allow_keys({"model", "batch", "image_size", "as"});

@@ -37,6 +37,10 @@ class PaperConfig {
   std::string id_;
 };
 
+/// Loads the paper's `accelerator` with the software of its time, and without a limit by the host.
+[[nodiscard]] Accelerator paper_accelerator(const Node& root,
+                                            const std::filesystem::path& accelerators);
+
 /// Builds the paper's models on its `accelerator`. The key `networks` lists them as {model, batch},
 /// with an optional image_size, and with `as` if the paper has its own name for a model.
 [[nodiscard]] std::vector<Workload> workloads_from(const Node& root,

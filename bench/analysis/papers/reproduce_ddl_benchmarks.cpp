@@ -60,7 +60,7 @@ std::optional<LinearCost> line_of(const AuthorsCosts& costs, const PublishedRate
 class Shares {
  public:
   Shares(const PaperConfig& config, const std::filesystem::path& accelerators)
-      : accelerator_(load_accelerator(config.root().at("accelerator").as_string(), accelerators)),
+      : accelerator_(paper_accelerator(config.root(), accelerators)),
         sequence_length_(config.root().at("sequence_length").as_integer(1)) {}
 
   /// Returns the layer times of a built-in model at a batch size. Only their ratios are used.

@@ -76,12 +76,24 @@ std::vector<std::string> micro_batch_lines(const Sharding& sharding) {
   return lines;
 }
 
+std::string software_comments(const MemoryConfig& memory) {
+  std::string lines;
+  if (memory.loss == LossKind::kBf16)
+    lines += "# The memory assumes that your loss keeps its logits in bf16.\n";
+  if (memory.loss == LossKind::kChunked)
+    lines += "# The memory assumes that your loss is chunked, as Liger Kernel's is.\n";
+  if (memory.attention == AttentionKind::kFlash)
+    lines += "# The memory assumes that your model uses flash attention.\n";
+  return lines;
+}
+
 // Has one template for each framework. All functions return whole lines.
 class FsdpScript {
  public:
   FsdpScript(const Profile& profile, const Sharding& sharding, bool of_transformers,
-             Framework framework)
+             Framework framework, const MemoryConfig& memory)
       : sharding_(sharding),
+        memory_(memory),
         framework_(framework),
         of_transformers_(of_transformers),
         micro_batches_(profile.accumulation),
@@ -104,6 +116,13 @@ class FsdpScript {
 
  private:
   [[nodiscard]] bool scales_loss() const { return sharding_.param_dtype == DType::kFloat16; }
+  [[nodiscard]] bool has_master_weights() const {
+    return memory_.sharded_weights() == DType::kFloat32;
+  }
+  // With mixed precision, Accelerate converts the weights to fp32.
+  [[nodiscard]] bool mixes_precision() const {
+    return sharding_.param_dtype != DType::kFloat32 && has_master_weights();
+  }
   [[nodiscard]] bool syncs_each_batch() const {
     return micro_batches_ > 1 && sharding_.gradient_sync == GradientSync::kAlways;
   }
@@ -123,7 +142,10 @@ class FsdpScript {
   // from_pretrained() gives a model in its checkpoint's type and in evaluation mode, which would
   // turn checkpointing off. Accelerate's own checkpointing would draw dropout's masks anew.
   [[nodiscard]] std::string model_code() const {
-    std::string code = "\nmodel.float().train()\n";
+    std::string code = "\n" + (of_transformers_ ? software_comments(memory_) : "");
+    code += has_master_weights()
+                ? "model.float().train()\n"
+                : "model.bfloat16().train()  # lossy: small updates are rounded away\n";
     if (of_transformers_) code += "model.config.use_cache = False\n";
     if (!of_transformers_) code += fmt::format("blocks = list({})\n", blocks_);
     if (!sharding_.checkpointing) return code;
@@ -202,7 +224,7 @@ while step := list(itertools.islice(batches, {})):
   [[nodiscard]] std::string trainer() const {
     std::vector<std::string> arguments{"fsdp=True", "fsdp_config=fsdp"};
     if (sharding_.replicas > 1) arguments.emplace_back("parallelism_config=mesh");
-    if (sharding_.param_dtype != DType::kFloat32)
+    if (mixes_precision())
       arguments.push_back(fmt::format("{}=True", name_of(sharding_.param_dtype)));
     arguments.push_back(fmt::format("gradient_accumulation_steps={}", micro_batches_));
     if (syncs_each_batch()) {
@@ -220,7 +242,7 @@ while step := list(itertools.islice(batches, {})):
   [[nodiscard]] std::string accelerate() const {
     std::vector<std::string> arguments{"fsdp_plugin=fsdp"};
     if (sharding_.replicas > 1) arguments.emplace_back("parallelism_config=mesh");
-    if (sharding_.param_dtype != DType::kFloat32)
+    if (mixes_precision())
       arguments.push_back(fmt::format("mixed_precision=\"{}\"", name_of(sharding_.param_dtype)));
     arguments.push_back(
         syncs_each_batch()
@@ -285,6 +307,7 @@ class Sharded(L.LightningModule):
   }
 
   const Sharding& sharding_;
+  const MemoryConfig& memory_;
   Framework framework_;
   bool of_transformers_;
   int micro_batches_;
@@ -300,8 +323,9 @@ std::string without_last_newline(std::string code) {
 }  // namespace
 
 std::string fsdp_code(const Profile& profile, const Sharding& sharding, bool of_transformers,
-                      Framework framework) {
-  return without_last_newline(FsdpScript(profile, sharding, of_transformers, framework).text());
+                      Framework framework, const MemoryConfig& memory) {
+  return without_last_newline(
+      FsdpScript(profile, sharding, of_transformers, framework, memory).text());
 }
 
 std::string fsdp_change_code(const Sharding& from, const Sharding& to, Framework framework) {

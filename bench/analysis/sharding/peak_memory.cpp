@@ -13,6 +13,8 @@ namespace {
 
 constexpr double kFp32Bytes = 4;
 constexpr double kWeightAndMomentsBytes = 3 * kFp32Bytes;
+// Fused Adam counts the steps of each tensor on the GPU, in the smallest allocation there is.
+constexpr double kStepCounterBytes = 512;
 
 double element_bytes(DType dtype) { return static_cast<double>(size_of(dtype)); }
 
@@ -50,11 +52,12 @@ class FsdpMemory::Step {
         activations_(job.activations_),
         param_bytes_(element_bytes(sharding.param_dtype)),
         reduce_bytes_(element_bytes(sharding.reduce_dtype)),
+        weight_bytes_(element_bytes(job.weights_)),
         buffer_bytes_(sharding.shard_ranks > 1 ? param_bytes_ : 0) {
+    live_.state = kStepCounterBytes * static_cast<double>(activations_.saved.size());
     for (const Run& run : job.runs_) {
-      live_.state += kWeightAndMomentsBytes * shard_of(run.elements);
+      live_.state += 3 * weight_bytes_ * shard_of(run.elements);
       if (run.in_root) root_ += run.elements;
-      largest_ = std::max(largest_, run.largest);
     }
   }
 
@@ -67,21 +70,17 @@ class FsdpMemory::Step {
       forward();
       backward();
     }
-    // Unless it is fused, Adam has temporaries for one tensor's shard. In the first step, PyTorch's
-    // tracker also counts three unsharded operands with which DTensor infers shapes. They take no
-    // memory, but the estimate is raised to stay above the tracker.
-    const double updating = live_.state + kFp32Bytes * (3 * largest_ + 2 * shard_of(largest_));
-    if (!job_.lower_bound_) peak_.state += std::max(0.0, updating - peak_.needed());
     peak_.lower_bound = job_.lower_bound_;
     return peak_;
   }
 
  private:
   void forward() {
-    double buffer = 0;  // An all-gather's output lives until the next one has been issued.
+    double buffer = 0;  // An all-gather's output lives until the next one has been copied out.
     const auto unshard = [&](double elements) {
       if (!is_first_ && !sharding_.reshard_after_backward) return;
-      observe({.gathered_parameters = buffer + buffer_bytes_ * (elements + shard_of(elements))});
+      observe({.gathered_parameters = buffer + (buffer_bytes_ + param_bytes_) * elements,
+               .activations = activations_.temporary});
       buffer = buffer_bytes_ * elements;
       live_.gathered_parameters += param_bytes_ * elements;
     };
@@ -103,7 +102,7 @@ class FsdpMemory::Step {
     for (std::size_t index = 0; index < job_.runs_.size(); ++index) backward_of(index);
     live_.unsharded_gradients -= activations_.tied_gradient;
     live_.activations = 0;
-    finish_backward(root_);
+    finish_backward(root_, job_.runs_.front().in_root ? job_.runs_.front().largest : 0);
     live_.unsharded_gradients -= std::exchange(scatter_input_, 0);
     live_.state -= std::exchange(all_reduce_inputs_, 0);
   }
@@ -141,7 +140,9 @@ class FsdpMemory::Step {
     }
   }
 
-  void finish_backward(double elements) {
+  // A loop variable of FSDP's foreach_reduce() keeps the unit's last gradient until it returns.
+  // That matters only for the root, whose `last` elements are those of the head.
+  void finish_backward(double elements, double last = 0) {
     if (is_last_ || sharding_.reshard_after_backward)
       live_.gathered_parameters -= param_bytes_ * elements;
     const bool accumulates =
@@ -154,16 +155,18 @@ class FsdpMemory::Step {
     live_.unsharded_gradients -= std::exchange(scatter_input_, reduce_bytes_ * elements);
     live_.unsharded_gradients += scatter_input_;
     observe({});
-    live_.unsharded_gradients -= (accumulates ? reduce_bytes_ : param_bytes_) * elements;
+    const double element = accumulates ? reduce_bytes_ : param_bytes_;
+    live_.unsharded_gradients -= element * (elements - last);
     store_gradient(shard_of(elements), is_first_ || accumulates);
+    live_.unsharded_gradients -= element * last;
   }
 
-  // A reduce-scatter's output becomes the sharded fp32 gradient, or is added to it.
+  // A reduce-scatter's output becomes the sharded gradient, or is added to it.
   void store_gradient(double elements, bool is_first_reduction) {
     const double output = reduce_bytes_ * elements;
     const bool defers =
         sharding_.replicas > 1 && sharding_.gradient_sync == GradientSync::kAllReduceLast;
-    const bool converts = sharding_.reduce_dtype != DType::kFloat32;
+    const bool converts = sharding_.reduce_dtype != job_.weights_;
     if (defers && !is_last_) {
       observe({.state = output});
       if (is_first_reduction) live_.state += output;
@@ -171,10 +174,10 @@ class FsdpMemory::Step {
     }
     // The messages of int8 are a byte for each element, in both directions.
     const double messages = sharding_.compressor == "none" ? 0 : 2 * elements;
-    observe({.state = output + messages + (converts ? kFp32Bytes * elements : 0)});
+    observe({.state = output + messages + (converts ? weight_bytes_ * elements : 0)});
     if (defers && !is_first_reduction) live_.state -= output;
     const bool is_new = is_first_reduction || defers;
-    if (is_new) live_.state += kFp32Bytes * elements;
+    if (is_new) live_.state += weight_bytes_ * elements;
     if (sharding_.replicas == 1 || (is_new && !converts)) return;
     // FSDP keeps the inputs of all all-reduces until the backward pass ends.
     all_reduce_inputs_ += output;
@@ -207,9 +210,9 @@ class FsdpMemory::Step {
   const Activations& activations_;
   double param_bytes_;
   double reduce_bytes_;
+  double weight_bytes_;
   double buffer_bytes_;  // of an element in an all-gather's output
   double root_ = 0;      // its elements
-  double largest_ = 0;   // the elements of the largest tensor
   double scatter_input_ = 0;
   double all_reduce_inputs_ = 0;
   bool is_first_ = true;
@@ -219,10 +222,11 @@ class FsdpMemory::Step {
 };
 
 FsdpMemory::FsdpMemory(const Profile& profile, const std::optional<Activations>& activations,
-                       int shard_ranks)
+                       int shard_ranks, DType weights)
     : activations_(activations.value_or(Activations{})),
       lower_bound_(!activations),
-      micro_batches_(profile.accumulation) {
+      micro_batches_(profile.accumulation),
+      weights_(weights) {
   const std::vector<std::size_t> ends = find_block_ends(profile.tensors);
   const std::vector<std::string> names = find_block_names(profile.tensors, ends);
   std::size_t tensor = 0;
@@ -241,20 +245,30 @@ FsdpMemory::FsdpMemory(const Profile& profile, const std::optional<Activations>&
 
 PeakMemory FsdpMemory::peak(const Sharding& sharding) const { return Step(*this, sharding).peak(); }
 
-PeakMemory ddp_memory(const Profile& profile, const std::optional<Activations>& activations) {
+PeakMemory ddp_memory(const Profile& profile, const std::optional<Activations>& activations,
+                      DType weights) {
+  const double weight = element_bytes(weights);
   const double count = parameter_count(profile);
-  PeakMemory end{.state = kWeightAndMomentsBytes * count,
-                 .unsharded_gradients = kFp32Bytes * count,
+  PeakMemory end{.state = 3 * weight * count,
+                 .unsharded_gradients = weight * count,
                  .lower_bound = !activations};
   if (!activations) return end;
   // By default, DDP's buckets are a second copy of the gradients.
   end.unsharded_gradients += element_bytes(profile.grad_dtype) * count;
   PeakMemory start = with_activations(end, activations);
-  if (profile.accumulation == 1) start.unsharded_gradients -= kFp32Bytes * count;
+  if (profile.accumulation == 1) start.unsharded_gradients -= weight * count;
   const DType dtype = profile.param_dtype.value_or(DType::kFloat32);
-  if (dtype != DType::kFloat32) start.gathered_parameters = element_bytes(dtype) * count;
+  if (dtype != DType::kFloat32 && dtype != weights)
+    start.gathered_parameters = element_bytes(dtype) * count;
+  // A new gradient exists beside the accumulated one. The head's comes while all activations live.
+  double largest = 0;
+  for (const ProfileTensor& tensor : profile.tensors)
+    largest = std::max(largest, weight * padded_elements(profile, tensor, 1));
+  start.unsharded_gradients += std::max(0.0, largest - 2 * start.logits / 3);
+  if (profile.accumulation > 1) end.unsharded_gradients += largest;
+  end.activations = activations->temporary;
   // A tied weight has two more gradients until they are added.
-  end.unsharded_gradients += 2 * kFp32Bytes * activations->tied_gradient / element_bytes(dtype);
+  end.unsharded_gradients += 2 * weight * activations->tied_gradient / element_bytes(dtype);
   return start.needed() > end.needed() ? start : end;
 }
 

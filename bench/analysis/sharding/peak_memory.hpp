@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Estimates the peak of the tensors that one rank holds in a training step with fp32 weights and
-// Adam. It counts neither the allocator's waste nor NCCL's buffers.
+// Estimates the peak of the tensors that one rank holds in a training step with fused Adam, whose
+// moments have the type of the `weights`. It counts neither the allocator's waste nor NCCL's
+// buffers.
 #pragma once
 
 #include "bench/cost/profile.hpp"
@@ -24,8 +25,8 @@ inline constexpr double kUsableMemory = 0.9;
 /// below, the result is a lower bound without `activations`.
 class FsdpMemory {
  public:
-  FsdpMemory(const Profile& profile, const std::optional<Activations>& activations,
-             int shard_ranks);
+  FsdpMemory(const Profile& profile, const std::optional<Activations>& activations, int shard_ranks,
+             DType weights = DType::kFloat32);
   /// `sharding` must have the shard ranks that this object was made for.
   [[nodiscard]] PeakMemory peak(const Sharding& sharding) const;
 
@@ -43,11 +44,13 @@ class FsdpMemory {
   Activations activations_;
   bool lower_bound_;
   int micro_batches_;
+  DType weights_;
 };
 
-/// Returns the peak under DDP with autocast.
+/// Returns the peak under DDP. With fp32 weights, it computes under autocast.
 [[nodiscard]] PeakMemory ddp_memory(const Profile& profile,
-                                    const std::optional<Activations>& activations);
+                                    const std::optional<Activations>& activations,
+                                    DType weights = DType::kFloat32);
 
 /// Returns the peak if `ranks` ranks shard the optimizer's state (ZeRO-1), and with
 /// `shards_gradients` the gradients too (ZeRO-2).

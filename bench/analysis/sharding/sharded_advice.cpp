@@ -155,13 +155,15 @@ class ShardedWriter {
 }  // namespace
 
 SettingAdvice sharded_advice(Question question, const PeakMemory& ddp, const Profile& profile,
-                             bool of_transformers) {
+                             bool of_transformers, const MemoryConfig& memory) {
   SettingAdvice advice = decide(std::move(question));
   const Question& asked = advice.question;
   ShardedWriter(advice).write(ddp);
   if (const auto advised = advice.choice.advised) {
     advice.code = fsdp_code(profile, asked.candidates[*advised].sharding(), of_transformers,
-                            asked.training.framework());
+                            asked.training.framework(), memory);
+    if (memory.sharded_weights() != DType::kFloat32)
+      advice.notes.emplace_back("The bf16 weights that you asked for are lossy.");
   }
   return advice;
 }

@@ -40,6 +40,8 @@ std::string assumptions_of(const SimulationQuery& query, const SimulatedWorkload
   if (!modeled && !query.accelerator.empty()) {
     sentences.emplace_back("The layer times are the file's, whatever the GPU.");
   }
+  if (workload.unfitted)
+    sentences.emplace_back("This GPU's speed is not fitted to published runs.");
   return join(sentences, " ");
 }
 

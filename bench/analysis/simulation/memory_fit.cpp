@@ -25,14 +25,15 @@ PeakMemory peak_of(const CaseRecord& record, const MergePlan& plan,
         .reduce_dtype = profile.grad_dtype,
         .shard_ranks = record.ranks,
         .reshard_after_forward = !record.options.is_word("reshard_after_forward", "false")});
-    return FsdpMemory(profile, activations_of(workload, false), sharding.shard_ranks)
+    return FsdpMemory(profile, activations_of(workload, false), sharding.shard_ranks,
+                      workload.memory.sharded_weights())
         .peak(sharding);
   }
   // Megatron's plans are outside the optimum's search space only with its distributed optimizer.
   if (record.strategy == "megatron" && !record.within_optimal) {
     return zero_memory(profile, activations_of(workload, false), record.ranks, false);
   }
-  return ddp_memory(profile, activations_of(workload, true));
+  return ddp_memory(workload);
 }
 
 }  // namespace
@@ -40,7 +41,13 @@ PeakMemory peak_of(const CaseRecord& record, const MergePlan& plan,
 std::optional<Activations> activations_of(const SimulatedWorkload& workload, bool autocast) {
   if (!workload.model) return std::nullopt;
   return activations_of(*workload.model, workload.batch, workload.profile.param_dtype.value(),
-                        autocast);
+                        autocast, workload.memory);
+}
+
+PeakMemory ddp_memory(const SimulatedWorkload& workload) {
+  const DType weights = workload.memory.ddp_weights(workload.profile.grad_dtype);
+  return ddp_memory(workload.profile,
+                    activations_of(workload, weights != workload.profile.param_dtype), weights);
 }
 
 void check_memory_fit(CaseRecord& record, const MergePlan& plan, const SimulatedWorkload& workload,

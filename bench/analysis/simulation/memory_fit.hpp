@@ -15,6 +15,9 @@ namespace mergewise {
 [[nodiscard]] std::optional<Activations> activations_of(const SimulatedWorkload& workload,
                                                         bool autocast);
 
+/// Returns the peak under DDP, without a communication hook.
+[[nodiscard]] PeakMemory ddp_memory(const SimulatedWorkload& workload);
+
 /// Sets the record's `memory` if it is known, and the flag exceeds_memory if a rank needs more than
 /// `device` has. Where `deepspeed` needs ZeRO's sharding, it gets the flag gather_not_counted.
 void check_memory_fit(CaseRecord& record, const MergePlan& plan, const SimulatedWorkload& workload,

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds what would make a job fit that is too large in every setting of FSDP.
+// Says what the estimate of the memory assumes, and what would make a job fit that is too large.
 #pragma once
 
+#include "bench/analysis/advice/advice.hpp"
 #include "bench/analysis/simulation/scenario.hpp"
 
-#include <string>
+#include <optional>
 
 namespace mergewise {
 
-/// Returns a sentence with the batch, the sequence length or the number of GPUs at which FSDP
-/// leaves 10 % of the memory free. The scenario needs a cluster, and a GPU whose memory is known.
-[[nodiscard]] std::string memory_remedy(const Scenario& scenario, DType param_dtype);
+/// Adds the assumptions if DDP needs more than half of the GPU's memory, or FSDP is advised. If no
+/// setting of FSDP fits, the action becomes the changes with which one leaves 10 % free. `query`
+/// has the user's flags, unless a config describes the job.
+void explain_memory(SettingAdvice& advice, const Scenario& scenario,
+                    const std::optional<SimulationQuery>& query);
 
 }  // namespace mergewise

@@ -5,7 +5,6 @@
 #include "bench/analysis/sharding/sharded_advice.hpp"
 #include "bench/analysis/sharding/switches.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
-#include "bench/analysis/simulation/memory_remedy.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/stats/comparison.hpp"
@@ -35,7 +34,8 @@ class ShardingSearch {
     std::set<int> meshes;
     for (int shard_ranks = 1; shard_ranks <= scenario_.ranks; ++shard_ranks) {
       if (scenario_.ranks % shard_ranks != 0) continue;
-      memory_.try_emplace(shard_ranks, workload_.profile, activations, shard_ranks);
+      memory_.try_emplace(shard_ranks, workload_.profile, activations, shard_ranks,
+                          workload_.memory.sharded_weights());
       if (shard_ranks < scenario_.ranks) meshes.insert(shard_ranks);
     }
     for (Scenario scenario : scenarios) {
@@ -245,9 +245,8 @@ SettingAdvice advise_with_sharding(Question question, std::span<const Scenario> 
   SettingAdvice advice = advised && !question.candidates[*advised].shards()
                              ? advise_on_ddp(std::move(question), *ddp)
                              : sharded_advice(std::move(question), *ddp, workload.profile,
-                                              workload.is_language_model());
+                                              workload.is_language_model(), workload.memory);
   if (!small_gain.empty()) advice.notes.push_back(small_gain);
-  if (!advised) advice.action = memory_remedy(scenario, current.param_dtype);
   if (!workload.model && current.param_dtype == DType::kFloat32) {
     advice.notes.emplace_back(
         "The file names no arithmetic, so this gathers fp32. A config can set `{fsdp: "

@@ -5,6 +5,7 @@
 #include "bench/analysis/sharding/peak_memory.hpp"
 #include "bench/analysis/simulation/assumptions.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
+#include "bench/analysis/simulation/memory_remedy.hpp"
 #include "bench/analysis/simulation/sharded_candidates.hpp"
 #include "bench/core/error.hpp"
 #include "bench/cost/two_rounds.hpp"
@@ -65,8 +66,7 @@ Bytes hook_bytes(const Scenario& scenario, const TimeModel& model) {
 std::optional<PeakMemory> memory_under_ddp(const Scenario& scenario, const TimeModel& model) {
   const KernelDevice* gpu = gpu_of(scenario);
   if (gpu == nullptr || !gpu->memory_bytes) return std::nullopt;
-  PeakMemory memory =
-      ddp_memory(scenario.workload->profile, activations_of(*scenario.workload, true));
+  PeakMemory memory = ddp_memory(*scenario.workload);
   memory.unsharded_gradients += static_cast<double>(hook_bytes(scenario, model));
   memory.available = gpu->memory_bytes;
   return memory;
@@ -204,6 +204,7 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   question.untried = why_untried(simulation, scenario);
 
   SettingAdvice advice = advise_with_sharding(std::move(question), setting.scenarios, detailed);
+  explain_memory(advice, scenario, simulation.query);
   if (std::string note = one_node_note(simulation, advice, setting.scenarios); !note.empty())
     advice.notes.push_back(std::move(note));
   const auto scaled = [&](std::size_t i) {

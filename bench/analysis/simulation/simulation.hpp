@@ -43,6 +43,8 @@ struct SimulatedWorkload {
   /// unknown.
   std::shared_ptr<const Model> model{};
   std::string model_id{};  ///< what build_model() takes to build it with another input
+  MemoryConfig memory{};
+  bool unfitted = false;  ///< whether the GPU of modeled layer times was fitted to no published run
 
   /// Returns whether it is known as a language model of Transformers.
   [[nodiscard]] bool is_language_model() const { return model && model->logits > 0; }

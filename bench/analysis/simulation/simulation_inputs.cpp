@@ -12,7 +12,6 @@
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/workload_profile.hpp"
-#include "workloads/gpu_memory.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -114,10 +113,10 @@ SimulatedWorkload from_profile(const std::filesystem::path& file, bool own_costs
   return simulated;
 }
 
-KernelDevice kernels_on(const std::string& id) {
+KernelDevice kernels_on(const std::string& id, const SimulateConfig& config) {
   const Accelerator accelerator = load_accelerator(id, accelerators_directory());
   return {accelerator.name, accelerator.memory_bytes_per_s * accelerator.bandwidth_fraction,
-          accelerator_memory(id, accelerators_directory())};
+          config.memory.gpu_bytes ? config.memory.gpu_bytes : accelerator.memory_bytes};
 }
 
 // A workload file or a profile does not name its GPU, so the config must name exactly one.
@@ -126,7 +125,7 @@ SimulatedWorkload with_own_times(const WorkloadConfig& workload, const SimulateC
                                     ? from_profile(workload.profile, config.uses_own_costs())
                                     : from_workload(load_workload(workload, "").workload, "");
   if (config.root->find("accelerators") && config.accelerators.size() == 1) {
-    simulated.kernels = kernels_on(config.accelerators.front());
+    simulated.kernels = kernels_on(config.accelerators.front(), config);
   }
   return simulated;
 }
@@ -143,6 +142,10 @@ using Accelerators = std::vector<std::pair<std::string, std::vector<std::size_t>
 // default.
 Accelerators choose_accelerators(const SimulateConfig& config, Simulation& simulation) {
   Accelerators chosen;
+  if (const auto named = config.root->find("accelerators")) {
+    for (const Node& name : named->as_list())
+      std::ranges::move(gpu_name_notes(name.text()), std::back_inserter(simulation.notes));
+  }
   if (config.root->find("accelerators") || simulation.networks.empty()) {
     for (const std::string& id : config.accelerators) chosen.push_back({id, {}});
     return chosen;
@@ -152,9 +155,9 @@ Accelerators choose_accelerators(const SimulateConfig& config, Simulation& simul
     const std::string& own = network.cluster.accelerator;
     std::string id = config.accelerators.front();
     if (!own.empty()) {
-      id = names_a_file(own) ? own : as_id(own);
+      id = accelerator_id(own, accelerators_directory());
       try {
-        network.kernels = kernels_on(id);
+        network.kernels = kernels_on(id, config);
       } catch (const InputError& error) {
         throw InputError(fmt::format("cluster '{}': {}", network.cluster.name, error.what()));
       }
@@ -185,19 +188,47 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
       build_model(workload.model, {workload.image_size, workload.sequence_length}));
   std::vector<SimulatedWorkload> on_each;
   for (const auto& [accelerator, networks] : accelerators) {
+    const Accelerator device = load_accelerator(accelerator, accelerators_directory());
+    WorkloadConfig modeled = workload;
+    if (modeled.arithmetic.empty() && config.memory.weight_dtype == DType::kBfloat16 && device.bf16)
+      modeled.arithmetic = "bf16";
     const bool is_path = names_a_file(accelerator);
     on_each.push_back(
-        from_workload(load_workload(workload, accelerator).workload,
+        from_workload(load_workload(modeled, accelerator).workload,
                       is_path ? std::filesystem::path(accelerator).stem().string() : accelerator));
-    on_each.back().kernels = kernels_on(accelerator);
+    on_each.back().kernels = kernels_on(accelerator, config);
     on_each.back().networks = networks;
-    const Accelerator device = load_accelerator(accelerator, accelerators_directory());
-    on_each.back().arithmetic = in_arithmetic(device, *model, workload.arithmetic).arithmetic;
+    on_each.back().unfitted = !device.fitted;
+    on_each.back().arithmetic = in_arithmetic(device, *model, modeled.arithmetic).arithmetic;
     if (model->input_shape.size() == 1) on_each.back().sequence_length = model->input_shape[0];
     on_each.back().model = model;
     on_each.back().model_id = workload.model;
   }
   return on_each;
+}
+
+void apply_memory(const SimulateConfig& config, SimulatedWorkload& workload,
+                  Simulation& simulation) {
+  const MemoryConfig& memory = workload.memory = config.memory;
+  const auto note = [&](const std::string& text) {
+    simulation.notes.push_back(fmt::format("workload '{}' {}", workload.profile.name, text));
+  };
+  if (memory.weight_dtype == DType::kBfloat16) {
+    // A gradient has the type of its weight.
+    if (!config.grad_dtype)
+      change_dtype(workload.profile, config.root->at("memory").at("weight_dtype"));
+    if (!workload.arithmetic.empty() && workload.arithmetic != "bf16")
+      note("computes in " + workload.arithmetic + ", which is unusual with bf16 weights");
+  }
+  if ((memory.loss || memory.attention) && !workload.is_language_model())
+    note(
+        "is not known as a language model, so the loss and the attention do not change its memory");
+  const auto has_gpu = [](const SimulatedNetwork& network) { return network.kernels.has_value(); };
+  if (memory.gpu_bytes && !workload.kernels && std::ranges::none_of(simulation.networks, has_gpu)) {
+    throw InputError(fmt::format(
+        "workload '{}' has a size of GPU memory, but no GPU: name one with --gpu or `accelerators`",
+        workload.profile.name));
+  }
 }
 
 // Rejects two config entries that the result could not tell apart.
@@ -286,6 +317,7 @@ Simulation load_simulation(const SimulateConfig& config) {
     for (SimulatedWorkload& loaded : load_one(config.workloads[i], config, accelerators)) {
       apply(costs, loaded.profile);
       if (config.grad_dtype) change_dtype(loaded.profile, config.root->at("grad_dtype"));
+      apply_memory(config, loaded, simulation);
       if (config.accumulation) loaded.profile.accumulation = *config.accumulation;
       simulation.workloads.push_back(std::move(loaded));
       nodes.push_back(&entries[i]);

@@ -6,6 +6,7 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/measure/result/case_labels.hpp"
+#include "bench/strategies/fsdp.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -64,6 +65,9 @@ std::string case_remarks(const CaseRecord& record) {
   if (!is_ranked(record)) remarks.emplace_back("not ranked");
   if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
   if (is_wasteful(record)) remarks.emplace_back("sends more than none");
+  // A compact result has dropped its plans, but not their traffic.
+  if (record.strategy == "fsdp" && record.cluster.empty() && record.predicted_ns)
+    remarks.emplace_back(fsdp_schedule_name(record.plan.sharding || !record.traffic.empty()));
   return join(remarks);
 }
 

@@ -7,9 +7,10 @@
 #include "bench/core/text.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/loaders/data_directory.hpp"
-#include "bench/loaders/planning.hpp"
 #include "bench/loaders/vocabulary.hpp"
+#include "bench/strategies/registry.hpp"
 #include "workloads/models/hugging_face.hpp"
+#include "workloads/workload.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -55,7 +56,10 @@ std::string query_name(const SimulationQuery& query) {
     for (const std::string& id : *ids) parts.push_back(as_id(short_name_of(id)));
   }
   if (query.clusters.empty() && !query.accelerator.empty()) {
-    parts.push_back(std::filesystem::path(query.accelerator).stem().string());
+    parts.push_back(
+        std::filesystem::path(accelerator_id(query.accelerator, accelerators_directory()))
+            .stem()
+            .string());
   }
   for (const double gbps : query.network_gbps) parts.push_back(fmt::format("{}gbps", gbps));
   std::string name = fmt::format("{}-{}", join(parts, "-"), fmt::join(query.ranks, "-"));
@@ -80,20 +84,6 @@ nlohmann::json query_workload(const std::string& model, const SimulationQuery& q
   if (query.sequence_length > 0) reject("--sequence-length", "layer times");
   if (!query.arithmetic.empty()) reject("--arithmetic", "layer times");
   return {{"file", model}};
-}
-
-// Accepts a GPU's name as nvidia-smi or a shop writes it, such as "NVIDIA GeForce RTX 4090".
-std::string gpu_id(const std::string& name) {
-  if (names_a_file(name)) return name;
-  std::string id = as_id(name);
-  std::erase_if(id, [](char c) { return c == '_' || c == ' '; });
-  for (const std::string_view brand : {"nvidia", "geforce", "tesla"}) {
-    if (id.starts_with(brand)) id.erase(0, brand.size());
-  }
-  for (const std::string& known : vocabulary().accelerators) {
-    if (known == id || known == "rtx" + id) return known;
-  }
-  return name;
 }
 
 // Returns the size of a node where --gpus-per-node does not give it.
@@ -142,15 +132,35 @@ void complete_layout(SimulationQuery& query) {
   }
 }
 
-// The user's own setting takes the place of DDP's default among the strategies.
+// Returns the options by the strategy that has them.
+std::map<std::string, Options> options_by_strategy(const Options& given) {
+  std::map<std::string, std::string> owners;
+  std::vector<std::string> names;
+  for (const char* id : {"ddp", "fsdp"}) {
+    for (const OptionSpec& spec : make_strategy(id)->options()) {
+      owners[spec.name] = id;
+      names.push_back(spec.name);
+    }
+  }
+  std::map<std::string, Options> options;
+  for (const auto& [name, value] : given.values()) {
+    if (!owners.contains(as_id(name)))
+      throw InputError("--option: " + unknown_name("option", name, names));
+    options[owners.at(as_id(name))].set(name, value);
+  }
+  return options;
+}
+
+// The user's own setting takes the place of DDP's or FSDP's default among the strategies.
 nlohmann::json query_strategies(const SimulationQuery& query) {
   std::vector<std::string> ids = query.strategies;
   if (ids.empty()) ids = {"all"};
-  if (query.ddp_options.values().empty()) return ids;
+  if (query.options.values().empty()) return ids;
   if (std::ranges::count(ids, "all", as_id) > 0) ids = simulation_vocabulary().all_strategies;
-  std::erase_if(ids, [](const std::string& id) { return as_id(id) == kDdpBaseline; });
+  const std::map<std::string, Options> own = options_by_strategy(query.options);
+  std::erase_if(ids, [&](const std::string& id) { return own.contains(as_id(id)); });
   nlohmann::json strategies = ids;
-  strategies.push_back({{kDdpBaseline, to_json(query.ddp_options)}});
+  for (const auto& [id, options] : own) strategies.push_back({{id, to_json(options)}});
   return strategies;
 }
 
@@ -171,7 +181,6 @@ SimulateConfig config_of(SimulationQuery query) {
         "in --gpu a100 --nodes 2 --gpus-per-node 8 --network-gbps 100");
   }
   complete_layout(query);
-  query.accelerator = gpu_id(query.accelerator);
   nlohmann::json document{
       {"name", query_name(query)}, {"ranks", query.ranks}, {"strategies", query_strategies(query)}};
   for (const std::string& model : query.models) {
@@ -185,6 +194,7 @@ SimulateConfig config_of(SimulationQuery query) {
     check_flag("--gpu", std::vector{query.accelerator}, "h100");
     document["accelerators"].push_back(query.accelerator);
   }
+  if (query.memory != MemoryConfig{}) document["memory"] = to_json(query.memory);
   if (query.grad_dtype) document["grad_dtype"] = name_of(*query.grad_dtype);
   const std::string source(kQuerySource);
   const std::string text = document.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);

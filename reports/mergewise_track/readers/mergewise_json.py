@@ -38,6 +38,7 @@ class Workload(Struct):
     bytes: int | None = None
     forward_ns: float | None = None
     backward_ns: float | None = None
+    times: str = ""
 
 
 class Link(Struct):
@@ -252,6 +253,7 @@ def _details(case: TimedCase, result: Result) -> Details:
         plans={plan_text(plan): 1} if plan else {},
         layers=amounts({"forward": workload.forward_ns, "backward": workload.backward_ns, GRADIENTS: workload.bytes}),
         costs=costs,
+        modeled=workload.times == "modelled" and result.config.compute.get("mode") != "gemm",
         pinned=bool(costs) and all(one.profile != case.profile for one in result.calibrations),
         compute_ns=amounts({"compute": case.compute_alone_ns}).get("compute"),
         distrust=tuple(sorted(_distrust(case))),

@@ -72,8 +72,9 @@ TEST_F(AcceleratorFile, MayHaveBf16BesideItsOwnArithmetic) {
 
 TEST(Accelerator, ListsTheShippedOnes) {
   EXPECT_THAT(accelerator_ids(kShipped),
-              ElementsAre("a10", "a100", "b200", "h100", "h200", "l4", "l40s", "rtx3090", "rtx4090",
-                          "rtx5090", "t4", "v100"));
+              ElementsAre("a10", "a100", "a100_40gb", "a10g", "a40", "a5000", "a6000", "a800",
+                          "b200", "gh200", "h100", "h20", "h200", "h800", "l20", "l4", "l40s",
+                          "rtx3090", "rtx4090", "rtx5090", "t4", "v100", "v100_16gb"));
 }
 
 TEST(Accelerator, LoadsEveryShippedOne) {
@@ -90,13 +91,53 @@ TEST(Accelerator, LoadsEveryShippedOne) {
 
 TEST(Accelerator, GivesTheV100ItsPublishedResnet50) {
   const Workload workload =
-      make_workload(build_model("resnet50"), 64, load_accelerator("v100", kShipped));
+      make_workload(build_model("resnet50"), 112, load_accelerator("v100", kShipped));
   Nanoseconds iteration = workload.forward_ns;
   for (const WorkloadTensor& tensor : workload.tensors) {
     iteration += tensor.backward_ns;
   }
-  EXPECT_NEAR(iteration / (64e9 / 253.1), 1, 1e-12);
-  EXPECT_EQ(workload.times_from, "roofline v100 (fp32), scaled to 253.1 samples/s");
+  EXPECT_NEAR(iteration / (112e9 / 367), 1, 1e-12);
+  EXPECT_EQ(workload.times_from, "roofline v100 (fp32), scaled to 367 samples/s");
+}
+
+Nanoseconds both_passes(const Model& model, std::int64_t batch, const Accelerator& device) {
+  const Workload workload = make_workload(model, batch, device);
+  return workload.forward_ns + workload.backward_ns();
+}
+
+TEST(Accelerator, NeverTakesLessTimeForALargerBatch) {
+  Accelerator device = load_accelerator("v100", kShipped);
+  device.throughput.push_back({"resnet50", 900, {}, 140});  // It contradicts the others.
+  for (const Model& model : {build_model("resnet50"), build_model("bert_base")}) {
+    Nanoseconds before = 0;
+    for (std::int64_t batch = 1; batch < 160; batch += 3) {
+      const Nanoseconds time = both_passes(model, batch, device);
+      EXPECT_GE(time * (1 + 1e-12), before) << model.name << " at " << batch;
+      before = time;
+    }
+  }
+}
+
+TEST(Accelerator, MeetsThePublishedLimitsOfHostsAndCards) {
+  const Model resnet = build_model("resnet50");
+  EXPECT_NEAR(both_passes(resnet, 12, load_accelerator("a100", kShipped)), 161 * 0.22e6, 1);
+  EXPECT_NEAR(both_passes(resnet, 224, load_accelerator("rtx3090", kShipped)), 435e6, 44e6);
+  const Accelerator t4 = *load_accelerator("t4", kShipped).fp16;
+  EXPECT_NEAR(t4.peak_flops * t4.flops_fraction, 24e12, 0.1e12);
+}
+
+TEST(Accelerator, KeepsTheFactorsOfItsBase) {
+  const auto time_on = [](const char* id) {
+    return both_passes(build_model("resnet50"), 256, load_accelerator(id, kShipped));
+  };
+  EXPECT_EQ(time_on("a800"), time_on("a100"));
+  EXPECT_GT(time_on("a100_40gb"), 1.05 * time_on("a100"));
+  EXPECT_EQ(load_accelerator("a40", kShipped).fp16->peak_flops, 149.7e12);
+}
+
+TEST_F(AcceleratorFile, RefusesABaseThatIsUnknownOrItself) {
+  EXPECT_THAT(refusal("name: mine", "base: yours"), HasSubstr("mine.yaml:2:7: unknown"));
+  EXPECT_THAT(refusal("name: mine", "base: mine.yaml"), HasSubstr("circle"));
 }
 
 TEST(Accelerator, IsNotScaledToTrainingsOfAnotherCard) {
@@ -160,7 +201,7 @@ TEST_F(AcceleratorFile, RefusesAnUnknownIdWithTheValidOnes) {
     static_cast<void>(load_accelerator("mime", directory_));
     FAIL() << "accepted";
   } catch (const InputError& error) {
-    EXPECT_THAT(error.what(), AllOf(HasSubstr("accelerator 'mime'"), HasSubstr("'mine'")));
+    EXPECT_THAT(error.what(), AllOf(HasSubstr("accelerator 'mime'"), HasSubstr("Valid: mine")));
   }
   EXPECT_THROW(static_cast<void>(load_accelerator("mine", directory_ / "missing")), InputError);
   EXPECT_THROW(static_cast<void>(load_accelerator("missing.yaml", directory_)), InputError);
@@ -172,7 +213,7 @@ TEST_F(AcceleratorFile, RefusesWhatItDoesNotKnowAtItsPlace) {
               AllOf(HasSubstr("mine.yaml:3:1:"), HasSubstr("aritmetic"), HasSubstr("arithmetic")));
   EXPECT_THAT(refusal("fp32", "fp23"), AllOf(HasSubstr("mine.yaml:3:13:"), HasSubstr("fp32")));
   EXPECT_THAT(refusal("accelerator/1", "accelerator/2"), HasSubstr("mine.yaml:1:9:"));
-  EXPECT_THAT(refusal("name: mine", "name: other"), HasSubstr("mine.yaml:2:7:"));
+  EXPECT_EQ(refusal("name: mine", "name: other"), "accepted");
   EXPECT_THAT(refusal("model: resnet50", "model: resnet5"),
               AllOf(HasSubstr("mine.yaml:9:13:"), HasSubstr("'resnet50'")));
   EXPECT_THAT(refusal("model: bert_base, sequence_length: 64", "model: resnet50"),

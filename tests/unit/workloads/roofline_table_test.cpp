@@ -92,7 +92,8 @@ TEST_P(RooflineTable, IsTheOneOfTheDocumentation) {
 
 TEST(PublishedTrainings, AreKnownOnlyForTheGpusOfTheTable) {
   for (const std::string& id : accelerator_ids(kDescriptions)) {
-    EXPECT_NE(load_accelerator(id, kDescriptions).throughput.empty(), kHeld.contains(id)) << id;
+    const Accelerator device = load_accelerator(id, kDescriptions);
+    EXPECT_NE(device.throughput.empty() || device.measured_on, kHeld.contains(id)) << id;
   }
 }
 

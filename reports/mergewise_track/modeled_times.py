@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Detects that two releases of Mergewise gave one model different layer times, for which `run` then waited."""
+
+import math
+
+from mergewise_track.cases import Fields, value_text
+from mergewise_track.causes import GRADIENTS
+from mergewise_track.details import Details
+
+_PASSES = ("forward", "backward")
+_ROUNDING = 1e-4  # Details keep six digits.
+
+
+def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> str:
+    """Describes such a change. Returns "" if there is none, or if the user chose another GPU, mode or model."""
+    # The histories of earlier releases do not say whether the times were modeled, so one side suffices.
+    if not (old.modeled or new.modeled) or old.layers == new.layers:
+        return ""
+    differing = {key for key in old_software | new_software if old_software.get(key) != new_software.get(key)}
+    if (differing.isdisjoint({"mergewise", "revision"}) or differing & {"accelerator", "mode"}
+            or old.layers.get(GRADIENTS) != new.layers.get(GRADIENTS)):
+        return ""
+    before, after = (sum(one.layers.get(name, 0) for name in _PASSES) for one in (old, new))
+    if not before or not after or math.isclose(before, after, rel_tol=_ROUNDING):
+        return ""
+    return (f"the modeled layer times changed between releases of Mergewise, from {value_text(before, 'ns')} to "
+            f"{value_text(after, 'ns')}")
