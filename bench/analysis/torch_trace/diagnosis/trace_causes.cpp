@@ -198,14 +198,13 @@ void TraceFindings::add_pipeline() {
                                                         : run_.stages[verdict_.heavy.ranks[0]][0];
   const Nanoseconds bubble = typical([&](std::size_t i) { return waits_[i].bubbles[rank]; });
   if (!matters(bubble)) return;
-  diagnosis_.causes.push_back(
-      {"pipeline_bubble",
-       bubble,
-       fmt::format("The pipeline's bubble takes {}{}: {} waits that long for other stages.",
-                   run_.has_all_ranks() ? "" : "at most ", amount(bubble, diagnosis_.whole(rank)),
-                   ranks_text({rank})),
-       {},
-       diagnosis_.whole(rank)});
+  TraceCause& cause = diagnosis_.causes.emplace_back();
+  cause.id = "pipeline_bubble";
+  cause.ns = bubble;
+  cause.step = diagnosis_.whole(rank);
+  cause.text = fmt::format("The pipeline's bubble takes {}{}: {} waits that long for other stages.",
+                           run_.has_all_ranks() ? "" : "at most ",
+                           amount(bubble, diagnosis_.whole(rank)), ranks_text({rank}));
 }
 
 void TraceFindings::add_buckets() {
