@@ -170,7 +170,11 @@ void add_uncertainty(SettingAdvice& advice, std::span<const CaseRecord> cases,
     return std::ranges::count(one.doubts, "few_samples") < std::ssize(one.doubts);
   };
   if (std::ranges::none_of(question.candidates, has_other_doubts)) advice.doubt.clear();
-  advice.code.clear();
+  if (question.candidates[*question.baseline].lossy() && !advice.code.empty()) {
+    advice.action += " Your compressor is lossy, and needs these lines with any buckets:";
+  } else {
+    advice.code.clear();
+  }
   advice.notes.clear();
   write_table(advice, shown_candidates(advice));
 }

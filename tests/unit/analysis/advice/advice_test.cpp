@@ -226,6 +226,13 @@ TEST_F(MeasuredAdvice, KeepsTheDefaultOnlyIfAGainIsExcluded) {
   EXPECT_THAT(advice().headline, HasSubstr("noise could hide a gain of up to"));
 }
 
+TEST_F(MeasuredAdvice, UndecidedBucketsKeepTheLineOfTheChosenCompressor) {
+  add({1, 4}, 100, 0, "int8");
+  add({2, 4}, 97, 0.9, "int8");
+  EXPECT_EQ(advice().outcome, AdviceOutcome::kUndecided);
+  EXPECT_EQ(advice().code, "mergewise.compress_gradients(model, \"int8\")");
+}
+
 TEST_F(MeasuredAdvice, FewSamplesAreUndecided) {
   add({1, 4}, 100, 0);
   CaseRecord& rival = add({4}, 60, 0);
