@@ -16,7 +16,8 @@ accelerators: [v100]
 
 strategies: [wfbp, single, ddp, horovod, mg_wfbp, mergecomp, dear, bytescheduler, tuned, optimal]
 
-# The latency of 10 Gbit/s Ethernet with TCP, at each of these bandwidths (Gbit/s).
+# The latency of 10 Gbit/s Ethernet at each of these bandwidths (Gbit/s). TCP would achieve at most 30.
 clusters: [ethernet_10g]
+hardware: {transport: rdma, network_latency_us: 30.3}
 bandwidths_gbps: [1, 1.5, 2, 3, 4, 6, 8, 10, 15, 20, 25, 30, 40, 50, 75, 100, 150, 200, 300, 400]
 ranks: [2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 4096]

@@ -236,6 +236,10 @@ Accelerator accelerator_from(const Inherited& root, const std::string& name,
     accelerator.network_gbps = gbps->as_number(1e-6, 1e9);
   read_throughput(own, base, accelerator);
   if (const auto gbps = root.find("node_gbps")) accelerator.node_gbps = gbps->as_number(1e-6, 1e9);
+  if (const auto gbps = root.find("pcie_gbps")) accelerator.pcie_gbps = gbps->as_number(1e-6, 1e9);
+  if (const auto link = root.find("node_link")) {
+    accelerator.node_link = one_of(*link, "node_link", {"nvlink", "pcie", "host"});
+  }
   read_variants(root, base ? *base : Accelerator(), accelerator);
   return accelerator;
 }
@@ -263,6 +267,8 @@ std::vector<std::pair<std::string, Node>> with_bases(std::filesystem::path file,
                      "fp32",
                      "memory_bytes",
                      "node_gbps",
+                     "node_link",
+                     "pcie_gbps",
                      "network_gbps",
                      "base",
                      "names",

@@ -115,7 +115,8 @@ TimesKind times_kind_from(const Node& node) {
 void read_head(const Node& root, const std::filesystem::path& file, Workload& workload) {
   reject_other_kind(root, "model");
   root.allow_keys({"schema", "name", "batch", "times", "source", "forward_ns", "forward_us",
-                   "forward_ms", "tensors", "input_shape", "layers", "grad_dtype"});
+                   "forward_ms", "tensors", "input_shape", "layers", "grad_dtype",
+                   "includes_slowdown"});
   const Node schema = root.at("schema");
   if (schema.as_string() != kSchema) {
     schema.fail("'" + schema.as_string() + "' is no known schema, expected " + kSchema);
@@ -130,6 +131,10 @@ void read_head(const Node& root, const std::filesystem::path& file, Workload& wo
   if (const auto dtype = root.find("grad_dtype")) workload.grad_dtype = read_grad_dtype(*dtype);
   const auto source = root.find("source");
   workload.times_from = source ? detail::name_from(*source) : "file " + file.string();
+  // Older imports of traces say this only at the end of their source.
+  const auto slowed = root.find("includes_slowdown");
+  workload.includes_slowdown =
+      slowed ? slowed->as_bool() : workload.times_from.ends_with("with communication beside it");
 }
 
 void read_tensors(const std::vector<Node>& nodes, Workload& workload) {

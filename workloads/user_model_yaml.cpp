@@ -32,6 +32,7 @@ std::string head(const UserModel& user_model) {
                                  quoted(workload.name), workload.batch);
   text += fmt::format("times: {}\nsource: {}\nforward_ns: {}\n", name_of(workload.times),
                       quoted(workload.times_from), workload.forward_ns);
+  if (workload.includes_slowdown) text += "includes_slowdown: true\n";
   if (workload.grad_dtype != DType::kFloat32) {
     text += fmt::format("grad_dtype: {}\n", name_of(workload.grad_dtype));
   }

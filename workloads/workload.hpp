@@ -71,6 +71,8 @@ struct Accelerator {
   bool fitted = true;                ///< false if the file says that its fractions are only assumed
   /// The base on which `throughput` was measured, or null if that is this device.
   std::shared_ptr<const Accelerator> measured_on{};
+  std::string node_link{};  ///< that link's kind: "nvlink", "pcie", "host", or "" if the rate tells
+  double pcie_gbps = 0;     ///< the rate of a variant without NVLink; 0 if it is not known
 
   [[nodiscard]] bool has_16_bits() const { return arithmetic == "bf16" || arithmetic == "fp16"; }
 };
@@ -125,6 +127,7 @@ struct Workload {
   std::vector<std::vector<std::size_t>> backward_layers;
   DType grad_dtype = DType::kFloat32;             ///< does not affect `layers`
   std::optional<DType> compute_dtype{};           ///< the tensors' type, where times are modeled
+  bool includes_slowdown = false;                 ///< The times were measured during communication.
   [[nodiscard]] Nanoseconds backward_ns() const;  ///< of the whole backward pass
 };
 

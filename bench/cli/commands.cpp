@@ -4,6 +4,7 @@
 #include "bench/cli/help/completion.hpp"
 #include "bench/cli/help/help.hpp"
 #include "bench/cli/help/help_commands.hpp"
+#include "bench/core/quantity.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
@@ -67,17 +68,32 @@ ExitCode run_action(const Action& action) {
   }
 }
 
+// A flag whose name ends in a unit, such as --network-gbps, also takes a value in another unit.
+void accept_units(CLI::Option& option) {
+  const KeyUnit unit = unit_of_key(as_id(option.get_name()));
+  if (unit == KeyUnit::kNone) return;
+  option.transform([unit](const std::string& text) {
+    try {
+      const std::optional<double> number = parse_quantity(text, unit);
+      return number && may_have_unit(text) ? fmt::format("{}", *number) : text;
+    } catch (const InputError& error) {
+      throw CLI::ValidationError(error.what());
+    }
+  });
+}
+
 // Makes keyword values case-insensitive, and strips leading zeros from integers, since CLI11 would
 // read 032 as octal.
 void normalize_values(CLI::App& command) {
   const std::set<std::string> words{"KIND",      "paper",         "--format",   "--device",
                                     "--buffers", "--collectives", "--variants", "--nvtx",
                                     "--export",  "--grad-dtype",  "SHELL",      "--arithmetic",
-                                    "--only"};
+                                    "--only",    "--transport",   "--node-link"};
   for (CLI::Option* option : command.get_options()) {
     if (words.contains(option->get_name()))
       option->transform([](const std::string& word) { return as_id(word); });
     const std::string type = option->get_type_name();
+    if (type.starts_with("FLOAT")) accept_units(*option);
     if (!type.starts_with("INT") && !type.starts_with("UINT")) continue;
     option->transform([](std::string text) {
       const std::size_t first = std::min(text.find_first_not_of(" \t+-"), text.size());

@@ -70,10 +70,12 @@ std::string plan_summary(const PlannedCase& planned, const Profile& profile) {
   const Timeline& timeline = planned.timeline;
   const std::string distance = distance_text(planned);
   const std::size_t groups = planned.plan.ends().size();
+  const std::string slowed =
+      timeline.slowdown_ns >= 1 ? " slowed down by " + human_time(timeline.slowdown_ns) : "";
   return fmt::format(
       "compute {}, communication {} of which exposed {}\n{}{}: {} of {} tensors, iteration "
       "{}{}{}\n",
-      human_time(timeline.compute_ns), human_time(timeline.comm_busy_ns),
+      human_time(timeline.compute_ns) + slowed, human_time(timeline.comm_busy_ns),
       human_time(timeline.exposed_ns), planned.plan.strategy, compressor_text(profile),
       groups == 1 ? "one bucket" : fmt::format("{} buckets", groups), profile.tensors.size(),
       human_time(timeline.iteration_ns), distance.empty() ? "" : ", ", distance);
@@ -193,14 +195,16 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
   Simulation simulation = load_simulation(config);
   simulation.advises = false;
+  simulation.query = query;
   print_notes(simulation.notes);
   const Result result = simulate(simulation, 1);
   const CaseRecord& record = result.cases.front();
   if (record.status != CaseStatus::kOk) throw UnsupportedError(record.reason);
   const std::string assumed =
-      assumptions_of(query, simulation.workloads[0], simulation.networks[0].cluster, record.ranks);
+      assumptions_of(simulation, simulation.workloads[0], simulation.networks[0], record.ranks);
   fmt::print(stderr, "{}{}", simulated_assumptions(record),
              assumed.empty() ? "" : wrapped_line(assumed));
+  if (!simulation.fit.doubt.empty()) fmt::print(stderr, "{}", wrapped_line(simulation.fit.doubt));
   return result.profiles.at(record.profile);
 }
 

@@ -29,6 +29,7 @@ nlohmann::json plan_document(const PlannedCase& planned, const Profile& profile)
   json["iteration_ns"] = planned.timeline.iteration_ns;
   json["compute_ns"] = planned.timeline.compute_ns;
   json["comm_busy_ns"] = planned.timeline.comm_busy_ns;
+  if (planned.timeline.slowdown_ns > 0) json["slowdown_ns"] = planned.timeline.slowdown_ns;
   json["exposed_ns"] = planned.timeline.exposed_ns;
   json["optimal_iteration_ns"] = or_null(planned.optimal_ns);
   json["gap"] = or_null(planned.gap());

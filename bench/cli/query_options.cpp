@@ -38,15 +38,34 @@ void add_query_options(CLI::App& command, SimulationQuery& query, const std::str
       ->delimiter(',')
       ->check(rate);
   command
+      .add_option(
+          "--transport", hardware.transport,
+          "Kind of network (default: the cluster's, else tcp below 100 Gbit/s and rdma from there)")
+      ->check(CLI::IsMember({"tcp", "rdma"}));
+  command
       .add_option("--network-latency-us", hardware.network_latency_us,
-                  "Latency of one message (default: the cluster's, else TCP's below 100 Gbit/s and "
-                  "RDMA's from there)")
+                  "Latency of one message (default: the cluster's, else the transport's)")
       ->check(CLI::Range(0.0, 1e9));
   command
-      .add_option(
-          "--node-gbps", hardware.node_gbps,
-          "Rate between a node's GPUs in Gbit/s (default: the cluster's, else the GPU's usual one)")
+      .add_option("--node-gbps", hardware.node_gbps,
+                  "Achieved rate between a node's GPUs in Gbit/s (default: the cluster's, else the "
+                  "link's usual one)")
       ->check(rate);
+  command
+      .add_option("--node-link", hardware.node_link,
+                  "Link between a node's GPUs, where host is PCIe without peer-to-peer (default: "
+                  "the cluster's, else the GPU's usual one)")
+      ->check(CLI::IsMember({"nvlink", "pcie", "host"}));
+  command
+      .add_option("--compute-ms", query.measured.compute_ms,
+                  "Your measured step without communication, best under no_sync(); it scales the "
+                  "layer times")
+      ->check(CLI::Range(1e-3, 1e9));
+  command
+      .add_option("--step-ms", query.measured.step_ms,
+                  "Your measured step without compression; it determines the rate of the network, "
+                  "or of a single node's link")
+      ->check(CLI::Range(1e-3, 1e9));
   command
       .add_option("--sequence-length", query.sequence_length,
                   "Tokens per input sequence (default: the model's own)")

@@ -62,9 +62,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     config.own_compressors = false;
   }
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
-  Simulation simulation = load_simulation(config);
+  Simulation simulation = load_simulation(config, arguments.framework);
   if (arguments.config.empty()) simulation.query = arguments.query;
-  simulation.framework = arguments.framework;
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_outputs_are_not_inputs(out, {"result.json"}, config.source, config.workloads);

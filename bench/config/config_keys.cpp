@@ -38,8 +38,8 @@ const Keys& own_keys(ConfigReader reader) {
                            "placement",
                            "strategies_by_compressor"};
   static const Keys kOfSimulate{
-      "accelerators", "clusters", "simulated_ranks", "bandwidths_gbps", "compressor_costs",
-      "pack",         "unpack",   "update",          "hardware",        "memory"};
+      "accelerators", "clusters", "simulated_ranks", "bandwidths_gbps", "compressor_costs", "pack",
+      "unpack",       "update",   "hardware",        "memory",          "measured"};
   return reader == ConfigReader::kRun ? kOfRun : kOfSimulate;
 }
 

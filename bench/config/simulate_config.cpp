@@ -39,7 +39,7 @@ void read_accelerators(const Node& root, const std::filesystem::path& directory,
 }
 
 HardwareConfig read_hardware(const Node& node) {
-  node.allow_keys({"gpus_per_node", "node_gbps", "network_latency_us"});
+  node.allow_keys({"gpus_per_node", "node_gbps", "network_latency_us", "transport", "node_link"});
   HardwareConfig hardware;
   if (const auto gpus = node.find("gpus_per_node")) {
     hardware.gpus_per_node = detail::small_integer(*gpus, 1, 4096);
@@ -49,7 +49,25 @@ HardwareConfig read_hardware(const Node& node) {
   if (const auto latency = node.find("network_latency_us")) {
     hardware.network_latency_us = latency->as_number(0, 1e9);
   }
+  if (const auto kind = node.find("transport"))
+    hardware.transport = one_of(*kind, "transport", {"tcp", "rdma"});
+  if (const auto kind = node.find("node_link"))
+    hardware.node_link = one_of(*kind, "node_link", {"nvlink", "pcie", "host"});
   return hardware;
+}
+
+MeasuredSteps read_measured_steps(const Node& node) {
+  node.allow_keys({"compute_ms", "step_ms"});
+  MeasuredSteps measured;
+  if (const auto time = node.find("compute_ms")) measured.compute_ms = time->as_number(1e-3, 1e9);
+  if (const auto time = node.find("step_ms")) measured.step_ms = time->as_number(1e-3, 1e9);
+  if (measured.compute_ms && measured.step_ms && *measured.step_ms < *measured.compute_ms) {
+    node.fail(fmt::format(
+        "the step of {} ms (--step-ms) is shorter than its compute of {} ms (--compute-ms), "
+        "expected at least as long: measure both with the same batch and accumulation",
+        *measured.step_ms, *measured.compute_ms));
+  }
+  return measured;
 }
 
 void read_clusters_and_ranks(const Node& root, const std::filesystem::path& directory,
@@ -61,6 +79,7 @@ void read_clusters_and_ranks(const Node& root, const std::filesystem::path& dire
   }
   if (const auto node = root.find("hardware")) config.hardware = read_hardware(*node);
   if (!config.uses_own_costs()) {
+    if (const auto node = root.find("measured")) config.measured = read_measured_steps(*node);
     const auto own_ranks = root.find("simulated_ranks");
     config.ranks = detail::read_ranks(own_ranks ? *own_ranks : root.at("ranks"));
     if (const auto bandwidths = root.find("bandwidths_gbps")) {
@@ -71,7 +90,7 @@ void read_clusters_and_ranks(const Node& root, const std::filesystem::path& dire
     return;
   }
   const bool also_runs = !keys_only_for(ConfigReader::kRun, root).empty();
-  for (const std::string_view key : {"ranks", "simulated_ranks", "bandwidths_gbps"}) {
+  for (const std::string_view key : {"ranks", "simulated_ranks", "bandwidths_gbps", "measured"}) {
     if (also_runs && key == "ranks") continue;
     if (const auto node = root.find(key)) {
       node->fail(fmt::format("`{}` goes with `clusters`, which is missing here", key));
@@ -161,6 +180,15 @@ nlohmann::json to_json(const HardwareConfig& hardware) {
   if (hardware.gpus_per_node) object["gpus_per_node"] = *hardware.gpus_per_node;
   if (hardware.node_gbps) object["node_gbps"] = *hardware.node_gbps;
   if (hardware.network_latency_us) object["network_latency_us"] = *hardware.network_latency_us;
+  if (!hardware.transport.empty()) object["transport"] = hardware.transport;
+  if (!hardware.node_link.empty()) object["node_link"] = hardware.node_link;
+  return object;
+}
+
+nlohmann::json to_json(const MeasuredSteps& measured) {
+  nlohmann::json object = nlohmann::json::object();
+  if (measured.compute_ms) object["compute_ms"] = *measured.compute_ms;
+  if (measured.step_ms) object["step_ms"] = *measured.step_ms;
   return object;
 }
 
@@ -177,6 +205,7 @@ nlohmann::json to_json(const SimulateConfig& config) {
   if (!config.clusters.empty()) object["clusters"] = config.clusters;
   if (!config.uses_own_costs()) object["ranks"] = config.ranks;
   if (config.hardware) object["hardware"] = to_json(*config.hardware);
+  if (config.measured != MeasuredSteps{}) object["measured"] = to_json(config.measured);
   if (!config.bandwidths_gbps.empty()) object["bandwidths_gbps"] = config.bandwidths_gbps;
   if (config.memory != MemoryConfig{}) object["memory"] = to_json(config.memory);
   if (config.grad_dtype) object["grad_dtype"] = *config.grad_dtype;

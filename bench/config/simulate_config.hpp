@@ -21,7 +21,16 @@ struct HardwareConfig {
   std::optional<int> gpus_per_node;
   std::optional<double> node_gbps;  ///< The rate between the GPUs of a node, in Gbit/s.
   std::optional<double> network_latency_us;
+  std::string transport{};  ///< "tcp", "rdma", or "" if it is not given.
+  std::string node_link{};  ///< "nvlink", "pcie", "host", or "" if it is not given.
   friend bool operator==(const HardwareConfig&, const HardwareConfig&) = default;
+};
+
+/// The user's own step times, of the first workload on the first cluster and number of ranks.
+struct MeasuredSteps {
+  std::optional<double> compute_ms;  ///< Without communication.
+  std::optional<double> step_ms;     ///< With the present setting, and without compression.
+  friend bool operator==(const MeasuredSteps&, const MeasuredSteps&) = default;
 };
 
 /// A validated simulation config. Every combination of the entries of its lists is one case.
@@ -62,6 +71,7 @@ struct SimulateConfig {
   std::optional<Node> root;
   std::optional<HardwareConfig> hardware{};
   MemoryConfig memory{};
+  MeasuredSteps measured{};
 
   /// Returns whether the profiles' own collective costs are used.
   [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }
@@ -85,5 +95,6 @@ struct SimulateConfig {
 /// that parses them must add them.
 [[nodiscard]] nlohmann::json to_json(const SimulateConfig& config);
 [[nodiscard]] nlohmann::json to_json(const HardwareConfig& hardware);
+[[nodiscard]] nlohmann::json to_json(const MeasuredSteps& measured);
 
 }  // namespace mergewise

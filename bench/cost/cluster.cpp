@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 
 namespace mergewise {
@@ -87,27 +88,22 @@ CollectiveCosts hierarchical(const Cluster& cluster, int ranks) {
   const LinkCosts& inside = *cluster.node;
   LinkCosts between = cluster.network;
   between.gamma_ns_per_byte /= gpus;
-  LinkCosts between_gathers = cluster.network;
-  between_gathers.beta_ns_per_byte *= gpus;  // of what one GPU contributes
 
   Lines reduces = all_reduces(between, cluster.algorithm, nodes);
-  // Each GPU contributes the part of the data that it holds, then one part for each node.
+  // Each GPU contributes the part of the data that it holds.
   const double part = 1.0 / gpus;
   LinearCost last = all_gather_line(Algorithm::kRing, inside, gpus);
-  const LinearCost gather_inside{last.a_ns, last.b_ns_per_byte * nodes};
   last.b_ns_per_byte *= part;
   const LinearCost first = reduce_scatter_line(inside, gpus);
   for (LinearCost& line : reduces) line = first + line + last;
-  Lines gathers{all_gather_line(Algorithm::kRing, between_gathers, nodes) + gather_inside};
-  Lines scatters{first + reduce_scatter_line(between, nodes)};
 
+  const LinkCosts ring = slower(cluster.network, inside);
   if (!cluster.algorithm || *cluster.algorithm == Algorithm::kRing) {
-    const LinkCosts ring = slower(cluster.network, inside);
     reduces.push_back(all_reduce_line(Algorithm::kRing, ring, ranks));
-    gathers.push_back(all_gather_line(Algorithm::kRing, ring, ranks));
-    scatters.push_back(reduce_scatter_line(ring, ranks));
   }
-  return {lower_envelope(reduces), lower_envelope(gathers), lower_envelope(scatters),
+  // Without CollNet or NVLS, NCCL has only the flat ring for the two halves of an all-reduce.
+  return {lower_envelope(reduces), lower_envelope({all_gather_line(Algorithm::kRing, ring, ranks)}),
+          lower_envelope({reduce_scatter_line(ring, ranks)}),
           lower_envelope({all_to_all_across_nodes(cluster.network, inside, gpus, ranks)})};
 }
 
@@ -173,6 +169,24 @@ CollectiveCosts by_formulas(const Cluster& cluster, int ranks) {
   return hierarchical(cluster, ranks);
 }
 
+double highest_bus_gbps(const Cluster& cluster) {
+  double highest = 0;
+  const auto add = [&](Collective collective, int ranks, Nanoseconds per_byte) {
+    if (per_byte > 0) highest = std::max(highest, 8 * bus_factor(collective, ranks) / per_byte);
+  };
+  for (const auto& [collective, lines] : {std::pair{Collective::kAllReduce, &cluster.all_reduce},
+                                          {Collective::kAllGather, &cluster.all_gather},
+                                          {Collective::kReduceScatter, &cluster.reduce_scatter},
+                                          {Collective::kAllToAll, &cluster.all_to_all}}) {
+    for (const auto& [ranks, line] : *lines) add(collective, ranks, line.b_ns_per_byte);
+  }
+  for (const Measurement& one : cluster.measurements) {
+    const auto& [bytes, time] = one.cost.points.back();
+    add(one.collective, one.ranks, time / static_cast<double>(bytes));
+  }
+  return highest;
+}
+
 }  // namespace
 
 const Measurement* Cluster::measurement(Collective collective, int ranks) const {
@@ -221,17 +235,43 @@ Cluster with_bandwidth(Cluster cluster, double gbps) {
   if (!(gbps > 0)) {
     throw InputError(fmt::format("a bandwidth of {} Gbit/s, expected more than 0", gbps));
   }
-  if (!cluster.has_network) cluster.network = usual_network(gbps);
+  if (!cluster.has_network) {
+    cluster.transport = cluster.transport.value_or(usual_transport(gbps));
+    cluster.network = link_of(*cluster.transport, gbps);
+  }
   cluster.has_network = true;
-  cluster.network.beta_ns_per_byte = 8 / gbps;
+  const double achieved = cluster.transport ? achieved_gbps(*cluster.transport, gbps) : gbps;
+  cluster.network.beta_ns_per_byte = 8 / achieved;
+  cluster.line_gbps = achieved < gbps ? gbps : 0;
   return cluster;
 }
 
-// The latencies are those of the built-in clusters, whose files give their sources.
-LinkCosts usual_network(double gbps) { return {gbps < 100 ? 30'300.0 : 9'600.0, 8 / gbps, 0}; }
-
-LinkCosts usual_node_link(double gbps) {
-  return {gbps <= kFastestPcieGbps ? 5'700.0 : 3'400.0, 8 / gbps, 0};
+double line_gbps_of(const Cluster& cluster) {
+  if (cluster.line_gbps > 0) return cluster.line_gbps;
+  if (cluster.published()) return highest_bus_gbps(cluster);
+  // The rate is rounded to a bit/s, since 8 / (8 / x) need not be x.
+  const Nanoseconds beta = cluster.network.beta_ns_per_byte;
+  return beta > 0 ? std::round(8e9 / beta) / 1e9 : 0;
 }
+
+LinkKind transport_of(const Cluster& cluster) {
+  return cluster.transport.value_or(usual_transport(line_gbps_of(cluster)));
+}
+
+LinkKind node_link_of(const Cluster& cluster) {
+  return cluster.node_link.value_or(
+      usual_node_kind(cluster.node ? 8 / cluster.node->beta_ns_per_byte : 0));
+}
+
+double slowdown_on(const Cluster& cluster, int ranks) {
+  if (ranks == 1) return 0;
+  const bool spans_nodes = ranks > cluster.gpus_per_node;
+  return slowdown_of(spans_nodes ? transport_of(cluster) : node_link_of(cluster),
+                     line_gbps_of(cluster));
+}
+
+LinkCosts usual_network(double gbps) { return link_of(usual_transport(gbps), gbps); }
+
+LinkCosts usual_node_link(double gbps) { return link_of(usual_node_kind(gbps), gbps); }
 
 }  // namespace mergewise

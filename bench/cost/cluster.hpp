@@ -6,6 +6,7 @@
 
 #include "bench/core/units.hpp"
 #include "bench/cost/algorithm.hpp"
+#include "bench/cost/link_kind.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/cost/wire.hpp"
 
@@ -66,6 +67,9 @@ struct Cluster {
   std::string accelerator;
   std::map<int, LinearCost> all_to_all{};  ///< Published linear costs, like `all_reduce`.
   bool has_network = true;  ///< If it is false, the cluster is one node, and `network` is unused.
+  std::optional<LinkKind> transport{};  ///< Without it, `network` achieves its whole rate.
+  std::optional<LinkKind> node_link{};
+  double line_gbps = 0;  ///< The given rate, if `network` achieves another one. Otherwise it is 0.
   friend bool operator==(const Cluster&, const Cluster&) = default;
 
   /// Returns whether the cluster has costs only for the numbers of ranks that it lists.
@@ -81,17 +85,26 @@ struct Cluster {
 /// nothing. Across several multi-GPU nodes, an all-reduce is hierarchical: a reduce-scatter inside
 /// each node, an all-reduce between the nodes, and an all-gather inside each node. A flat ring is
 /// used instead where it is faster, unless the cluster names another algorithm.
+/// All-gather and reduce-scatter always use that ring.
 /// Throws InputError if `ranks` is below 1, if it would fill the last of several nodes only partly,
 /// or if the cluster lists its costs and lacks this number. The message then has the listed
 /// numbers.
 [[nodiscard]] CollectiveCosts costs_of(const Cluster& cluster, int ranks);
 
-/// Returns the cluster with another network bandwidth, in Gbit/s. Throws InputError if the
-/// bandwidth is not above 0, or if the cluster has published linear costs or measurements.
+/// Returns the cluster with another line rate, in Gbit/s, of which TCP may achieve less. Throws
+/// InputError if the bandwidth is not above 0, or if the cluster has published linear costs or
+/// measurements.
 [[nodiscard]] Cluster with_bandwidth(Cluster cluster, double gbps);
 
-/// A faster link inside a node is taken for NVLink. PCIe 5.0 x16 has this many Gbit/s.
-inline constexpr double kFastestPcieGbps = 512;
+/// Returns the network's rate in Gbit/s before any limit of TCP. Without links, it is the highest
+/// bus bandwidth of the cluster's costs. It is 0 without a network.
+[[nodiscard]] double line_gbps_of(const Cluster& cluster);
+/// These two functions return the stated kind of a link, or else the one that its rate suggests.
+[[nodiscard]] LinkKind transport_of(const Cluster& cluster);
+[[nodiscard]] LinkKind node_link_of(const Cluster& cluster);
+/// Returns the share of its speed that compute loses to a collective among this many ranks. One
+/// that spans nodes takes the network's.
+[[nodiscard]] double slowdown_on(const Cluster& cluster, int ranks);
 
 /// Returns a link between nodes with a positive rate in Gbit/s. Its latency is TCP's below 100
 /// Gbit/s, and RDMA's from there.

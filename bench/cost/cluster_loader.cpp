@@ -35,9 +35,11 @@ Nanoseconds time_from(const Node& node, const std::string& name) {
   return in_us ? 1e3 * in_us->as_number(0, kMaxTimeNs / 1e3) : in_ns->as_number(0, kMaxTimeNs);
 }
 
-LinkCosts link_from(const Node& node, LinkCosts (*usual)(double gbps)) {
+LinkCosts link_from(const Node& node, std::optional<LinkKind> kind,
+                    LinkKind (*usual)(double gbps)) {
   node.allow_keys({"alpha_us", "alpha_ns", "gbps", "gamma_ns_per_byte"});
-  LinkCosts link = usual(node.at("gbps").as_number(kMinLinkGbps, kMaxLinkGbps));
+  const double gbps = node.at("gbps").as_number(kMinLinkGbps, kMaxLinkGbps);
+  LinkCosts link = link_of(kind.value_or(usual(gbps)), gbps);
   if (node.find("alpha_us") || node.find("alpha_ns")) link.alpha_ns = time_from(node, "alpha");
   if (const auto gamma = node.find("gamma_ns_per_byte")) {
     link.gamma_ns_per_byte = gamma->as_number(0, kMaxTimeNs);
@@ -112,12 +114,24 @@ bool needs_links(const Node& root) {
          root.find("algorithm");
 }
 
+void read_link_kinds(const Node& root, Cluster& cluster) {
+  if (const auto node = root.find("transport")) {
+    cluster.transport = link_kind_from(one_of(*node, "transport", {"tcp", "rdma"}));
+  }
+  if (const auto node = root.find("node_link")) {
+    cluster.node_link = link_kind_from(one_of(*node, "node_link", {"nvlink", "pcie", "host"}));
+  }
+}
+
 void read_links(const Node& root, Cluster& cluster) {
   cluster.has_network = root.find("network") || !(root.find("node") || root.find("gpus_per_node"));
-  if (cluster.has_network) cluster.network = link_from(root.at("network"), usual_network);
+  if (cluster.has_network)
+    cluster.network = link_from(root.at("network"), cluster.transport, usual_transport);
   if (const auto gpus = root.find("gpus_per_node")) {
     cluster.gpus_per_node = static_cast<int>(gpus->as_integer(1, kMaxGpus));
-    if (cluster.gpus_per_node > 1 && !root.find("node")) {
+    if (cluster.gpus_per_node > 1 && cluster.node_link == LinkKind::kHost) {
+      cluster.node = link_of(LinkKind::kHost, usual_gbps(LinkKind::kHost));
+    } else if (cluster.gpus_per_node > 1 && !root.find("node")) {
       gpus->fail(fmt::format("{} GPUs per node need 'node', expected the links between them",
                              cluster.gpus_per_node));
     }
@@ -126,7 +140,7 @@ void read_links(const Node& root, Cluster& cluster) {
     if (cluster.gpus_per_node == 1) {
       node->fail("one GPU a node has no links inside, expected 'gpus_per_node' above 1 with it");
     }
-    cluster.node = link_from(*node, usual_node_link);
+    cluster.node = link_from(*node, cluster.node_link, usual_node_kind);
   }
   if (const auto algorithm = root.find("algorithm")) {
     // The published double-tree formula exceeds the network's bandwidth, so no real cluster may use
@@ -141,7 +155,7 @@ Cluster cluster_from(const Node& root, const std::filesystem::path& file) {
   reject_other_kind(root, "cluster");
   root.allow_keys({"schema", "name", "description", "source", "gpus_per_node", "network", "node",
                    "algorithm", "accelerator", "all_reduce", "all_gather", "reduce_scatter",
-                   "all_to_all"});
+                   "all_to_all", "transport", "node_link"});
   if (const auto schema = root.find("schema")) (void)one_of(*schema, "schema", {kSchema});
   Cluster cluster;
   // One id everywhere: results name the cluster, so the name must lead back to the file.
@@ -154,14 +168,19 @@ Cluster cluster_from(const Node& root, const std::filesystem::path& file) {
     cluster.accelerator =
         names_a_file(text) ? std::filesystem::absolute(file.parent_path() / text).string() : text;
   }
+  read_link_kinds(root, cluster);
   const bool has_links = needs_links(root);
   if (has_links) read_links(root, cluster);
   cluster.all_reduce = read_costs(root, Collective::kAllReduce, cluster);
   cluster.all_gather = read_costs(root, Collective::kAllGather, cluster);
   cluster.reduce_scatter = read_costs(root, Collective::kReduceScatter, cluster);
   cluster.all_to_all = read_costs(root, Collective::kAllToAll, cluster);
+  // The rates next to measurements are achieved ones.
+  if (has_links && cluster.has_network && cluster.transport && cluster.measurements.empty()) {
+    return with_bandwidth(cluster, line_gbps_of(cluster));
+  }
   if (has_links) return cluster;
-  for (const char* key : {"network", "node", "algorithm", "gpus_per_node"}) {
+  for (const char* key : {"network", "node", "algorithm", "gpus_per_node", "node_link"}) {
     if (root.find(key)) {
       root.at(key).fail(fmt::format(
           "'{}' would be ignored with published lines, expected one or the other", key));

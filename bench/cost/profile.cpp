@@ -55,7 +55,17 @@ void add_sharding(json& out, const Profile& profile) {
               {"all_reduce", to_json(costs.all_reduce)},
               {"shared_link", costs.shared_link}};
     for (const auto& [id, cost] : costs.quantized) mesh[id] = to_json(cost);
+    if (costs.slowdown) mesh["slowdown"] = *costs.slowdown;
     out["meshes"].push_back(std::move(mesh));
+  }
+}
+
+void add_overlap_costs(json& out, const Profile& profile) {
+  if (profile.slowdown > 0) out["slowdown"] = profile.slowdown;
+  if (profile.includes_slowdown) out["includes_slowdown"] = true;
+  if (profile.bucket_overhead_ns > 0) out["bucket_overhead_ns"] = profile.bucket_overhead_ns;
+  if (profile.bucket_copy_ns_per_byte > 0) {
+    out["bucket_copy_ns_per_byte"] = profile.bucket_copy_ns_per_byte;
   }
 }
 
@@ -117,7 +127,8 @@ bool operator==(const Profile& a, const Profile& b) {
     return std::tie(p.name, p.forward_ns, p.tensors, p.all_reduce, p.all_gather, p.reduce_scatter,
                     p.compressors, p.compressor, p.density, p.compressor_options, p.ranks, p.batch,
                     p.grad_dtype, p.accumulation, p.options, p.pack, p.unpack, p.update,
-                    p.all_to_all, p.param_dtype, p.meshes);
+                    p.all_to_all, p.param_dtype, p.meshes, p.slowdown, p.includes_slowdown,
+                    p.bucket_overhead_ns, p.bucket_copy_ns_per_byte);
   };
   return fields(a) == fields(b);
 }
@@ -158,6 +169,7 @@ json to_json(const Profile& profile) {
   add_collectives(out, profile);
   add_sharding(out, profile);
   add_compressors(out, profile);
+  add_overlap_costs(out, profile);
   if (!profile.options.values().empty()) out["options"] = to_json(profile.options);
   if (!profile.pack.is_zero()) out["pack"] = to_json(profile.pack);
   if (!profile.unpack.is_zero()) out["unpack"] = to_json(profile.unpack);

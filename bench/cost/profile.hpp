@@ -29,6 +29,8 @@ inline constexpr const char* kProfileSchema = "mergewise/profile/1";
 inline constexpr std::size_t kMostTensors = 5'000'000;
 /// The maximum total size of all tensors. Up to it, a double holds every size exactly.
 inline constexpr Bytes kMostBytes = Bytes{1} << 53;
+/// The largest share of its speed that compute may lose to a collective.
+inline constexpr double kMaxSlowdown = 0.95;
 
 /// One gradient tensor of a model.
 struct ProfileTensor {
@@ -87,6 +89,8 @@ struct MeshCosts {
   std::map<std::string, CostModel> quantized{};
   /// The fraction of an all-reduce, from 0 to 1, for which it occupies the link within a replica.
   double shared_link = 0;
+  /// The slowdown by a collective within a replica, if it differs from the profile's.
+  std::optional<double> slowdown{};
   friend bool operator==(const MeshCosts&, const MeshCosts&) = default;
 };
 
@@ -123,6 +127,15 @@ struct Profile {
   /// The type in which the layers compute, if it is known. `fsdp` gathers the parameters in it.
   std::optional<DType> param_dtype{};
   std::map<int, MeshCosts> meshes{};  ///< By the number of ranks that shard a replica.
+  /// The share of its speed that compute loses while a collective runs, from 0 to kMaxSlowdown.
+  double slowdown = 0;
+  /// Whether the layer times were measured during communication. A cluster then adds no slowdown.
+  bool includes_slowdown = false;
+  /// What each nonempty bucket costs the compute stream before it is sent.
+  Nanoseconds bucket_overhead_ns = 0;
+  /// The time of DDP's copy into a bucket, and again of that out of it. Unlike `pack` and `unpack`,
+  /// this and the overhead do not apply to FSDP2's schedule.
+  Nanoseconds bucket_copy_ns_per_byte = 0;
   friend bool operator==(const Profile& a, const Profile& b);
 };
 

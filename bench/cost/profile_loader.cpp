@@ -261,13 +261,14 @@ std::map<int, MeshCosts> read_meshes(const Node& list) {
   std::map<int, MeshCosts> meshes;
   for (const Node& node : list.as_list()) {
     node.allow_keys({"shard_ranks", "all_gather", "reduce_scatter", "all_reduce", "int8", "int4",
-                     "shared_link"});
+                     "shared_link", "slowdown"});
     MeshCosts mesh{read_model(node.at("all_gather")), read_model(node.at("reduce_scatter")),
                    read_model(node.at("all_reduce"))};
     for (const char* id : {"int8", "int4"}) {
       if (const auto cost = node.find(id)) mesh.quantized[id] = read_model(*cost);
     }
     if (const auto shared = node.find("shared_link")) mesh.shared_link = shared->as_number(0, 1);
+    if (const auto own = node.find("slowdown")) mesh.slowdown = own->as_number(0, kMaxSlowdown);
     const Node ranks = node.at("shard_ranks");
     if (!meshes.emplace(static_cast<int>(ranks.as_integer(1, kMaxProfileRanks)), mesh).second) {
       ranks.fail("an earlier mesh has the same shard_ranks, expected each once: leave one out");
@@ -276,13 +277,42 @@ std::map<int, MeshCosts> read_meshes(const Node& list) {
   return meshes;
 }
 
+void read_overlap_costs(const Node& root, Profile& profile) {
+  if (const auto node = root.find("slowdown")) profile.slowdown = node->as_number(0, kMaxSlowdown);
+  if (const auto node = root.find("includes_slowdown")) profile.includes_slowdown = node->as_bool();
+  if (const auto node = root.find("bucket_overhead_ns"))
+    profile.bucket_overhead_ns = cost_number(*node);
+  if (const auto node = root.find("bucket_copy_ns_per_byte"))
+    profile.bucket_copy_ns_per_byte = cost_number(*node);
+}
+
 void note_unknown_keys(const Node& root, Profile& profile) {
-  static const Words kKeys{"schema",      "name",       "forward_ns",     "tensors",
-                           "all_reduce",  "all_gather", "reduce_scatter", "all_to_all",
-                           "compressors", "compressor", "density",        "compressor_options",
-                           "ranks",       "batch",      "grad_dtype",     "accumulation",
-                           "options",     "pack",       "unpack",         "update",
-                           "param_dtype", "meshes"};
+  static const Words kKeys{"schema",
+                           "name",
+                           "forward_ns",
+                           "tensors",
+                           "all_reduce",
+                           "all_gather",
+                           "reduce_scatter",
+                           "all_to_all",
+                           "compressors",
+                           "compressor",
+                           "density",
+                           "compressor_options",
+                           "ranks",
+                           "batch",
+                           "grad_dtype",
+                           "accumulation",
+                           "options",
+                           "pack",
+                           "unpack",
+                           "update",
+                           "param_dtype",
+                           "meshes",
+                           "slowdown",
+                           "includes_slowdown",
+                           "bucket_overhead_ns",
+                           "bucket_copy_ns_per_byte"};
   for (const auto& [key, value] : root.as_map()) {
     const std::string& name = key.text();
     if (std::find(kKeys.begin(), kKeys.end(), name) != kKeys.end()) continue;
@@ -350,6 +380,7 @@ Profile profile_from(const Node& root) {
     profile.param_dtype = grad_dtypes().at(one_of(*node, "param_dtype", {"fp32", "bf16", "fp16"}));
   }
   if (const auto node = root.find("meshes")) profile.meshes = read_meshes(*node);
+  read_overlap_costs(root, profile);
   check_elements(root, profile);
   note_unknown_keys(root, profile);
   return profile;

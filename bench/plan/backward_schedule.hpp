@@ -3,6 +3,7 @@
 // to be sent. Only the timeline code in bench/plan uses this header.
 #pragma once
 
+#include "bench/plan/contention.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/plan/timeline.hpp"
@@ -35,6 +36,21 @@ class BackwardSchedule {
     before_send_ += pack;
     end_ = backward_start_ + model_.ready(group.end - 1) + before_send_;
     sink(Activity::kPack, index, backward_end, end_, pack);
+    return end_;
+  }
+
+  /// Does the same while the collectives in `contention` slow the work down.
+  template <typename Sink>
+  Nanoseconds add(const Group& group, std::size_t index, Contention& contention, Sink&& sink) {
+    if (model_.slowdown() == 0) return add(group, index, sink);
+    const auto run = [&](Activity activity, Nanoseconds work) {
+      const Nanoseconds begin = end_;
+      end_ = contention.run(begin, work);
+      sink(activity, index, begin, end_, work);
+    };
+    const Nanoseconds before = group.begin == 0 ? 0 : model_.ready(group.begin - 1);
+    run(Activity::kBackward, model_.ready(group.end - 1) - before);
+    run(Activity::kPack, model_.before_send(group.begin, group.end));
     return end_;
   }
 

@@ -4,6 +4,7 @@
 #include "bench/plan/fsdp_schedule.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/plan/contention.hpp"
 #include "bench/plan/timeline_limits.hpp"
 
 #include <fmt/format.h>
@@ -73,6 +74,7 @@ class MicroBatch {
     forward();
     backward();
     step_.timeline.iteration_ns = std::max({now_, scattered_, all_reduced_});
+    step_.timeline.slowdown_ns = contention_.lost();
     return std::move(step_);
   }
 
@@ -83,7 +85,8 @@ class MicroBatch {
     Nanoseconds copied_out = 0;
     const auto unshard = [&](const FsdpUnit& unit) {
       if (!is_first_ && !sharding_.reshard_after_backward) return;
-      now_ = std::max(now_, all_gather(unit));
+      const Nanoseconds gathered = all_gather(unit);
+      now_ = std::max(now_, gathered);
       may_gather_ = std::exchange(copied_out, now_);
     };
     unshard(job_.root);
@@ -149,9 +152,21 @@ class MicroBatch {
         job_.mesh == nullptr ? job_.model.collective_time(collective, input)
                              : (gathers ? job_.mesh->all_gather : job_.mesh->reduce_scatter)(input);
     count(collective, bytes, duration);
-    link_free_ = record(Lane::kCommunication, Activity::kTransfer, index,
-                        std::max(link_free_, earliest), duration);
+    const Nanoseconds begin = std::max(link_free_, earliest);
+    link_free_ = record(Lane::kCommunication, Activity::kTransfer, index, begin, begin + duration);
+    double slowdown = job_.model.slowdown();
+    if (job_.mesh != nullptr) slowdown = job_.mesh->slowdown.value_or(slowdown);
+    contention_.add(begin, link_free_, slowdown);
+    if (slowdown > 0 && begin < now_) slow_down_since(begin);
     return link_free_;
+  }
+
+  // A prefetch overlaps with compute that is already scheduled. The last span takes its delay.
+  void slow_down_since(Nanoseconds begin) {
+    now_ = std::max(now_, contention_.run(begin, now_ - begin));
+    std::vector<Span>& spans = step_.timeline.spans;
+    const auto last = std::ranges::find(spans.rbegin(), spans.rend(), Lane::kCompute, &Span::lane);
+    if (last != spans.rend()) last->end = now_;
   }
 
   void all_reduce(const FsdpUnit& unit) {
@@ -163,14 +178,16 @@ class MicroBatch {
             ? mesh.all_reduce(bytes)
             : mesh.quantized.at(sharding_.compressor)(shard * job_.model.wire().element_bytes());
     count(Collective::kAllReduce, bytes, duration);
-    all_reduced_ = record(Lane::kReplicas, Activity::kTransfer, unit.bucket,
-                          std::max(all_reduced_, scattered_), duration);
+    const Nanoseconds begin = std::max(all_reduced_, scattered_);
+    all_reduced_ =
+        record(Lane::kReplicas, Activity::kTransfer, unit.bucket, begin, begin + duration);
+    contention_.add(begin, all_reduced_, job_.model.slowdown(), Lane::kReplicas);
     link_free_ += mesh.shared_link * duration;
   }
 
   void compute(Activity activity, std::size_t index, Nanoseconds duration) {
     step_.timeline.compute_ns += duration;
-    now_ = record(Lane::kCompute, activity, index, now_, duration);
+    now_ = record(Lane::kCompute, activity, index, now_, contention_.run(now_, duration));
   }
 
   void count(Collective collective, Bytes bytes, Nanoseconds duration) {
@@ -181,8 +198,7 @@ class MicroBatch {
   }
 
   Nanoseconds record(Lane lane, Activity activity, std::size_t index, Nanoseconds begin,
-                     Nanoseconds duration) {
-    const Nanoseconds end = begin + duration;
+                     Nanoseconds end) {
     if (with_spans_ && end > begin)
       step_.timeline.spans.push_back({lane, activity, index, begin, end});
     return end;
@@ -198,6 +214,7 @@ class MicroBatch {
   bool is_last_;
   bool with_spans_;
   FsdpStep step_;
+  Contention contention_;
   Nanoseconds now_ = 0;          // the end of the compute stream so far
   Nanoseconds may_gather_ = 0;   // the earliest start of the next all-gather
   Nanoseconds link_free_ = 0;    // of the link within the replica
@@ -218,9 +235,10 @@ void append_spans(Timeline& timeline, const Timeline& one, int times) {
     }
   }
   if (shown == times) return;
-  const Nanoseconds computed = std::min(end, begin_of(shown) + (times - shown) * one.compute_ns);
+  const Nanoseconds busy = one.compute_ns + one.slowdown_ns;
+  const Nanoseconds computed = std::min(end, begin_of(shown) + (times - shown) * busy);
   timeline.spans.push_back({Lane::kCompute, Activity::kBackward, 0, begin_of(shown), computed});
-  if (one.iteration_ns > one.compute_ns) {
+  if (one.iteration_ns > busy) {
     timeline.spans.push_back({Lane::kCommunication, Activity::kTransfer, 0, computed, end});
   }
 }
@@ -230,6 +248,7 @@ void append_micro_batches(FsdpStep& step, const FsdpStep& one, int times) {
   if (!one.timeline.spans.empty()) append_spans(timeline, one.timeline, times);
   timeline.iteration_ns += times * one.timeline.iteration_ns;
   timeline.compute_ns += times * one.timeline.compute_ns;
+  timeline.slowdown_ns += times * one.timeline.slowdown_ns;
   timeline.comm_busy_ns += times * one.timeline.comm_busy_ns;
   for (const auto& [collective, traffic] : one.traffic) {
     step.traffic[collective].calls += times * traffic.calls;
@@ -269,7 +288,8 @@ FsdpStep predict_fsdp(const TimeModel& model, const MergePlan& plan, bool with_s
   if (count > 2) append_micro_batches(step, MicroBatch(job, 1, with_spans).run(), count - 2);
   if (count > 1) append_micro_batches(step, MicroBatch(job, count - 1, with_spans).run(), 1);
   Timeline& timeline = step.timeline;
-  timeline.exposed_ns = std::max(0.0, timeline.iteration_ns - timeline.compute_ns);
+  timeline.exposed_ns =
+      std::max(0.0, timeline.iteration_ns - timeline.compute_ns - timeline.slowdown_ns);
   for (std::size_t index = 0; index < job.buckets.size(); ++index) {
     const Nanoseconds begin = timeline.iteration_ns;
     const Nanoseconds update =

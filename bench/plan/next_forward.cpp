@@ -81,7 +81,35 @@ class NextForward {
     BackwardSchedule schedule(model_, backward_start_);
     for (std::size_t i = 0; i < phase.count(); ++i) {
       const std::size_t index = phase.ready(i);
-      ready_[index] = compute_end_ = schedule.add(plan_.groups[index], index, sink_);
+      ready_[index] = compute_end_ = schedule.add(plan_.groups[index], index, contention_, sink_);
+      if (plan_.chunking) {
+        occupy_with_chunks(index);
+      } else if (phase.in_ready_order) {
+        send_released(index + 1);
+      }
+    }
+  }
+
+  /// The link never idles while a chunk waits, so their order does not change when it is busy.
+  void occupy_with_chunks(std::size_t index) {
+    const Group& group = plan_.groups[index];
+    const Bytes bytes = model_.bytes(group.begin, group.end);
+    const Bytes partition = plan_.chunking.value().partition;
+    const Bytes whole = bytes / partition;
+    const Nanoseconds start = std::max(sent_, ready_[index]);
+    sent_ = start +
+            static_cast<double>(whole) * model_.collective_time(group.collective, partition) +
+            model_.collective_time(group.collective, bytes % partition);
+    contention_.add(start, sent_, model_.slowdown());
+  }
+
+  /// Sends the buckets before `end` that wait for no forward work, since they slow down the compute
+  /// that follows. Without a slowdown, it is enough to send a bucket when a layer needs it.
+  void send_released(std::size_t end) {
+    for (; model_.slowdown() > 0 && to_send_ < end; ++to_send_) {
+      const auto* waits = std::get_if<BeforeForward>(&plan_.groups[to_send_].release);
+      if (waits != nullptr && waits->issued_with && !forward_begin_[*waits->issued_with]) return;
+      send(to_send_);
     }
   }
 
@@ -89,6 +117,7 @@ class NextForward {
   Nanoseconds run_sharded() {
     for (int left = model_.micro_batches(); left > 0; --left) {
       updates_ = left == 1;
+      contention_ = {};
       std::fill(forward_begin_.begin(), forward_begin_.end(), std::nullopt);
       backward_sharded();
       forward();
@@ -119,8 +148,9 @@ class NextForward {
   }
 
   void compute(Activity activity, std::size_t index, Nanoseconds duration) {
-    sink_(activity, index, compute_end_, compute_end_ + duration, duration);
-    compute_end_ += duration;
+    const Nanoseconds begin = compute_end_;
+    compute_end_ = contention_.run(begin, duration);
+    sink_(activity, index, begin, compute_end_, duration);
   }
 
   /// Simulates the forward pass. It visits the layers in the reverse of ready order.
@@ -143,14 +173,17 @@ class NextForward {
         const std::size_t end = layer == 0 ? 0 : layer_ends[layer - 1];
         while (tensor > end) compute_end_ += model_.forward(--tensor);
       } while (layer > 0 && !waits(layer - 1));
-      sink_(Activity::kForward, phase.needed(waited - 1), begin, compute_end_,
-            compute_end_ - begin);
+      const Nanoseconds work = compute_end_ - begin;
+      send_released(plan_.groups.size());
+      if (model_.slowdown() > 0) compute_end_ = contention_.run(begin, work);
+      sink_(Activity::kForward, phase.needed(waited - 1), begin, compute_end_, work);
     }
   }
 
   /// Waits for the bucket on the compute stream and unpacks it.
   void receive(std::size_t index) {
     for (; to_send_ <= index; ++to_send_) send(to_send_);
+    send_released(plan_.groups.size());
     const Group& group = plan_.groups[index];
     compute_end_ = std::max(compute_end_, arrived_[index]);
     compute(Activity::kUnpack, index, updates_ ? model_.after_send(group.begin, group.end) : 0);
@@ -165,6 +198,7 @@ class NextForward {
     const Nanoseconds start = std::max(sent_, earliest);
     const Nanoseconds duration = transfer_time(index);
     sent_ = start + duration;
+    contention_.add(start, sent_, model_.slowdown());
     sink_(Activity::kTransfer, index, start, sent_, duration);
     return sent_;
   }
@@ -202,6 +236,7 @@ class NextForward {
   const TimeModel& model_;
   const MergePlan& plan_;
   const SpanSink& sink_;
+  Contention contention_;
   Bytes ranks_ = 1;
   bool updates_ = true;  // this forward pass follows the iteration's last backward pass
   Nanoseconds backward_start_;

@@ -97,6 +97,9 @@ TimeModel::TimeModel(const Profile& profile)
       pack_(profile.pack),
       unpack_(profile.unpack),
       update_(profile.update),
+      fill_(LinearCost{profile.bucket_overhead_ns, profile.bucket_copy_ns_per_byte}),
+      drain_(LinearCost{0, profile.bucket_copy_ns_per_byte}),
+      slowdown_(profile.slowdown),
       forward_(profile.forward_ns),
       accumulation_(profile.accumulation),
       tensor_forward_(forward_times(profile)),
@@ -255,8 +258,8 @@ void TimeModel::costs_by_end(std::size_t begin, std::span<const std::size_t> end
   sizes.resize(ends.size());
   std::ranges::transform(ends, sizes.begin(),
                          [&](std::size_t end) { return static_cast<double>(bytes(begin, end)); });
-  for (const CostModel* cost : {&pack_, &compress_}) cost->add_to(costs.before_send, sizes);
-  for (const CostModel* cost : {&decompress_, &unpack_, &update_}) {
+  for (const CostModel* cost : {&pack_, &compress_, &fill_}) cost->add_to(costs.before_send, sizes);
+  for (const CostModel* cost : {&decompress_, &unpack_, &update_, &drain_}) {
     cost->add_to(costs.after_send, sizes);
   }
   if (wire_.spec().bits != 0) {
@@ -326,7 +329,7 @@ const LinearCost* TimeModel::dense_line() const {
 
 bool TimeModel::only_transfers() const {
   return pack_.is_zero() && compress_.is_zero() && decompress_.is_zero() && unpack_.is_zero() &&
-         update_.is_zero();
+         update_.is_zero() && fill_.is_zero() && slowdown_ == 0;
 }
 
 }  // namespace mergewise

@@ -147,16 +147,23 @@ class TimeModel {
   /// the bucket can be sent.
   [[nodiscard]] Nanoseconds before_send(std::size_t begin, std::size_t end) const {
     const Bytes dense = bytes(begin, end);
-    return pack_(dense) + compress_(dense);
+    return pack_(dense) + compress_(dense) + fill_(dense);
   }
   /// Returns the time to decompress and unpack a bucket and to update its parameters. This work
   /// runs on the compute stream after the bucket has arrived.
   [[nodiscard]] Nanoseconds after_send(std::size_t begin, std::size_t end) const {
     const Bytes dense = bytes(begin, end);
-    return decompress_(dense) + unpack_(dense) + update_(dense);
+    return decompress_(dense) + unpack_(dense) + update_(dense) + drain_(dense);
   }
 
-  /// These two functions return before_send() and after_send() without the compressor's work.
+  /// Returns the share of its speed that compute loses while a collective runs.
+  [[nodiscard]] double slowdown() const { return slowdown_; }
+  /// These two functions return the parts of before_send() and after_send() that are neither the
+  /// compressor's work nor the update, for a bucket of this many uncompressed bytes.
+  [[nodiscard]] Nanoseconds copy_in(Bytes dense) const { return pack_(dense) + fill_(dense); }
+  [[nodiscard]] Nanoseconds copy_out(Bytes dense) const { return unpack_(dense) + drain_(dense); }
+
+  /// These two functions return what FSDP2 pays of before_send() and after_send().
   [[nodiscard]] Nanoseconds pack(std::size_t begin, std::size_t end) const {
     return pack_(bytes(begin, end));
   }
@@ -176,8 +183,8 @@ class TimeModel {
   /// Returns the linear cost of the all-reduce if gradients are uncompressed and that cost is a
   /// line. Otherwise it returns nullptr.
   [[nodiscard]] const LinearCost* dense_line() const;
-  /// Returns whether packing, compression, decompression, unpacking and the update all cost
-  /// nothing. A simpler recurrence then finds the optimal plan.
+  /// Returns whether buckets cost the compute stream nothing, and do not slow it down.
+  /// A simpler recurrence then finds the optimal plan.
   [[nodiscard]] bool only_transfers() const;
 
  private:
@@ -196,6 +203,8 @@ class TimeModel {
   CostModel reduce_, gather_;  // What follows the all-to-all of int8 and int4.
   std::optional<CostModel> rounds_;  // If it is set, it replaces the three costs above.
   CostModel pack_, compress_, decompress_, unpack_, update_;
+  CostModel fill_, drain_;  // DDP's overhead with its copy into a bucket, and its copy out.
+  double slowdown_ = 0;
   Nanoseconds forward_ = 0;
   int accumulation_ = 1;
   std::vector<Nanoseconds> tensor_forward_;

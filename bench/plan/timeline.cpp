@@ -38,7 +38,12 @@ Nanoseconds end_of_backward(const TimeModel& model, const MergePlan& plan,
 }
 
 /// Calls sink(activity, bucket, begin, end, duration) for all work after the last forward pass,
-/// bucket by bucket, and returns the time at which the last work ends.
+/// bucket by bucket, and returns the time at which the last work ends. With a slowdown, only that
+/// time and the transfers are right.
+///
+/// A finished collective has delayed compute by its duration times the slowdown. One that still
+/// runs has delayed it less, but then the next bucket waits for the link anyway. Counting the whole
+/// delay at once is therefore exact.
 template <typename Sink>
 Nanoseconds walk(const TimeModel& model, const MergePlan& plan, Sink&& sink) {
   if (!model.has_transfer_cost()) {
@@ -47,22 +52,52 @@ Nanoseconds walk(const TimeModel& model, const MergePlan& plan, Sink&& sink) {
   const Nanoseconds backward_start = model.accumulating() + model.forward();
   BackwardSchedule schedule(model, backward_start);
   Nanoseconds sent = 0;
+  Nanoseconds delayed = 0;
   Nanoseconds unpacked = end_of_backward(model, plan, backward_start);
   for (std::size_t index = 0; index < plan.groups.size(); ++index) {
     const Group& group = plan.groups[index];
     if (group.collective != model.collective()) reject_collective(model, plan, index);
-    const Nanoseconds ready = schedule.add(group, index, sink);
+    const Nanoseconds ready = schedule.add(group, index, sink) + delayed;
     const Nanoseconds start = std::max({sent, ready, earliest_start(group, backward_start)});
     const Nanoseconds transfer = model.transfer(group.begin, group.end);
     sent = start + transfer;
     sink(Activity::kTransfer, index, start, sent, transfer);
 
-    const Nanoseconds unpack_start = std::max(unpacked, sent);
+    const Nanoseconds delay = model.slowdown() * transfer;
+    delayed += delay;
+    const Nanoseconds unpack_start = std::max(unpacked + delay, sent);
     const Nanoseconds unpack = model.after_send(group.begin, group.end);
     unpacked = unpack_start + unpack;
     sink(Activity::kUnpack, index, unpack_start, unpacked, unpack);
   }
   return unpacked;
+}
+
+/// Like walk(), but the spans of compute are longer where a collective overlaps with them.
+template <typename Sink>
+Nanoseconds walk_slowed(const TimeModel& model, const MergePlan& plan, Sink&& sink) {
+  Contention contention;
+  std::vector<Nanoseconds> arrivals;
+  const Nanoseconds last = walk(model, plan,
+                                [&](Activity activity, std::size_t index, Nanoseconds begin,
+                                    Nanoseconds end, Nanoseconds duration) {
+                                  if (activity != Activity::kTransfer) return;
+                                  contention.add(begin, end, model.slowdown());
+                                  arrivals.push_back(end);
+                                  sink(activity, index, begin, end, duration);
+                                });
+  BackwardSchedule schedule(model, model.accumulating() + model.forward());
+  Nanoseconds now = 0;
+  for (std::size_t index = 0; index < plan.groups.size(); ++index) {
+    now = schedule.add(plan.groups[index], index, contention, sink);
+  }
+  for (std::size_t index = 0; index < plan.groups.size(); ++index) {
+    const Nanoseconds begin = std::max(now, arrivals[index]);
+    const Nanoseconds unpack = model.after_send(plan.groups[index].begin, plan.groups[index].end);
+    now = std::min(contention.run(begin, unpack), last);  // Only rounding could exceed the end.
+    sink(Activity::kUnpack, index, begin, now, unpack);
+  }
+  return last;
 }
 
 /// Records the passes of the micro-batches that send nothing. With `from_backward`, the iteration
@@ -130,6 +165,7 @@ Timeline predict(const TimeModel& model, const MergePlan& plan) {
   if (plan.sharding) return predict_fsdp(model, plan, true).timeline;
   Timeline timeline;
   const bool next_forward = reaches_next_forward(plan);
+  const bool slowed = model.slowdown() > 0;
   std::vector<Span> unpacking;  // on the compute stream, after all other work
   timeline.spans.reserve(2 * plan.groups.size() + 1);
   const auto record = [&](Activity activity, std::size_t group, Nanoseconds begin, Nanoseconds end,
@@ -139,6 +175,7 @@ Timeline predict(const TimeModel& model, const MergePlan& plan) {
     if (transfer) timeline.comm_busy_ns += duration;
     if (activity == Activity::kPack || unpack) timeline.compute_ns += duration;
     if (end <= begin) return;
+    if (slowed && !transfer) timeline.slowdown_ns += std::max(0.0, end - (begin + duration));
     auto& spans = unpack && !next_forward ? unpacking : timeline.spans;
     spans.push_back(
         {transfer ? Lane::kCommunication : Lane::kCompute, activity, group, begin, end});
@@ -149,7 +186,7 @@ Timeline predict(const TimeModel& model, const MergePlan& plan) {
   } else {
     const Nanoseconds start = model.accumulating();
     record(Activity::kForward, 0, start, start + model.forward(), model.forward());
-    timeline.iteration_ns = walk(model, plan, record);
+    timeline.iteration_ns = slowed ? walk_slowed(model, plan, record) : walk(model, plan, record);
   }
   timeline.compute_ns +=
       model.accumulating() + model.forward() + model.ready(model.tensor_count() - 1);

@@ -47,6 +47,8 @@ struct Timeline {
   Nanoseconds compute_ns = 0;
   Nanoseconds comm_busy_ns = 0;  ///< The total time of the collectives.
   Nanoseconds exposed_ns = 0;    ///< The communication time that overlaps with no compute.
+  /// The time by which collectives lengthen the spans of compute. It is not part of compute_ns.
+  Nanoseconds slowdown_ns = 0;
 };
 
 /// Predicts the timeline of a plan, which must be valid for the model's tensors according to

@@ -77,9 +77,11 @@ MergePlan Horovod::do_plan(const Task& task) const {
   Nanoseconds start = 0;       // of the cycle
   Nanoseconds sent = 0;        // end of the previous bucket
   Nanoseconds compressed = 0;  // packing and compression of the buckets before the open one
+  Nanoseconds busy = 0;        // the time of their collectives
   std::size_t begin = 0;       // of the open bucket
   const auto ready = [&](std::size_t end) {
-    return model.ready(end - 1) + compressed + model.before_send(begin, end);
+    const Nanoseconds delayed = model.slowdown() * (busy - std::max(sent - start, 0.0));
+    return model.ready(end - 1) + compressed + model.before_send(begin, end) + delayed;
   };
   const auto joins = [&](std::size_t next) {
     const Nanoseconds ready_together = ready(next + 1);
@@ -99,6 +101,7 @@ MergePlan Horovod::do_plan(const Task& task) const {
       plan.groups.push_back({begin, end, model.collective(), NotBefore{start}});
       compressed += model.before_send(begin, end);
       sent = std::max(sent, start) + model.transfer(begin, end);
+      busy += model.transfer(begin, end);
       begin = end;
     }
     start = std::max(start + cycle, waits ? sent : 0);

@@ -35,15 +35,16 @@ BucketCosts::BucketCosts(const TimeModel& model, Candidates candidates)
 BucketCost BucketCosts::bucket(std::size_t j, std::size_t i) const {
   const std::size_t begin = boundaries()[j];
   const std::size_t end = boundaries()[i];
-  return {model_.before_send(begin, end), model_.transfer(begin, end),
-          model_.after_send(begin, end)};
+  const Nanoseconds transfer = model_.transfer(begin, end);
+  return {model_.before_send(begin, end), transfer, model_.after_send(begin, end),
+          model_.slowdown() * transfer};
 }
 
 CostRow BucketCosts::row(std::size_t j) {
   const EndRange ends = end_range(j);
   model_.costs_by_end(boundaries()[j], std::span(boundaries()).subspan(ends.first, ends.size()),
                       row_);
-  return {row_, ends.first};
+  return {row_, ends.first, model_.slowdown()};
 }
 
 }  // namespace mergewise::detail

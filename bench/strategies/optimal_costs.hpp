@@ -39,22 +39,25 @@ struct Candidates {
 [[nodiscard]] Candidates all_buckets(std::vector<std::size_t> boundaries);
 
 struct BucketCost {
-  Nanoseconds before;    ///< Packing and compression.
-  Nanoseconds transfer;  ///< The collective.
-  Nanoseconds after;     ///< Decompression, unpacking and the update.
+  Nanoseconds before;     ///< Packing and compression.
+  Nanoseconds transfer;   ///< The collective.
+  Nanoseconds after;      ///< Decompression, unpacking and the update.
+  Nanoseconds delay = 0;  ///< What compute loses if all of the collective overlaps with it.
 };
 
 /// A view of the costs of the buckets that start at one boundary. to(i) is the bucket that ends at
 /// boundary i.
 class CostRow {
  public:
-  CostRow(const CostsByEnd& costs, std::size_t first)
+  CostRow(const CostsByEnd& costs, std::size_t first, double slowdown)
       : before_(costs.before_send.data()),
         transfer_(costs.transfer.data()),
         after_(costs.after_send.data()),
-        first_(first) {}
+        first_(first),
+        slowdown_(slowdown) {}
   [[nodiscard]] BucketCost to(std::size_t i) const {
-    return {before_[i - first_], transfer_[i - first_], after_[i - first_]};
+    return {before_[i - first_], transfer_[i - first_], after_[i - first_],
+            slowdown_ * transfer_[i - first_]};
   }
 
  private:
@@ -62,6 +65,7 @@ class CostRow {
   const Nanoseconds* transfer_;
   const Nanoseconds* after_;
   std::size_t first_;
+  double slowdown_;
 };
 
 /// Computes the costs of the candidate buckets, one row at a time. The boundaries are numbered from

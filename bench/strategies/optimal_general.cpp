@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds the optimal plan if packing, compression or updates cost time. It keeps a Pareto front of
+// Finds the optimal plan if buckets cost the compute stream any time. It keeps a Pareto front of
 // prefixes (partial plans) at each boundary, and prunes it with lower bounds on the suffixes that
 // can follow. Times count from the start of the backward pass (docs/strategies.md).
 #include "bench/core/error.hpp"
@@ -22,9 +22,11 @@
 // plans. Four times describe a prefix: A is the sum of x, B is the sum of x + y, C is the arrival
 // of the last bucket, and E is when that bucket would be unpacked if unpacking only had to wait for
 // arrivals. A and B depend on the plan, because the x and y of a bucket need not be the sums over
-// its tensors. Appending a bucket that is ready at R and is sent in T gives
+// its tensors. A bucket that is ready at R and is sent in T also delays the compute after it by
+// s T, where s is the slowdown. A and B include these delays. Appending that bucket gives
 //
-//   A' = A + x,   B' = B + x + y,   C' = max(C, R + A') + T,   E' = max(E, C') + y
+//   A' = A + x + s T,       C' = max(C, R + A + x) + T,
+//   B' = B + x + s T + y,   E' = max(E + s T, C') + y
 //
 // and a plan of all tensors ends at max(R + B, E). These formulas are monotonic for cost functions
 // of any form. A prefix that is no later than another in all four times therefore ends no later for

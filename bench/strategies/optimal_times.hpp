@@ -18,10 +18,10 @@ inline constexpr Nanoseconds kNever = std::numeric_limits<Nanoseconds>::infinity
 /// The state of a partial plan. The members' comments describe a prefix. For a suffix, each member
 /// is the minimum time from the prefix's member of the same name to the end of the iteration.
 struct Times {
-  Nanoseconds packed = 0;  ///< The total time of packing and compression.
+  Nanoseconds packed = 0;  ///< The total time of packing, compression and slowdown.
   Nanoseconds worked = 0;  ///< `packed` plus the total time of unpacking.
   Nanoseconds sent = 0;    ///< The arrival of the last bucket.
-  Nanoseconds done = 0;    ///< The end of unpacking, if only arrivals delayed it.
+  Nanoseconds done = 0;    ///< The end of unpacking, if only collectives delayed it.
 };
 
 inline constexpr Times kInfiniteTimes{kNever, kNever, kNever, kNever};
@@ -48,9 +48,10 @@ inline Nanoseconds end_of(const Times& prefix, const Times& suffix) {
 inline Times append_bucket(const Times& prefix, const BucketCost& bucket, Nanoseconds ready) {
   Times next;
   next.packed = prefix.packed + bucket.before;
-  next.worked = prefix.worked + bucket.before + bucket.after;
+  next.worked = prefix.worked + bucket.before + bucket.after + bucket.delay;
   next.sent = std::max(prefix.sent, ready + next.packed) + bucket.transfer;
-  next.done = std::max(prefix.done, next.sent) + bucket.after;
+  next.packed += bucket.delay;
+  next.done = std::max(prefix.done + bucket.delay, next.sent) + bucket.after;
   return next;
 }
 
@@ -58,10 +59,11 @@ inline Times append_bucket(const Times& prefix, const BucketCost& bucket, Nanose
 inline Times prepend_bucket(const Times& suffix, const BucketCost& bucket, Nanoseconds ready) {
   const Nanoseconds arrived = std::max(suffix.sent, bucket.after + suffix.done);
   Times whole;
-  whole.packed = bucket.before + std::max(suffix.packed, ready + bucket.transfer + arrived);
-  whole.worked = bucket.before + bucket.after + suffix.worked;
+  whole.packed =
+      bucket.before + std::max(bucket.delay + suffix.packed, ready + bucket.transfer + arrived);
+  whole.worked = bucket.before + bucket.after + suffix.worked + bucket.delay;
   whole.sent = bucket.transfer + arrived;
-  whole.done = bucket.after + suffix.done;
+  whole.done = bucket.after + suffix.done + bucket.delay;
   return whole;
 }
 

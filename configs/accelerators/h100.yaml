@@ -16,6 +16,7 @@ host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000         # assumed, as in v100.yaml
 node_gbps: 2966                  # NVLink, as in the cluster h100_nvlink
 network_gbps: 400                # for each GPU of NVIDIA's DGX
+pcie_gbps: 384                   # PCIe 5.0 x16, of which NCCL assumes 48 GB/s
 
 achieved:                        # round numbers fitted to the throughputs below, not measurements
   conv: {flops: 0.17}            # as in a100.yaml; the peak grew 3.2 times, the memory bandwidth 1.6 times

@@ -15,6 +15,7 @@ host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000
 node_gbps: 2966                  # NVLink: 18 links, for each of which NCCL assumes 20.6 GB/s
 network_gbps: 400                # for each GPU of NVIDIA's DGX
+pcie_gbps: 384                   # PCIe 5.0 x16, of which NCCL assumes 48 GB/s
 
 achieved:
   conv: {flops: 0.17}

@@ -14,7 +14,8 @@ memory_bytes_per_s: 1008e9
 bandwidth_fraction: 0.7
 host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000
-node_gbps: 96                    # assumed: half of PCIe 4.0's 24 GB/s, since GeForce cards copy through the host's memory
+node_link: host                  # GeForce cards have no peer-to-peer, and copy through the host's memory
+node_gbps: 48                    # fitted to published trainings on such cards
 
 achieved:
   conv: {flops: 0.75}

@@ -17,6 +17,7 @@ host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000         # assumed: a pass is some kernels of an eager framework, each 5 to 10 us to launch and drain
 node_gbps: 960                   # NVLink, as in the cluster v100_nvlink
 network_gbps: 50                 # for each GPU of NVIDIA's DGX
+pcie_gbps: 96                    # PCIe 3.0 x16, of which NCCL assumes 12 GB/s
 
 achieved:                        # round numbers fitted to the throughputs below, not measurements
   conv: {flops: 0.55}            # mostly 1x1: little arithmetic for each byte, and the weight gradient is a thin GEMM

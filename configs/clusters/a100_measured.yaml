@@ -6,6 +6,8 @@ source: "in-place times (all-to-all: out-of-place) of nccl-tests on two systems 
 
 accelerator: a100_40gb
 gpus_per_node: 8
+transport: rdma
+node_link: nvlink
 # Costs without measured points come from the formulas for these links, scaled to the nearest measurement.
 network: {alpha_us: 9.6, gbps: 1426}  # gbps: the bus bandwidth of the runs
 node: {alpha_us: 3.4, gbps: 1889}  # gbps: the bus bandwidth of the runs

@@ -6,6 +6,8 @@ source: "in-place times of nccl-tests with NCCL 2.9.9 in the README of github.co
 
 accelerator: a100_40gb
 gpus_per_node: 8
+transport: rdma
+node_link: nvlink
 # Costs without measured points come from the formulas for these links, scaled to the nearest measurement.
 network: {alpha_us: 9.6, gbps: 400}  # gbps: the instance's line rate
 node: {alpha_us: 3.4, gbps: 1880}  # gbps: assumed

@@ -6,6 +6,8 @@ source: "in-place times of nccl-tests in github.com/KeitaW/p5-nccl-test-2024-07-
 
 accelerator: h100
 gpus_per_node: 8
+transport: rdma
+node_link: nvlink
 # Costs without measured points come from the formulas for these links, scaled to the nearest measurement.
 network: {alpha_us: 9.6, gbps: 3200}  # gbps: the instance's line rate
 node: {alpha_us: 3.4, gbps: 3956}  # gbps: assumed

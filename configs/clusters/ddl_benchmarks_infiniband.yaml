@@ -4,6 +4,7 @@ name: ddl_benchmarks_infiniband
 description: "InfiniBand, 4 GPUs per node: the all-reduce costs that MG-WFBP's planner assumes in ddl-benchmarks"
 source: "constants in github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247), mgwfbp/hv_distributed_optimizer.py; as published, not checked: called those of 56 Gbit/s, and used for 100 Gbit/s too; to 8 ranks those of MG-WFBP, beyond they are set by hand"
 
+transport: rdma
 all_reduce:
   - {ranks: 2, a_us: 2.554691138304671, b_ns_per_byte: 0.09837548167872609}
   - {ranks: 4, a_us: 42.04298980348825, b_ns_per_byte: 0.20589360830118177}

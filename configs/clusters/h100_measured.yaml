@@ -6,6 +6,8 @@ source: "in-place times (all-to-all: out-of-place) of nccl-tests in github.com/x
 
 accelerator: h100
 gpus_per_node: 8
+transport: rdma
+node_link: nvlink
 # Costs without measured points come from the formulas for these links, scaled to the nearest measurement.
 network: {alpha_us: 9.6, gbps: 2600}  # gbps: the bus bandwidth of the runs
 node: {alpha_us: 3.4, gbps: 3856}  # gbps: the bus bandwidth of the runs

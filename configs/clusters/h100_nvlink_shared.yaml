@@ -6,6 +6,8 @@ source: "NVIDIA's data sheets for the links of a box; what they achieve, and lat
 
 accelerator: h100
 gpus_per_node: 8
+transport: rdma
+node_link: nvlink
 network:
   alpha_us: 9.6                  # a step of a ring over the network, Simple protocol
   gbps: 400                      # one adapter for all: a cheaper node, assumed

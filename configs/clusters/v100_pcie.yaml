@@ -6,6 +6,8 @@ source: "PCIe 3.0 x16 as the server of MergeComp's measurements has it (github.c
 
 accelerator: v100
 gpus_per_node: 8
+transport: rdma
+node_link: pcie
 network:
   alpha_us: 9.6                  # as infiniband_100g; the server was a single node
   gbps: 100

@@ -6,6 +6,8 @@ source: "the test bed of github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247):
 
 accelerator: v100
 gpus_per_node: 4
+transport: rdma
+node_link: pcie
 network:
   alpha_us: 9.6                  # as infiniband_100g
   gbps: 100

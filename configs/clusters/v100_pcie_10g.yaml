@@ -6,6 +6,8 @@ source: "the test bed of github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247):
 
 accelerator: v100
 gpus_per_node: 4
+transport: tcp
+node_link: pcie
 network:
   alpha_us: 30.3                 # as ethernet_10g
   gbps: 10

@@ -69,7 +69,7 @@ class SpanClassifier {
 
   void add_pack(std::size_t group, TimeRange when) {
     const Group& planned = plan_.groups[group];
-    add_overhead(group, when, profile_.pack(bytes_of(group)),
+    add_overhead(group, when, model_.copy_in(bytes_of(group)),
                  model_.before_send(planned.begin, planned.end));
   }
 
@@ -84,7 +84,7 @@ class SpanClassifier {
       work_.emplace_back(when.first + rest, when.second);
       when.second = std::min(when.second, when.first + rest);
     }
-    add_overhead(group, when, profile_.unpack(bytes_of(group)), rest);
+    add_overhead(group, when, model_.copy_out(bytes_of(group)), rest);
   }
 
   void add_transfer(std::size_t group, TimeRange when) {

@@ -9,9 +9,9 @@
 
 namespace mergewise {
 
-/// Returns a sentence such as "Assumed: --batch 1, --gpu v100.", or "" if nothing was assumed.
-[[nodiscard]] std::string assumptions_of(const SimulationQuery& query,
-                                         const SimulatedWorkload& workload, const Cluster& cluster,
-                                         int ranks);
+/// Returns sentences such as "Assumed: --batch 1, --gpu v100.", or "" if nothing was assumed.
+[[nodiscard]] std::string assumptions_of(const Simulation& simulation,
+                                         const SimulatedWorkload& workload,
+                                         const SimulatedNetwork& network, int ranks);
 
 }  // namespace mergewise

@@ -9,26 +9,48 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cmath>
 #include <set>
 
 namespace mergewise {
 namespace {
 
-// Rounded to a bit/s, since 8 / (8 / x) need not be x.
-double described_gbps(const Cluster& cluster) {
-  const Nanoseconds beta = cluster.network.beta_ns_per_byte;
-  const bool has_times = cluster.published() || !cluster.measurements.empty();
-  return has_times || beta <= 0 ? 0 : std::round(8e9 / beta) / 1e9;
+bool has_times(const Cluster& cluster) {
+  return cluster.published() || !cluster.measurements.empty();
 }
 
-double usual_node_gbps(const Cluster& cluster, const SimulateConfig& config) {
-  const bool named = config.root->find("accelerators").has_value();
-  std::vector<std::string> gpus = config.accelerators;
-  if (!named && !cluster.accelerator.empty()) gpus = {cluster.accelerator};
+std::vector<std::string> gpus_of(const Cluster& cluster, const SimulateConfig& config) {
+  if (config.root->find("accelerators") || cluster.accelerator.empty()) return config.accelerators;
+  return {cluster.accelerator};
+}
+
+LinkKind own_link(const Accelerator& gpu) {
+  return gpu.node_link.empty() ? usual_node_kind(gpu.node_gbps) : link_kind_from(gpu.node_link);
+}
+
+// A given rate can be too low for NVLink, or too high for anything else.
+LinkKind assumed_node_kind(const Cluster& cluster, std::optional<double> gbps,
+                           const SimulateConfig& config) {
+  const LinkKind own =
+      cluster.node_link
+          ? *cluster.node_link
+          : own_link(load_accelerator(gpus_of(cluster, config).front(), accelerators_directory()));
+  return !gbps || (own == LinkKind::kHost && *gbps <= kFastestPcieGbps) ? own
+                                                                        : usual_node_kind(*gbps);
+}
+
+double usual_node_gbps(const Cluster& cluster, const std::string& named_kind,
+                       const SimulateConfig& config) {
+  const std::vector<std::string> gpus = gpus_of(cluster, config);
   std::set<double> rates;
-  for (const std::string& gpu : gpus)
-    rates.insert(load_accelerator(gpu, accelerators_directory()).node_gbps);
+  for (const std::string& id : gpus) {
+    const Accelerator gpu = load_accelerator(id, accelerators_directory());
+    const LinkKind kind = named_kind.empty() ? own_link(gpu) : link_kind_from(named_kind);
+    double gbps = kind == own_link(gpu) ? gpu.node_gbps : 0;
+    if (gbps == 0 && kind == LinkKind::kPcie) gbps = gpu.pcie_gbps;
+    const bool may_assume =
+        !named_kind.empty() || !gpu.node_link.empty() || config.measured.step_ms;
+    rates.insert(gbps == 0 && may_assume ? usual_gbps(kind) : gbps);
+  }
   if (rates.size() == 1 && *rates.begin() > 0) return *rates.begin();
   throw InputError(fmt::format(
       "no single rate between the GPUs of a node is known for {}: give it in Gbit/s, with "
@@ -36,11 +58,32 @@ double usual_node_gbps(const Cluster& cluster, const SimulateConfig& config) {
       join(gpus)));
 }
 
+void change_node_link(Cluster& cluster, const HardwareConfig& hardware,
+                      const SimulateConfig& config) {
+  const bool named = !hardware.node_link.empty();
+  if (cluster.node && !hardware.node_gbps && !named) return;
+  const LinkKind kind = named ? link_kind_from(hardware.node_link)
+                              : assumed_node_kind(cluster, hardware.node_gbps, config);
+  // A file that names no kind has an achieved rate, which stands whatever the kind.
+  const bool stands =
+      cluster.node && (has_times(cluster) || cluster.node_link.value_or(kind) == kind);
+  cluster.node_link = kind;
+  if (stands && !hardware.node_gbps) return;
+  cluster.node =
+      link_of(kind, hardware.node_gbps ? *hardware.node_gbps
+                                       : usual_node_gbps(cluster, hardware.node_link, config));
+}
+
 void change_nodes(Cluster& cluster, const HardwareConfig& hardware, const SimulateConfig& config) {
   const int gpus = hardware.gpus_per_node.value_or(cluster.gpus_per_node);
-  const bool changes =
-      gpus != cluster.gpus_per_node || hardware.node_gbps || hardware.network_latency_us;
-  if (changes && (cluster.published() || !cluster.measurements.empty())) {
+  const auto contradicts = [](const std::string& named, std::optional<LinkKind> own) {
+    return !named.empty() && own && *own != link_kind_from(named);
+  };
+  const bool changes = gpus != cluster.gpus_per_node || hardware.node_gbps ||
+                       hardware.network_latency_us ||
+                       contradicts(hardware.transport, cluster.transport) ||
+                       contradicts(hardware.node_link, cluster.node_link);
+  if (changes && has_times(cluster)) {
     throw InputError(fmt::format(
         "cluster '{}' has measured costs, so its nodes and links cannot be changed: leave out "
         "either the cluster or the description of the hardware",
@@ -53,9 +96,57 @@ void change_nodes(Cluster& cluster, const HardwareConfig& hardware, const Simula
         "a node with one GPU has no link inside: leave out its rate, or give --gpus-per-node or "
         "`hardware.gpus_per_node`");
   }
-  if (gpus == 1 || (cluster.node && !hardware.node_gbps)) return;
-  cluster.node =
-      usual_node_link(hardware.node_gbps ? *hardware.node_gbps : usual_node_gbps(cluster, config));
+  if (gpus > 1) change_node_link(cluster, hardware, config);
+}
+
+void change_transport(Cluster& cluster, LinkKind kind) {
+  const bool differs = transport_of(cluster) != kind;
+  cluster.transport = kind;
+  if (has_times(cluster) || !cluster.has_network) return;
+  if (differs) cluster.network.alpha_ns = link_of(kind, 1).alpha_ns;
+  cluster = with_bandwidth(cluster, line_gbps_of(cluster));
+}
+
+// `bandwidth` is an index into the config's list, if it has one.
+Cluster changed_cluster(Cluster cluster, const HardwareConfig& hardware,
+                        const SimulateConfig& config, std::size_t bandwidth) {
+  change_nodes(cluster, hardware, config);
+  if (!hardware.transport.empty()) change_transport(cluster, link_kind_from(hardware.transport));
+  if (!config.bandwidths_gbps.empty()) {
+    try {
+      cluster = with_bandwidth(cluster, config.bandwidths_gbps[bandwidth]);
+    } catch (const InputError& error) {
+      if (config.source == kQuerySource) throw;
+      config.root->at("bandwidths_gbps").as_list()[bandwidth].fail(error.what());
+    }
+  }
+  if (hardware.network_latency_us) cluster.network.alpha_ns = 1e3 * *hardware.network_latency_us;
+  return cluster;
+}
+
+SimulatedNetwork network_of(const Cluster& described, const SimulateConfig& config,
+                            std::size_t bandwidth) {
+  const HardwareConfig given = config.hardware.value_or(HardwareConfig{});
+  SimulatedNetwork network{changed_cluster(described, given, config, bandwidth)};
+  const Cluster& cluster = network.cluster;
+  if (!has_times(cluster)) network.gbps = line_gbps_of(cluster);
+  const auto assume = [&](std::string HardwareConfig::*flag, LinkKind other) {
+    if (!(given.*flag).empty()) return;
+    HardwareConfig changed = given;
+    changed.*flag = name_of(other);
+    SimulateConfig one_gpu = config;  // Several GPUs may differ in the rate of the other kind.
+    one_gpu.accelerators.resize(1);
+    network.assumed.push_back({other, changed_cluster(described, changed, one_gpu, bandwidth)});
+  };
+  if (!described.transport) {
+    assume(&HardwareConfig::transport,
+           transport_of(cluster) == LinkKind::kTcp ? LinkKind::kRdma : LinkKind::kTcp);
+  }
+  if (cluster.gpus_per_node > 1 && described.node_link != node_link_of(cluster)) {
+    assume(&HardwareConfig::node_link,
+           node_link_of(cluster) == LinkKind::kPcie ? LinkKind::kHost : LinkKind::kPcie);
+  }
+  return network;
 }
 
 }  // namespace
@@ -68,23 +159,13 @@ Cluster bare_nodes(const HardwareConfig& hardware) {
   return cluster;
 }
 
-std::vector<SimulatedNetwork> networks_of(Cluster cluster, const SimulateConfig& config) {
-  if (config.hardware) change_nodes(cluster, *config.hardware, config);
+std::vector<SimulatedNetwork> networks_of(const Cluster& cluster, const SimulateConfig& config) {
   std::vector<SimulatedNetwork> networks;
-  if (config.bandwidths_gbps.empty()) networks.push_back({cluster, described_gbps(cluster)});
-  for (const double gbps : config.bandwidths_gbps) {
-    try {
-      networks.push_back({with_bandwidth(cluster, gbps), gbps});
-    } catch (const InputError& error) {
-      if (config.source == kQuerySource) throw;
-      config.root->at("bandwidths_gbps").as_list()[networks.size()].fail(error.what());
-    }
-  }
-  if (config.hardware && config.hardware->network_latency_us) {
-    for (SimulatedNetwork& network : networks) {
-      network.cluster.network.alpha_ns = 1e3 * *config.hardware->network_latency_us;
-    }
-  }
+  do {
+    networks.push_back(network_of(cluster, config, networks.size()));
+    // A fitted rate replaces all given ones.
+    if (config.measured.step_ms && config.ranks.front() > networks[0].cluster.gpus_per_node) break;
+  } while (networks.size() < config.bandwidths_gbps.size());
   return networks;
 }
 

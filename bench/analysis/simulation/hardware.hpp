@@ -13,7 +13,7 @@ namespace mergewise {
 
 /// Returns the cluster at each of the config's bandwidths, or at its own. Throws InputError if the
 /// config changes a cluster with measured costs, or if the rate inside a node is not known.
-[[nodiscard]] std::vector<SimulatedNetwork> networks_of(Cluster cluster,
+[[nodiscard]] std::vector<SimulatedNetwork> networks_of(const Cluster& cluster,
                                                         const SimulateConfig& config);
 
 }  // namespace mergewise

@@ -31,6 +31,24 @@ Nanoseconds compute_alone(const Profile& profile) {
   return profile.accumulation * (profile.forward_ns + backward);
 }
 
+void add_overlap_costs(Profile& profile, const Scenario& scenario) {
+  // In PyTorch's own benchmark of DDP, a further bucket costs 40 to 140 us.
+  constexpr Nanoseconds kDdpBucketOverheadNs = 75'000;
+  const Cluster& cluster = scenario.network->cluster;
+  const bool sends = scenario.ranks > 1;
+  profile.slowdown = profile.includes_slowdown ? 0 : slowdown_on(cluster, scenario.ranks);
+  for (auto& [shard_ranks, mesh] : profile.meshes) {
+    if (!profile.includes_slowdown) mesh.slowdown = slowdown_on(cluster, shard_ranks);
+  }
+  profile.bucket_overhead_ns = sends ? kDdpBucketOverheadNs : 0;
+  const KernelDevice* gpu = gpu_of(scenario);
+  const bool has_copies =
+      profile.includes_slowdown || !profile.pack.is_zero() || !profile.unpack.is_zero();
+  // A copy reads and writes each byte.
+  if (gpu != nullptr && !has_copies) profile.bucket_copy_ns_per_byte = 2e9 / gpu->bytes_per_s;
+  if (!sends) profile.bucket_copy_ns_per_byte = 0;
+}
+
 }  // namespace
 
 const KernelDevice* gpu_of(const Scenario& scenario) {
@@ -70,6 +88,7 @@ Profile profile_of(const Scenario& scenario, std::set<int> meshes) {
     add_mesh(profile, *scenario.workload, scenario.network->cluster, shard_ranks,
              modeled_on(scenario));
   }
+  add_overlap_costs(profile, scenario);
   return profile;
 }
 

@@ -92,6 +92,8 @@ class ShardingSearch {
     }
   }
 
+  [[nodiscard]] Sharding present() const { return sharding_of_user(models_.at("none")); }
+
  private:
   // That is the default, unless all entries of `fsdp` name another setting. The first then counts.
   [[nodiscard]] Sharding sharding_of_user(const TimeModel& dense) const {
@@ -254,6 +256,10 @@ SettingAdvice advise_with_sharding(Question question, std::span<const Scenario> 
   }
   if (detailed) search->add_timelines(advice);
   return advice;
+}
+
+Sharding present_sharding(const Scenario& scenario, const Training& training) {
+  return ShardingSearch({&scenario, 1}, training, true).present();
 }
 
 }  // namespace mergewise

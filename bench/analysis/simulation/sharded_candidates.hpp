@@ -17,4 +17,8 @@ namespace mergewise {
                                                  std::span<const Scenario> scenarios,
                                                  bool detailed);
 
+/// Returns the setting of FSDP2 that the user has. The scenario must be uncompressed, and on a
+/// cluster. Throws UnsupportedError if that lacks the costs of FSDP.
+[[nodiscard]] Sharding present_sharding(const Scenario& scenario, const Training& training);
+
 }  // namespace mergewise

@@ -3,6 +3,7 @@
 
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/sharding/peak_memory.hpp"
+#include "bench/analysis/simulation/assumed_links.hpp"
 #include "bench/analysis/simulation/assumptions.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
 #include "bench/analysis/simulation/memory_remedy.hpp"
@@ -21,31 +22,6 @@
 namespace mergewise {
 namespace {
 
-Training training_of(const Simulation& simulation, const Scenario& scenario) {
-  const Profile& profile = scenario.workload->profile;
-  Training training{.named_framework = simulation.framework,
-                    .ranks = scenario.ranks,
-                    .micro_batches = profile.accumulation,
-                    .has_loss_scale = profile.param_dtype == DType::kFloat16};
-  std::vector<Options> options;
-  bool names_find_unused = false;
-  for (const ChoiceConfig& strategy : *scenario.strategies) {
-    if (strategy.id != kDdpBaseline) continue;
-    options.push_back(Ddp().recorded(strategy.options));
-    names_find_unused = names_find_unused || strategy.options.contains(kFindUnused);
-  }
-  const FrameworkRules& rules = training.rules();
-  training.current = current_setting(options, rules);
-  if (!names_find_unused) training.current.find_unused = rules.finds_unused;
-  if (!rules.takes_any_caps && training.current.caps.size() > 1) {
-    throw InputError(
-        fmt::format("--framework: {} takes a single cap, but your setting of `ddp` has a list: "
-                    "give it as bucket_cap_mb",
-                    rules.name));
-  }
-  return training;
-}
-
 // Returns what a communication hook allocates next to DDP. docs/pytorch.md has these figures.
 Bytes hook_bytes(const Scenario& scenario, const TimeModel& model) {
   constexpr Bytes kNvlinkBuffersPerPeer = 32 * (Bytes{12} << 20);
@@ -57,7 +33,7 @@ Bytes hook_bytes(const Scenario& scenario, const TimeModel& model) {
   if (wire.spec().bits == 0) return message + 4 * (gradients / wire.element_bytes());
   if (scenario.network == nullptr) return 2 * message;
   const Cluster& cluster = scenario.network->cluster;
-  const bool nvlink = cluster.node && 8 / cluster.node->beta_ns_per_byte > kFastestPcieGbps;
+  const bool nvlink = node_link_of(cluster) == LinkKind::kNvlink;
   const Bytes peers = nvlink ? std::min(scenario.ranks, cluster.gpus_per_node) - 1 : 0;
   const bool in_nodes = is_hierarchical(wire.spec(), cluster, scenario.ranks);
   return peers * kNvlinkBuffersPerPeer + (in_nodes ? gradients + 3 * message / 2 : 2 * message);
@@ -151,7 +127,58 @@ std::string why_untried(const Simulation& simulation, const Scenario& scenario) 
                           : "To try compression, name one GPU in `accelerators`.";
 }
 
+// Returns the advice for the same job on another cluster. All of its candidates are new.
+SettingAdvice advice_on(const Cluster& cluster, const Simulation& simulation, Question question,
+                        std::span<const Scenario> scenarios) {
+  const SimulatedNetwork network{cluster, 0, scenarios.front().network->kernels};
+  SimulatedSetting other;
+  for (Scenario scenario : scenarios) {
+    scenario.network = &network;
+    add_scenario(simulation, scenario, true, other);
+  }
+  std::ranges::stable_sort(other.candidates, {}, &Candidate::loss);
+  question.candidates = std::move(other.candidates);
+  return advise_with_sharding(std::move(question), other.scenarios, false);
+}
+
+void note_other_links(const Simulation& simulation, const Question& asked,
+                      std::span<const Scenario> scenarios, SettingAdvice& advice) {
+  const Scenario& scenario = scenarios.front();
+  if (scenario.network == nullptr || !advice.choice.advised) return;
+  for (const AssumedLink& link : scenario.network->assumed) {
+    if (!is_used(link, scenario.ranks)) continue;
+    const SettingAdvice other = advice_on(link.cluster, simulation, asked, scenarios);
+    if (reverses(advice, other))
+      advice.notes.push_back(reversal_text(simulation, advice, link.other, other));
+  }
+}
+
 }  // namespace
+
+Training training_of(const Simulation& simulation, const Scenario& scenario) {
+  const Profile& profile = scenario.workload->profile;
+  Training training{.named_framework = simulation.framework,
+                    .ranks = scenario.ranks,
+                    .micro_batches = profile.accumulation,
+                    .has_loss_scale = profile.param_dtype == DType::kFloat16};
+  std::vector<Options> options;
+  bool names_find_unused = false;
+  for (const ChoiceConfig& strategy : *scenario.strategies) {
+    if (strategy.id != kDdpBaseline) continue;
+    options.push_back(Ddp().recorded(strategy.options));
+    names_find_unused = names_find_unused || strategy.options.contains(kFindUnused);
+  }
+  const FrameworkRules& rules = training.rules();
+  training.current = current_setting(options, rules);
+  if (!names_find_unused) training.current.find_unused = rules.finds_unused;
+  if (!rules.takes_any_caps && training.current.caps.size() > 1) {
+    throw InputError(
+        fmt::format("--framework: {} takes a single cap, but your setting of `ddp` has a list: "
+                    "give it as bucket_cap_mb",
+                    rules.name));
+  }
+  return training;
+}
 
 std::vector<Candidate> candidates_of(const Simulation& simulation, const Scenario& scenario,
                                      const TimeModel& model, KnownPlans known) {
@@ -187,9 +214,9 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   const Scenario& scenario = setting.scenarios.front();
   const CaseRecord& first = cases[setting.cases.front()];
   Question question{setting_label(first), std::move(setting.cases)};
-  if (simulation.query) {
-    question.assumptions = assumptions_of(*simulation.query, *scenario.workload,
-                                          scenario.network->cluster, scenario.ranks);
+  if (scenario.network != nullptr) {
+    question.assumptions =
+        assumptions_of(simulation, *scenario.workload, *scenario.network, scenario.ranks);
   }
   question.candidates = std::move(setting.candidates);
   question.baseline = 0;
@@ -203,8 +230,10 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   question.sends = scenario.ranks > 1;
   question.untried = why_untried(simulation, scenario);
 
-  SettingAdvice advice = advise_with_sharding(std::move(question), setting.scenarios, detailed);
+  SettingAdvice advice = advise_with_sharding(question, setting.scenarios, detailed);
   explain_memory(advice, scenario, simulation.query);
+  advice.doubt = simulation.fit.doubt;
+  if (detailed) note_other_links(simulation, question, setting.scenarios, advice);
   if (std::string note = one_node_note(simulation, advice, setting.scenarios); !note.empty())
     advice.notes.push_back(std::move(note));
   const auto scaled = [&](std::size_t i) {

@@ -50,12 +50,27 @@ struct SimulatedWorkload {
   [[nodiscard]] bool is_language_model() const { return model && model->logits > 0; }
 };
 
+/// A link whose kind nobody stated, and the cluster as it would be with the other plausible kind.
+struct AssumedLink {
+  LinkKind other;
+  Cluster cluster;
+};
+
+/// What the user's measured steps have changed.
+struct StepFit {
+  bool network_rate = false;  ///< whether the network's rate is a fitted one
+  bool node_rate = false;     ///< the same for the link inside a node
+  std::string text{};         ///< sentences with the fitted values
+  std::string doubt{};        ///< a warning if they are implausible, or else ""
+};
+
 /// A cluster's interconnect at one bandwidth.
 struct SimulatedNetwork {
   Cluster cluster;
   double gbps = 0;  ///< between nodes; 0 if the cluster has published or measured costs
   /// The cluster's own GPU, if the config names none. Workloads without `kernels` use it.
   std::optional<KernelDevice> kernels{};
+  std::vector<AssumedLink> assumed{};
 };
 
 /// The inputs of a simulation, which covers the Cartesian product of all lists. Without `networks`,
@@ -75,14 +90,17 @@ struct Simulation {
   bool advises = true;
   bool tries_compressors = true;  ///< whether the advice adds 16 bits and int8 to `compressors`
   std::optional<Framework> framework{};  ///< the one that the advice is for
+  StepFit fit{};
 };
 
-/// Loads everything that the config names. Throws an InputError that names the cause for:
+/// Loads everything that the config names, and fits it to the measured steps. Throws an InputError
+/// that names the cause for:
 /// - an invalid config, or two workloads that the result could not tell apart;
 /// - a profile without ranks, if there are no clusters;
 /// - a bandwidth for a cluster that has published costs;
 /// - a compressor that has neither costs nor an accelerator to model them on.
-[[nodiscard]] Simulation load_simulation(const SimulateConfig& config);
+[[nodiscard]] Simulation load_simulation(const SimulateConfig& config,
+                                         std::optional<Framework> framework = std::nullopt);
 
 /// A result is complete up to this many cases, and this many tensors summed over all cases. A
 /// larger result is compact: its cases have no plan and no predicted spans, and it has one profile

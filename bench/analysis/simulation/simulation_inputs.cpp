@@ -3,6 +3,7 @@
 // compression and the optimizer.
 #include "bench/analysis/simulation/hardware.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
+#include "bench/analysis/simulation/step_fit.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
@@ -304,10 +305,11 @@ std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config) {
 
 }  // namespace
 
-Simulation load_simulation(const SimulateConfig& config) {
+Simulation load_simulation(const SimulateConfig& config, std::optional<Framework> framework) {
   const GivenCosts costs = given_costs(config);
   Simulation simulation;
   simulation.name = config.name;
+  simulation.framework = framework;
   *simulation.config = config_json(config, costs);
   simulation.networks = load_networks(config);
   const Accelerators accelerators = choose_accelerators(config, simulation);
@@ -339,6 +341,7 @@ Simulation load_simulation(const SimulateConfig& config) {
       simulation.notes.push_back(fmt::format("workload '{}': {}", workload.profile.name, note));
     }
   }
+  fit_measured_steps(simulation, config);
   return simulation;
 }
 

@@ -52,6 +52,18 @@ std::string skipped_text(SimulatedCases cases) {
   return text + footnotes;
 }
 
+// The column of hidden communication would otherwise suggest that it is free.
+std::string slowdown_text(SimulatedCases cases) {
+  double largest = 0;
+  for (const CaseRecord& record : cases) {
+    const Timeline& step = record.predicted;
+    if (step.iteration_ns > 0) largest = std::max(largest, step.slowdown_ns / step.iteration_ns);
+  }
+  if (largest < 0.01) return "";
+  return fmt::format("Hidden communication slows down compute, by up to {:.0f} % of the step.\n",
+                     100 * largest);
+}
+
 }  // namespace
 
 std::string scenario_text(const CaseRecord& record) {
@@ -105,7 +117,8 @@ std::string modeled_costs_text(SimulatedCases cases) {
 }
 
 std::string remarks_text(SimulatedCases cases) {
-  std::string text = modeled_costs_text(cases) + topology_text(cases) + scaled_costs_text(cases);
+  std::string text = modeled_costs_text(cases) + topology_text(cases) + scaled_costs_text(cases) +
+                     slowdown_text(cases);
   if (const auto count = std::count_if(cases.begin(), cases.end(), is_wasteful); count > 0) {
     text +=
         wrapped_line(fmt::format("In {}, the compressor sends more bytes than no compression does.",

@@ -91,7 +91,8 @@ int implied_gpus_per_node(const SimulationQuery& query) {
   if (!query.nodes.empty() && !query.ranks.empty())
     return std::max(query.ranks[0] / query.nodes[0], 1);
   if (query.clusters.empty()) {
-    const bool one_machine = query.nodes.empty() && query.network_gbps.empty();
+    const bool one_machine =
+        query.nodes.empty() && query.network_gbps.empty() && query.hardware.transport.empty();
     return one_machine ? std::min(std::ranges::max(query.ranks), kMostGpusOfOneMachine) : 1;
   }
   std::set<int> sizes;
@@ -124,7 +125,8 @@ void complete_layout(SimulationQuery& query) {
                     fmt::join(query.ranks, ","), fmt::join(query.nodes, ","), counted(*gpus, "GPU"),
                     fmt::join(ranks, ",")));
   }
-  if (query.clusters.empty() && query.network_gbps.empty() &&
+  const bool rate_is_fitted = query.measured.step_ms && query.ranks.front() > *gpus;
+  if (query.clusters.empty() && query.network_gbps.empty() && !rate_is_fitted &&
       std::ranges::max(query.ranks) > *gpus) {
     throw InputError(
         "--network-gbps is missing: several nodes need a network, so add a node's rate, such as "
@@ -189,6 +191,7 @@ SimulateConfig config_of(SimulationQuery query) {
   if (!query.clusters.empty()) document["clusters"] = query.clusters;
   if (!query.network_gbps.empty()) document["bandwidths_gbps"] = query.network_gbps;
   if (query.hardware != HardwareConfig{}) document["hardware"] = to_json(query.hardware);
+  if (query.measured != MeasuredSteps{}) document["measured"] = to_json(query.measured);
   if (query.accumulation > 0) document["accumulation"] = query.accumulation;
   if (!query.accelerator.empty()) {
     check_flag("--gpu", std::vector{query.accelerator}, "h100");

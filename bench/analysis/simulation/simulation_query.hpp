@@ -31,6 +31,7 @@ struct SimulationQuery {
   int accumulation = 0;              ///< 0: not given, which means 1
   std::string arithmetic;            ///< "": the default of the model and the GPU
   Options options;  ///< the user's present setting of DDP or FSDP, if it is not the default
+  MeasuredSteps measured{};
   friend bool operator==(const SimulationQuery&, const SimulationQuery&) = default;
 
   /// Returns whether no flag was given.

@@ -10,6 +10,8 @@
 
 #include <algorithm>
 #include <map>
+#include <numeric>
+#include <span>
 
 namespace mergewise {
 namespace {
@@ -143,6 +145,12 @@ Replayer::LayerTimes measure_layers(ControlPlane& control, Replayer* replayer, i
       mine.push_back(
           median_of([i](const Replayer::LayerTimes& run) { return run.backward_ns[i]; }));
     }
+    // Every pass is interrupted somewhere, which the medians of single layers leave out.
+    const double pass = median_of([](const Replayer::LayerTimes& run) {
+      return std::accumulate(run.backward_ns.begin(), run.backward_ns.end(), run.forward_ns);
+    });
+    const double layers = std::accumulate(mine.begin() + 2, mine.end(), 0.0);
+    for (double& time : std::span(mine).subspan(2)) time *= layers > 0 ? pass / layers : 1;
   }
   std::vector<double> sum;
   double ranks = 0;

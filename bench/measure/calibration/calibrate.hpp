@@ -119,8 +119,8 @@ struct CompressorCosts {
                                                    CalibrationSettings settings);
 
 /// Times the forward pass, each forward step and each tensor's backward work without communication.
-/// Returns the medians over the iterations, averaged over the ranks. All ranks must call this, and
-/// those that take no part pass null.
+/// Returns the medians over the iterations, scaled to the median pass and averaged over the ranks.
+/// All ranks must call this, and those that take no part pass null.
 [[nodiscard]] Replayer::LayerTimes measure_layers(ControlPlane& control, Replayer* replayer,
                                                   int iterations);
 

@@ -25,6 +25,11 @@ json layers_json(const LayerRecord& layers) {
           {"passes", layers.passes}};
 }
 
+json overlap_json(const std::optional<OverlapCosts>& costs) {
+  if (!costs) return nullptr;
+  return {{"slowdown", costs->slowdown}, {"bucket_overhead_ns", costs->bucket_overhead_ns}};
+}
+
 std::string percent(double part) { return fmt::format("{:.1f} %", 100 * part); }
 
 std::string slope(double ns_per_byte) { return fmt::format("{:.4g}", ns_per_byte); }
@@ -92,6 +97,10 @@ std::vector<std::string> caveats_of(const Calibration& calibration,
   if (record.layers && record.layers->passes == 1) {
     caveats.emplace_back(
         "the layer times are those of a single pass: raise --budget or lower --batch");
+  }
+  if (record.layers && record.layers->passes > 1 && record.complete && !record.overlap) {
+    caveats.emplace_back(
+        "the slowdown of compute was not measured: raise --budget or lower --batch");
   }
   return caveats;
 }
@@ -174,6 +183,7 @@ json to_json(const CalibrationRecord& record) {
           {"layers", record.layers ? layers_json(*record.layers) : json(nullptr)},
           {"calibrations", std::move(calibrations)},
           {"copies", record.copies ? to_json(*record.copies) : json(nullptr)},
+          {"overlap", overlap_json(record.overlap)},
           {"profile", text_or_null(record.profile)},
           {"notes", record.notes},
           {"verdict", calibration_verdict(record)}};
@@ -196,6 +206,11 @@ std::string calibration_text(const CalibrationRecord& record) {
     text += fmt::format("Layer times: {} ({}), forward {}, backward {}\n", record.layers->times,
                         record.layers->times_from, human_time(record.layers->forward_ns),
                         human_time(record.layers->backward_ns));
+  }
+  if (record.overlap) {
+    text += fmt::format(
+        "Overlap: a bucket costs compute {}, and a collective slows it down by {}\n",
+        human_time(record.overlap->bucket_overhead_ns), percent(record.overlap->slowdown));
   }
   text +=
       "\n" + format_table({"collective", "variant", "sizes", "interval", "a", "b ns/B",

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/config/json_member.hpp"
+#include "bench/measure/calibration/overlap_costs.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
 #include "bench/measure/result/result.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
@@ -52,6 +53,7 @@ struct CalibrationRecord {
   Bytes gradients = 0;                   ///< the size of the model's gradients; 0 without a model
   DType grad_dtype = DType::kFloat32;
   LinkSurvey neighbours{};
+  std::optional<OverlapCosts> overlap{};  ///< only if a model was given, and there was time
 };
 
 [[nodiscard]] nlohmann::json to_json(const CalibrationRecord& record);

@@ -36,6 +36,7 @@ constexpr int kMaxPasses = 5;
 // These are fractions of the budget. Compressors and collectives share the rest.
 constexpr double kLayersPart = 0.2;
 constexpr double kCopiesPart = 0.05;
+constexpr double kOverlapPart = 0.25;
 
 // Returns whether any cost that plans need was measured. A single rank needs no collective, and
 // copies matter only if buckets are copied into a fusion buffer.
@@ -79,6 +80,7 @@ class CalibrationSession {
   [[nodiscard]] bool measure_copies();
   [[nodiscard]] bool measure_compressors(double parts);
   [[nodiscard]] bool measure_collective(Collective collective, Nanoseconds budget);
+  [[nodiscard]] bool measure_overlap();
   void keep_calibrations();
   [[nodiscard]] RankGroupCalibrator calibrator();
   void note_left_out(const std::string& what, const MeasuredCosts& measured);
@@ -158,12 +160,35 @@ bool CalibrationSession::measure() {
   if (std::find(variants.begin(), variants.end(), CostVariant::kBesideCompute) != variants.end()) {
     make_load();
   }
+  const Nanoseconds reserved = request_.measure_layers ? kOverlapPart * left() : 0.02 * left();
   for (const Collective collective : collectives) {
-    if (!measure_collective(collective, left() / ahead)) return false;
+    if (!measure_collective(collective, std::max(left() - reserved, 1e6) / ahead)) return false;
     ahead -= 1;
     write(false);
   }
-  return true;
+  return measure_overlap();
+}
+
+bool CalibrationSession::measure_overlap() {
+  if (!workload_ || record_.untimed || !group_.costs.all_reduce) return true;
+  announce(fmt::format("calibrating the cost of overlap on {}", counted(control_.size(), "rank")));
+  const bool real = request_.measure_layers;
+  const Workload workload = real ? *workload_ : overhead_probe(request_.grad_dtype);
+  std::vector<Bytes> bytes;
+  for (const WorkloadTensor& tensor : workload.tensors) bytes.push_back(tensor.bytes);
+  const auto compute = make_compute(backend_, workload, !real);
+  Replayer replayer(backend_.device(), *group_.communicator(), *compute, bytes, Buffers::kSlice, {},
+                    make_iteration(workload, !real, 1), {}, workload.grad_dtype);
+  Lockstep ranks(control_, &replayer, {.finish_by = now() + static_cast<Stamp>(left())},
+                 stop_requested);
+  const TimeModel model(make_profile(workload, control_.size(), group_.costs));
+  record_.overlap = measure_overlap_costs(ranks, model, real, real ? 15 : 5);
+  if (!record_.overlap && !ranks.interrupted()) {
+    record_.notes.push_back(
+        fmt::format("the cost of overlap: the budget of {} had no time to measure it",
+                    seconds(request_.budget_ns)));
+  }
+  return !ranks.interrupted();
 }
 
 void CalibrationSession::make_load() {
@@ -322,6 +347,10 @@ void CalibrationSession::write(bool complete) {
   if (workload_ && !record_.untimed && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
     profile.batch = workload_->batch;
+    if (record_.overlap) {
+      profile.slowdown = record_.overlap->slowdown;
+      profile.bucket_overhead_ns = record_.overlap->bucket_overhead_ns;
+    }
     if (request_.copies_in_profile) profile.pack = profile.unpack = copies_;
     for (const ChoiceConfig& choice : request_.compressors) {
       const auto found = group_.compressors.find(label_of(choice));

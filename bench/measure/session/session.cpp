@@ -140,6 +140,8 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   set.profile.pack = loaded.profile.pack;
   set.profile.unpack = loaded.profile.unpack;
   set.profile.update = loaded.profile.update;
+  // A profile's slowdown is left out, because nothing slows down simulated compute.
+  set.profile.bucket_overhead_ns = loaded.profile.bucket_overhead_ns;
   CompressorCost cost;  // zero without a compressor
   const auto& known = own ? loaded.profile.compressors : group.compressors;
   const auto found = known.find(own ? compressor.id : label_of(compressor));
@@ -243,6 +245,7 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
   }
   if (!loaded.has_copy_costs() && !add_packing(set.profile, ranks, loaded.total_bytes()))
     return false;
+  if (!loaded.costs.all_reduce && !add_overlap_costs(set, replayer)) return false;
   const bool by_model = shortlist_ > 0 || config_.search == "model";
   const auto& strategies = strategies_of(config_, loaded, compressor);
   preparation_ns_ = static_cast<double>(now() - set_began_);

@@ -79,6 +79,7 @@ class Session {
   [[nodiscard]] bool measure_set(CaseSet& set, Replayer* replayer);
   void measure_errors(CaseSet& set) const;
   [[nodiscard]] bool add_packing(Profile& profile, int ranks, Bytes largest);
+  [[nodiscard]] bool add_overlap_costs(CaseSet& set, Replayer* replayer);
   void add_to_result(const CaseSet& set, const std::vector<Calibration>& calibrations);
   [[nodiscard]] RankGroupCalibrator calibrator(RankGroup& group) const;
   [[nodiscard]] Nanoseconds calibration_share(std::size_t parts) const;
@@ -115,7 +116,9 @@ class Session {
   std::map<int, RankGroup> groups_;                  // by number of ranks
   std::vector<SweptConnection> sweep_;               // for the current number of ranks
   std::optional<Replayer::LayerTimes> layer_times_;  // of the current workload, for all compressors
-  bool stopped_searching_ = false;                   // A signal interrupted a search.
+  // With simulated compute, they depend only on the number of ranks and the compressor.
+  std::map<std::pair<int, std::string>, Nanoseconds> bucket_overheads_;
+  bool stopped_searching_ = false;  // A signal interrupted a search.
 };
 
 }  // namespace mergewise

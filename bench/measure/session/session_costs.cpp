@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // Implements the calibration that a Session does before it plans. It measures the costs of
-// collectives, compressors and copies.
+// collectives, compressors, copies and overlap.
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
+#include "bench/measure/calibration/overlap_costs.hpp"
+#include "bench/measure/result/untimed.hpp"
 #include "bench/measure/session/session.hpp"
 #include "bench/measure/session/stop_signals.hpp"
+#include "bench/measure/session/workload_compute.hpp"
+#include "bench/runtime/replay/exchange.hpp"
 
 #include <fmt/format.h>
 
@@ -161,6 +166,47 @@ bool Session::add_packing(Profile& profile, int ranks, Bytes largest) {
   profile.pack = CostModel(table);
   profile.unpack = CostModel(table);
   return true;
+}
+
+bool Session::add_overlap_costs(CaseSet& set, Replayer* replayer) {
+  const RankGroup& group = groups_.at(set.ranks);
+  if (from_rank0(control_, int{group.ranks == 1 || why_untimed(set.flags)}) != 0) return true;
+  const std::pair key{set.ranks, label_of(set.compressor)};
+  if (const auto known = bucket_overheads_.find(key); known != bucket_overheads_.end()) {
+    set.profile.bucket_overhead_ns = known->second;
+    return true;
+  }
+  announce(fmt::format("calibrating the cost of overlap on {}", counted(group.ranks, "rank")));
+  Profile profile = set.profile;
+  profile.bucket_overhead_ns = 0;
+  std::unique_ptr<Compute> compute;
+  Replay replay;
+  if (timed_) {
+    LoadedWorkload probe;
+    probe.workload = overhead_probe(profile.grad_dtype);
+    profile.tensors = times_of(probe.workload).tensors;
+    profile.forward_ns = 0;
+    if (replayer != nullptr) {
+      compute = make_compute(backend_, probe.workload, true);
+      replay = make_replay(probe, set.compressor, *compute, *group.communicator(),
+                           gpu_options(config_).nccl);
+      replayer = replay.replayer.get();
+      replayer->set_ranges({});
+    }
+  } else if (replayer != nullptr) {
+    replayer->set_phase(set.range + ", cost of overlap");
+  }
+  Nanoseconds time = timed_ ? 1e9 : 120e9;
+  if (config_.budget_ns > 0) time = std::min(time, set_share() / 5);
+  Lockstep ranks(control_, replayer, {.finish_by = now() + static_cast<Stamp>(time)},
+                 stop_requested);
+  const int rounds = timed_ ? 5 : std::clamp(config_.iterations.max / 2, 3, 10);
+  const OverlapCosts costs =
+      measure_overlap_costs(ranks, TimeModel(profile), !timed_, rounds).value_or(OverlapCosts{});
+  set.profile.slowdown = costs.slowdown;
+  set.profile.bucket_overhead_ns = costs.bucket_overhead_ns;
+  if (timed_) bucket_overheads_[key] = costs.bucket_overhead_ns;
+  return !ranks.interrupted();
 }
 
 }  // namespace mergewise

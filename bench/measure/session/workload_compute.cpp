@@ -76,6 +76,7 @@ Iteration make_iteration(const Workload& workload, bool timed, int accumulation)
 void use_measured_times(Workload& workload, const Replayer::LayerTimes& times) {
   workload.times = TimesKind::kMeasured;
   workload.times_from = "real work on these ranks";
+  workload.includes_slowdown = false;
   workload.forward_ns = 0;
   for (std::size_t i = 0; i < workload.tensors.size(); ++i) {
     WorkloadTensor& tensor = workload.tensors[i];

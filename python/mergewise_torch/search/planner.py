@@ -61,6 +61,7 @@ def profile_of(info: DdpModelInfo, readiness: Readiness, costs: dict[str, Points
     types = {str(tensor["dtype"]) for tensor in tensors}
     return {
         "schema": "mergewise/profile/1", "name": type(info.module).__name__, "ranks": ranks, "forward_ns": forward,
+        "includes_slowdown": True,
         **({"grad_dtype": min(types)} if len(types) == 1 and types <= set(DTYPES.values()) else {}),
         "tensors": tensors,
         "all_reduce": as_variants(costs),

@@ -136,6 +136,26 @@ TEST(OptimalGeneral, EqualsBruteForce) {
   }
 }
 
+TEST(OptimalGeneral, EqualsBruteForceWithASlowdown) {
+  test::Random random(19);
+  for (const test::Shape& shape : test::all_shapes()) {
+    for (int round = 0; round < 150; ++round) {
+      const auto tensors = random.tensors(static_cast<std::size_t>(random.integer(1, 11)), shape);
+      Profile profile = round % 3 == 0 ? test::profile_of(tensors, random.line(shape))
+                                       : random_profile(random, tensors, shape);
+      profile.slowdown = static_cast<double>(random.integer(1, 95)) / 100;
+      if (round % 2 == 0) {
+        profile.bucket_overhead_ns = random.line(shape).a_ns;
+        profile.bucket_copy_ns_per_byte = random.line(shape).b_ns_per_byte / 8;
+      }
+      const TimeModel model(profile);
+      const Nanoseconds least = test::brute_force(model);
+      expect_same_time(general_optimum(model), least);
+      expect_same_time(predict_iteration(model, detail::optimal_ends_general(model, 1)), least);
+    }
+  }
+}
+
 TEST(OptimalGeneral, EqualsBruteForceForTwelveTensors) {
   test::Random random(12);
   for (const test::Shape& shape : test::all_shapes()) {

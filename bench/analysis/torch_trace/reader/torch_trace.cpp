@@ -99,6 +99,7 @@ ImportedModel import_torch_trace(const std::filesystem::path& file,
          median_of([i](const PassTimes& times) { return times.ready[i]; })});
   }
   imported.user_model = measured_model(iteration, where);
+  imported.user_model.workload.includes_slowdown = events.collectives;
   set_grad_dtype(imported.user_model.workload, detail::grad_dtype_of(events, passes.front()));
   detail::note_times(events, measured.passes, imported.notes);
   return imported;

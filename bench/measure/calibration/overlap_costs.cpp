@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/calibration/overlap_costs.hpp"
+
+#include "bench/core/median.hpp"
+#include "bench/plan/timeline.hpp"
+#include "bench/runtime/replay/exchange.hpp"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+namespace {
+
+constexpr std::size_t kFewBuckets = 6;
+constexpr std::size_t kManyBuckets = 32;
+
+// Returns the boundaries of at most `count` buckets with about equal bytes.
+std::vector<std::size_t> equal_buckets(const TimeModel& model, std::size_t count) {
+  const std::size_t tensors = model.tensor_count();
+  const Bytes each = std::max<Bytes>(model.bytes(0, tensors) / static_cast<Bytes>(count), 1);
+  std::vector<std::size_t> ends;
+  for (std::size_t end = 1; end < tensors && ends.size() + 1 < count; ++end) {
+    if (model.bytes(0, end) >= each * (std::ssize(ends) + 1) && model.bytes(end - 1) > 0)
+      ends.push_back(end);
+  }
+  ends.push_back(tensors);
+  return ends;
+}
+
+struct ProbedPlan {
+  MergePlan plan;
+  PreparedPlan prepared{};
+  std::vector<OverlapSample> samples{};
+};
+
+// The sample is not yet relative to that of a single bucket.
+OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
+                        const TimeModel& model) {
+  OverlapSample sample;
+  std::vector<StampedSpan> compute = iteration.spans;
+  std::erase_if(compute, [](const StampedSpan& span) {
+    return span.lane != Lane::kCompute || span.activity == Activity::kForward;
+  });
+  for (const StampedSpan& span : compute)
+    sample.lost_ns += static_cast<double>(span.end - span.begin);
+  for (const StampedSpan& transfer : iteration.spans) {
+    if (transfer.activity != Activity::kTransfer || transfer.stage != Stage::kWhole) continue;
+    Stamp overlapped = 0;
+    for (const StampedSpan& span : compute) {
+      overlapped += std::max<Stamp>(
+          std::min(span.end, transfer.end) - std::max(span.begin, transfer.begin), 0);
+    }
+    const Group& bucket = plan.groups[transfer.index];
+    const auto duration = static_cast<double>(std::max<Stamp>(transfer.end - transfer.begin, 1));
+    sample.overlapped_ns +=
+        model.transfer(bucket.begin, bucket.end) * static_cast<double>(overlapped) / duration;
+    sample.lost_ns -=
+        model.before_send(bucket.begin, bucket.end) + model.after_send(bucket.begin, bucket.end);
+  }
+  return sample;
+}
+
+// Runs one iteration, and returns the mean over the ranks that take part.
+OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& model) {
+  std::vector<OverlapSample> mine;
+  if (Replayer* replayer = ranks.replayer()) {
+    mine.push_back(sample_of(replayer->run_with_spans(probe.prepared, 1)[0], probe.plan, model));
+  }
+  OverlapSample sum;
+  double count = 0;
+  for (const std::string& bytes : ranks.exchange(to_bytes(mine))) {
+    for (const OverlapSample& sample : from_bytes<OverlapSample>(bytes)) {
+      sum.lost_ns += sample.lost_ns;
+      sum.overlapped_ns += sample.overlapped_ns;
+      count += 1;
+    }
+  }
+  return {sum.lost_ns / count, sum.overlapped_ns / count,
+          static_cast<double>(probe.plan.groups.size() - 1)};
+}
+
+double fitted_slowdown(std::span<const OverlapSample> samples, Nanoseconds overhead) {
+  std::vector<double> shares;
+  for (const OverlapSample& one : samples) {
+    if (one.overlapped_ns > 0)
+      shares.push_back((one.lost_ns - one.buckets * overhead) / one.overlapped_ns);
+  }
+  return shares.empty() ? 0 : std::clamp(median(shares), 0.0, kMaxSlowdown);
+}
+
+Nanoseconds fitted_overhead(std::span<const OverlapSample> samples, double slowdown) {
+  std::vector<double> times;
+  for (const OverlapSample& one : samples) {
+    if (one.buckets > 0)
+      times.push_back((one.lost_ns - slowdown * one.overlapped_ns) / one.buckets);
+  }
+  // A smaller time is that of the events which measure it.
+  constexpr Nanoseconds kResolutionNs = 1000;
+  const auto shown = std::ranges::count_if(times, [](double time) { return time > kResolutionNs; });
+  return shown > 0 && 5 * shown >= 4 * std::ssize(times) ? median(times) : 0;
+}
+
+}  // namespace
+
+OverlapCosts fit_overlap_costs(std::span<const OverlapSample> few,
+                               std::span<const OverlapSample> many) {
+  // Each cost has a small part in the other's samples, so a few turns settle both.
+  OverlapCosts costs;
+  for (int turn = 0; turn < 8; ++turn) {
+    costs.slowdown = fitted_slowdown(few, costs.bucket_overhead_ns);
+    costs.bucket_overhead_ns = fitted_overhead(many, costs.slowdown);
+  }
+  return costs;
+}
+
+Workload overhead_probe(DType grad_dtype) {
+  constexpr std::int64_t kSide = 64;
+  Workload probe;
+  probe.name = "bucket overhead";
+  probe.grad_dtype = grad_dtype;
+  for (int i = 0; i < 8; ++i) {
+    const std::string name = std::to_string(i);
+    probe.tensors.push_back(
+        {name, name, {kSide, kSide}, kSide * kSide * size_of(grad_dtype), 0, 1e6});
+  }
+  return probe;
+}
+
+std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeModel& model,
+                                                  bool real_compute, int rounds) {
+  if (!model.has_transfer_cost()) return std::nullopt;
+  std::vector<ProbedPlan> probes;
+  Nanoseconds round_ns = 0;
+  for (const std::size_t buckets : {std::size_t{1}, kManyBuckets, kFewBuckets}) {
+    if (buckets == kFewBuckets && !real_compute) break;
+    probes.push_back(
+        {plan_from_ends("calibration", equal_buckets(model, buckets), model.collective())});
+    round_ns += predict_iteration(model, probes.back().plan);
+  }
+  round_ns = from_rank0(ranks.control(), round_ns);
+  if (3 * round_ns > ranks.remaining()) return std::nullopt;
+  for (ProbedPlan& probe : probes) {
+    if (ranks.replayer() != nullptr) probe.prepared = ranks.replayer()->prepare(probe.plan);
+  }
+  // Round 0 warms up. The order rotates, so that a drift of the machine favors no plan.
+  for (int round = 0; round <= rounds && ranks.remaining() > round_ns; ++round) {
+    for (std::size_t turn = 0; turn < probes.size(); ++turn) {
+      ProbedPlan& probe = probes[(turn + static_cast<std::size_t>(round)) % probes.size()];
+      const OverlapSample sample = run_probe(ranks, probe, model);
+      if (ranks.interrupted()) return std::nullopt;
+      if (round > 0) probe.samples.push_back(sample);
+    }
+  }
+  const std::vector<OverlapSample> single = probes[0].samples;
+  if (single.size() < 2) return std::nullopt;
+  for (ProbedPlan& probe : probes) {
+    for (std::size_t i = 0; i < single.size(); ++i) probe.samples[i].lost_ns -= single[i].lost_ns;
+  }
+  return fit_overlap_costs(real_compute ? probes[2].samples : std::vector<OverlapSample>(),
+                           probes[1].samples);
+}
+
+}  // namespace mergewise

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// Measures what buckets cost the compute stream: a fixed time for each, and the slowdown while
+// their collectives run. It replays a few plans in turns, and compares how long that stream is
+// busy.
+#pragma once
+
+#include "bench/plan/time_model.hpp"
+#include "bench/runtime/replay/lockstep.hpp"
+#include "workloads/workload.hpp"
+
+#include <optional>
+#include <span>
+
+namespace mergewise {
+
+/// The profile's members of the same names.
+struct OverlapCosts {
+  double slowdown = 0;
+  Nanoseconds bucket_overhead_ns = 0;
+};
+
+/// How one iteration differs from one with a single bucket, which overlaps with nothing.
+struct OverlapSample {
+  /// The compute stream's further busy time, beyond the calibrated copies and compression.
+  Nanoseconds lost_ns = 0;
+  /// The collectives' overlapped part, in their calibrated time. Compute may slow them down too,
+  /// and the fitted slowdown then accounts for both.
+  Nanoseconds overlapped_ns = 0;
+  double buckets = 0;  ///< further ones
+};
+
+/// Fits the slowdown to the samples of a plan with `few` buckets, and the overhead to those with
+/// `many`. A cost without samples is 0. So is an overhead that less than four fifths of them show.
+[[nodiscard]] OverlapCosts fit_overlap_costs(std::span<const OverlapSample> few,
+                                             std::span<const OverlapSample> many);
+
+/// Returns a model of a few small tensors. Simulated compute cannot be slowed down, so this shows
+/// the overhead of a bucket as well as a real model would, in less time.
+[[nodiscard]] Workload overhead_probe(DType grad_dtype);
+
+/// Measures up to `rounds` samples of each plan. `model` describes the replay of `ranks`, without
+/// these costs. The slowdown is 0 unless `real_compute`. Returns nothing if the budget has no time
+/// for two rounds, or if a rank asks to stop. All ranks must call it, and get the same result.
+[[nodiscard]] std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks,
+                                                                const TimeModel& model,
+                                                                bool real_compute, int rounds);
+
+}  // namespace mergewise

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/calibration/overlap_costs.hpp"
+
+#include <gtest/gtest.h>
+
+#include <random>
+#include <vector>
+
+namespace mergewise {
+namespace {
+
+// Ten rounds with a noise of 1 ms, in which 40 ms of communication overlap with compute.
+OverlapCosts fitted_to(const OverlapCosts& planted, std::mt19937_64& engine) {
+  std::normal_distribution<double> noise(0, 1e6);
+  const auto samples = [&](double buckets) {
+    std::vector<OverlapSample> all(10, {0, 40e6, buckets});
+    for (OverlapSample& one : all)
+      one.lost_ns = planted.slowdown * one.overlapped_ns + buckets * planted.bucket_overhead_ns +
+                    noise(engine);
+    return all;
+  };
+  const std::vector<OverlapSample> few = samples(5);
+  return fit_overlap_costs(few, samples(31));
+}
+
+TEST(OverlapCosts, PlantedCostsAreFoundAndNoiseIsRarelyTakenForAnOverhead) {
+  std::mt19937_64 engine(1);
+  int false_overheads = 0;
+  for (int round = 0; round < 200; ++round) {
+    const OverlapCosts found = fitted_to({0.6, 300e3}, engine);
+    EXPECT_NEAR(found.slowdown, 0.6, 0.05);
+    EXPECT_NEAR(found.bucket_overhead_ns, 300e3, 90e3);
+    const OverlapCosts none = fitted_to({}, engine);
+    EXPECT_LT(none.slowdown, 0.05);
+    if (none.bucket_overhead_ns > 0) ++false_overheads;
+  }
+  RecordProperty("false_overheads", false_overheads);
+  EXPECT_LE(false_overheads, 16);
+}
+
+TEST(OverlapCosts, TheSlowdownStaysWithinItsLimits) {
+  std::mt19937_64 engine(2);
+  EXPECT_EQ(fitted_to({3, 0}, engine).slowdown, kMaxSlowdown);
+  EXPECT_EQ(fitted_to({-1, 0}, engine).slowdown, 0);
+  const std::vector<OverlapSample> one_tensor{{5e6, 0, 0}, {5e6, 0, 0}};
+  EXPECT_EQ(fit_overlap_costs(one_tensor, one_tensor).slowdown, 0);
+  EXPECT_EQ(fit_overlap_costs(one_tensor, one_tensor).bucket_overhead_ns, 0);
+}
+
+}  // namespace
+}  // namespace mergewise
