@@ -134,7 +134,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
       ->add_option_function<std::vector<std::string>>(
           "--option",
           [arguments](const auto& given) {
-            arguments->query.options = parse_strategy_options(given);
+            arguments->query.ddp_options = parse_strategy_options(given);
           },
           "Your present setting of DDP or FSDP, such as bucket_cap_mb=100 or checkpointing=true, "
           "for the advice to compare with")

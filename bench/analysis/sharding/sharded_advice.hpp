@@ -13,6 +13,6 @@ namespace mergewise {
 /// The other arguments are those of fsdp_code().
 [[nodiscard]] SettingAdvice sharded_advice(Question question, const PeakMemory& ddp,
                                            const Profile& profile, bool of_transformers,
-                                           const MemoryConfig& memory);
+                                           const MemoryConfig& memory = {});
 
 }  // namespace mergewise

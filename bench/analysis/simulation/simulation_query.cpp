@@ -157,9 +157,9 @@ std::map<std::string, Options> options_by_strategy(const Options& given) {
 nlohmann::json query_strategies(const SimulationQuery& query) {
   std::vector<std::string> ids = query.strategies;
   if (ids.empty()) ids = {"all"};
-  if (query.options.values().empty()) return ids;
+  if (query.ddp_options.values().empty()) return ids;
   if (std::ranges::count(ids, "all", as_id) > 0) ids = simulation_vocabulary().all_strategies;
-  const std::map<std::string, Options> own = options_by_strategy(query.options);
+  const std::map<std::string, Options> own = options_by_strategy(query.ddp_options);
   std::erase_if(ids, [&](const std::string& id) { return own.contains(as_id(id)); });
   nlohmann::json strategies = ids;
   for (const auto& [id, options] : own) strategies.push_back({{id, to_json(options)}});

@@ -26,11 +26,11 @@ struct SimulationQuery {
   std::vector<int> nodes;
   std::vector<double> network_gbps;  ///< of a node, whose GPUs share it
   HardwareConfig hardware;
-  MemoryConfig memory;
   std::int64_t sequence_length = 0;  ///< 0: the model's own
   int accumulation = 0;              ///< 0: not given, which means 1
   std::string arithmetic;            ///< "": the default of the model and the GPU
-  Options options;  ///< the user's present setting of DDP or FSDP, if it is not the default
+  Options ddp_options;  ///< the user's present setting of DDP or FSDP, if it is not the default
+  MemoryConfig memory{};
   MeasuredSteps measured{};
   friend bool operator==(const SimulationQuery&, const SimulationQuery&) = default;
 

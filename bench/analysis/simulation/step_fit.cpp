@@ -96,16 +96,18 @@ class StepFitter {
     return {&workload, &kNone, &network, ranks_, &simulation_.strategies};
   }
 
-  // The user runs FSDP if DDP does not fit, or if FSDP is named and DDP is not.
+  // The user runs FSDP if DDP does not fit, or if only FSDP is named or has options.
   [[nodiscard]] Setting find_baseline() const {
     const SimulatedNetwork network = network_with(at_rate(given_, kUnlimitedGbps));
     const Scenario scenario = scenario_of(simulation_.workloads.front(), network);
     const TimeModel model(profile_of(scenario));
     const Candidate ddp = candidates_of(simulation_, scenario, model, {.search = false}).at(0);
-    const auto names = [&](const char* id) {
-      return std::ranges::count(simulation_.strategies, id, &ChoiceConfig::id) > 0;
+    const auto evidence_for = [&](const char* id) {
+      const auto found = std::ranges::find(simulation_.strategies, id, &ChoiceConfig::id);
+      const bool is_named = found != simulation_.strategies.end();
+      return std::pair(is_named, is_named && !found->options.values().empty());
     };
-    if (ddp.fits && (names(kDdpBaseline) || !names("fsdp"))) return ddp.setting;
+    if (ddp.fits && evidence_for(kDdpBaseline) >= evidence_for("fsdp")) return ddp.setting;
     return FsdpSetting{present_sharding(scenario, training_of(simulation_, scenario))};
   }
 
