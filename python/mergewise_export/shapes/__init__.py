@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Records the layer shapes of any PyTorch model from its operators, with no GPU and no weights."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from mergewise_export import training
+from mergewise_export.errors import UsageError
+
+_OLDEST_TORCH = (2, 4)
+
+
+def record_shapes(
+    build: Callable[[], Any],
+    inputs: Callable[[int], object],
+    *,
+    name: str,
+    batch: int,
+    loss: Callable[[Any], Any] | None = None,
+    device: str | None = None,
+    sequence_length: int | None = None,
+    assumptions: Sequence[str] = (),
+    library: str | None = None,
+) -> dict[str, Any]:
+    """Returns the document of a model file with shapes instead of times. Raises ExportError.
+
+    `build` makes the module. Its weights are allocated only if `device` is given. `inputs` makes the CPU tensors for
+    a batch size, and `loss` takes the model's output. `batch` becomes the file's default batch size. It is the only
+    one if the model's work does not follow the batch size. `assumptions` are sentences that every answer repeats.
+
+    Some of PyTorch's operators are replaced during the call, so no other thread may use PyTorch meanwhile.
+    """
+    torch = training.import_torch()
+    if torch.__version__ < _OLDEST_TORCH:
+        raise UsageError(f"recording shapes needs PyTorch 2.4 or later, but this is {torch.__version__}: upgrade it")
+    from mergewise_export.shapes import document, steps
+
+    real_device = training.choose_device(torch, device) if device else None
+    recording = steps.record(build, inputs, loss, batch, real_device)
+    return document.document_of(recording, name, sequence_length, assumptions, library)

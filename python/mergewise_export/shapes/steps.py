@@ -1,0 +1,214 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the steps of a recording: one in fp32, and forward passes with twice the batch, in bf16 and under autocast."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import logging
+import random
+import sys
+import warnings
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+import torch
+from torch.nn.parameter import is_lazy
+from torch.utils._pytree import tree_map_only
+
+from mergewise_export import training
+from mergewise_export.containers import keywords, moved, parts_of
+from mergewise_export.errors import ExportError, PassError, UsageError, told_as
+from mergewise_export.shapes.failures import ON_REAL_TENSORS, explained
+from mergewise_export.shapes.fake import Fakes
+from mergewise_export.shapes.gpu_kernels import as_on_a_gpu, without_checkpointing
+from mergewise_export.shapes.layers import Layer
+from mergewise_export.shapes.recorder import Recorder
+from mergewise_export.shapes.scaling import SMALL_BATCH, follows_the_batch
+from mergewise_export.shapes.weights import Weights, build_without_weights
+
+# These are the types of the trained weights and of the frozen ones.
+_PRECISIONS = {
+    "fp32": (torch.float32, torch.float32),
+    "half": (torch.bfloat16, torch.bfloat16),
+    "autocast": (torch.float32, torch.bfloat16),
+}
+
+
+@dataclass
+class Step:
+    batch: int
+    input_shapes: list[tuple[int, ...]]
+    layers: list[Layer]
+    called: set[str]  # the names of the modules that ran
+    logits: int
+    fp32_loss: bool
+    assumptions: list[str]
+    ready: list[str] = field(default_factory=list)
+
+
+@dataclass
+class Recording:
+    model: torch.nn.Module
+    dtypes: set[torch.dtype]  # of the trained parameters, as they were built
+    batch: int
+    step: Step
+    doubled: Step | None  # It is None if the work does not follow the batch size.
+    half: Step | None  # This and the next are None if the model does not run in that precision.
+    autocast: Step | None
+
+
+@contextlib.contextmanager
+def _quiet_and_eager() -> Iterator[None]:
+    with warnings.catch_warnings(), contextlib.ExitStack() as stack:
+        warnings.simplefilter("ignore")
+        # Fake tensors log a traceback for each error that they raise.
+        logger = logging.getLogger("torch._subclasses.fake_tensor")
+        stack.callback(logger.setLevel, logger.level)
+        logger.setLevel(logging.CRITICAL)
+        if "torch._dynamo" in sys.modules and hasattr(torch.compiler, "set_stance"):
+            stack.enter_context(torch.compiler.set_stance("force_eager"))
+        yield
+
+
+def _seed() -> None:
+    """Makes the same random choices in every step."""
+    torch.manual_seed(1)
+    random.seed(1)
+    if "numpy" in sys.modules:
+        sys.modules["numpy"].random.seed(1)
+
+
+def _shapes_in(value: Any, depth: int = 4) -> list[tuple[int, ...]]:
+    if isinstance(value, torch.Tensor):
+        return [tuple(value.shape)]
+    return [shape for part in parts_of(value) for shape in _shapes_in(part, depth - 1)] if depth else []
+
+
+class _Job:
+    def __init__(self, model: Any, inputs: Callable[[int], object], loss: Any, device: torch.device | None) -> None:
+        self._model, self._make_inputs, self._loss, self._device = model, inputs, loss, device
+        if any(map(is_lazy, model.parameters())):
+            if device is None:
+                raise UsageError(f"the model has lazy modules, whose shapes are unknown: {ON_REAL_TENSORS}")
+            with explained(PassError, "the forward pass"), torch.no_grad():
+                training.call(model, self._inputs(SMALL_BATCH, torch.float32))
+        self._weights = Weights(model)
+        self._fakes = None if device else Fakes()
+
+    def _inputs(self, batch: int, dtype: torch.dtype) -> Any:
+        with told_as(UsageError, f"making the inputs for a batch of {batch}"):
+            inputs: Any = self._make_inputs(batch)
+        if isinstance(inputs, torch.Tensor):
+            inputs = (inputs,)
+        if isinstance(inputs, Mapping):
+            inputs = keywords(torch, inputs, "--inputs")
+        if not isinstance(inputs, (tuple, list, dict)):
+            raise UsageError(
+                f"--inputs gave a {type(inputs).__name__}, expected a tuple or a dict of the model's inputs"
+            )
+
+        # A slice of a data set would count as the whole of it, if it were not copied.
+        def converted(tensor: torch.Tensor) -> torch.Tensor:
+            return tensor.to(dtype if tensor.is_floating_point() else tensor.dtype, copy=True)
+
+        return tree_map_only(torch.Tensor, converted, moved(torch, inputs, self._device or "cpu"))
+
+    def step(self, batch: int, precision: str = "fp32", *, backward: bool = False) -> Step:
+        trained, frozen = _PRECISIONS[precision]
+        _seed()
+        inputs = self._inputs(batch, trained)
+        self._weights.install(trained, frozen, self._fakes)
+        recorder = Recorder(self._model, self._fakes)
+        device_type = self._device.type if self._device else "cpu"
+        autocast = torch.autocast(device_type, torch.bfloat16, enabled=precision == "autocast")
+        _seed()
+        with as_on_a_gpu(recorder), without_checkpointing(recorder), torch.enable_grad(), recorder:
+            with recorder.forward_pass(backward), autocast:
+                loss = self._forward(inputs)
+            recorder.finish(loss)
+            ready = self._backward(loss) if backward else []
+        logits = torch.empty(0) if recorder.logits is None else recorder.logits
+        in_fp32, assumptions = logits.dtype == torch.float32, list(recorder.assumptions)
+        shapes = _shapes_in(inputs)
+        return Step(batch, shapes, recorder.layers, recorder.called, logits.numel(), in_fp32, assumptions, ready)
+
+    def optional_step(self, batch: int, precision: str = "fp32") -> Step | None:
+        try:
+            return self.step(batch, precision)
+        except ExportError:
+            return None
+
+    def _forward(self, inputs: Any) -> torch.Tensor:
+        with explained(PassError, "the forward pass"):
+            output = training.call(self._model, inputs)
+        with explained(PassError, "the loss"):
+            loss = (self._loss or training.DefaultLoss(torch))(output)
+        if not (isinstance(loss, torch.Tensor) and loss.numel() == 1 and loss.grad_fn):
+            raise UsageError(
+                "the loss must be a tensor of one number that depends on a trained parameter: check --loss"
+            )
+        return loss
+
+    def _backward(self, loss: torch.Tensor) -> list[str]:
+        ready: list[str] = []
+
+        def on_ready(name: str, parameter: torch.Tensor) -> None:
+            ready.append(name)
+            parameter.grad = None
+
+        for name, parameter in self._model.named_parameters():
+            if parameter.requires_grad:
+                parameter.register_post_accumulate_grad_hook(functools.partial(on_ready, name))
+        with explained(PassError, "the backward pass"):
+            loss.backward()
+        if not ready:
+            raise UsageError("no parameter got a gradient, expected a loss that depends on one: check --loss")
+        return list(dict.fromkeys(reversed(ready)))[::-1]
+
+
+def _built(build: Callable[[], Any], device: torch.device | None) -> torch.nn.Module:
+    _seed()
+    with explained(UsageError, "building the model"):
+        model = build() if device else build_without_weights(build)
+        if not isinstance(model, torch.nn.Module):
+            raise UsageError(f"--model made a {type(model).__name__}, expected a torch.nn.Module")
+        if not any(parameter.requires_grad for parameter in model.parameters()):
+            raise UsageError("--model made a model with nothing to train: no parameter requires a gradient")
+        model.train()
+        return model.to(device) if device else model
+
+
+def _fp32_steps(job: _Job, batch: int) -> tuple[Step, Step | None]:
+    try:
+        small = job.step(SMALL_BATCH, backward=True)
+    except ExportError as error:
+        # The model or its loss may be written for the user's batch size alone.
+        try:
+            return job.step(batch, backward=True), None
+        except ExportError:
+            if batch > 1:
+                raise
+        raise error
+    doubled = job.optional_step(2 * SMALL_BATCH)
+    if doubled and doubled.input_shapes == small.input_shapes:
+        sizes = [size for shape in small.input_shapes for size in shape[:2]]
+        small.batch = batch if not sizes or (batch > 1 and batch in sizes) else sizes[0]
+        return small, None
+    if doubled and follows_the_batch(small.layers, doubled.layers):
+        return small, doubled
+    return (small if batch == SMALL_BATCH else job.step(batch, backward=True)), None
+
+
+def record(
+    build: Callable[[], Any], inputs: Callable[[int], object], loss: Any, batch: int, device: torch.device | None
+) -> Recording:
+    with _quiet_and_eager():
+        model = _built(build, device)
+    dtypes = {parameter.dtype for parameter in model.parameters() if parameter.requires_grad}
+    with _quiet_and_eager():  # Building may have imported the compiler.
+        job = _Job(model, inputs, loss, device)
+        step, doubled = _fp32_steps(job, batch)
+        half, autocast = (job.optional_step(step.batch, precision) for precision in ("half", "autocast"))
+    return Recording(model, dtypes, batch if doubled else step.batch, step, doubled, half, autocast)
