@@ -16,7 +16,7 @@ PACKAGE = "mergewise_torch"
 
 # The subpackages and top-level modules, from the bottom up. Each may use itself and those of earlier rows.
 LAYERS = [
-    ["errors", "output", "atomic_file", "heap", "moved"],
+    ["errors", "output", "atomic_file", "heap", "moved", "binary"],
     ["tuning_result", "plan", "plan_errors"],
     ["naming"],
     ["internals"],

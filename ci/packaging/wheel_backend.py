@@ -34,6 +34,8 @@ def _platform_of(wheel: Path) -> str:
 def build_wheel(wheel_directory: str, config_settings: dict[str, Any] | None = None,
                 metadata_directory: str | None = None) -> str:
     wheel = Path(wheel_directory, build.build_wheel(wheel_directory, config_settings, metadata_directory))
+    if wheel.name.endswith("-any.whl"):  # `wheel.cmake=false` has left the binary out.
+        return wheel.name
     tag = _platform_of(wheel)
     if tag.startswith("linux_"):
         print(f"mergewise: auditwheel knows no glibc as new as {wheel.name} needs: install it only on this system",

@@ -17,7 +17,7 @@ def conflict() -> str | None:
     return (
         "both mergewise and mergewise-report are installed, but they contain the same modules; "
         f"run `{pip} uninstall mergewise mergewise-report`, then `{pip} install PATH` "
-        "with the path of the wheel or of the clone (or of the clone's directory reports, to omit the binary)"
+        "with the path of the wheel or of the clone (--config-settings=wheel.cmake=false omits the binary)"
     )
 
 

@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Asks the mergewise binary for the advice of a result that was written without one."""
 
-import os
-import shutil
 import subprocess
-import sys
 from dataclasses import replace
 from pathlib import Path
+
+from mergewise_torch.binary import find_binary
 
 from mergewise_report.advice import MISSING, Advice, advice_from
 from mergewise_report.document import ResultError, parse
@@ -34,13 +33,3 @@ def _asked(result: Result) -> Advice:
         return Advice(f"{MISSING} `mergewise diagnose RESULT --advice` gave none within {TIMEOUT_S:g} s.")
     except (OSError, subprocess.CalledProcessError, ResultError):
         return Advice(f"{MISSING} `mergewise diagnose RESULT --advice` gave none either. Run it to see why.")
-
-
-def find_binary() -> str | None:
-    """It looks where mergewise_torch does, which cannot be imported without PyTorch."""
-    if named := os.environ.get("MERGEWISE_PROGRAM"):
-        return shutil.which(named)
-    modules = Path(__file__).resolve().parents[1]
-    places = (modules / "mergewise/bin/mergewise", modules.parent / "build/release/bin/mergewise",
-              Path(sys.executable).with_name("mergewise"), "mergewise")
-    return next(filter(None, (shutil.which(str(place)) for place in places)), None)

@@ -6,7 +6,8 @@ import subprocess
 from functools import cache
 
 import msgspec
-from mergewise_report.older_results import TIMEOUT_S, find_binary
+from mergewise_report.older_results import TIMEOUT_S
+from mergewise_torch.binary import find_binary
 
 
 class Gpu(msgspec.Struct):

@@ -108,5 +108,5 @@ def the_cuda_library_loads_without_a_driver_and_says_what_it_needs():
 
 def a_missing_library_is_named():
     with mock.patch.dict(os.environ, MERGEWISE_LIBRARIES=os.path.dirname(__file__)), \
-            raises(CompressionError, "libmergewise_compress.so.*mergewise-report alone has no library"):
+            raises(CompressionError, "libmergewise_compress.so.*compile it with `pip install"):
         library.find("cpu")

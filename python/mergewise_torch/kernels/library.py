@@ -5,12 +5,12 @@
 import ctypes
 import functools
 import os
-import shutil
 from ctypes import c_char_p, c_float, c_int, c_int32, c_uint32, c_uint64, c_void_p
 from pathlib import Path
 
 import torch
 
+from mergewise_torch.binary import binaries_at
 from mergewise_torch.errors import CompressionError
 
 INTERFACE = 5
@@ -59,7 +59,7 @@ def directories() -> list[Path]:
     if named := os.environ.get("MERGEWISE_LIBRARIES"):
         return [Path(named)]
     modules = Path(__file__).resolve().parents[2]
-    programs = [shutil.which(name) for name in (os.environ.get("MERGEWISE_PROGRAM"), "mergewise") if name]
+    programs = [next(binaries_at([name]), None) for name in (os.environ.get("MERGEWISE_PROGRAM"), "mergewise") if name]
     return [modules / "mergewise/lib", modules.parent / "build/release/lib",
             *(Path(binary).resolve().parent.parent / "lib" for binary in programs if binary)]
 
@@ -89,9 +89,8 @@ def find(device_type: str) -> Path:
             return place / name
     with_nvcc = ", built where there is nvcc" if device_type == "cuda" else ""
     raise CompressionError(
-        f"compression needs {name}, which is not in {' or '.join(map(str, places))}: install the distribution "
-        f"mergewise with `pip install CLONE`{with_nvcc} (mergewise-report alone has no library), or name the "
-        "library's directory in MERGEWISE_LIBRARIES")
+        f"compression needs {name}, which is not in {' or '.join(map(str, places))}: compile it with "
+        f"`pip install CLONE`{with_nvcc}, or name the library's directory in MERGEWISE_LIBRARIES")
 
 
 @functools.cache

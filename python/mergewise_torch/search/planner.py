@@ -3,9 +3,7 @@
 
 import json
 import os
-import shutil
 import subprocess
-import sys
 import tempfile
 from dataclasses import replace
 from pathlib import Path
@@ -13,6 +11,7 @@ from typing import Any
 
 import torch
 
+from mergewise_torch.binary import find_binary as installed_binary
 from mergewise_torch.errors import BucketError
 from mergewise_torch.internals import bytes_of
 from mergewise_torch.search.candidate import Arguments, Buckets
@@ -31,14 +30,9 @@ ALWAYS_SMALL_FIRST = "bucket_cap_mb" in SIGNATURE and SIGNATURE["bucket_cap_mb"]
 
 def find_binary() -> str:
     """Returns the path of the mergewise binary: MERGEWISE_PROGRAM, else that of this installation, else PATH's."""
+    if binary := installed_binary():
+        return binary
     named = os.environ.get("MERGEWISE_PROGRAM")
-    modules = Path(__file__).resolve().parents[2]
-    places: list[str | Path] = [named] if named else [
-        modules / "mergewise/bin/mergewise", modules.parent / "build/release/bin/mergewise",
-        Path(sys.executable).with_name("mergewise"), "mergewise"]
-    for place in places:
-        if binary := shutil.which(place):
-            return binary
     where = f"at MERGEWISE_PROGRAM={named}" if named else "in this environment or on PATH"
     raise BucketError(f"the buckets are planned by the mergewise binary, which the first rank does not find {where}: "
                       "install it with `pip install CLONE`, or name it in MERGEWISE_PROGRAM")
