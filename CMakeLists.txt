@@ -66,6 +66,7 @@ add_subdirectory(bench/runtime/backend)
 add_subdirectory(bench/measure/cluster_check)
 add_subdirectory(bench/measure/calibration)
 add_subdirectory(bench/measure/session)
+add_subdirectory(bench/measure/layers)
 add_subdirectory(bench/measure/selftest)
 add_subdirectory(bench/cli)
 # The thread sanitizer's tests need only a few of the libraries.

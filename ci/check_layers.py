@@ -74,6 +74,7 @@ ALLOWED = {
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
         ADVICE, "bench/analysis/ranking",
     ],
+    "bench/measure/layers": ["bench/core", "workloads", "kernels"],
     "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],
     "bench/cli/help": "*",
     "bench/cli": "*",

@@ -36,7 +36,7 @@ target_compile_options(mergewise_workloads PRIVATE $<$<CONFIG:Release>:-O1>)
 mergewise_merge_libraries(files -Og simulation loaders result torch_trace_reader torch_trace_steps)
 mergewise_merge_libraries(analysis -Og advice sharding papers framework_export recommend diagnose torch_trace_run
                           torch_trace_fsdp torch_trace_diagnosis)
-mergewise_merge_libraries(sessions -Og launch backend cluster_check ranking session selftest)
+mergewise_merge_libraries(sessions -Og launch backend cluster_check ranking session selftest layers)
 mergewise_merge_libraries(commands -Og describe cli)
 
 # clang's precompiled headers would tie the compiler cache to one checkout.

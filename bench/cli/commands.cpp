@@ -12,7 +12,9 @@
 
 #include <CLI/CLI.hpp>
 
+#include <cmath>
 #include <cstdio>
+#include <cstdlib>
 #include <exception>
 #include <set>
 
@@ -73,6 +75,9 @@ void accept_units(CLI::Option& option) {
   const KeyUnit unit = unit_of_key(as_id(option.get_name()));
   if (unit == KeyUnit::kNone) return;
   option.transform([unit](const std::string& text) {
+    // NaN would pass every check of a range.
+    if (std::isnan(std::strtod(text.c_str(), nullptr)))
+      throw CLI::ValidationError(text + " is not a number");
     try {
       const std::optional<double> number = parse_quantity(text, unit);
       return number && may_have_unit(text) ? fmt::format("{}", *number) : text;

@@ -3,7 +3,6 @@
 // a model file.
 #include "bench/analysis/describe/describe.hpp"
 #include "bench/cli/commands.hpp"
-#include "bench/cli/measure_layers.hpp"
 #include "bench/cli/model_options.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/file_kind.hpp"
@@ -11,6 +10,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
 #include "bench/loaders/unit_notes.hpp"
+#include "bench/measure/layers/measure_layers.hpp"
 #include "workloads/workload.hpp"
 
 #include <CLI/CLI.hpp>

@@ -20,7 +20,9 @@ template <typename Value>
 void add_named_option(CLI::App& command, const char* flag, std::optional<Value>& value,
                       const std::map<std::string, Value>& values, const char* help) {
   const auto set = [&value, &values](const std::string& name) { value = values.at(name); };
-  command.add_option_function<std::string>(flag, set, help)->check(CLI::IsMember(values));
+  command.add_option_function<std::string>(flag, set, help)
+      ->check(CLI::IsMember(values))
+      ->transform([](const std::string& word) { return as_id(word); });
 }
 
 }  // namespace

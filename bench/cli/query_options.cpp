@@ -7,24 +7,9 @@
 #include <CLI/CLI.hpp>
 
 namespace mergewise {
+namespace {
 
-void add_query_options(CLI::App& command, SimulationQuery& query, const std::string& heading) {
-  const std::string usual = command.option_defaults()->get_group();
-  command.option_defaults()->group(heading);
-  command.add_option("--model", query.models, "One of `mergewise list models`, or a model file")
-      ->delimiter(',');
-  command
-      .add_option("--cluster", query.clusters,
-                  "One of `mergewise list clusters`, or a cluster file")
-      ->delimiter(',');
-  command.add_option("--ranks", query.ranks, "Number of GPUs")
-      ->delimiter(',')
-      ->check(CLI::Range(1, 1 << 16));
-  command.add_option("--batch", query.batch, "Batch size per rank (default: 1)")
-      ->check(CLI::Range(std::int64_t{1}, std::int64_t{1} << 20));
-  command.add_option(
-      "--accelerator,--gpu", query.accelerator,
-      "One of `mergewise list gpus`, or an accelerator file (default: the cluster's, else v100)");
+void add_node_options(CLI::App& command, SimulationQuery& query) {
   const CLI::Range rate(1e-6, 1e9);
   HardwareConfig& hardware = query.hardware;
   command.add_option("--nodes", query.nodes, "Number of nodes, instead of --ranks")
@@ -56,6 +41,28 @@ void add_query_options(CLI::App& command, SimulationQuery& query, const std::str
                   "Link between a node's GPUs, where host is PCIe without peer-to-peer (default: "
                   "the cluster's, else the GPU's usual one)")
       ->check(CLI::IsMember({"nvlink", "pcie", "host"}));
+}
+
+}  // namespace
+
+void add_query_options(CLI::App& command, SimulationQuery& query, const std::string& heading) {
+  const std::string usual = command.option_defaults()->get_group();
+  command.option_defaults()->group(heading);
+  command.add_option("--model", query.models, "One of `mergewise list models`, or a model file")
+      ->delimiter(',');
+  command
+      .add_option("--cluster", query.clusters,
+                  "One of `mergewise list clusters`, or a cluster file")
+      ->delimiter(',');
+  command.add_option("--ranks", query.ranks, "Number of GPUs")
+      ->delimiter(',')
+      ->check(CLI::Range(1, 1 << 16));
+  command.add_option("--batch", query.batch, "Batch size per rank (default: 1)")
+      ->check(CLI::Range(std::int64_t{1}, std::int64_t{1} << 20));
+  command.add_option(
+      "--accelerator,--gpu", query.accelerator,
+      "One of `mergewise list gpus`, or an accelerator file (default: the cluster's, else v100)");
+  add_node_options(command, query);
   command
       .add_option("--compute-ms", query.measured.compute_ms,
                   "Your measured step without communication, best under no_sync(); it scales the "

@@ -148,7 +148,7 @@ def test_the_throughput_is_stated_and_so_is_a_single_node_that_beats_it(program)
 
 
 def test_one_cap_is_preferred_to_a_list(program):
-    assert re.fullmatch(r"model = DistributedDataParallel\(model, bucket_cap_mb=\d\)", ask(program, RESNET)[1]["code"])
+    assert re.fullmatch(r"model = DistributedDataParallel\(model, bucket_cap_mb=\d+\)", ask(program, RESNET)[1]["code"])
 
 
 @pytest.mark.parametrize(("given", "tried"), [
@@ -173,7 +173,10 @@ def test_a_result_without_advice_gets_the_same_from_its_cases(program):
     result = result_of(Path("out"))
     del result["advice"]
     Path("older.json").write_text(json.dumps(result))
-    assert program.json("diagnose", "older.json", "--advice", "--json")["settings"] == [stored | {"assumptions": ""}]
+    (again,) = program.json("diagnose", "older.json", "--advice", "--json")["settings"]
+    # Only the command knows that the user ruled compression out.
+    again["notes"].remove("To see what compression saves, add `--compressor none,int8`.")
+    assert again == stored | {"assumptions": ""}
     first = program.json("diagnose", ROOT / "tests/golden/d3b4bf1/result.json", "--advice", "--json")["settings"][0]
     assert first["baseline"] is not None and not any(one["predicted"] for one in first["candidates"])
 

@@ -25,7 +25,7 @@ def steps(result):
 
 @pytest.mark.parametrize(("flags", "same"), [
     ("--nodes 4 --network-gbps 25,100", "--cluster ethernet_25g,ethernet_100g --ranks 4"),
-    ("--nodes 4 --network-gbps 100 --network-latency-us 30.3", "--cluster ethernet_10g --network-gbps 100 --nodes 4"),
+    ("--nodes 4 --network-gbps 100 --transport tcp", "--cluster ethernet_10g --network-gbps 100 --nodes 4"),
     ("--gpu h100 --nodes 2,4 --gpus-per-node 8 --network-gbps 400", "--cluster h100_nvlink_shared --nodes 2,4"),
     ("--gpu h100 --nodes 2 --ranks 16 --network-gbps 400", "--cluster h100_nvlink_shared --ranks 16"),
     ("--gpu a100 --ranks 8", "--cluster a100_nvlink --ranks 8"),
@@ -60,7 +60,7 @@ def test_the_printed_assumptions_are_flags_that_change_nothing(program, command)
 
 def test_every_gpu_is_faster_in_fp16_than_in_fp32(program):
     gpus = [entry["id"] for entry in program.json("list", "gpus", "--json")["accelerators"]]
-    assert len(gpus) == 12
+    assert len(gpus) == 23
     for gpu in gpus:
         half, full = (program.json("describe", "gpt2", "--batch", 8, "--gpu", gpu, "--arithmetic", name, "--json")
                       for name in ("FP16", "fp32"))

@@ -54,7 +54,8 @@ def test_the_kind_gives_the_latency_the_rate_and_the_slowdown(simulate, flags, l
     Path("host.yaml").write_text("node_link: host\ngpus_per_node: 2\n")
     found = profile(simulate("--model resnet18 " + flags))
     gather = found["all_gather"]
-    assert (gather["a_ns"] / 1e3, 8 / gather["b_ns_per_byte"], found["slowdown"]) == pytest.approx((latency_us, gbps, slowdown))
+    assert (gather["a_ns"] / 1e3, 8 / gather["b_ns_per_byte"]) == pytest.approx((latency_us, gbps))
+    assert found["slowdown"] == pytest.approx(slowdown)
     assert found["bucket_overhead_ns"] > 0 and found["bucket_copy_ns_per_byte"] > 0
 
 
@@ -108,7 +109,8 @@ def test_the_rate_is_fitted_once_and_has_no_cap(simulate):
     assert step_ms(fitted, index=1) == pytest.approx(step_ms(known, index=1)) and not advice(fitted)["doubt"]
     Path("again.yaml").write_text(json.dumps(fitted["config"]))
     assert step_ms(simulate("again.yaml"), index=1) == step_ms(fitted, index=1)
-    assert step_ms(simulate(job + f"--network-gbps 100 --transport tcp --step-ms {step_ms(known)}")) == pytest.approx(step_ms(known))
+    on_tcp = simulate(job + f"--network-gbps 100 --transport tcp --step-ms {step_ms(known)}")
+    assert step_ms(on_tcp) == pytest.approx(step_ms(known))
 
 
 def test_naming_only_fsdp_makes_the_step_its_own(simulate):

@@ -155,6 +155,7 @@ def test_gemm_measures_real_work_and_its_tax(program, make_config, tmp_path, buf
     case = result_of(out)["cases"][0]
     assert case["verified"] is True
     assert case["tax_ns"] is not None
+    assert "calibrating the cost of overlap" in done.stderr
     assert (case["breakdown"]["labels_ns"]["pack"] > 0) == (buffers == "copy")
 
 

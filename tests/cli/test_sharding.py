@@ -121,8 +121,8 @@ def test_deepspeed_is_not_ranked_where_it_needs_sharded_memory(simulate):
 
 def test_no_memory_is_spent_for_less_than_one_percent(simulate):
     advice = advice_of(simulate(clusters=["h100_nvlink"], bandwidths_gbps=[25], ranks=[32], accumulation=2))
-    rows = [advice["candidates"][row["candidate"]]["label"] for row in advice["rows"][:-1]]
-    assert "HSDP 4x8, all-reduce once, int8" in rows
+    # "Reduce once" would take 60 GiB to save another 0.3 %.
+    assert advice["advised"]["compressor"] == "int8" and advice["advised"]["memory"]["needed_bytes"] < 36 * GIB
 
 
 def test_ddp_stays_the_baseline_if_it_fits(simulate):

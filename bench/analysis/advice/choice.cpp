@@ -14,6 +14,13 @@ namespace {
 // fewer buckets are therefore worth this fraction of the step.
 constexpr double kPriceOfFewerBuckets = 0.003;
 
+// Among equally fast settings of FSDP, one switch less is not worth half as much memory again.
+bool wastes_memory(const Candidate& one, const Candidate& other) {
+  return one.shards() && other.shards() && one.peak && other.peak && one.loss() == other.loss() &&
+         one.sharding().checkpointing == other.sharding().checkpointing &&
+         one.peak->needed() > 1.5 * other.peak->needed();
+}
+
 struct Chooser {
   using Indices = std::vector<std::size_t>;
 
@@ -78,6 +85,9 @@ struct Chooser {
     if (!std::ranges::all_of(kind, unjustified)) std::erase_if(kind, unjustified);
     kind = without_losers(kind, [&](auto one, auto other) { return gains_too_little(one, other); });
     kind = without_losers(kind, [&](auto one, auto other) { return beats(other, one); });
+    kind = without_losers(kind, [&](auto one, auto other) {
+      return one != baseline && wastes_memory(all[one], all[other]);
+    });
     if (kind.empty()) return std::nullopt;
     std::ranges::sort(kind, {}, [&](std::size_t i) {
       // Less than 1 % of the step is not worth the memory that a switch of FSDP costs.

@@ -114,19 +114,6 @@ OverlapCosts fit_overlap_costs(std::span<const OverlapSample> few,
   return costs;
 }
 
-Workload overhead_probe(DType grad_dtype) {
-  constexpr std::int64_t kSide = 64;
-  Workload probe;
-  probe.name = "bucket overhead";
-  probe.grad_dtype = grad_dtype;
-  for (int i = 0; i < 8; ++i) {
-    const std::string name = std::to_string(i);
-    probe.tensors.push_back(
-        {name, name, {kSide, kSide}, kSide * kSide * size_of(grad_dtype), 0, 1e6});
-  }
-  return probe;
-}
-
 std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeModel& model,
                                                   bool real_compute, int rounds) {
   if (!model.has_transfer_cost()) return std::nullopt;

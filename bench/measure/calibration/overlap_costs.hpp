@@ -6,7 +6,6 @@
 
 #include "bench/plan/time_model.hpp"
 #include "bench/runtime/replay/lockstep.hpp"
-#include "workloads/workload.hpp"
 
 #include <optional>
 #include <span>
@@ -33,10 +32,6 @@ struct OverlapSample {
 /// `many`. A cost without samples is 0. So is an overhead that less than four fifths of them show.
 [[nodiscard]] OverlapCosts fit_overlap_costs(std::span<const OverlapSample> few,
                                              std::span<const OverlapSample> many);
-
-/// Returns a model of a few small tensors. Simulated compute cannot be slowed down, so this shows
-/// the overhead of a bucket as well as a real model would, in less time.
-[[nodiscard]] Workload overhead_probe(DType grad_dtype);
 
 /// Measures up to `rounds` samples of each plan. `model` describes the replay of `ranks`, without
 /// these costs. The slowdown is 0 unless `real_compute`. Returns nothing if the budget has no time

@@ -99,4 +99,17 @@ Bytes gradient_memory(const RunConfig& config, const LoadedWorkload& loaded,
   return (config.buffers == "copy" ? 4 : 1) * loaded.total_bytes() + compression;
 }
 
+Workload overhead_probe(DType grad_dtype) {
+  constexpr std::int64_t kSide = 64;
+  Workload probe;
+  probe.name = "bucket overhead";
+  probe.grad_dtype = grad_dtype;
+  for (int i = 0; i < 8; ++i) {
+    const std::string name = std::to_string(i);
+    probe.tensors.push_back(
+        {name, name, {kSide, kSide}, kSide * kSide * size_of(grad_dtype), 0, 1e6});
+  }
+  return probe;
+}
+
 }  // namespace mergewise

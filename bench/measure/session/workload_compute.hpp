@@ -28,4 +28,8 @@ void use_measured_times(Workload& workload, const Replayer::LayerTimes& times);
 [[nodiscard]] Bytes gradient_memory(const RunConfig& config, const LoadedWorkload& loaded,
                                     const std::vector<ChoiceConfig>& compressors, int ranks);
 
+/// Returns a model of a few small tensors. Simulated compute cannot be slowed down, so this shows
+/// the overhead of a bucket as well as a real model would, in less time.
+[[nodiscard]] Workload overhead_probe(DType grad_dtype);
+
 }  // namespace mergewise

@@ -96,10 +96,9 @@ TEST(CostsOf, BetweenNodesSharesTheNetworkOfANode) {
   const double a = 3 * 10 + 2 * 1000 + 3 * 10;
   const double b = 0.75 * (0.1 + 0.4) + (2 * 1.0 / 2 * 1 + 0.4 / 4 / 2) + 0.75 * 0.1;
   EXPECT_DOUBLE_EQ(all_reduce(costs)(1000), a + b * 1000);
-  // Each GPU contributes M: 4 M through the network, then 2 M from each of three neighbours.
-  EXPECT_DOUBLE_EQ(all_gather(costs)(1000), 1000 + 3 * 10 + (4 * 1 + 3 * 2 * 0.1) * 1000);
-  EXPECT_DOUBLE_EQ(reduce_scatter(costs)(1000),
-                   3 * 10 + 1000 + (0.75 * 0.5 + 0.5 * (1 + 0.1)) * 1000);
+  // The other two take the 7 steps of a flat ring, each as slow as the network.
+  EXPECT_DOUBLE_EQ(all_gather(costs)(1000), 7 * 1000 + 7 * 1 * 1000);
+  EXPECT_DOUBLE_EQ(reduce_scatter(costs)(1000), 7 * 1000 + 7.0 / 8 * (1 + 0.4) * 1000);
 }
 
 TEST(CostsOf, FallsBackToAFlatRingWhereThatIsCheaper) {
@@ -277,9 +276,8 @@ TEST_F(ClusterFile, EveryErrorNamesItsPlace) {
 TEST_F(ClusterFile, IsNamedAsItsFile) {
   TemporaryDirectory directory;
   const auto file = directory.path() / "other.yaml";
-  std::ofstream(file) << "schema: mergewise/cluster/1\nname: mine\n";
-  EXPECT_THAT([&] { (void)load_cluster(file.string(), directory.path()); },
-              ThrowsMessage<InputError>(HasSubstr("other.yaml:2:7")));
+  std::ofstream(file) << "schema: mergewise/cluster/1\nname: mine\nnetwork: {gbps: 10}\n";
+  EXPECT_EQ(load_cluster(file.string(), directory.path()).name, "other");
   EXPECT_THAT(cluster_ids(directory.path()), ElementsAre("other"));
   EXPECT_THAT([&] { (void)load_cluster("othr", directory.path()); },
               ThrowsMessage<InputError>(HasSubstr("did you mean 'other'")));

@@ -73,7 +73,7 @@ TEST(Transformers, RefuseInputsThatDoNotFit) {
 TEST(Bf16, IsLlamasDefaultWhereTheGpuHasIt) {
   const Model llama = build_model("llama_3_2_1b");
   const auto from = [](const Model& model, const char* gpu, const char* arithmetic) {
-    return make_workload(model, 1, shipped_gpu(gpu), arithmetic).times_from;
+    return make_workload(model, 256, shipped_gpu(gpu), arithmetic).times_from;
   };
   EXPECT_EQ(from(llama, "a100", ""), "roofline a100 (bf16), not scaled");
   EXPECT_EQ(from(llama, "h100", "tf32"), "roofline h100 (tf32), not scaled");
@@ -90,6 +90,7 @@ TEST(Bf16, IsLlamasDefaultWhereTheGpuHasIt) {
 TEST(Bf16, HalvesTheMemoryTrafficAndKeepsTheGradients) {
   Accelerator device = shipped_gpu("a100");
   device.layer_overhead_ns = 0;
+  device.host_per_tensor_ns = 0;
   device.peak_flops = 1e30;
   const Model model = build_model("gpt2");
   const Workload wide = make_workload(model, 1, device);

@@ -157,7 +157,7 @@ TEST(Workload, ScalesOtherInputsByTheSameFactor) {
               HasSubstr("200 samples/s at batch 8 and inputs of 64"));
 }
 
-TEST(Workload, ScalesToTheSameInputThenTheNearestBatchThenTheFirst) {
+TEST(Workload, ScalesToTheSameInputAndBetweenTheNeighboringBatches) {
   Accelerator device = simple_device();
   device.throughput.push_back({"bert_base", 200, {.sequence_length = 64}, 32});
   device.throughput.push_back({"bert_base", 90, {.sequence_length = 128}, 32});
@@ -170,10 +170,9 @@ TEST(Workload, ScalesToTheSameInputThenTheNearestBatchThenTheFirst) {
   EXPECT_THAT(times_from(64, 4), HasSubstr("scaled to 200 samples/s at batch 32"));
   EXPECT_THAT(times_from(128, 32), EndsWith("scaled to 90 samples/s"));
   EXPECT_THAT(times_from(128, 1000), HasSubstr("scaled to 90 samples/s"));
-  EXPECT_THAT(times_from(128, 5), HasSubstr("scaled to 80 samples/s"));
-  EXPECT_THAT(times_from(128, 9), HasSubstr("scaled to 85 samples/s")) << "by ratio";
-  EXPECT_THAT(times_from(128, 8), HasSubstr("scaled to 80 samples/s")) << "as near: the first";
-  EXPECT_THAT(times_from(256, 30), HasSubstr("200 samples/s at batch 32 and inputs of 64"));
+  EXPECT_THAT(times_from(128, 2), EndsWith("scaled to 80 samples/s at batch 4"));
+  EXPECT_THAT(times_from(128, 9), EndsWith("80 samples/s at batch 4 and 85 at batch 16"));
+  EXPECT_THAT(times_from(256, 40), HasSubstr("200 samples/s at batch 32 and inputs of 64"));
 }
 
 TEST(Workload, SaysWhichLayersTookNoPartInThePublishedTraining) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/measure_layers.hpp"
+#include "bench/measure/layers/measure_layers.hpp"
 
 #include "bench/core/error.hpp"
 #include "bench/core/table.hpp"
