@@ -40,7 +40,7 @@ function(mergewise_export name)
   install(FILES ${headers} DESTINATION include/mergewise/bench/${name} COMPONENT library)
 endfunction()
 
-mergewise_export(core compressor_spec.hpp dtype.hpp error.hpp options.hpp units.hpp)
+mergewise_export(core compressor_spec.hpp dtype.hpp error.hpp options.hpp segment.hpp units.hpp)
 mergewise_export(config memory_config.hpp node.hpp run_config.hpp simulate_config.hpp)
 mergewise_export(cost algorithm.hpp cluster.hpp cost_model.hpp fit.hpp profile.hpp wire.hpp)
 mergewise_export(plan merge_plan.hpp time_model.hpp timeline.hpp)

@@ -21,7 +21,9 @@ mergewise_library(workloads
     models/resnet.cpp
     models/vgg.cpp
     models/vit.cpp
+    recorded_model.cpp
     roofline.cpp
+    segments.cpp
     timings.cpp
     user_model.cpp
     user_model_layers.cpp

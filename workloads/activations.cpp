@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -33,22 +34,17 @@ std::int64_t widest_hidden_output(const Model& model) {
 // weight is summed over the chunks, which takes two terms and their sum.
 double chunked_loss_bytes(const Model& model, std::int64_t batch, Bytes element) {
   for (auto head = model.layers.rbegin(); head != model.layers.rend(); ++head) {
-    if (head->outputs() != model.logits || head->gemms.empty()) continue;
-    return 3 * 4 * static_cast<double>(batch) * static_cast<double>(head->inputs) +
-           static_cast<double>(3 * element * head->gemms[0].n * head->gemms[0].k);
+    if (head->gemms.empty() || !(model.recorded || head->outputs() == model.logits)) continue;
+    return 3 * 4 * static_cast<double>(head->batched ? batch : 1) *
+               static_cast<double>(head->inputs) +
+           static_cast<double>(head->frozen ? 0
+                                            : 3 * element * head->gemms[0].n * head->gemms[0].k);
   }
   return 0;
 }
 
-}  // namespace
-
-double Activations::total_saved() const { return std::accumulate(saved.begin(), saved.end(), 0.0); }
-
-Activations activations_of(const Model& model, std::int64_t batch, DType dtype, bool autocast,
-                           const MemoryConfig& memory) {
-  const bool masked = memory.attention != AttentionKind::kFlash;
-  const Bytes element = size_of(dtype);
-  const bool casts = autocast && dtype != DType::kFloat32;
+Activations built_activations(const Model& model, std::int64_t batch, Bytes element, bool casts,
+                              bool masked) {
   const auto of_batch = [&](Bytes sample) {
     return static_cast<double>(batch) * static_cast<double>(sample);
   };
@@ -75,11 +71,69 @@ Activations activations_of(const Model& model, std::int64_t batch, DType dtype, 
     activations.saved.back() += of_batch(kSmallTensorsPerToken * model.input_shape[0]);
     if (masked) activations.mask = of_batch(model.input_shape[0] * model.input_shape[0]);
   }
+  return activations;
+}
+
+// The head and the loss count with the logits.
+double recorded_temporary(const Model& model, std::int64_t batch, Bytes element) {
+  auto layer = model.layers.rbegin();
+  for (bool in_loss = model.logits > 0; in_loss && layer != model.layers.rend(); ++layer)
+    in_loss = layer->gemms.empty();
+  double widest = 0;
+  for (; layer != model.layers.rend(); ++layer) {
+    widest = std::max(widest, static_cast<double>(layer->outputs() * (layer->batched ? batch : 1)));
+  }
+  return 3 * static_cast<double>(element) * widest;
+}
+
+Activations recorded_activations(const Model& model, std::int64_t batch, Bytes element, bool casts,
+                                 bool masked) {
+  const std::size_t precision = casts ? 2 : static_cast<std::size_t>(element == 2);
+  const auto bytes_of = [&](const Layer& layer, std::int64_t elements) {
+    return static_cast<double>(element * elements) * static_cast<double>(layer.batched ? batch : 1);
+  };
+  Activations activations;
+  std::set<std::size_t> tied;
+  for (const LayerRun& run : model.recorded.value().runs) {
+    double saved = 0;
+    double output = 0;
+    for (std::size_t index = run.begin; index < run.end; ++index) {
+      const Layer& layer = model.layers[index];
+      saved += static_cast<double>(batch) * static_cast<double>(layer.saved_bytes[precision]) +
+               static_cast<double>(layer.fixed_saved_bytes[precision]);
+      if (masked) saved += bytes_of(layer, layer.saved.masked_elements);
+      if (layer.has_backward()) output = bytes_of(layer, layer.outputs());
+      if (run.block.empty()) tied.insert(layer.shared.begin(), layer.shared.end());
+    }
+    activations.saved.push_back(saved);
+    activations.output.push_back(output);
+  }
+  for (const std::size_t tensor : tied) {
+    activations.tied_gradient = std::max(
+        activations.tied_gradient, static_cast<double>(element * model.tensors[tensor].elements()));
+  }
+  const auto length = static_cast<double>(model.sequence_length());
+  if (masked) activations.mask = static_cast<double>(batch) * length * length;
+  activations.temporary = recorded_temporary(model, batch, element);
+  return activations;
+}
+
+}  // namespace
+
+double Activations::total_saved() const { return std::accumulate(saved.begin(), saved.end(), 0.0); }
+
+Activations activations_of(const Model& model, std::int64_t batch, DType dtype, bool autocast,
+                           const MemoryConfig& memory) {
+  const bool has_options = model.is_language_model();
+  const Bytes element = size_of(dtype);
+  const bool casts = autocast && dtype != DType::kFloat32;
+  Activations activations = (model.recorded ? recorded_activations : built_activations)(
+      model, batch, element, casts, !has_options || memory.attention != AttentionKind::kFlash);
   // The backward pass of the log-softmax has its output and two gradients.
   Bytes logit = model.fp32_loss || casts ? 4 : element;
-  if (memory.loss == LossKind::kBf16) logit = 2;
-  activations.logits = of_batch(3 * logit * model.logits);
-  if (memory.loss == LossKind::kChunked)
+  if (has_options && memory.loss == LossKind::kBf16) logit = 2;
+  activations.logits = static_cast<double>(batch) * static_cast<double>(3 * logit * model.logits);
+  if (has_options && memory.loss == LossKind::kChunked)
     activations.logits = chunked_loss_bytes(model, batch, element);
   return activations;
 }

@@ -12,7 +12,8 @@
 namespace mergewise {
 
 /// The bytes of one micro-batch. Both vectors have an entry for each tensor in ready order, which
-/// stands for the layers that run backward just before that tensor is ready.
+/// stands for the layers that run backward just before that tensor is ready. For a recorded model,
+/// they have one for each of its runs.
 struct Activations {
   std::vector<double> saved;   ///< what autograd saves
   std::vector<double> output;  ///< the output of the last of these layers

@@ -29,9 +29,10 @@ Gemm of_batch(Gemm gemm, std::int64_t batch) {
 
 /// For C[M x N] = A[M x K] B[K x N]: dB = A^T dC, then dA = dC B^T. In a layer with weights B is
 /// the weight, so a first layer needs only dB; in an attention both are activations.
-void append_backward(const Gemm& forward, bool first, std::vector<Gemm>& backward) {
-  backward.push_back({.m = forward.k, .n = forward.n, .k = forward.m, .count = forward.count});
-  if (!first) {
+void append_backward(const Gemm& forward, const Layer& layer, std::vector<Gemm>& backward) {
+  if (!layer.frozen)
+    backward.push_back({.m = forward.k, .n = forward.n, .k = forward.m, .count = forward.count});
+  if (!layer.first) {
     backward.push_back({.m = forward.m, .n = forward.k, .k = forward.n, .count = forward.count});
   }
 }
@@ -52,7 +53,7 @@ MemoryTraffic traffic(const Layer& layer, std::int64_t activations, std::int64_t
       // Each GEMM reads two of x, dy, weight and writes the gradient of the third: as much as
       // the forward GEMM.
       const std::int64_t product = activations + parameters;
-      return {product, (layer.first ? 1 : 2) * product};
+      return {product, (layer.first || layer.frozen ? 1 : 2) * product};
     }
     case LayerKind::kEmbedding:
       // Forward reads only the rows it needs. The gradient is dense: its zeros are written, then
@@ -87,6 +88,13 @@ std::vector<LayerWork> layer_work(const Model& model, std::int64_t batch) {
     throw InputError(
         fmt::format("model '{}': batch is {}, expected 1 to {}", model.name, batch, kMaxBatch));
   }
+  if (model.recorded && model.recorded->fixed_batch && batch != model.recorded->batch) {
+    throw InputError(
+        fmt::format("model '{0}' holds only for its batch of {1}, because its work does not follow "
+                    "the batch size: leave the batch out, or record inputs of that size with "
+                    "`mergewise export --shapes --batch {2}`",
+                    model.name, model.recorded->batch, batch));
+  }
   std::vector<LayerWork> works;
   works.reserve(model.layers.size());
   for (const Layer& layer : model.layers) {
@@ -96,32 +104,35 @@ std::vector<LayerWork> layer_work(const Model& model, std::int64_t batch) {
                       "fewer: take a smaller batch or input",
                       model.name, layer.name, batch));
     }
+    const std::int64_t samples = layer.batched ? batch : 1;
     LayerWork work;
     work.layer = layer.name;
     work.kind = layer.kind;
     work.input_gradient = !layer.first;
+    work.weight_gradient = !layer.frozen;
     work.convolution = layer.convolution;
-    if (work.convolution) work.convolution->batch = batch;
-    work.input_elements = batch * layer.inputs;
-    work.output_elements = batch * layer.outputs();
+    if (work.convolution) work.convolution->batch *= samples;
+    work.input_elements = samples * layer.inputs;
+    work.output_elements = samples * layer.outputs();
     if (layer.kind == LayerKind::kEmbedding && !layer.output.empty()) {
       work.row_elements = layer.output.back();
     }
     for (const Gemm& gemm : layer.gemms) {
-      work.forward.push_back(of_batch(gemm, batch));
+      work.forward.push_back(of_batch(gemm, samples));
     }
     for (auto gemm = work.forward.rbegin(); gemm != work.forward.rend(); ++gemm) {
-      append_backward(*gemm, layer.first, work.backward);
+      append_backward(*gemm, layer, work.backward);
     }
     for (const std::vector<std::size_t>* indices : {&layer.tensors, &layer.shared}) {
       for (const std::size_t index : *indices) {
         work.parameters += model.tensors[index].elements();
       }
     }
+    work.parameters = layer.weights.value_or(work.parameters);
     const MemoryTraffic moved =
-        traffic(layer, batch * layer.activations, work.output_elements, work.parameters);
+        traffic(layer, samples * layer.activations, work.output_elements, work.parameters);
     work.forward_bytes = kElementBytes * moved.forward;
-    work.backward_bytes = kElementBytes * moved.backward;
+    work.backward_bytes = layer.has_backward() ? kElementBytes * moved.backward : 0;
     works.push_back(std::move(work));
   }
   return works;

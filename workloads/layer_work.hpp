@@ -29,6 +29,7 @@ struct LayerWork {
   Bytes forward_bytes = 0;           ///< memory traffic of activations and parameters, fp32
   Bytes backward_bytes = 0;
   std::optional<Convolution> convolution{};    ///< for the whole batch
+  bool weight_gradient = true;                 ///< false for a frozen layer
   [[nodiscard]] double forward_flops() const;  ///< two for each multiply-accumulate
   [[nodiscard]] double backward_flops() const;
 };

@@ -2,6 +2,8 @@
 // Computes the totals of a model's shapes, and names the kinds of layer.
 #include "workloads/model.hpp"
 
+#include <algorithm>
+
 namespace mergewise {
 namespace {
 
@@ -43,6 +45,23 @@ std::int64_t Model::total_parameters() const {
   for (const TensorSpec& tensor : tensors) {
     sum += tensor.elements();
   }
+  return sum;
+}
+
+bool Model::is_language_model() const {
+  return logits > 0 && std::ranges::count(layers, LayerKind::kEmbedding, &Layer::kind) > 0;
+}
+
+std::int64_t Model::sequence_length() const {
+  if (recorded && (recorded->sequence_length > 0 || !is_language_model()))
+    return recorded->sequence_length;
+  return input_shape.size() == 1 ? input_shape[0] : 0;
+}
+
+std::int64_t Model::frozen_parameters() const {
+  if (!recorded) return 0;
+  std::int64_t sum = 0;
+  for (const LayerRun& run : recorded->runs) sum += run.frozen;
   return sum;
 }
 

@@ -3,9 +3,11 @@
 // order in which the gradients become ready.
 #pragma once
 
+#include "bench/core/dtype.hpp"
 #include "bench/core/units.hpp"
 #include "workloads/convolution.hpp"
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -54,6 +56,9 @@ struct SavedTensors {
   std::int64_t masked_elements = 0;  ///< like `elements`, but flash attention does not save them
 };
 
+/// The bytes that autograd was seen to save: in fp32, in 16 bits, and under autocast.
+using SavedBytes = std::array<Bytes, 3>;
+
 /// One module in forward order.
 struct Layer {
   std::string name;  ///< the module's, e.g. "layer4.2.conv1"
@@ -62,9 +67,9 @@ struct Layer {
   /// Tensors of earlier layers that this one uses too (a tied decoder's weight). Their gradient is
   /// complete only when their owner's is.
   std::vector<std::size_t> shared;
-  std::vector<Gemm> gemms;  ///< forward GEMMs for one sample; empty for memory passes
-  std::int64_t stride = 1;  ///< of a convolution, the larger of two; model files do not keep it
-  std::int64_t macs = 0;    ///< of one sample; only conv and linear layers count
+  std::vector<Gemm> gemms;           ///< forward GEMMs for one sample; empty for memory passes
+  std::int64_t stride = 1;           ///< of a convolution, the larger of two
+  std::int64_t macs = 0;             ///< of one sample; only conv and linear layers count
   std::vector<std::int64_t> output;  ///< shape of the output, one sample
   std::int64_t inputs = 0;           ///< elements of activations it reads, each once, one sample
   /// The memory traffic of the forward pass for one sample, in elements. An element that is read
@@ -76,7 +81,35 @@ struct Layer {
   std::optional<Convolution> convolution{};  ///< for one sample; a model file may lack it
   /// A checkpoint repeats its block only until the last tensor is saved, so it may skip this layer.
   bool recomputed = true;
+  bool frozen = false;  ///< Its weights need no gradient. With `first`, it has no backward pass.
+  bool batched = true;  ///< If not, its sizes are those of any batch and not of one sample.
+  /// The elements of trained and frozen weights that it reads. The default is all of its tensors.
+  std::optional<std::int64_t> weights{};
+  SavedBytes saved_bytes{};        ///< of a recorded model, for each sample
+  SavedBytes fixed_saved_bytes{};  ///< the same for what does not grow with the batch
+  [[nodiscard]] bool has_backward() const { return !(first && frozen); }
   [[nodiscard]] std::int64_t outputs() const;  ///< elements of `output`
+};
+
+/// The layers [begin, end) of a recorded model, which are one block or lie between blocks.
+struct LayerRun {
+  std::string block;  ///< empty between blocks
+  std::size_t begin = 0;
+  std::size_t end = 0;
+  std::size_t tensors = 0;       ///< the number of gradients that become ready in it
+  std::int64_t frozen = 0;       ///< the elements of its frozen weights
+  std::int64_t quantizable = 0;  ///< those of them that QLoRA would quantize
+};
+
+/// What only a model from `export --shapes` has.
+struct RecordedShapes {
+  std::int64_t batch = 1;            ///< the default
+  bool fixed_batch = false;          ///< whether the layers hold for no other batch
+  std::int64_t sequence_length = 0;  ///< 0 if it has none
+  DType grad_dtype = DType::kFloat32;
+  bool checkpointing = false;            ///< whether Transformers can checkpoint its blocks
+  std::vector<std::string> assumptions;  ///< whole sentences
+  std::vector<LayerRun> runs;            ///< in backward order
 };
 
 struct Model {
@@ -90,11 +123,15 @@ struct Model {
   std::vector<std::size_t> ready_order;
   bool trains_in_bf16 = false;  ///< the default on an accelerator that has bf16
   bool from_config = false;     ///< whether it was built from a Hugging Face config
-  /// The logits of one sample. Only the language models of Transformers have any.
+  /// The logits of one sample. Of the built-in models, only the language models have any.
   std::int64_t logits = 0;
   bool fp32_loss = false;  ///< whether the loss converts the logits to fp32
+  std::optional<RecordedShapes> recorded{};
+  [[nodiscard]] bool is_language_model() const;
+  [[nodiscard]] std::int64_t sequence_length() const;  ///< 0 if it has none
+  [[nodiscard]] std::int64_t frozen_parameters() const;
   [[nodiscard]] std::int64_t parameters(const Layer& layer) const;  ///< elements it owns
-  [[nodiscard]] std::int64_t total_parameters() const;
+  [[nodiscard]] std::int64_t total_parameters() const;              ///< the trained ones
   [[nodiscard]] std::int64_t total_macs() const;
 };
 
@@ -106,9 +143,9 @@ struct ModelArguments {
 
 /// The ids of all built-in models.
 [[nodiscard]] std::vector<std::string> model_ids();
-/// `id` may also be the path of a Hugging Face config or of its directory. Throws InputError for an
-/// unknown id (with the nearest match), an unsupported config, or an argument the model cannot take
-/// (naming the layer that no longer fits).
+/// `id` may also be the path of a file of shapes, of a Hugging Face config or of its directory.
+/// Throws InputError for an unknown id (with the nearest match), an unsupported config, or an
+/// argument the model cannot take (naming the layer that no longer fits).
 [[nodiscard]] Model build_model(const std::string& id, const ModelArguments& arguments = {});
 
 }  // namespace mergewise

@@ -19,6 +19,14 @@ constexpr std::array<Unit, 3> kUnits{{{"_ns", 1}, {"_us", 1e3}, {"_ms", 1e6}}};
 
 }  // namespace
 
+void check_model_schema(const Node& root) {
+  constexpr const char* kSchema = "mergewise/model/1";
+  const Node schema = root.at("schema");
+  if (schema.as_string() != kSchema) {
+    schema.fail("'" + schema.as_string() + "' is no known schema, expected " + kSchema);
+  }
+}
+
 std::string name_from(const Node& node) {
   std::string name = node.as_string();
   if (name.empty()) {

@@ -10,6 +10,10 @@ namespace {
 
 /// Fast convolution algorithms exist for 3x3 and 5x5 windows with stride 1.
 bool is_square_convolution(const Model& model, const Layer& layer) {
+  if (layer.convolution) {
+    const auto [height, width] = layer.convolution->kernel;
+    return layer.stride == 1 && height == width && (height == 3 || height == 5);
+  }
   if (layer.kind != LayerKind::kConv || layer.stride != 1 || layer.tensors.empty()) {
     return false;
   }
@@ -53,7 +57,9 @@ LayerTimes roofline(const Model& model, const std::vector<LayerWork>& works,
     times.forward.push_back(
         pass_time(work.forward_flops(), work.forward_bytes, achieved, accelerator));
     times.backward.push_back(
-        pass_time(work.backward_flops(), work.backward_bytes, achieved, accelerator));
+        model.layers[index].has_backward()
+            ? pass_time(work.backward_flops(), work.backward_bytes, achieved, accelerator)
+            : 0);
   }
   return times;
 }

@@ -19,7 +19,6 @@
 namespace mergewise {
 namespace {
 
-constexpr const char* kSchema = "mergewise/model/1";
 constexpr double kForwardTolerance = 1e-3;  // for times that were rounded
 
 /// "layer1.conv2.weight" belongs to "layer1.conv2"; a name without a dot is its own layer.
@@ -112,15 +111,18 @@ TimesKind times_kind_from(const Node& node) {
   node.fail(unknown_name("kind of times", node.as_string(), names));
 }
 
+bool names_a_cpu(const std::string& source) {
+  return source.find(", cpu (") != std::string::npos || source.find(", CPU, ") != std::string::npos;
+}
+
 void read_head(const Node& root, const std::filesystem::path& file, Workload& workload) {
   reject_other_kind(root, "model");
+  if (const auto times = root.find("times"); times && as_id(times->text()) == "shapes")
+    times->fail("this model has shapes and no times: save it as a file, and give that to --model");
   root.allow_keys({"schema", "name", "batch", "times", "source", "forward_ns", "forward_us",
                    "forward_ms", "tensors", "input_shape", "layers", "grad_dtype",
-                   "includes_slowdown"});
-  const Node schema = root.at("schema");
-  if (schema.as_string() != kSchema) {
-    schema.fail("'" + schema.as_string() + "' is no known schema, expected " + kSchema);
-  }
+                   "includes_slowdown", "measured_on_cpu"});
+  detail::check_model_schema(root);
   workload.name = detail::name_from(root.at("name"));
   if (const auto batch = root.find("batch")) {
     workload.batch = batch->as_integer(1, kMaxBatch);
@@ -135,6 +137,9 @@ void read_head(const Node& root, const std::filesystem::path& file, Workload& wo
   const auto slowed = root.find("includes_slowdown");
   workload.includes_slowdown =
       slowed ? slowed->as_bool() : workload.times_from.ends_with("with communication beside it");
+  // Exports and imports name their device only in the source, which older releases can read.
+  const auto on_cpu = root.find("measured_on_cpu");
+  workload.measured_on_cpu = on_cpu ? on_cpu->as_bool() : names_a_cpu(workload.times_from);
 }
 
 void read_tensors(const std::vector<Node>& nodes, Workload& workload) {

@@ -35,7 +35,8 @@ Convolution::Pair pair_from(const Node& node, std::int64_t least) {
 }
 
 // The layer must be the same work with cuDNN and as GEMMs.
-void check_convolution(const Node& node, const Convolution& shape, const Layer& layer) {
+void check_convolution(const Node& node, const Convolution& shape, std::int64_t images,
+                       const Layer& layer) {
   if (shape.in_channels % shape.groups != 0 || shape.out_channels % shape.groups != 0) {
     node.fail(
         fmt::format("the convolution has {} groups, expected a divisor of its {} and {} channels",
@@ -43,8 +44,9 @@ void check_convolution(const Node& node, const Convolution& shape, const Layer& 
   }
   const Gemm& gemm = layer.gemms.front();
   const std::int64_t pixels = shape.output(0) * shape.output(1);
-  if (shape.output(0) == layer.output[1] && shape.output(1) == layer.output[2] &&
-      shape.inputs() == layer.inputs && gemm.m == pixels &&
+  const auto size = layer.output.rbegin();
+  if (shape.output(0) == size[1] && shape.output(1) == size[0] &&
+      shape.inputs() == layer.inputs / images && pixels == gemm.m / images &&
       gemm.n * gemm.count == shape.out_channels && gemm.k == shape.window() &&
       gemm.count == shape.groups)
     return;
@@ -57,7 +59,10 @@ void check_convolution(const Node& node, const Convolution& shape, const Layer& 
 
 Convolution read_convolution(const Node& node, const Layer& layer) {
   node.allow_keys({"input", "kernel", "stride", "padding", "dilation", "groups"});
-  if (layer.kind != LayerKind::kConv || layer.output.size() != 3 || layer.gemms.size() != 1) {
+  // A sample may have several images, as a video has.
+  const bool has_images = layer.output.size() == 4 && layer.output[0] > 0;
+  if (layer.kind != LayerKind::kConv || (layer.output.size() != 3 && !has_images) ||
+      layer.gemms.size() != 1) {
     node.fail(
         "`convolution` needs a layer of the kind conv, with one product and an output [channels, "
         "height, width]");
@@ -66,15 +71,40 @@ Convolution read_convolution(const Node& node, const Layer& layer) {
   if (input.as_list().size() != 3) input.fail("expected [channels, height, width]");
   const auto size = [&](std::size_t i) { return input.as_list()[i].as_integer(1, kMaxSide); };
   Convolution shape{.in_channels = size(0),
-                    .out_channels = layer.output[0],
+                    .out_channels = layer.output[has_images ? 1 : 0],
                     .image = {size(1), size(2)},
                     .kernel = pair_from(node.at("kernel"), 1)};
   if (const auto stride = node.find("stride")) shape.stride = pair_from(*stride, 1);
   if (const auto padding = node.find("padding")) shape.padding = pair_from(*padding, 0);
   if (const auto dilation = node.find("dilation")) shape.dilation = pair_from(*dilation, 1);
   if (const auto groups = node.find("groups")) shape.groups = groups->as_integer(1, kMaxSide);
-  check_convolution(node, shape, layer);
+  const std::int64_t images = has_images ? layer.output[0] : 1;
+  check_convolution(node, shape, images, layer);
+  shape.batch = images;
   return shape;
+}
+
+SavedBytes saved_bytes_from(const Node& node) {
+  const std::vector<Node>& sizes = node.as_list();
+  if (sizes.size() != 3) node.fail("expected the bytes [in fp32, in 16 bits, under autocast]");
+  const auto size = [&](std::size_t i) { return sizes[i].as_integer(0, kMaxTotalBytes); };
+  return {size(0), size(1), size(2)};
+}
+
+void read_training_keys(const Node& node, Layer& layer) {
+  for (const auto& [key, flag] : {std::pair{"first", &layer.first},
+                                  {"frozen", &layer.frozen},
+                                  {"batched", &layer.batched},
+                                  {"recomputed", &layer.recomputed}}) {
+    if (const auto value = node.find(key)) *flag = value->as_bool();
+  }
+  if (const auto weights = node.find("weights"))
+    layer.weights = weights->as_integer(0, kMaxElements);
+  if (const auto masked = node.find("masked"))
+    layer.saved.masked_elements = masked->as_integer(0, kMaxElements);
+  if (const auto saved = node.find("saved_bytes")) layer.saved_bytes = saved_bytes_from(*saved);
+  if (const auto saved = node.find("fixed_saved_bytes"))
+    layer.fixed_saved_bytes = saved_bytes_from(*saved);
 }
 
 class LayerReader {
@@ -86,9 +116,26 @@ class LayerReader {
   }
 
   void read(const Node& node) {
-    node.allow_keys({"name", "kind", "tensors", "shared", "output", "inputs", "activations",
-                     "products", "convolution", "first", "macs", "parameter_bytes",
-                     "activation_bytes"});
+    node.allow_keys({"name",
+                     "kind",
+                     "tensors",
+                     "shared",
+                     "output",
+                     "inputs",
+                     "activations",
+                     "products",
+                     "convolution",
+                     "first",
+                     "macs",
+                     "parameter_bytes",
+                     "activation_bytes",
+                     "frozen",
+                     "batched",
+                     "recomputed",
+                     "weights",
+                     "masked",
+                     "saved_bytes",
+                     "fixed_saved_bytes"});
     Layer layer;
     layer.name = name_from(node.at("name"));
     if (!names_.insert(layer.name).second) {
@@ -102,18 +149,18 @@ class LayerReader {
       layer.shared = shared_tensors(*shared);
     }
     layer.output = shape_from(node.at("output"));
-    layer.inputs = node.at("inputs").as_integer(0, kMaxActivations);
-    layer.activations = node.at("activations").as_integer(0, kMaxActivations);
+    const std::int64_t most = model_.recorded ? 4 * kMaxElements : kMaxActivations;
+    layer.inputs = node.at("inputs").as_integer(0, most);
+    layer.activations = node.at("activations").as_integer(0, most);
     check_activations(node, layer);
     if (const auto products = node.find("products")) {
       read_products(*products, layer);
     }
     if (const auto convolution = node.find("convolution")) {
       layer.convolution = read_convolution(*convolution, layer);
+      layer.stride = std::ranges::max(layer.convolution->stride);
     }
-    if (const auto first = node.find("first")) {
-      layer.first = first->as_bool();
-    }
+    read_training_keys(node, layer);
     check_totals(node, layer);
     model_.layers.push_back(std::move(layer));
   }
@@ -189,9 +236,10 @@ class LayerReader {
         node.fail("the product has more than 2^50 multiply-accumulates, expected a smaller one");
       }
       macs_ += gemm.macs();
-      if (macs_ > kMaxMacs) {
-        node.fail(
-            "the products have more than 2^50 multiply-accumulates up to here, expected fewer");
+      if (macs_ > (kMaxMacs << extra_bits_)) {
+        node.fail(fmt::format(
+            "the products have more than 2^{} multiply-accumulates up to here, expected fewer",
+            50 + extra_bits_));
       }
       layer.macs += counted ? gemm.macs() : 0;
       layer.gemms.push_back(gemm);
@@ -206,8 +254,9 @@ class LayerReader {
                             node.at("activations").text(), layer.outputs()));
     }
     activations_ += layer.inputs + layer.activations;
-    if (activations_ > kMaxAllActivations) {
-      node.fail("the layers move more than 2^39 activations up to here, expected fewer");
+    if (activations_ > (kMaxAllActivations << extra_bits_)) {
+      node.fail(fmt::format("the layers move more than 2^{} activations up to here, expected fewer",
+                            39 + extra_bits_));
     }
   }
 
@@ -227,6 +276,8 @@ class LayerReader {
   }
 
   Model& model_;
+  // A recorded model need not fit into any machine, so its limits are wider.
+  int extra_bits_ = model_.recorded ? 10 : 0;
   std::map<std::string, std::size_t> index_of_;
   std::set<std::size_t> owned_;
   std::set<std::string> names_;

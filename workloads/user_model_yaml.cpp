@@ -32,6 +32,7 @@ std::string head(const UserModel& user_model) {
                                  quoted(workload.name), workload.batch);
   text += fmt::format("times: {}\nsource: {}\nforward_ns: {}\n", name_of(workload.times),
                       quoted(workload.times_from), workload.forward_ns);
+  if (workload.measured_on_cpu) text += "measured_on_cpu: true\n";
   if (workload.includes_slowdown) text += "includes_slowdown: true\n";
   if (workload.grad_dtype != DType::kFloat32) {
     text += fmt::format("grad_dtype: {}\n", name_of(workload.grad_dtype));
@@ -76,6 +77,9 @@ std::string layer_line(const Model& model, const Layer& layer) {
     text += ", products: [" + products + "]";
   }
   if (layer.convolution) text += ", convolution: " + convolution_text(*layer.convolution);
+  if (layer.weights) text += fmt::format(", weights: {}", *layer.weights);
+  if (!layer.batched) text += ", batched: false";
+  if (layer.frozen) text += ", frozen: true";
   if (layer.first) text += ", first: true";
   return text + fmt::format(", macs: {}, parameter_bytes: {}, activation_bytes: {}}}\n", layer.macs,
                             4 * model.parameters(layer), 4 * layer.outputs());

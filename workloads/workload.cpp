@@ -6,6 +6,7 @@
 #include "bench/core/error.hpp"
 #include "workloads/backward_layers.hpp"
 #include "workloads/roofline.hpp"
+#include "workloads/segments.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -51,6 +52,7 @@ struct Reference {
 std::vector<Reference> references_of(const Model& model, const Accelerator& accelerator) {
   const Accelerator& measured = accelerator.measured_on ? *accelerator.measured_on : accelerator;
   std::vector<Reference> references;
+  if (model.recorded) return references;  // Its name is the user's choice.
   for (const PublishedThroughput& run : accelerator.throughput) {
     if (run.model != model.name || run.compare_only || run.outdated || model.from_config) continue;
     Model built = build_model(run.model, run.arguments);
@@ -201,6 +203,11 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
     tensor.recomputed = layers.empty() || model.layers[layers.back()].recomputed;
     workload.forward_ns += tensor.forward_ns;
     workload.tensors.push_back(std::move(tensor));
+  }
+  if (model.recorded) {
+    workload.segments = timed_segments(model.recorded->runs, model.layers, times);
+    workload.assumptions = model.recorded->assumptions;
+    set_grad_dtype(workload, model.recorded->grad_dtype);
   }
   return workload;
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/core/dtype.hpp"
+#include "bench/core/segment.hpp"
 #include "bench/core/units.hpp"
 #include "workloads/layer_work.hpp"
 #include "workloads/model.hpp"
@@ -125,9 +126,12 @@ struct Workload {
   /// For each tensor in ready order, the indices of the layers that run backward just before it
   /// becomes ready, in backward order.
   std::vector<std::vector<std::size_t>> backward_layers;
-  DType grad_dtype = DType::kFloat32;             ///< does not affect `layers`
-  std::optional<DType> compute_dtype{};           ///< the tensors' type, where times are modeled
-  bool includes_slowdown = false;                 ///< The times were measured during communication.
+  DType grad_dtype = DType::kFloat32;    ///< does not affect `layers`
+  std::optional<DType> compute_dtype{};  ///< the tensors' type, where times are modeled
+  bool includes_slowdown = false;        ///< The times were measured during communication.
+  bool measured_on_cpu = false;
+  std::vector<ModelSegment> segments{};           ///< of a recorded model, one for each of its runs
+  std::vector<std::string> assumptions{};         ///< of a recorded model, as sentences
   [[nodiscard]] Nanoseconds backward_ns() const;  ///< of the whole backward pass
 };
 

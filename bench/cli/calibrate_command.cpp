@@ -162,7 +162,8 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
     prepare_output_directory(directory.empty() ? "." : directory);
     check_output_file(request.out, "--out");
     for (const auto& file : {request.out, record_file(request.out)}) {
-      check_not_input(file, "--out", {arguments.model.file, arguments.model.accelerator});
+      check_not_input(file, "--out",
+                      {arguments.model.file, arguments.model.model, arguments.model.accelerator});
     }
   }
   note_unused_gpus(arguments.device, identity);

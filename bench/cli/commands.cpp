@@ -4,6 +4,7 @@
 #include "bench/cli/help/completion.hpp"
 #include "bench/cli/help/help.hpp"
 #include "bench/cli/help/help_commands.hpp"
+#include "bench/config/choices.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
@@ -186,7 +187,9 @@ void check_outputs_are_not_inputs(const std::filesystem::path& directory,
                                   const std::vector<WorkloadConfig>& workloads) {
   for (const std::string& name : names) {
     for (const WorkloadConfig& workload : workloads) {
-      check_not_input(directory / name, "--out:", {config, workload.file, workload.profile});
+      check_not_input(directory / name, "--out:",
+                      {config, names_a_file(workload.model) ? workload.model : "", workload.file,
+                       workload.profile});
     }
   }
 }

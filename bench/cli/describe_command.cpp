@@ -24,7 +24,7 @@ namespace {
 struct DescribeArguments {
   std::string model;
   ModelArguments sizes;
-  std::int64_t batch = 1;
+  std::int64_t batch = 0;  // 0 selects the default.
   std::string accelerator = "v100";
   std::string arithmetic;
   std::string format = "table";
@@ -36,7 +36,7 @@ struct DescribeArguments {
 bool is_file(const std::string& model) {
   const std::vector<std::string> ids = model_ids();
   if (std::find(ids.begin(), ids.end(), as_id(model)) != ids.end()) return false;
-  if (hugging_face_config(model)) return false;
+  if (shapes_file(model) || hugging_face_config(model)) return false;
   std::error_code ignored;
   return names_a_file(model) || std::filesystem::is_regular_file(model, ignored);
 }
@@ -45,15 +45,16 @@ UserModel load(const DescribeArguments& arguments) {
   if (is_file(arguments.model)) return load_user_model(arguments.model);
   Model model = build_model(arguments.model, arguments.sizes);
   print_notes(accelerator_notes(arguments.accelerator));
+  const std::int64_t usual = model.recorded ? model.recorded->batch : 1;
   Workload workload = make_workload(
-      model, arguments.batch, load_accelerator(arguments.accelerator, accelerators_directory()),
-      arguments.arithmetic);
+      model, arguments.batch > 0 ? arguments.batch : usual,
+      load_accelerator(arguments.accelerator, accelerators_directory()), arguments.arithmetic);
   return {std::move(model), std::move(workload)};
 }
 
 ExitCode describe(const DescribeArguments& arguments) {
-  const bool needs_model = is_file(arguments.model) || arguments.measure ||
-                           arguments.format == "yaml" ||
+  const bool needs_model = is_file(arguments.model) || shapes_file(arguments.model) ||
+                           arguments.measure || arguments.format == "yaml" ||
                            std::ranges::count(model_ids(), as_id(arguments.model)) > 0;
   if (!needs_model && print_listed(arguments.model, arguments.format)) return ExitCode::kOk;
   UserModel user_model = load(arguments);
@@ -95,9 +96,10 @@ void add_describe_command(CLI::App& app, Action& action) {
           ->add_option("--sequence-length", arguments->sizes.sequence_length,
                        "Tokens per input sequence (default: the model's own)")
           ->check(positive),
-      command->add_option("--batch", arguments->batch, "Batch size per rank")
-          ->check(positive)
-          ->capture_default_str(),
+      command
+          ->add_option("--batch", arguments->batch,
+                       "Batch size per rank (default: 1, or the file's)")
+          ->check(positive),
       command
           ->add_option("--accelerator,--gpu", arguments->accelerator,
                        "GPU whose layer times are modeled, see `mergewise list accelerators`")

@@ -40,6 +40,8 @@ void add_memory_options(CLI::App& command, MemoryConfig& memory) {
   add_named_option(
       command, "--weight-dtype", memory.weight_dtype, weight_dtypes(),
       "Dtype of weights and Adam (default: fp32, or bf16 for DDP with bf16 gradients)");
+  add_named_option(command, "--frozen-bits", memory.frozen_bits, frozen_bit_widths(),
+                   "Bits of the frozen linear layers; 4 is QLoRA (default: the arithmetic's)");
   command.add_option_function<std::string>(
       "--gpu-memory", [&memory](const auto& text) { memory.gpu_bytes = parse_gpu_memory(text); },
       "Memory of each GPU, in GiB or with a unit (default: the GPU's own)");
@@ -69,7 +71,11 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, const std::st
 
 std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
   WorkloadConfig workload;
-  if (!arguments.file.empty()) {
+  const std::string path = names_a_file(arguments.model) ? arguments.model : arguments.file;
+  if (const auto shapes = shapes_file(path)) {
+    workload.model = std::filesystem::absolute(path).string();
+    workload.batch = arguments.batch > 0 ? arguments.batch : shapes->batch;
+  } else if (!arguments.file.empty()) {
     workload.file = std::filesystem::absolute(arguments.file);
   } else if (names_a_file(arguments.model) && !hugging_face_config(arguments.model)) {
     if (arguments.batch > 0 || !arguments.accelerator.empty()) {

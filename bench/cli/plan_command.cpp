@@ -12,6 +12,7 @@
 #include "bench/cli/compressor_option.hpp"
 #include "bench/cli/plan_document.hpp"
 #include "bench/cli/query_options.hpp"
+#include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
@@ -187,8 +188,8 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   }
   SimulateConfig config = config_of(query);
   check_not_input(arguments.output, "--output",
-                  {config.workloads[0].file, config.clusters.empty() ? "" : config.clusters[0],
-                   config.accelerators[0]});
+                  {config.workloads[0].file, names_a_file(query.models[0]) ? query.models[0] : "",
+                   config.clusters.empty() ? "" : config.clusters[0], config.accelerators[0]});
   config.strategies = {{as_id(arguments.strategy), options}};
   if (!arguments.compressor.empty()) config.compressors = named_compressor(arguments.compressor);
   config.own_compressors = false;
@@ -204,7 +205,8 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
       assumptions_of(simulation, simulation.workloads[0], simulation.networks[0], record.ranks);
   fmt::print(stderr, "{}{}", simulated_assumptions(record),
              assumed.empty() ? "" : wrapped_line(assumed));
-  if (!simulation.fit.doubt.empty()) fmt::print(stderr, "{}", wrapped_line(simulation.fit.doubt));
+  const std::string doubt = doubt_of(simulation, simulation.workloads[0]);
+  if (!doubt.empty()) fmt::print(stderr, "{}", wrapped_line(doubt));
   return result.profiles.at(record.profile);
 }
 

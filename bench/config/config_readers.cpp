@@ -20,6 +20,7 @@ constexpr std::int64_t kMaxTokens = 1 << 20;
 std::string read_model(const Node& model, const std::filesystem::path& directory,
                        const std::vector<std::string>& ids) {
   if (!model.text().empty() && std::ranges::count(ids, as_id(model.text())) == 0) {
+    if (shapes_file(directory / model.text())) return existing_file(model, directory).string();
     if (const auto config = hugging_face_config(directory / model.text())) {
       return config->lexically_normal().string();
     }
@@ -42,9 +43,14 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
   if (int{model.has_value()} + int{profile.has_value()} + int{file.has_value()} != 1) {
     node.fail("expected exactly one of the keys model, profile, file in a workload");
   }
-  if (model) {
-    workload.model = read_model(*model, directory, vocabulary.models);
-    workload.batch = node.at("batch").as_integer(1, kMaxBatch);
+  if (model) workload.model = read_model(*model, directory, vocabulary.models);
+  const bool is_built_in = std::ranges::count(vocabulary.models, workload.model) > 0;
+  const std::string path = file ? existing_file(*file, directory).string() : workload.model;
+  const auto shapes = is_built_in ? std::nullopt : shapes_file(path);
+  if (model || shapes) {
+    workload.model = path;
+    workload.batch =
+        shapes && !node.find("batch") ? shapes->batch : node.at("batch").as_integer(1, kMaxBatch);
     if (auto size = node.find("image_size")) workload.image_size = size->as_integer(1, kMaxSize);
     if (auto length = node.find("sequence_length")) {
       workload.sequence_length = length->as_integer(1, kMaxTokens);

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <initializer_list>
 #include <map>
+#include <mutex>
 #include <string>
 
 namespace mergewise {
@@ -95,6 +96,30 @@ std::optional<std::filesystem::path> hugging_face_config(const std::filesystem::
   const bool by_name =
       kind.empty() && path.filename() == "config.json" && !(root.is_map() && root.find("tensors"));
   return kind == "hugging_face" || by_name ? std::optional(path) : std::nullopt;
+}
+
+std::optional<ShapesFile> shapes_file(const std::filesystem::path& path) {
+  std::error_code unreadable;
+  if (!std::filesystem::is_regular_file(path, unreadable)) return std::nullopt;
+  std::string text = read_file(path, kDataLimits);
+  const auto has = [&](const char* word) { return text.find(word) != std::string::npos; };
+  // A file in UTF-16 has zeros between its letters.
+  if (!has("shapes") && !has("Shapes") && !has("SHAPES") && text.find('\0') == std::string::npos)
+    return std::nullopt;
+  // One command asks several times, and a large model takes tenths of a second to parse.
+  static std::mutex mutex;
+  static std::pair<std::filesystem::path, std::string> parsed;
+  static std::optional<Node> root;
+  const std::lock_guard lock(mutex);
+  if (!root || parsed.second != text ||
+      !std::filesystem::equivalent(parsed.first, path, unreadable)) {
+    root = parse_text(text, path.string(), kDataLimits);
+    parsed = {path, std::move(text)};
+  }
+  const auto times = kind_of_file(*root) == "model" ? root->find("times") : std::nullopt;
+  if (!times || as_id(times->text()) != "shapes") return std::nullopt;
+  const auto batch = root->find("batch");
+  return ShapesFile{*root, batch ? batch->as_integer(1, std::int64_t{1} << 20) : 1};
 }
 
 }  // namespace mergewise

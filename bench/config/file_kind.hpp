@@ -22,4 +22,13 @@ void reject_other_kind(const Node& root, std::string_view expected);
 [[nodiscard]] std::optional<std::filesystem::path> hugging_face_config(
     const std::filesystem::path& path);
 
+/// A model file with `times: shapes`, which counts as a model and not as a file of times.
+struct ShapesFile {
+  Node root;
+  std::int64_t batch = 1;  ///< the default
+};
+/// Returns nothing for any other file, and for a path that is no regular file. The same contents
+/// are parsed only once in a row. Any thread may call it. Throws InputError for a syntax error.
+[[nodiscard]] std::optional<ShapesFile> shapes_file(const std::filesystem::path& path);
+
 }  // namespace mergewise

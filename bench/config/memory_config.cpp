@@ -44,13 +44,19 @@ const std::map<std::string, DType>& weight_dtypes() {
   return kTypes;
 }
 
+const std::map<std::string, int>& frozen_bit_widths() {
+  static const std::map<std::string, int> kWidths{{"4", 4}, {"8", 8}, {"16", 16}};
+  return kWidths;
+}
+
 MemoryConfig read_memory_config(const Node& node) {
-  node.allow_keys({"loss", "attention", "weight_dtype", "gpu_bytes"});
+  node.allow_keys({"loss", "attention", "weight_dtype", "gpu_bytes", "frozen_bits"});
   MemoryConfig memory{read_named(node, "loss", loss_kinds()),
                       read_named(node, "attention", attention_kinds()),
                       read_named(node, "weight_dtype", weight_dtypes())};
   if (const auto size = node.find("gpu_bytes"))
     memory.gpu_bytes = static_cast<Bytes>(size->as_number(kLeastGpuBytes, kMostGpuBytes));
+  memory.frozen_bits = read_named(node, "frozen_bits", frozen_bit_widths());
   return memory;
 }
 
@@ -65,6 +71,7 @@ nlohmann::json to_json(const MemoryConfig& memory) {
   add("attention", memory.attention, attention_kinds());
   add("weight_dtype", memory.weight_dtype, weight_dtypes());
   if (memory.gpu_bytes) object["gpu_bytes"] = *memory.gpu_bytes;
+  if (memory.frozen_bits) object["frozen_bits"] = *memory.frozen_bits;
   return object;
 }
 

@@ -18,10 +18,11 @@ enum class LossKind { kFp32, kBf16, kChunked };
 /// kFlash saves neither a mask nor keys and values that are repeated for all heads.
 enum class AttentionKind { kMasked, kFlash };
 
-/// These three return the values by the names that flags and files use.
+/// These four return the values by the names that flags and files use.
 [[nodiscard]] const std::map<std::string, LossKind>& loss_kinds();
 [[nodiscard]] const std::map<std::string, AttentionKind>& attention_kinds();
 [[nodiscard]] const std::map<std::string, DType>& weight_dtypes();
+[[nodiscard]] const std::map<std::string, int>& frozen_bit_widths();
 
 /// The key `memory` of a simulation. An empty member means that the user did not say.
 struct MemoryConfig {
@@ -29,6 +30,7 @@ struct MemoryConfig {
   std::optional<AttentionKind> attention{};
   std::optional<DType> weight_dtype{};  ///< also the type of Adam's moments
   std::optional<Bytes> gpu_bytes{};     ///< replaces the size of every GPU's memory
+  std::optional<int> frozen_bits{};     ///< of the frozen weights of linear layers, as in QLoRA
   friend bool operator==(const MemoryConfig&, const MemoryConfig&) = default;
 
   [[nodiscard]] DType sharded_weights() const { return weight_dtype.value_or(DType::kFloat32); }

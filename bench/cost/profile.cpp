@@ -48,6 +48,15 @@ void add_collectives(json& out, const Profile& profile) {
 
 void add_sharding(json& out, const Profile& profile) {
   if (profile.param_dtype) out["param_dtype"] = name_of(*profile.param_dtype);
+  for (const ModelSegment& one : profile.segments) {
+    out["segments"].push_back({{"block", one.block},
+                               {"tensors", one.tensors},
+                               {"frozen_elements", one.frozen_elements},
+                               {"quantized_bytes", one.quantized_bytes},
+                               {"forward", one.forward},
+                               {"recompute", one.recompute},
+                               {"backward", one.backward}});
+  }
   for (const auto& [shard_ranks, costs] : profile.meshes) {
     json mesh{{"shard_ranks", shard_ranks},
               {"all_gather", to_json(costs.all_gather)},
@@ -62,6 +71,7 @@ void add_sharding(json& out, const Profile& profile) {
 
 void add_overlap_costs(json& out, const Profile& profile) {
   if (profile.slowdown > 0) out["slowdown"] = profile.slowdown;
+  if (profile.measured_on_cpu) out["measured_on_cpu"] = true;
   if (profile.includes_slowdown) out["includes_slowdown"] = true;
   if (profile.bucket_overhead_ns > 0) out["bucket_overhead_ns"] = profile.bucket_overhead_ns;
   if (profile.bucket_copy_ns_per_byte > 0) {
@@ -128,7 +138,7 @@ bool operator==(const Profile& a, const Profile& b) {
                     p.compressors, p.compressor, p.density, p.compressor_options, p.ranks, p.batch,
                     p.grad_dtype, p.accumulation, p.options, p.pack, p.unpack, p.update,
                     p.all_to_all, p.param_dtype, p.meshes, p.slowdown, p.includes_slowdown,
-                    p.bucket_overhead_ns, p.bucket_copy_ns_per_byte);
+                    p.bucket_overhead_ns, p.bucket_copy_ns_per_byte, p.segments, p.measured_on_cpu);
   };
   return fields(a) == fields(b);
 }

@@ -8,6 +8,7 @@
 #include "bench/core/compressor_spec.hpp"
 #include "bench/core/dtype.hpp"
 #include "bench/core/options.hpp"
+#include "bench/core/segment.hpp"
 #include "bench/core/units.hpp"
 #include "bench/cost/cost_model.hpp"
 
@@ -136,6 +137,9 @@ struct Profile {
   /// The time of DDP's copy into a bucket, and again of that out of it. Unlike `pack` and `unpack`,
   /// this and the overhead do not apply to FSDP2's schedule.
   Nanoseconds bucket_copy_ns_per_byte = 0;
+  /// If there are none, the blocks follow from the tensors' names, and no weight is frozen.
+  std::vector<ModelSegment> segments{};
+  bool measured_on_cpu = false;  ///< Whether the layer times are known to be a CPU's.
   friend bool operator==(const Profile& a, const Profile& b);
 };
 

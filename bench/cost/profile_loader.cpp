@@ -131,6 +131,35 @@ std::vector<std::int64_t> read_shape(const Node& node) {
   return shape;
 }
 
+std::vector<ModelSegment> read_segments(const Node& list, std::int64_t tensors) {
+  constexpr double kTolerance = 1e-3;
+  std::vector<ModelSegment> segments;
+  ModelSegment sum;
+  for (const Node& node : list.as_list()) {
+    node.allow_keys({"block", "tensors", "frozen_elements", "quantized_bytes", "forward",
+                     "recompute", "backward"});
+    ModelSegment& one = segments.emplace_back();
+    one.block = node.at("block").as_string();
+    sum.tensors += one.tensors =
+        static_cast<std::size_t>(node.at("tensors").as_integer(0, tensors));
+    sum.frozen_elements += one.frozen_elements =
+        node.at("frozen_elements").as_integer(0, kMostBytes - sum.frozen_elements);
+    sum.quantized_bytes += one.quantized_bytes =
+        node.at("quantized_bytes").as_integer(0, kMostBytes - sum.quantized_bytes);
+    sum.forward += one.forward = node.at("forward").as_number(0, 1 + kTolerance);
+    sum.backward += one.backward = node.at("backward").as_number(0, 1 + kTolerance);
+    one.recompute = node.at("recompute").as_number(0, one.forward);
+  }
+  if (sum.tensors != static_cast<std::size_t>(tensors) || std::abs(sum.forward - 1) > kTolerance ||
+      std::abs(sum.backward - 1) > kTolerance) {
+    list.fail(
+        fmt::format("the segments have {} tensors and the shares {:.3g} and {:.3g} of the passes, "
+                    "expected {}, 1 and 1",
+                    sum.tensors, sum.forward, sum.backward, tensors));
+  }
+  return segments;
+}
+
 // One pass over the entries, since a profile may have millions of tensors.
 ProfileTensor read_tensor(const Node& node) {
   static const Words kKeys{"name",  "bytes",      "backward_ns", "forward_ns", "layer",
@@ -279,6 +308,7 @@ std::map<int, MeshCosts> read_meshes(const Node& list) {
 
 void read_overlap_costs(const Node& root, Profile& profile) {
   if (const auto node = root.find("slowdown")) profile.slowdown = node->as_number(0, kMaxSlowdown);
+  if (const auto node = root.find("measured_on_cpu")) profile.measured_on_cpu = node->as_bool();
   if (const auto node = root.find("includes_slowdown")) profile.includes_slowdown = node->as_bool();
   if (const auto node = root.find("bucket_overhead_ns"))
     profile.bucket_overhead_ns = cost_number(*node);
@@ -309,6 +339,8 @@ void note_unknown_keys(const Node& root, Profile& profile) {
                            "update",
                            "param_dtype",
                            "meshes",
+                           "segments",
+                           "measured_on_cpu",
                            "slowdown",
                            "includes_slowdown",
                            "bucket_overhead_ns",
@@ -380,6 +412,8 @@ Profile profile_from(const Node& root) {
     profile.param_dtype = grad_dtypes().at(one_of(*node, "param_dtype", {"fp32", "bf16", "fp16"}));
   }
   if (const auto node = root.find("meshes")) profile.meshes = read_meshes(*node);
+  if (const auto node = root.find("segments"))
+    profile.segments = read_segments(*node, std::ssize(profile.tensors));
   read_overlap_costs(root, profile);
   check_elements(root, profile);
   note_unknown_keys(root, profile);

@@ -32,6 +32,7 @@ LoadedWorkload from_profile(const std::filesystem::path& file) {
   workload.times_from = "profile " + file.filename().string();
   workload.forward_ns = profile.forward_ns;
   workload.grad_dtype = profile.grad_dtype;
+  workload.measured_on_cpu = profile.measured_on_cpu;
   for (std::size_t i = 0; i < profile.tensors.size(); ++i) {
     const ProfileTensor& tensor = profile.tensors[i];
     if (tensor.bytes % size_of(profile.grad_dtype) != 0) {
@@ -295,6 +296,12 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
         fmt::format("its costs are those of {0} gradients, so plans and predictions for {1} may be "
                     "off: calibrate with --grad-dtype {1}",
                     name_of(*loaded.converted_from), name_of(loaded.workload.grad_dtype)));
+  }
+  notes.insert(notes.end(), loaded.workload.assumptions.begin(), loaded.workload.assumptions.end());
+  if (loaded.workload.measured_on_cpu && config.device != "cpu" && config.compute.mode == "timed") {
+    notes.emplace_back(
+        "its layer times were measured on a CPU, so they hide more communication than a GPU's: "
+        "export it on a GPU, or with --shapes");
   }
   if (loaded.profile.update != CostModel()) {
     notes.emplace_back("`update` counts in plans and predictions, but no update is replayed");

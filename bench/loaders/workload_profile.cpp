@@ -10,6 +10,10 @@ Profile times_of(const Workload& workload) {
   profile.name = workload.name;
   profile.forward_ns = workload.forward_ns;
   profile.grad_dtype = workload.grad_dtype;
+  profile.measured_on_cpu = workload.measured_on_cpu;
+  profile.segments = workload.segments;
+  // Frozen weights have the type of the arithmetic.
+  if (!workload.segments.empty()) profile.param_dtype = workload.compute_dtype;
   profile.includes_slowdown = workload.includes_slowdown;
   for (const WorkloadTensor& tensor : workload.tensors) {
     profile.tensors.push_back({tensor.name, tensor.bytes, tensor.backward_ns, tensor.forward_ns,

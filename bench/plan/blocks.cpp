@@ -56,4 +56,22 @@ std::vector<std::string> find_block_names(const std::vector<ProfileTensor>& tens
   return names;
 }
 
+bool has_segments(const Profile& profile) {
+  std::size_t tensors = 0;
+  for (const ModelSegment& segment : profile.segments) tensors += segment.tensors;
+  return tensors == profile.tensors.size();
+}
+
+std::vector<ModelSegment> segments_of(const Profile& profile) {
+  if (has_segments(profile)) return profile.segments;
+  const std::vector<std::size_t> ends = find_block_ends(profile.tensors);
+  std::vector<std::string> names = find_block_names(profile.tensors, ends);
+  std::vector<ModelSegment> segments(ends.size());
+  for (std::size_t i = 0; i < ends.size(); ++i) {
+    segments[i].block = std::move(names[i]);
+    segments[i].tensors = ends[i] - (i == 0 ? 0 : ends[i - 1]);
+  }
+  return segments;
+}
+
 }  // namespace mergewise

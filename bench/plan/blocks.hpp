@@ -23,4 +23,9 @@ namespace mergewise {
 [[nodiscard]] std::vector<std::string> find_block_names(const std::vector<ProfileTensor>& tensors,
                                                         const std::vector<std::size_t>& ends);
 
+/// Returns whether the profile has segments, and whether they still have all its tensors.
+[[nodiscard]] bool has_segments(const Profile& profile);
+/// Returns those segments. Otherwise it makes one of each run above, without shares of the times.
+[[nodiscard]] std::vector<ModelSegment> segments_of(const Profile& profile);
+
 }  // namespace mergewise

@@ -21,6 +21,7 @@ struct FsdpUnit {
   std::size_t bucket = 0;
   std::int64_t elements = 0;  // with padding
   Nanoseconds pack = 0;
+  Bytes frozen = 0;  // These are gathered, but not reduced.
 };
 
 struct BucketWork {
@@ -28,6 +29,8 @@ struct BucketWork {
   Nanoseconds backward = 0;
   Nanoseconds recompute = 0;
   std::optional<FsdpUnit> block{};  // It is empty if the root has the bucket's parameters.
+  std::size_t bucket = 0;
+  bool has_backward = true;
 };
 
 struct FsdpJob {
@@ -36,7 +39,29 @@ struct FsdpJob {
   const MeshCosts* mesh;              // It is null without replicas.
   std::vector<BucketWork> buckets{};  // in ready order
   FsdpUnit root{};
+  std::size_t groups = 0;  // of the plan
 };
+
+// A segment without gradients has no bucket, so timelines show it with the next one.
+void divide_into_segments(FsdpJob& job) {
+  const TimeModel& model = job.model;
+  const std::vector<BucketWork> buckets = std::exchange(job.buckets, {});
+  std::size_t next = 0;
+  for (const ModelSegment& segment : model.segments()) {
+    BucketWork work{.bucket = std::min(next, buckets.size() - 1)};
+    if (segment.tensors > 0) {
+      work = buckets[next++];
+    } else if (!segment.block.empty()) {
+      work.block = FsdpUnit{.bucket = work.bucket};
+    }
+    work.forward = segment.forward * model.forward();
+    work.recompute = segment.recompute * model.forward();
+    work.backward = segment.backward * model.ready(model.tensor_count() - 1);
+    work.has_backward = segment.has_backward();
+    (work.block ? *work.block : job.root).frozen += segment.frozen_bytes(job.sharding.param_dtype);
+    job.buckets.push_back(work);
+  }
+}
 
 FsdpJob fsdp_job(const TimeModel& model, const MergePlan& plan) {
   const Sharding& sharding = plan.sharding.value();
@@ -51,11 +76,19 @@ FsdpJob fsdp_job(const TimeModel& model, const MergePlan& plan) {
       work.backward += model.backward(tensor);
     }
     FsdpUnit& unit = group.in_root ? job.root : work.block.emplace();
-    unit.bucket = index;
+    work.bucket = unit.bucket = index;
     unit.elements +=
         (model.bytes(group.begin, group.end) + group.padding) / model.wire().element_bytes();
     unit.pack += model.pack(group.begin, group.end);
   }
+  job.groups = plan.groups.size();
+  if (model.segments().empty()) return job;
+  if (job.buckets.size() != model.block_ends().size()) {
+    throw UnsupportedError(fmt::format(
+        "the plan has {} units, expected the {} of '{}': make it again with strategy 'fsdp'",
+        job.buckets.size(), model.block_ends().size(), model.name()));
+  }
+  divide_into_segments(job);
   return job;
 }
 
@@ -93,7 +126,7 @@ class MicroBatch {
     for (std::size_t index = job_.buckets.size(); index-- > 0;) {
       const BucketWork& work = job_.buckets[index];
       if (work.block) unshard(*work.block);
-      compute(Activity::kForward, gather_index(index), work.forward);
+      compute(Activity::kForward, gather_index(work.bucket), work.forward);
     }
     may_gather_ = copied_out;
   }
@@ -102,13 +135,13 @@ class MicroBatch {
     Nanoseconds gathered = prefetch_from(0);
     for (std::size_t index = 0; index < job_.buckets.size(); ++index) {
       const BucketWork& work = job_.buckets[index];
-      if (work.block) {
+      if (work.block && work.has_backward) {
         may_gather_ = now_ = std::max(now_, gathered);
         gathered = prefetch_from(index + 1);
         if (sharding_.checkpointing)
-          compute(Activity::kForward, gather_index(index), work.recompute);
+          compute(Activity::kForward, gather_index(work.bucket), work.recompute);
       }
-      compute(Activity::kBackward, index, work.backward);
+      compute(Activity::kBackward, work.bucket, work.backward);
       // The first layer's input has no gradient, so only the root's final callback reduces it.
       // That callback first reduces the root, and waits for it.
       if (index + 1 == job_.buckets.size() && job_.root.elements > 0) {
@@ -122,14 +155,15 @@ class MicroBatch {
   // Returns when the parameters of the next block have arrived for its backward pass.
   Nanoseconds prefetch_from(std::size_t index) {
     for (; sharding_.reshard_after_forward && index < job_.buckets.size(); ++index) {
-      if (const auto& block = job_.buckets[index].block) return all_gather(*block);
+      const BucketWork& work = job_.buckets[index];
+      if (work.block && work.has_backward) return all_gather(*work.block);
     }
     return 0;
   }
 
   Nanoseconds all_gather(const FsdpUnit& unit) {
     return send(Collective::kAllGather, gather_index(unit.bucket),
-                unit.elements * size_of(sharding_.param_dtype), may_gather_);
+                unit.elements * size_of(sharding_.param_dtype) + unit.frozen, may_gather_);
   }
 
   void reduce(const FsdpUnit& unit) {
@@ -205,7 +239,7 @@ class MicroBatch {
   }
 
   [[nodiscard]] std::size_t gather_index(std::size_t bucket) const {
-    return 2 * job_.buckets.size() - 1 - bucket;
+    return job_.groups - 1 - bucket;
   }
 
   const FsdpJob& job_;
@@ -290,7 +324,7 @@ FsdpStep predict_fsdp(const TimeModel& model, const MergePlan& plan, bool with_s
   Timeline& timeline = step.timeline;
   timeline.exposed_ns =
       std::max(0.0, timeline.iteration_ns - timeline.compute_ns - timeline.slowdown_ns);
-  for (std::size_t index = 0; index < job.buckets.size(); ++index) {
+  for (std::size_t index = 0; index < job.groups / 2; ++index) {
     const Nanoseconds begin = timeline.iteration_ns;
     const Nanoseconds update =
         model.unpack_and_update(plan.groups[index].begin, plan.groups[index].end);

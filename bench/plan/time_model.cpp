@@ -104,7 +104,6 @@ TimeModel::TimeModel(const Profile& profile)
       accumulation_(profile.accumulation),
       tensor_forward_(forward_times(profile)),
       layer_ends_(layer_runs(profile.tensors)),
-      block_ends_(find_block_ends(profile.tensors)),
       meshes_(profile.meshes),
       grad_dtype_(profile.grad_dtype),
       param_dtype_(profile.param_dtype) {
@@ -134,9 +133,13 @@ TimeModel::TimeModel(const Profile& profile)
   for (const auto& [shard_ranks, costs] : meshes_) {
     shard_padding_[shard_ranks] = padding_sums(profile, shard_ranks);
   }
-  for (const std::string& block : find_block_names(profile.tensors, block_ends_)) {
-    in_root_.push_back(block.empty());
+  std::size_t end = 0;
+  for (const ModelSegment& segment : segments_of(profile)) {
+    if (segment.tensors == 0) continue;
+    block_ends_.push_back(end += segment.tensors);
+    in_root_.push_back(segment.block.empty());
   }
+  if (has_segments(profile)) segments_ = profile.segments;
 }
 
 const MeshCosts* TimeModel::mesh(int shard_ranks) const {
@@ -183,6 +186,7 @@ TimeModel TimeModel::merged(const std::vector<std::size_t>& ends) const {
   coarse.vectors_ = {0};
   for (auto& [ranks, sums] : coarse.shard_padding_) sums = {0};
   coarse.in_root_.clear();
+  coarse.segments_.clear();
   coarse.layer_ends_.clear();
   coarse.block_ends_.clear();
   std::size_t begin = 0;

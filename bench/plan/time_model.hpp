@@ -93,6 +93,8 @@ class TimeModel {
   }
   /// Returns whether the run that ends at block_ends()[block] belongs to FSDP's root unit.
   [[nodiscard]] bool in_root(std::size_t block) const { return in_root_[block]; }
+  /// Returns the profile's segments, if any. Those that have tensors end at block_ends().
+  [[nodiscard]] const std::vector<ModelSegment>& segments() const { return segments_; }
   /// Returns the costs of HSDP with this many ranks in a replica, or nullptr if there are none.
   [[nodiscard]] const MeshCosts* mesh(int shard_ranks) const;
   /// These two functions return the profile's members of the same names.
@@ -223,6 +225,7 @@ class TimeModel {
   std::map<int, MeshCosts> meshes_;
   DType grad_dtype_;
   std::optional<DType> param_dtype_;
+  std::vector<ModelSegment> segments_;
 };
 
 }  // namespace mergewise

@@ -163,7 +163,8 @@ MergePlan Fsdp::do_plan(const Task& task) const {
   if (task.decisions != nullptr) explain_blocks(model.block_ends(), *task.decisions);
   const auto is_default = [&](const OptionSpec& spec) { return has_default(task.options, spec); };
   // The results of a profile that says nothing about FSDP2 must stay comparable with stored ones.
-  if (!model.param_dtype() && std::ranges::all_of(fsdp2_options(), is_default)) {
+  if (!model.param_dtype() && model.segments().empty() &&
+      std::ranges::all_of(fsdp2_options(), is_default)) {
     return plan_without_root(model, ranks, task.options.is_word(kReshard, "true"));
   }
   return fsdp_plan(model, sharding_of(model, task.options, ranks));

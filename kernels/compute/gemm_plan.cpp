@@ -82,15 +82,15 @@ OperandOffsets offsets_for(const std::vector<GemmCall>& gemms) {
 
 // Returns the GEMMs of the weight gradient and the input gradient, in LayerWork's order.
 std::vector<GemmCall> backward_gemms(const std::vector<GemmCall>& forward,
-                                     const OperandOffsets& offsets, bool input_gradient) {
+                                     const OperandOffsets& offsets, const LayerWork& work) {
   std::vector<GemmCall> backward;
   for (auto gemm_call = forward.rbegin(); gemm_call != forward.rend(); ++gemm_call) {
     GemmCall call = *gemm_call;
     call.y_begin = offsets.dy;
     call.role = GemmRole::kWeightGradient;
-    call.w_begin = input_gradient ? offsets.dw : 0;
-    backward.push_back(call);
-    if (!input_gradient) continue;
+    call.w_begin = work.input_gradient ? offsets.dw : 0;
+    if (work.weight_gradient) backward.push_back(call);
+    if (!work.input_gradient) continue;
     call.role = GemmRole::kInputGradient;
     call.w_begin = offsets.w;
     backward.push_back(call);
@@ -106,7 +106,7 @@ void add_gemms(const LayerWork& work, std::int64_t min_rows, GemmPass& forward,
   }
   const OperandOffsets offsets = offsets_for(forward.gemms);
   for (GemmCall& call : forward.gemms) call.w_begin = offsets.w;
-  backward.gemms = backward_gemms(forward.gemms, offsets, work.input_gradient);
+  backward.gemms = backward_gemms(forward.gemms, offsets, work);
 }
 
 void add_lookups(const LayerWork& work, GemmPass& forward, GemmPass& backward) {
@@ -116,7 +116,7 @@ void add_lookups(const LayerWork& work, GemmPass& forward, GemmPass& backward) {
   lookup.positions = work.output_elements / lookup.width;
   forward.lookup = lookup;
   lookup.scatter = true;
-  backward.lookup = lookup;
+  if (work.weight_gradient) backward.lookup = lookup;
 }
 
 // If the number of activations is unknown, it is taken to be the number of floats moved.

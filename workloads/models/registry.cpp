@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "workloads/models/families.hpp"
 #include "workloads/models/hugging_face.hpp"
+#include "workloads/recorded_model.hpp"
 
 #include <array>
 
@@ -62,6 +63,7 @@ Model build_model(const std::string& id, const ModelArguments& arguments) {
       return entry.build(arguments);
     }
   }
+  if (const auto shapes = shapes_file(id)) return recorded_model(*shapes, arguments);
   if (const auto config = hugging_face_config(id)) return hugging_face_model(*config, arguments);
   throw InputError(unknown_name("model", id, model_ids()));
 }

@@ -189,6 +189,10 @@ std::string describe_table(const UserModel& user_model, bool all) {
                                           human_time(workload.backward_ns()),
                                           name_of(workload.times), workload.times_from));
   text += activations_text(model, workload);
+  if (const std::int64_t frozen = model.frozen_parameters(); frozen > 0)
+    text += fmt::format("{} parameters are trained, and {} are frozen.\n", model.total_parameters(),
+                        frozen);
+  for (const std::string& sentence : workload.assumptions) text += wrapped_line(sentence);
   return text + wrapped_line(fmt::format(
                     "Gradients become ready from {} to {}; `--format json` has the order.",
                     workload.tensors.front().name, workload.tensors.back().name));
@@ -204,21 +208,25 @@ std::string describe_json(const UserModel& user_model) {
   }
   nlohmann::json layers = nlohmann::json::array();
   for (const Layer& layer : model.layers) layers.push_back(layer_json(model, layer));
-  const nlohmann::json document = {{"name", model.name},
-                                   {"input_shape", model.input_shape},
-                                   {"batch", workload.batch},
-                                   {"grad_dtype", name_of(workload.grad_dtype)},
-                                   {"times", name_of(workload.times)},
-                                   {"times_from", workload.times_from},
-                                   {"forward_ns", workload.forward_ns},
-                                   {"backward_ns", workload.backward_ns()},
-                                   {"total_parameters", model.total_parameters()},
-                                   {"total_macs", model.total_macs()},
-                                   {"total_activation_bytes", total_activation_bytes(model)},
-                                   {"memory", memory_json(model, workload)},
-                                   {"tensors", tensors},
-                                   {"ready_order", names_of(model, model.ready_order)},
-                                   {"layers", layers}};
+  nlohmann::json document = {{"name", model.name},
+                             {"input_shape", model.input_shape},
+                             {"batch", workload.batch},
+                             {"grad_dtype", name_of(workload.grad_dtype)},
+                             {"times", name_of(workload.times)},
+                             {"times_from", workload.times_from},
+                             {"forward_ns", workload.forward_ns},
+                             {"backward_ns", workload.backward_ns()},
+                             {"total_parameters", model.total_parameters()},
+                             {"total_macs", model.total_macs()},
+                             {"total_activation_bytes", total_activation_bytes(model)},
+                             {"memory", memory_json(model, workload)},
+                             {"tensors", tensors},
+                             {"ready_order", names_of(model, model.ready_order)},
+                             {"layers", layers}};
+  if (model.recorded) {
+    document["frozen_parameters"] = model.frozen_parameters();
+    document["assumptions"] = workload.assumptions;
+  }
   return document.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 

@@ -34,17 +34,35 @@ const char* torch_dtype(DType dtype) {
   return dtype == DType::kBfloat16 ? "torch.bfloat16" : "torch.float16";
 }
 
+std::string block_literal(const std::string& name) {
+  return nlohmann::json(name).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+// Returns a short expression if the names count down to 0 in one list, and otherwise "".
+std::string numbered_blocks(const std::vector<std::string>& names) {
+  if (names.empty()) return "";
+  const std::string list = names[0].substr(0, names[0].rfind('.') + 1);
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (names[i] != list + std::to_string(names.size() - 1 - i)) return "";
+  }
+  return fmt::format("[model.get_submodule({} + str(i))\n{:14}for i in range({})]",
+                     block_literal(list), "", names.size());
+}
+
 // Returns an expression for the blocks' modules. A user's names appear only in string literals.
 std::string blocks_expression(const Profile& profile, bool of_transformers) {
-  std::vector<std::string> names =
-      find_block_names(profile.tensors, find_block_ends(profile.tensors));
+  std::vector<std::string> names;
+  for (const ModelSegment& segment : segments_of(profile)) names.push_back(segment.block);
   std::erase(names, "");
-  if (of_transformers) return "model." + names.at(0).substr(0, names.at(0).rfind('.'));
+  if (has_segments(profile)) {
+    if (std::string list = numbered_blocks(names); !list.empty()) return list;
+  }
+  if (of_transformers && !has_segments(profile))
+    return "model." + names.at(0).substr(0, names.at(0).rfind('.'));
   constexpr std::size_t kLineWidth = 74;
   std::vector<std::string> lines;
   for (auto name = names.rbegin(); name != names.rend(); ++name) {
-    const std::string literal =
-        nlohmann::json(*name).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    const std::string literal = block_literal(*name);
     if (lines.empty() || lines.back().size() + literal.size() > kLineWidth)
       lines.emplace_back("\n   ");
     lines.back() += " " + literal + ",";
@@ -96,6 +114,10 @@ class FsdpScript {
         memory_(memory),
         framework_(framework),
         of_transformers_(of_transformers),
+        has_frozen_(std::ranges::any_of(
+            profile.segments,
+            [&](const ModelSegment& one) { return one.frozen_bytes(sharding.param_dtype) > 0; })),
+        is_quantized_(std::ranges::any_of(profile.segments, &ModelSegment::quantized_bytes)),
         micro_batches_(profile.accumulation),
         blocks_(blocks_expression(profile, of_transformers)),
         loss_(of_transformers ? "model(**batch).loss" : "loss_of(model, batch)") {}
@@ -131,7 +153,7 @@ class FsdpScript {
     std::string code;
     if (framework_ == Framework::kPytorch && micro_batches_ > 1) code += "import itertools\n";
     if (sharding_.compressor != "none") code += "import mergewise\n";
-    if (framework_ != Framework::kTrainer) code += "import torch\n";
+    if (framework_ != Framework::kTrainer || has_frozen_) code += "import torch\n";
     if (sharding_.checkpointing && !of_transformers_)
       code += "from torch.distributed._composable import checkpoint\n";
     if (sharding_.replicas > 1 && rules_of(framework_).shards_with_accelerate)
@@ -139,13 +161,28 @@ class FsdpScript {
     return code;
   }
 
+  [[nodiscard]] std::string weights_code() const {
+    if (!has_master_weights())
+      return "model.bfloat16().train()  # lossy: small updates are rounded away\n";
+    if (!has_frozen_) return "model.float().train()\n";
+    return fmt::format(R"(for weight in model.train().parameters():
+    if weight.is_floating_point():
+        weight.data = weight.data.to(
+            torch.float32 if weight.requires_grad else {})
+)",
+                       torch_dtype(sharding_.param_dtype));
+  }
+
   // from_pretrained() gives a model in its checkpoint's type and in evaluation mode, which would
   // turn checkpointing off. Accelerate's own checkpointing would draw dropout's masks anew.
   [[nodiscard]] std::string model_code() const {
     std::string code = "\n" + (of_transformers_ ? software_comments(memory_) : "");
-    code += has_master_weights()
-                ? "model.float().train()\n"
-                : "model.bfloat16().train()  # lossy: small updates are rounded away\n";
+    if (is_quantized_) {
+      code += fmt::format(
+          "# Load the model quantized, and stored as FSDP needs it:\n# bnb_4bit_quant_storage={}\n",
+          torch_dtype(sharding_.param_dtype));
+    }
+    code += weights_code();
     if (of_transformers_) code += "model.config.use_cache = False\n";
     if (!of_transformers_) code += fmt::format("blocks = list({})\n", blocks_);
     if (!sharding_.checkpointing) return code;
@@ -310,6 +347,8 @@ class Sharded(L.LightningModule):
   const MemoryConfig& memory_;
   Framework framework_;
   bool of_transformers_;
+  bool has_frozen_;
+  bool is_quantized_;
   int micro_batches_;
   std::string blocks_;
   std::string loss_;

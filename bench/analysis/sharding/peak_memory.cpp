@@ -31,6 +31,13 @@ double parameter_count(const Profile& profile) {
   return count;
 }
 
+double frozen_bytes(const Profile& profile) {
+  Bytes bytes = 0;
+  for (const ModelSegment& segment : profile.segments)
+    bytes += segment.frozen_bytes(profile.param_dtype.value_or(profile.grad_dtype));
+  return static_cast<double>(bytes);
+}
+
 // Adds what exists at the start of the backward pass. The loss is done before any layer begins.
 PeakMemory with_activations(PeakMemory memory, const std::optional<Activations>& activations) {
   memory.lower_bound = !activations;
@@ -53,11 +60,13 @@ class FsdpMemory::Step {
         param_bytes_(element_bytes(sharding.param_dtype)),
         reduce_bytes_(element_bytes(sharding.reduce_dtype)),
         weight_bytes_(element_bytes(job.weights_)),
-        buffer_bytes_(sharding.shard_ranks > 1 ? param_bytes_ : 0) {
-    live_.state = kStepCounterBytes * static_cast<double>(activations_.saved.size());
+        buffers_(sharding.shard_ranks > 1 ? 1 : 0) {
+    live_.state = kStepCounterBytes * static_cast<double>(job.tensors_);
     for (const Run& run : job.runs_) {
-      live_.state += 3 * weight_bytes_ * shard_of(run.elements);
-      if (run.in_root) root_ += run.elements;
+      live_.state += 3 * weight_bytes_ * shard_of(run.elements) + shard_of(frozen_of(run));
+      if (!run.in_root) continue;
+      root_ += run.elements;
+      root_bytes_ += gathered_bytes(run);
     }
   }
 
@@ -77,20 +86,20 @@ class FsdpMemory::Step {
  private:
   void forward() {
     double buffer = 0;  // An all-gather's output lives until the next one has been copied out.
-    const auto unshard = [&](double elements) {
+    const auto unshard = [&](double bytes) {
       if (!is_first_ && !sharding_.reshard_after_backward) return;
-      observe({.gathered_parameters = buffer + (buffer_bytes_ + param_bytes_) * elements,
+      observe({.gathered_parameters = buffer + (buffers_ + 1) * bytes,
                .activations = activations_.temporary});
-      buffer = buffer_bytes_ * elements;
-      live_.gathered_parameters += param_bytes_ * elements;
+      buffer = buffers_ * bytes;
+      live_.gathered_parameters += bytes;
     };
-    unshard(root_);
+    unshard(root_bytes_);
     if (sharding_.checkpointing) live_.activations += activations_.mask;
     for (auto run = job_.runs_.rbegin(); run != job_.runs_.rend(); ++run) {
-      if (!run->in_root) unshard(run->elements);
+      if (!run->in_root) unshard(gathered_bytes(*run));
       observe({.gathered_parameters = buffer, .activations = run->saved_bytes});
       live_.activations += kept_bytes(*run);
-      if (is_gathered_again(*run)) live_.gathered_parameters -= param_bytes_ * run->elements;
+      if (is_gathered_again(*run)) live_.gathered_parameters -= gathered_bytes(*run);
     }
     observe({.gathered_parameters = buffer, .logits = activations_.logits});
   }
@@ -102,6 +111,9 @@ class FsdpMemory::Step {
     for (std::size_t index = 0; index < job_.runs_.size(); ++index) backward_of(index);
     live_.unsharded_gradients -= activations_.tied_gradient;
     live_.activations = 0;
+    for (const Run& run : job_.runs_) {
+      if (run.in_root || !(run.segment.has_backward() || is_gathered_again(run))) reshard(run);
+    }
     finish_backward(root_, job_.runs_.front().in_root ? job_.runs_.front().largest : 0);
     live_.unsharded_gradients -= std::exchange(scatter_input_, 0);
     live_.state -= std::exchange(all_reduce_inputs_, 0);
@@ -109,9 +121,10 @@ class FsdpMemory::Step {
 
   void backward_of(std::size_t index) {
     const Run& run = job_.runs_[index];
+    if (!run.in_root && !run.segment.has_backward()) return;
     if (is_gathered_again(run)) {
-      observe({.gathered_parameters = param_bytes_ * run.elements});
-      live_.gathered_parameters += (param_bytes_ - buffer_bytes_) * run.elements;
+      observe({.gathered_parameters = gathered_bytes(run)});
+      live_.gathered_parameters += (1 - buffers_) * gathered_bytes(run);
       prefetch_from(index + 1);
     }
     const double gradients = accumulates_in_place() ? 0 : param_bytes_ * run.elements;
@@ -129,13 +142,20 @@ class FsdpMemory::Step {
     // A block's last gradients are computed while up to half of its activations remain.
     observe({.unsharded_gradients = sum + (accumulates_in_place() ? largest : 0),
              .activations = run.in_root ? 0 : (run.saved_bytes + activations_.temporary) / 2});
-    if (!run.in_root) finish_backward(run.elements);
+    if (run.in_root) return;
+    reshard(run);
+    finish_backward(run.elements);
+  }
+
+  void reshard(const Run& run) {
+    if (is_last_ || sharding_.reshard_after_backward)
+      live_.gathered_parameters -= gathered_bytes(run);
   }
 
   void prefetch_from(std::size_t index) {
     for (; sharding_.reshard_after_forward && index < job_.runs_.size(); ++index) {
-      if (job_.runs_[index].in_root) continue;
-      live_.gathered_parameters += buffer_bytes_ * job_.runs_[index].elements;
+      if (job_.runs_[index].in_root || !job_.runs_[index].segment.has_backward()) continue;
+      live_.gathered_parameters += buffers_ * gathered_bytes(job_.runs_[index]);
       return;
     }
   }
@@ -143,8 +163,6 @@ class FsdpMemory::Step {
   // A loop variable of FSDP's foreach_reduce() keeps the unit's last gradient until it returns.
   // That matters only for the root, whose `last` elements are those of the head.
   void finish_backward(double elements, double last = 0) {
-    if (is_last_ || sharding_.reshard_after_backward)
-      live_.gathered_parameters -= param_bytes_ * elements;
     const bool accumulates =
         sharding_.gradient_sync == GradientSync::kLast && !(is_first_ && is_last_);
     if (accumulates && sharding_.param_dtype != sharding_.reduce_dtype) {
@@ -203,6 +221,12 @@ class FsdpMemory::Step {
   [[nodiscard]] double kept_bytes(const Run& run) const {
     return sharding_.checkpointing && !run.in_root ? run.output_bytes : run.saved_bytes;
   }
+  [[nodiscard]] double frozen_of(const Run& run) const {
+    return static_cast<double>(run.segment.frozen_bytes(sharding_.param_dtype));
+  }
+  [[nodiscard]] double gathered_bytes(const Run& run) const {
+    return param_bytes_ * run.elements + frozen_of(run);
+  }
   [[nodiscard]] double shard_of(double elements) const { return elements / sharding_.shard_ranks; }
 
   const FsdpMemory& job_;
@@ -211,8 +235,9 @@ class FsdpMemory::Step {
   double param_bytes_;
   double reduce_bytes_;
   double weight_bytes_;
-  double buffer_bytes_;  // of an element in an all-gather's output
-  double root_ = 0;      // its elements
+  double buffers_;  // It is 1 if an all-gather has an output, and 0 without shards.
+  double root_bytes_ = 0;
+  double root_ = 0;  // its trained elements
   double scatter_input_ = 0;
   double all_reduce_inputs_ = 0;
   bool is_first_ = true;
@@ -224,22 +249,26 @@ class FsdpMemory::Step {
 FsdpMemory::FsdpMemory(const Profile& profile, const std::optional<Activations>& activations,
                        int shard_ranks, DType weights)
     : activations_(activations.value_or(Activations{})),
+      tensors_(activations ? profile.tensors.size() : 0),
       lower_bound_(!activations),
       micro_batches_(profile.accumulation),
       weights_(weights) {
-  const std::vector<std::size_t> ends = find_block_ends(profile.tensors);
-  const std::vector<std::string> names = find_block_names(profile.tensors, ends);
+  const bool by_segment = activations && has_segments(profile);
+  const bool by_tensor = activations && !by_segment;
   std::size_t tensor = 0;
-  for (std::size_t index = 0; index < ends.size(); ++index) {
-    Run run{.in_root = names[index].empty(),
-            .output_bytes = activations ? activations->output.at(tensor) : 0};
-    for (; tensor < ends[index]; ++tensor) {
+  for (const ModelSegment& segment : segments_of(profile)) {
+    Run run;
+    run.segment = segment;
+    run.in_root = segment.block.empty();
+    if (activations) run.output_bytes = activations_.output.at(by_segment ? runs_.size() : tensor);
+    if (by_segment) run.saved_bytes = activations_.saved.at(runs_.size());
+    for (const std::size_t end = tensor + segment.tensors; tensor < end; ++tensor) {
       const double elements = padded_elements(profile, profile.tensors[tensor], shard_ranks);
       run.elements += elements;
       run.largest = std::max(run.largest, elements);
-      if (activations) run.saved_bytes += activations->saved.at(tensor);
+      if (by_tensor) run.saved_bytes += activations_.saved.at(tensor);
     }
-    runs_.push_back(run);
+    runs_.push_back(std::move(run));
   }
 }
 
@@ -249,7 +278,7 @@ PeakMemory ddp_memory(const Profile& profile, const std::optional<Activations>& 
                       DType weights) {
   const double weight = element_bytes(weights);
   const double count = parameter_count(profile);
-  PeakMemory end{.state = 3 * weight * count,
+  PeakMemory end{.state = 3 * weight * count + frozen_bytes(profile),
                  .unsharded_gradients = weight * count,
                  .lower_bound = !activations};
   if (!activations) return end;
@@ -278,7 +307,8 @@ PeakMemory zero_memory(const Profile& profile, const std::optional<Activations>&
   const double count = parameter_count(profile);
   const double gradients = element_bytes(profile.grad_dtype) * count;
   return with_activations(
-      {.state = (kWeightAndMomentsBytes * count + (shards_gradients ? gradients : 0)) / ranks,
+      {.state = (kWeightAndMomentsBytes * count + (shards_gradients ? gradients : 0)) / ranks +
+                frozen_bytes(profile),
        .gathered_parameters = element_bytes(profile.param_dtype.value_or(DType::kBfloat16)) * count,
        .unsharded_gradients = shards_gradients ? 0 : gradients},
       activations);

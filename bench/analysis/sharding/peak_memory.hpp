@@ -39,9 +39,11 @@ class FsdpMemory {
     double largest = 0;   // the elements of its largest tensor
     double saved_bytes = 0;
     double output_bytes = 0;
+    ModelSegment segment{};
   };
   std::vector<Run> runs_;  // in ready order
   Activations activations_;
+  std::size_t tensors_;
   bool lower_bound_;
   int micro_batches_;
   DType weights_;

@@ -14,4 +14,7 @@ namespace mergewise {
                                          const SimulatedWorkload& workload,
                                          const SimulatedNetwork& network, int ranks);
 
+/// Returns the reasons to distrust an answer for this workload as sentences, or "".
+[[nodiscard]] std::string doubt_of(const Simulation& simulation, const SimulatedWorkload& workload);
+
 }  // namespace mergewise

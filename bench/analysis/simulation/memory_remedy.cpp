@@ -39,7 +39,7 @@ struct SmallestJob {
                           .peak({.param_dtype = param_dtype,
                                  .reduce_dtype = profile.grad_dtype,
                                  .shard_ranks = ranks,
-                                 .checkpointing = scenario->workload->is_language_model()});
+                                 .checkpointing = scenario->workload->has_known_blocks()});
     peak.available = gpu_of(*scenario)->memory_bytes;
     return leaves_headroom(peak);
   }
@@ -98,6 +98,7 @@ std::string leaner_kernels(SmallestJob& job, int ranks) {
 // Halves the job's sequences until it fits, and returns their length.
 std::int64_t shorten_sequences(SmallestJob& job, int ranks) {
   const SimulatedWorkload& workload = *job.scenario->workload;
+  if (workload.model->recorded) return 0;  // Its shapes hold for one length.
   for (std::int64_t length = workload.sequence_length / 2; length >= kShortestAdvisedSequence;
        length /= 2) {
     job.model =
@@ -159,9 +160,13 @@ std::string memory_remedy(const SmallestJob& job) {
     if (std::ranges::count(ways, way) == 0) ways.push_back(way);
   }
   std::erase(ways, "");
+  if (ways.empty() && workload.model->recorded) {
+    return "More GPUs do not help, so try shorter or smaller inputs, or take GPUs with more "
+           "memory.";
+  }
   if (ways.empty()) return kHopeless;
   return fmt::format("Under FSDP{}, it would fit with {}.",
-                     workload.is_language_model() ? " with checkpointing" : "",
+                     workload.has_known_blocks() ? " with checkpointing" : "",
                      join(ways, ", or with "));
 }
 
@@ -177,7 +182,7 @@ std::string memory_assumptions(const SimulatedWorkload& workload, bool has_flags
   } else if (!given.weight_dtype) {
     assumed.push_back(memory_option("weight-dtype", "fp32", has_flags));
   }
-  assumed.insert(assumed.end(), {"eager execution", "fused Adam", "that all weights are trained"});
+  assumed.insert(assumed.end(), {"eager execution", "fused Adam"});
   return fmt::format("The memory assumes {}. `nvidia-smi` shows more{}.", join_with_and(assumed),
                      workload.model ? ", and a compiled job can need half" : "");
 }

@@ -28,7 +28,7 @@ class ShardingSearch {
         workload_(*scenario_.workload),
         training_(std::move(training)) {
     tried_ = {.accumulates = workload_.profile.accumulation > 1,
-              .checkpointing = workload_.is_language_model(),
+              .checkpointing = workload_.has_known_blocks(),
               .half_reduction = must_shard && training_.rules().shards_with_accelerate};
     const std::optional<Activations> activations = activations_of(workload_, false);
     std::set<int> meshes;
@@ -224,7 +224,7 @@ SettingAdvice advise_with_sharding(Question question, std::span<const Scenario> 
       !leaves_headroom(*ddp) || (question.sends && workload.profile.param_dtype != DType::kFloat32);
   std::optional<ShardingSearch> search;
   std::vector<Candidate> sharded;
-  if (ddp->exceeds_gpu() || (workload.is_language_model() && may_gain)) {
+  if (ddp->exceeds_gpu() || (workload.has_known_blocks() && may_gain)) {
     sharded = without_dominated(
         search.emplace(scenarios, question.training, !leaves_headroom(*ddp)).candidates(),
         question.training);
@@ -247,7 +247,7 @@ SettingAdvice advise_with_sharding(Question question, std::span<const Scenario> 
   SettingAdvice advice = advised && !question.candidates[*advised].shards()
                              ? advise_on_ddp(std::move(question), *ddp)
                              : sharded_advice(std::move(question), *ddp, workload.profile,
-                                              workload.is_language_model(), workload.memory);
+                                              workload.is_of_transformers(), workload.memory);
   if (!small_gain.empty()) advice.notes.push_back(small_gain);
   if (!workload.model && current.param_dtype == DType::kFloat32) {
     advice.notes.emplace_back(

@@ -232,7 +232,7 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
 
   SettingAdvice advice = advise_with_sharding(question, setting.scenarios, detailed);
   explain_memory(advice, scenario, simulation.query);
-  advice.doubt = simulation.fit.doubt;
+  advice.doubt = doubt_of(simulation, *scenario.workload);
   if (detailed) note_other_links(simulation, question, setting.scenarios, advice);
   if (std::string note = one_node_note(simulation, advice, setting.scenarios); !note.empty())
     advice.notes.push_back(std::move(note));

@@ -46,8 +46,16 @@ struct SimulatedWorkload {
   MemoryConfig memory{};
   bool unfitted = false;  ///< whether the GPU of modeled layer times was fitted to no published run
 
-  /// Returns whether it is known as a language model of Transformers.
-  [[nodiscard]] bool is_language_model() const { return model && model->logits > 0; }
+  /// Returns whether it is known as a language model.
+  [[nodiscard]] bool is_language_model() const { return model && model->is_language_model(); }
+  /// Returns whether it also computes its loss and checkpoints as those of Transformers do.
+  [[nodiscard]] bool is_of_transformers() const {
+    return is_language_model() && (!model->recorded || model->recorded->checkpointing);
+  }
+  /// Returns whether the saved tensors of its blocks are known well enough to advise on them.
+  [[nodiscard]] bool has_known_blocks() const {
+    return model && model->recorded ? model->recorded->runs.size() > 1 : is_language_model();
+  }
 };
 
 /// A link whose kind nobody stated, and the cluster as it would be with the other plausible kind.

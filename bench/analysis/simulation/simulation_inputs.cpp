@@ -13,6 +13,7 @@
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/workload_profile.hpp"
+#include "workloads/segments.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -201,7 +202,7 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
     on_each.back().networks = networks;
     on_each.back().unfitted = !device.fitted;
     on_each.back().arithmetic = in_arithmetic(device, *model, modeled.arithmetic).arithmetic;
-    if (model->input_shape.size() == 1) on_each.back().sequence_length = model->input_shape[0];
+    on_each.back().sequence_length = model->sequence_length();
     on_each.back().model = model;
     on_each.back().model_id = workload.model;
   }
@@ -220,6 +221,14 @@ void apply_memory(const SimulateConfig& config, SimulatedWorkload& workload,
       change_dtype(workload.profile, config.root->at("memory").at("weight_dtype"));
     if (!workload.arithmetic.empty() && workload.arithmetic != "bf16")
       note("computes in " + workload.arithmetic + ", which is unusual with bf16 weights");
+  }
+  if (memory.frozen_bits &&
+      !(workload.model &&
+        quantize_frozen(workload.profile.segments, *workload.model, *memory.frozen_bits))) {
+    throw InputError(
+        fmt::format("workload '{}' has no frozen linear layers to store in {} bits: add --lora, or "
+                    "leave out --frozen-bits",
+                    workload.profile.name, *memory.frozen_bits));
   }
   if ((memory.loss || memory.attention) && !workload.is_language_model())
     note(

@@ -70,8 +70,10 @@ std::string query_name(const SimulationQuery& query) {
 }
 
 nlohmann::json query_workload(const std::string& model, const SimulationQuery& query) {
-  if (!names_a_file(model) || hugging_face_config(model)) {
-    nlohmann::json workload{{"model", model}, {"batch", std::max<std::int64_t>(query.batch, 1)}};
+  const auto shapes = names_a_file(model) ? shapes_file(model) : std::nullopt;
+  if (shapes || !names_a_file(model) || hugging_face_config(model)) {
+    nlohmann::json workload{{"model", model}, {"batch", shapes ? shapes->batch : 1}};
+    if (query.batch > 0) workload["batch"] = query.batch;
     if (query.sequence_length > 0) workload["sequence_length"] = query.sequence_length;
     if (!query.arithmetic.empty()) workload["arithmetic"] = query.arithmetic;
     return workload;

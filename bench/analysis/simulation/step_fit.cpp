@@ -162,7 +162,7 @@ class StepFitter {
     }
     scale_workloads(std::max(measured - update, 0.0) / layers);
     for (SimulatedWorkload& workload : simulation_.workloads)
-      workload.profile.includes_slowdown = false;
+      workload.profile.includes_slowdown = workload.profile.measured_on_cpu = false;
   }
 
   void fit_step(Nanoseconds step) {

@@ -240,6 +240,7 @@ int CalibrationSession::measure_layer_times(Workload& workload) {
   Replayer replayer(backend_.device(), *group_.communicator(), *compute, bytes, Buffers::kSlice, {},
                     make_iteration(workload, false, 1), {}, workload.grad_dtype);
   use_measured_times(workload, measure_layers(control_, &replayer, 1));
+  workload.measured_on_cpu = request_.device == "cpu";
   const Nanoseconds pass = workload.forward_ns + workload.backward_ns();
   const Nanoseconds budget = request_.budget_ns * kLayersPart - 2 * pass;
   const int passes = static_cast<int>(std::clamp(budget / pass - 1, 0.0, double{kMaxPasses}));

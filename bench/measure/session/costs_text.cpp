@@ -18,7 +18,8 @@ std::string model_options(const RunConfig& config, const WorkloadConfig& workloa
   if (workload.model.empty() || workload.image_size > 0 || workload.sequence_length > 0 ||
       !workload.arithmetic.empty())
     return "--file MODEL.yaml";
-  const std::string options = fmt::format("--model {} --batch {}", workload.model, workload.batch);
+  const std::string options =
+      fmt::format("--model {} --batch {}", shell_word(workload.model), workload.batch);
   return config.compute.mode == "timed"
              ? options + " --accelerator " + shell_word(config.compute.accelerator)
              : options;

@@ -231,6 +231,7 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
       replayer->set_phase(range_of(config_, workload, ranks) + ", layer times");
     if (!layer_times_) layer_times_ = measure_layers(control_, replayer, kLayerIterations);
     use_measured_times(workload, *layer_times_);
+    workload.measured_on_cpu = config_.device == "cpu";
   }
   CaseSet set = describe_set(loaded, workload, ranks, compressor);
   if (!timed_ && config_.device == "cuda") {

@@ -69,7 +69,7 @@ class CudaGemmCompute final : public PlannedCompute {
       Operations forward{prepare(GemmRole::kForward)};
       Operations backward;
       if (work.input_gradient) backward.push_back(prepare(GemmRole::kInputGradient));
-      backward.push_back(prepare(GemmRole::kWeightGradient));
+      if (work.weight_gradient) backward.push_back(prepare(GemmRole::kWeightGradient));
       operations_[&plan().forward[index]] = std::move(forward);
       operations_[&plan().backward[index]] = std::move(backward);
     } catch (const Error& error) {

@@ -161,7 +161,7 @@ def document_of(
         "logits": step.logits // step.batch,
         "fp32_loss": step.logits > 0 and (recording.half or step).fp32_loss,
         "assumptions": [*assumptions, *_assumptions(recording)],
-        "blocks": [{"name": block, "class": type(model.get_submodule(block)).__name__} for block in blocks],
+        "blocks": blocks,
         "frozen_tensors": list(_frozen_tensors(recording, set(blocks))),
     }
     return {

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "workloads/recorded_model.hpp"
+
+#include "bench/config/grad_dtype.hpp"
+#include "bench/core/error.hpp"
+#include "workloads/model_file.hpp"
+#include "workloads/segments.hpp"
+#include "workloads/user_model_layers.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <map>
+
+namespace mergewise {
+namespace {
+
+std::vector<Node> optional_list(const Node& map, const char* key) {
+  const auto list = map.find(key);
+  return list ? list->as_list() : std::vector<Node>();
+}
+
+bool optional_flag(const Node& map, const char* key) {
+  const auto flag = map.find(key);
+  return flag && flag->as_bool();
+}
+
+// Checks the trained and the frozen tensors together.
+class WeightReader {
+ public:
+  TensorSpec read(const Node& node, const char* other_key) {
+    node.allow_keys({"name", "shape", other_key});
+    TensorSpec tensor{detail::name_from(node.at("name")), detail::shape_from(node.at("shape"))};
+    if (!names_.insert(tensor.name).second)
+      node.at("name").fail("'" + tensor.name + "' is a tensor already, expected unique names");
+    bytes_ += 4 * tensor.elements();
+    if (bytes_ > detail::kMaxTotalBytes)
+      node.fail("the tensors exceed 2^50 bytes here, expected a smaller model");
+    return tensor;
+  }
+
+ private:
+  std::set<std::string> names_;
+  Bytes bytes_ = 0;
+};
+
+// The file has them in ready order, and the model in the order of their definition.
+void read_gradients(const Node& list, WeightReader& reader, Model& model) {
+  const std::vector<Node>& nodes = list.as_list();
+  if (nodes.empty()) list.fail("the model has no tensors, expected at least one");
+  std::multimap<std::int64_t, std::size_t> defined;
+  for (std::size_t ready = 0; ready < nodes.size(); ++ready)
+    defined.emplace(nodes[ready].at("registered").as_integer(0), ready);
+  model.ready_order.resize(nodes.size());
+  for (const auto& [place, ready] : defined) {
+    model.ready_order[ready] = model.tensors.size();
+    model.tensors.push_back(reader.read(nodes[ready], "registered"));
+  }
+}
+
+RecordedShapes read_recording(const ShapesFile& file) {
+  const Node& root = file.root;
+  RecordedShapes recorded;
+  recorded.batch = file.batch;
+  recorded.fixed_batch = optional_flag(root, "fixed_batch");
+  recorded.checkpointing = optional_flag(root, "checkpointing");
+  if (const auto length = root.find("sequence_length"))
+    recorded.sequence_length = length->as_integer(1, detail::kMaxElements);
+  if (const auto dtype = root.find("grad_dtype")) recorded.grad_dtype = read_grad_dtype(*dtype);
+  for (const Node& sentence : optional_list(root, "assumptions"))
+    recorded.assumptions.push_back(detail::name_from(sentence));
+  return recorded;
+}
+
+std::vector<LayerRun> read_layer_runs(const Node& root, WeightReader& reader, const Model& model) {
+  std::set<std::string> blocks;
+  for (const Node& block : optional_list(root, "blocks")) blocks.insert(detail::name_from(block));
+  std::vector<FrozenTensor> frozen;
+  for (const Node& node : optional_list(root, "frozen_tensors"))
+    frozen.push_back({reader.read(node, "quantizable"), optional_flag(node, "quantizable")});
+  return find_layer_runs(model, std::move(blocks), frozen);
+}
+
+void check_recorded_input(const Model& model, const ModelArguments& arguments) {
+  const std::vector<std::int64_t>& input = model.input_shape;
+  const auto check = [&](const char* what, std::int64_t asked, std::int64_t own) {
+    if (asked == 0 || asked == own) return;
+    throw InputError(
+        fmt::format("model '{}' was recorded with {}, so it cannot have {} of {}: leave that out, "
+                    "or record such inputs with `mergewise export --shapes`",
+                    model.name,
+                    own > 0 ? fmt::format("{} of {}", what, own)
+                            : fmt::format("inputs of [{}]", fmt::join(input, ", ")),
+                    what, asked));
+  };
+  check("a sequence length", arguments.sequence_length, model.sequence_length());
+  check("an image size", arguments.image_size,
+        input.size() == 3 && input[1] == input[2] ? input[2] : 0);
+}
+
+}  // namespace
+
+Model recorded_model(const ShapesFile& file, const ModelArguments& arguments) {
+  const Node& root = file.root;
+  detail::check_model_schema(root);
+  root.allow_keys({"schema", "times", "name", "batch", "source", "input_shape", "fixed_batch",
+                   "grad_dtype", "library", "checkpointing", "sequence_length", "logits",
+                   "fp32_loss", "assumptions", "blocks", "frozen_tensors", "tensors", "layers"});
+  Model model;
+  RecordedShapes& recorded = model.recorded.emplace(read_recording(file));
+  model.name = detail::name_from(root.at("name"));
+  model.input_shape = detail::shape_from(root.at("input_shape"));
+  model.from_config = root.find("library") || recorded.grad_dtype != DType::kFloat32;
+  model.trains_in_bf16 = model.from_config;
+  if (const auto logits = root.find("logits"))
+    model.logits = logits->as_integer(0, detail::kMaxElements);
+  model.fp32_loss = optional_flag(root, "fp32_loss");
+  WeightReader reader;
+  read_gradients(root.at("tensors"), reader, model);
+  detail::read_layers(root.at("layers"), model);
+  recorded.runs = read_layer_runs(root, reader, model);
+  check_recorded_input(model, arguments);
+  return model;
+}
+
+}  // namespace mergewise
