@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -10,6 +11,7 @@ from mergewise_export import training
 from mergewise_export.errors import UsageError
 
 _OLDEST_TORCH = (2, 4)
+_OLDEST_PYTHON = (3, 10)
 
 
 def record_shapes(
@@ -33,8 +35,11 @@ def record_shapes(
     Some of PyTorch's operators are replaced during the call, so no other thread may use PyTorch meanwhile.
     """
     torch = training.import_torch()
-    if torch.__version__ < _OLDEST_TORCH:
-        raise UsageError(f"recording shapes needs PyTorch 2.4 or later, but this is {torch.__version__}: upgrade it")
+    if torch.__version__ < _OLDEST_TORCH or sys.version_info < _OLDEST_PYTHON:
+        raise UsageError(
+            f"recording shapes needs PyTorch 2.4 and Python 3.10 or later, but these are {torch.__version__} and "
+            f"{sys.version.split()[0]}: upgrade them"
+        )
     from mergewise_export.shapes import document, steps
 
     real_device = training.choose_device(torch, device) if device else None

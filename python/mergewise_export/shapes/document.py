@@ -22,7 +22,7 @@ def _work(layer: Layer, doubled: Layer | None) -> dict[str, Any]:
     entry: dict[str, Any] = {"name": layer.name, "kind": layer.kind}
     if doubled and grows(layer, doubled):
         samples, output = SMALL_BATCH, sample_shape(layer.output, doubled.output)
-        products = [product_of(*pair) for pair in zip(layer.gemms, doubled.gemms)]
+        products = [product_of(*pair) for pair in zip(layer.gemms, doubled.gemms, strict=False)]
         moved = min(doubled.moved - layer.moved, layer.moved)
     else:
         samples, output, moved = 1, list(layer.output), layer.moved
@@ -62,8 +62,8 @@ def _saved_by_layer(layers: list[Layer], step: Step | None) -> list[int]:
 def _add_saved(entries: list[dict[str, Any]], recording: Recording) -> None:
     layers = recording.step.layers
     steps = (recording.step, recording.half or recording.autocast, recording.autocast)
-    columns = zip(*(_saved_by_layer(layers, step) for step in steps))
-    for entry, sizes, doubled in zip(entries, columns, _saved_by_layer(layers, recording.doubled)):
+    columns = zip(*(_saved_by_layer(layers, step) for step in steps), strict=False)
+    for entry, sizes, doubled in zip(entries, columns, _saved_by_layer(layers, recording.doubled), strict=False):
         growing = min(max(doubled / sizes[0] - 1, 0), 1) if sizes[0] else entry.get("batched", True)
         for key, share in (("saved_bytes", growing / SMALL_BATCH), ("fixed_saved_bytes", 1 - growing)):
             if share and any(sizes):
@@ -72,20 +72,25 @@ def _add_saved(entries: list[dict[str, Any]], recording: Recording) -> None:
 
 def _add_tensors(entries: list[dict[str, Any]], step: Step) -> None:
     """Gives each gradient to its first user, which is the last to add to it."""
-    trained, unowned = set(step.ready), dict.fromkeys(step.ready)
-    for entry, layer in zip(entries, step.layers):
+    trained = set(step.ready)
+    owners: dict[str, dict[str, Any]] = {}
+    for entry, layer in zip(entries, step.layers, strict=False):
         for name in layer.parameters:
             if layer.backward and name in trained:
-                entry.setdefault("tensors" if name in unowned else "shared", []).append(name)
-                unowned.pop(name, None)
-    for name in unowned:
-        entries[0].setdefault("tensors", []).append(name)
+                entry.setdefault("shared" if name in owners else "tensors", []).append(name)
+                owners.setdefault(name, entry)
+    # No layer reads an empty parameter, so it goes with the gradient before it.
+    owner = entries[-1]
+    for name in step.ready:
+        owner = owners.get(name, owner)
+        if name not in owners:
+            owner.setdefault("tensors", []).append(name)
 
 
 def _mark_ends_of_blocks(entries: list[dict[str, Any]], layers: list[Layer], blocks: set[str]) -> None:
     """A checkpoint stops when its last tensor is saved, and a product saves its factors before it runs."""
     complete = {""}
-    for entry, layer in zip(reversed(entries), reversed(layers)):
+    for entry, layer in zip(reversed(entries), reversed(layers), strict=False):
         block = block_of(layer.module, blocks)
         if block not in complete and (layer.kind == "linear" or not layer.saved_bytes):
             entry["recomputed"] = False
@@ -149,7 +154,7 @@ def document_of(
         check_name(key, "parameter")
         shape = [*parameter.shape, *([2] if parameter.is_complex() else [])]
         tensors[key] = {"name": key, "shape": shape, "registered": place}
-    blocks = blocks_of(model, step.called)
+    blocks = blocks_of(model, step.called, step.layers)
     library = library.lower() if library else _library_of(model)
     halves = {"bf16": torch.bfloat16, "fp16": torch.float16}
     optional = {

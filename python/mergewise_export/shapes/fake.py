@@ -69,15 +69,27 @@ class Fakes:
         self._mode = FakeTensorMode(allow_non_fake_inputs=True, allow_fallback_kernels=True)
         # These real tensors were overwritten with fake values. Holding them keeps their ids unique.
         self._overwritten: dict[int, torch.Tensor] = {}
+        # Repeated blocks repeat their operators, and this cache is several times as fast as that of the mode.
+        self._results: dict[Any, Any] = {}
 
     def like(self, tensor: torch.Tensor, dtype: torch.dtype | None = None) -> torch.Tensor:
-        meta = torch.empty_strided(tensor.shape, tensor.stride(), dtype=dtype or tensor.dtype, device="meta")
-        return FakeTensor(self._mode, meta, torch.device("cpu"))
+        return self._empty(tensor.shape, tensor.stride(), dtype or tensor.dtype)
+
+    def _empty(self, shape: Any, strides: Any, dtype: torch.dtype) -> torch.Tensor:
+        return self._from_meta(torch.empty_strided(shape, strides, dtype=dtype, device="meta"))
+
+    def _from_meta(self, tensor: torch.Tensor) -> torch.Tensor:
+        fake: torch.Tensor = FakeTensor(self._mode, tensor, torch.device("cpu"))
+        return fake
 
     def has_values(self, tensor: torch.Tensor) -> bool:
         return not (isinstance(tensor, FakeTensor) or tensor.is_meta or storage_id(tensor) in self._overwritten)
 
     def run(self, operator: Any, args: Any, kwargs: dict[str, Any]) -> Any:
+        if operator in _PLAIN_VIEWS and isinstance(args[0], FakeTensor) and args[0].layout == torch.strided:
+            with fake_tensor.in_kernel_invocation_manager(self._mode):
+                view = operator(*args, **kwargs)
+            return self._from_meta(view)
         operands = tensors_in([*args, *kwargs.values()])
         if operator.is_view and not isinstance(args[0], FakeTensor):
             return operator(*args, **kwargs)
@@ -86,21 +98,41 @@ class Fakes:
         if _overwrites_first(operator) and isinstance(args[0], torch.Tensor) and not isinstance(args[0], FakeTensor):
             self._overwritten[storage_id(args[0])] = args[0]
             return args[0]
+        return self._run_without_values(operator, args, kwargs)
+
+    def _run_without_values(self, operator: Any, args: Any, kwargs: dict[str, Any]) -> Any:
         if operator in _FACTORIES and _is_forward() and not has_large_result(operator, args, kwargs):
             return operator(on_meta(args[0]), *args[1:], **{**kwargs, "device": "cpu"})
+        if operator in (aten.isnan.default, aten.isinf.default):
+            return torch.tensor(False).expand(args[0].shape)
+        if operator is aten._ctc_loss.Tensor and all(map(self.has_values, args[2:4])):
+            operator, args = aten._ctc_loss.default, (*args[:2], args[2].tolist(), args[3].tolist(), *args[4:])
+        if operator is aten._ctc_loss.default:
+            frames, batch, _ = args[0].shape
+            return args[0].new_empty(batch), args[0].new_empty(batch, frames, 2 * max(args[3]) + 1)
+        if operator.overloadpacket is aten._ctc_loss_backward:
+            return self.like(args[1])
         if operator is aten.index.Tensor:
             args = (args[0], self._without_masks(args[1]))
         elif operator is aten.masked_select.default and self.has_values(args[1]):
             mask = args[1].expand(torch.broadcast_shapes(args[0].shape, args[1].shape))
             operator, args = aten.new_empty.default, (args[0], [int(mask.sum())])
-        return self._run_fake(operator, mapped(self._as_fake, args), mapped(self._as_fake, kwargs))
+        return self._run_fake(operator, args, kwargs)
 
     def _run_fake(self, operator: Any, args: Any, kwargs: dict[str, Any]) -> Any:
+        key = (operator, _signature(args), _signature(list(kwargs.items())))
+        if key in self._results:
+            return self._empty(*self._results[key])
+        args, kwargs = mapped(self._as_fake, (args, kwargs))
         try:
             with self._mode:
-                return operator(*args, **kwargs)
+                result = operator(*args, **kwargs)
         except (fake_tensor.DataDependentOutputException, fake_tensor.DynamicOutputShapeException) as error:
             raise NeedsValuesError from error
+        is_dense = isinstance(result, torch.Tensor) and result.layout == torch.strided
+        if is_dense and storage_id(result) not in map(storage_id, tensors_in([*args, *kwargs.values()])):
+            self._results[key] = _signature(result)
+        return result
 
     def _as_fake(self, tensor: torch.Tensor) -> torch.Tensor:
         return tensor if isinstance(tensor, FakeTensor) else self.like(tensor)
@@ -121,6 +153,20 @@ _FACTORIES = {
     getattr(aten, name).default
     for name in ("new_zeros", "new_ones", "new_full", "zeros_like", "ones_like", "full_like")
 }
+
+
+_PLAIN_VIEWS = {
+    *(getattr(aten, name).default for name in ("view", "_unsafe_view", "t", "permute", "unsqueeze", "expand")),
+    aten.transpose.int,
+    aten.slice.Tensor,
+    aten.select.int,
+}
+
+
+def _signature(value: Any) -> Any:
+    if isinstance(value, torch.Tensor):
+        return value.shape, value.stride() if value.layout == torch.strided else None, value.dtype
+    return tuple(map(_signature, value)) if isinstance(value, (list, tuple)) else (type(value), value)
 
 
 def _is_forward() -> bool:

@@ -35,7 +35,7 @@ class _Fused(torch.autograd.Function):
 
     @staticmethod
     def backward(context: Any, *_: Any) -> Any:
-        wanted = zip(context.saved_tensors, context.needs_input_grad[1:])
+        wanted = zip(context.saved_tensors, context.needs_input_grad[1:], strict=False)
         return (None, *(torch.zeros_like(operand) if needed else None for operand, needed in wanted))
 
 
@@ -113,6 +113,8 @@ def as_on_a_gpu(recorder: Recorder) -> Iterator[None]:
         for key in ("AutogradCPU", "AutogradCUDA"):
             library.impl("scaled_dot_product_attention", functools.partial(_attention, recorder), key)
         library.impl("rms_norm", functools.partial(_rms_norm, recorder), "AutogradCPU")
+        # Fake tensors count as finite, so that a guard against overflow does not depend on values.
+        library.impl("isfinite", lambda tensor: ~(tensor.isnan() | tensor.isinf()), "AutogradCPU")
         library.impl("dropout", _dropout, "AutogradCPU")
         for name in _FP32_UNDER_AUTOCAST:
             library.impl(name, functools.partial(_in_fp32, name), "AutocastCPU")

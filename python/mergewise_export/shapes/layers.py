@@ -13,7 +13,7 @@ import torch
 class Gemm(NamedTuple):
     """These are `repeats` products C[m x n] = A[m x k] B[k x n]. B is the weight, if there is one."""
 
-    m: int
+    m: float  # An expert's share of the tokens need not be whole.
     n: int
     k: int
     repeats: int = 1
@@ -41,7 +41,7 @@ class Layer:
     masked: int = 0  # what attention saves only if it has a mask
 
     @property
-    def macs(self) -> int:
+    def macs(self) -> float:
         return sum(map(math.prod, self.gemms))
 
 
@@ -77,17 +77,16 @@ def distinct_elements(tensor: torch.Tensor) -> int:
     """Counts the elements without the repetitions of an expanded dimension."""
     if tensor.layout != torch.strided:
         return tensor._nnz()
-    return math.prod(size for size, stride in zip(tensor.shape, tensor.stride()) if stride or not size)
+    return math.prod(size for size, stride in zip(tensor.shape, tensor.stride(), strict=False) if stride or not size)
 
 
 def matrix_product(left: torch.Tensor, right: torch.Tensor) -> Gemm:
-    rows = left.shape[-2] if left.dim() > 1 else 1
+    rows: float = left.shape[-2] if left.dim() > 1 else 1
     columns = right.shape[-1] if right.dim() > 1 else 1
     groups = max(math.prod(left.shape[:-2]), math.prod(right.shape[:-2]), 1)
     # The experts of a grouped product get equal shares of the tokens.
     if left.dim() < right.dim():
-        groups = max(min(groups, rows), 1)
-        rows = round(rows / groups)
+        rows /= groups
     elif left.dim() == 3 and right.dim() == 2:
         columns = max(round(columns / groups), 1)
     depth = left.shape[-1] if left.layout == torch.strided else math.ceil(left._nnz() / rows)

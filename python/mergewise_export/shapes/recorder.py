@@ -81,7 +81,11 @@ class Recorder(TorchDispatchMode):
             return saved.tensor
 
         def enter(module: torch.nn.Module, _inputs: Any) -> None:
+            if getattr(module, "sparse", False) is True:
+                self.assume("Sparse gradients count as dense.")
             self.modules.append(module if id(module) in self._module_names else self.modules[-1])
+            if isinstance(module, torch.nn.RNNBase):
+                self.assume("Recurrent layers run step by step here, which is slower than cuDNN's.")
             self.called.add(self._module_names[id(self.modules[-1])])
 
         def leave(*_: Any) -> None:
@@ -198,7 +202,7 @@ class Recorder(TorchDispatchMode):
         else:
             gemm = layers.matrix_product(left, right)
             if storage_id(left) in self._parameters:
-                left, right, gemm = right, left, gemm._replace(m=gemm.n, n=gemm.m)
+                left, right, gemm = right, left, gemm._replace(m=gemm.n, n=round(gemm.m))
             is_linear = left.dim() < 3 or storage_id(right) in self._parameters
             layer = Layer("linear" if is_linear else "attention", gemms=[gemm])
         if torch.is_grad_enabled():

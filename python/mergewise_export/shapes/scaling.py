@@ -31,19 +31,18 @@ def product_of(gemm: Gemm, doubled: Gemm | None = None) -> dict[str, Any]:
     elif doubled is not None:
         # The three GEMMs of a product's two passes are permutations of each other, so the work stays the same.
         if doubled.m == m:
-            m, n, k = (n, m, k) if doubled.n > n else (k, n, m)
-        m = _share(m)
-    return {
-        "m": m,
-        "n": n,
-        "k": k,
-        **({"count": count} if count > 1 else {}),
-        **({"batch_in_count": True} if in_count else {}),
-    }
+            m, n, k = (n, math.ceil(m), k) if doubled.n > n else (k, n, math.ceil(m))
+        m /= SMALL_BATCH
+    # If the tokens do not divide among the experts, fewer experts get whole numbers of them.
+    rows = math.ceil(m)
+    product = {"m": rows, "n": n, "k": k, "count": max(round(count * m / rows), 1), "batch_in_count": in_count}
+    if product["count"] == 1:
+        del product["count"]
+    return {key: value for key, value in product.items() if value}
 
 
 def sample_shape(shape: tuple[int, ...], doubled: tuple[int, ...]) -> list[int]:
-    axes = [axis for axis, (size, larger) in enumerate(zip(shape, doubled)) if size != larger]
+    axes = [axis for axis, (size, larger) in enumerate(zip(shape, doubled, strict=False)) if size != larger]
     if len(shape) != len(doubled) or not axes:
         return [_share(math.prod(shape))]
     axis = axes[0]
@@ -54,10 +53,10 @@ def follows_the_batch(layers: list[Layer], doubled: list[Layer]) -> bool:
     """Returns whether the work of one sample predicts that of the larger batch."""
     if [(one.name, len(one.gemms)) for one in layers] != [(one.name, len(one.gemms)) for one in doubled]:
         return False
-    macs_error = excess = 0
-    for small, large in zip(layers, doubled):
+    macs_error = excess = 0.0
+    for small, large in zip(layers, doubled, strict=False):
         if grows(small, large):
-            sample = sum(math.prod(product_of(*pair).values()) for pair in zip(small.gemms, large.gemms))
+            sample = sum(math.prod(product_of(*pair).values()) for pair in zip(small.gemms, large.gemms, strict=False))
             macs_error += 2 * SMALL_BATCH * sample - large.macs
             excess += max(large.moved - 2 * small.moved, 0)
     macs, moved = sum(one.macs for one in doubled), sum(one.moved for one in doubled)

@@ -183,19 +183,21 @@ def _built(build: Callable[[], Any], device: torch.device | None) -> torch.nn.Mo
 def _fp32_steps(job: _Job, batch: int) -> tuple[Step, Step | None]:
     try:
         small = job.step(SMALL_BATCH, backward=True)
-    except ExportError as error:
+    except ExportError:
         # The model or its loss may be written for the user's batch size alone.
         try:
             return job.step(batch, backward=True), None
         except ExportError:
             if batch > 1:
                 raise
-        raise error
+        raise
     doubled = job.optional_step(2 * SMALL_BATCH)
     if doubled and doubled.input_shapes == small.input_shapes:
         sizes = [size for shape in small.input_shapes for size in shape[:2]]
         small.batch = batch if not sizes or (batch > 1 and batch in sizes) else sizes[0]
         return small, None
+    if doubled and not follows_the_batch(small.layers, doubled.layers):
+        small = job.step(SMALL_BATCH, backward=True)  # The first step may have filled caches.
     if doubled and follows_the_batch(small.layers, doubled.layers):
         return small, doubled
     return (small if batch == SMALL_BATCH else job.step(batch, backward=True)), None
