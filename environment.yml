@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A conda environment for x86-64 Linux in which `pip install .` needs neither root nor system packages (docs/install.md).
+# A conda environment for Linux in which `pip install .` needs neither root nor system packages (docs/install.md).
 # ci/environment-cuda.yml adds GPU support.
 name: mergewise
 channels:
@@ -8,9 +8,8 @@ channels:
 dependencies:
   - python=3.12
   - pip
-  # With this sysroot the binary needs only glibc 2.28, the version of RHEL 8.
-  - gxx_linux-64=13
-  - sysroot_linux-64=2.28
+  # This is g++ 13 for the machine's architecture.
+  - cxx-compiler=1.10
   - ccache
   - cmake>=3.25
   - git
@@ -22,7 +21,5 @@ dependencies:
   - nlohmann_json=3.11
   - yaml-cpp-static=0.8
   - libhwloc=2.*=default*
-  # hwloc needs libxml2, and this is its build without ICU. ICU would make the wheel need a recent libstdc++.
-  - libxml2-16=2.15.4=hbdfff7e_1
   - openblas=*=pthreads*
   - zlib

@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Creates or updates a conda environment from environment files, and then runs COMMAND in it.
-# Usage: ci/conda.sh DIRECTORY [FILE...] [-- COMMAND...]
+# Usage: ci/conda.sh [--portable] DIRECTORY [FILE...] [-- COMMAND...]
+# --portable adds the packages with which a wheel runs on glibc 2.28.
 set -euo pipefail
 
 die() { echo "conda: $*" >&2; exit 1; }
 
-[[ $# -ge 1 && $1 != -* ]] || die "usage: ci/conda.sh DIRECTORY [FILE...] [-- COMMAND...]"
+portable=no
+if [ "${1:-}" = --portable ]; then portable=yes; shift; fi
+[[ $# -ge 1 && $1 != -* ]] || die "usage: ci/conda.sh [--portable] DIRECTORY [FILE...] [-- COMMAND...]"
 environment=$(realpath -m "$1")
 shift
 tool=$(type -P micromamba || type -P mamba || type -P conda || echo "${MAMBA_EXE:-${CONDA_EXE:-}}")
@@ -20,9 +23,16 @@ while [ $# -gt 0 ] && [ "$1" != -- ]; do
   echo "conda: installing the packages of $file into $environment"
   action=create
   if [ -d "$environment/conda-meta" ]; then action=update; fi
+  packages=$file
+  if [ "$portable" = yes ]; then
+    packages=$environment.yml
+    install -D -m 644 "$file" "$packages"
+    "$tool" search --json --override-channels --channel conda-forge libxml2-16 |
+      python3 "$(dirname "$0")/packaging/portable_pins.py" >>"$packages"
+  fi
   # The driver of the machine that builds does not matter.
   CONDA_OVERRIDE_CUDA=12.9 CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true \
-    "$tool" env "$action" --prefix "$environment" --file "$file" || die "$tool could not install $file"
+    "$tool" env "$action" --prefix "$environment" --file "$packages" || die "$tool could not install $file"
   { echo "$environment"; cat "$file"; } >"$stamp"
 done
 if [ $# -gt 1 ]; then exec "$tool" run --prefix "$environment" "${@:2}"; fi

@@ -5,13 +5,14 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - gxx_linux-64=13
-  - sysroot_linux-64=2.28
+  - cxx-compiler=1.10
   # CUDA 12 runs on drivers from 525 on, and 12.9 has code for every GPU from the V100 to Blackwell.
   - cuda-version=12.9
   - cuda-cuobjdump
   - cuda-cupti-dev
   - cuda-nvcc
   - cuda-nvtx-dev
+  # Later releases of cuDNN do not support the V100.
+  - cudnn>=9,<9.11
   - libcublas-dev
   - nccl>=2.19

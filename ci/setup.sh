@@ -1,24 +1,26 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs what is missing on Debian or Ubuntu, and the report's Python environment in .venv.
-# Usage: ci/setup.sh [--describe] [--packages-only] [--cpu-tests | --tests | --nightly]
+# Usage: ci/setup.sh [--describe] [--packages-only] [--compilers] [--cpu-tests | --tests | --nightly]
 # Each option adds to the one before it, for a tier of ci/test.sh. --describe says what that is, and installs nothing.
 # --packages-only stops after the system packages, which are all that the compiler needs.
+# --compilers adds g++ 11, the cross compiler for Arm and qemu.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 say() { echo "setup: $*"; }
 die() { echo "setup: $*" >&2; exit 1; }
 
-describe=no packages_only=no tests=no nightly=no extra=''
+compilers=no describe=no packages_only=no tests=no nightly=no extra=''
 for argument in "$@"; do
   case $argument in
     --describe) describe=yes ;;
     --packages-only) packages_only=yes ;;
+    --compilers) compilers=yes ;;
     --cpu-tests) extra=${extra:-[cpu-test]} ;;
     --tests) tests=yes extra='[test]' ;;
     --nightly) tests=yes nightly=yes extra='[test]' ;;
-    *) die "unknown argument '$argument'; usage: ci/setup.sh [--describe] [--packages-only] [--cpu-tests | --tests | --nightly]" ;;
+    *) die "unknown argument '$argument'; usage: ci/setup.sh [--describe] [--packages-only] [--compilers] [--cpu-tests | --tests | --nightly]" ;;
   esac
 done
 
@@ -48,6 +50,7 @@ if [ "$tests" = yes ]; then
              mpich munge openmpi-bin slurm-client slurmctld slurmd zsh fish)
 fi
 if [ "$nightly" = yes ]; then packages+=(bible-kjv dataset-fashion-mnist); fi
+if [ "$compilers" = yes ]; then packages+=(g++-11 g++-aarch64-linux-gnu qemu-user); fi
 distribution=$(sed -n 's/^ID=//p' /etc/os-release 2>/dev/null) || distribution=
 # Ubuntu's chromium package is a snap, which containers and headless machines cannot run.
 if [ "$tests" = yes ] && [ "$distribution" != ubuntu ]; then packages+=(chromium); fi

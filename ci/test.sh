@@ -190,7 +190,7 @@ nightly_python_tests() {
 # This part has every nightly test of Python that no other part names.
 commands_part() {
   nightly_python_tests commands tests python/tests reports/tests ci/tests \
-    --ignore=tests/{contract,emulation/cli,emulation/cuda_torch,torch} --ignore=ci/tests/test_wheel_portable.py
+    --ignore=tests/{arm,contract,emulation/cli,emulation/cuda_torch,torch} --ignore=ci/tests/test_wheel_portable.py
 }
 kernels_part() {
   built kernels ci/build.sh release mergewise emulated nightly_tests || return
@@ -239,6 +239,35 @@ cuda12_part() {
   MERGEWISE_EMULATED_BUILD=$PWD/build/cuda12 python_tests cuda12 "${not_nightly[@]}" \
     tests/emulation/cli/test_{older_gpus,one_gpu,setup}.py
 }
+# selftest PART: runs the self-test of the preset with that name.
+selftest() {
+  if counted "$1" "build/$1/bin/mergewise" selftest; then
+    report "$1" 0 "the self-test passed"
+  else
+    report "$1" 1 "FAILED: the self-test"
+  fi
+}
+oldest_part() {
+  built oldest ci/conda.sh build/oldest-env ci/support/environment-oldest.yml || return
+  CXX=g++-11 built oldest ci/build.sh oldest mergewise mergewise_gpu || return
+  selftest oldest
+}
+newest_part() {
+  local gloo=${FETCHCONTENT_SOURCE_DIR_GLOO:-}
+  if [ -z "$gloo${GITHUB_ACTIONS:-}" ]; then
+    gloo=build/gloo-source
+    built newest ci/packaging/debian_gloo.sh "$gloo" || return
+  fi
+  built newest ci/conda.sh build/newest-env ci/support/environment-newest.yml || return
+  PATH=$PWD/build/newest-env/bin:$PATH FETCHCONTENT_SOURCE_DIR_GLOO=$gloo built newest ci/build.sh newest mergewise || return
+  selftest newest
+}
+arm_part() {
+  built arm ci/support/arm_libraries.sh build/arm-libraries || return
+  built arm ci/build.sh arm print_digests || return
+  built arm ci/build.sh release print_digests || return
+  python_tests arm tests/arm
+}
 no_cuda_part() { run no_cuda '^(test: (took|FAILED)|without_cuda:)' ci/without_cuda.sh ci/test.sh cpu slow; }
 release_part() {
   built release ci/build.sh release || return
@@ -263,7 +292,7 @@ quick_part() {
 
 extended=(slow gpu integration asan tsan headers)
 nightly=(commands kernels training sequences cuda_torch newest_torch asan_cli asan_diagnose asan_rates asan_long
-         cuda12 no_cuda portable_wheel)
+         cuda12 oldest newest arm no_cuda portable_wheel)
 if [ "${1:-}" = changed ]; then
   selection=$(python3 ci/changed.py "${@:2}") || exit
   if [ -z "$selection" ]; then
@@ -298,7 +327,7 @@ runs() { [[ " ${parts[*]} " == *" $1 "* ]]; }
 
 needs=--cpu-tests
 for part in "${parts[@]}"; do
-  if [[ $part != @(cpu|slow|quick|no_cuda) ]]; then needs=--tests; fi
+  if [[ $part != @(cpu|slow|quick|oldest|newest|arm|no_cuda) ]]; then needs=--tests; fi
 done
 if runs commands || runs training || runs cuda_torch || runs newest_torch || runs portable_wheel; then needs=--nightly; fi
 case "${*:-cpu}" in
@@ -307,6 +336,7 @@ case "${*:-cpu}" in
 esac
 ci/setup.sh --describe "$needs"
 ci/setup.sh "$needs" || exit
+if runs oldest || runs arm; then ci/setup.sh --packages-only --compilers || exit; fi
 if runs asan; then start_sanitized_build asan asan mergewise; fi
 if runs tsan; then start_sanitized_build tsan tsan; fi
 for part in "${parts[@]}"; do

@@ -21,10 +21,9 @@ environment=$PWD/build/portable-env
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 if [ "$portable" = yes ]; then
-  [ "$(uname -m)" = x86_64 ] || die "--portable builds on x86_64, not on $(uname -m): run ci/wheel.sh without it"
   files=(environment.yml)
   if [ "$gpu" = ON ]; then files+=(ci/environment-cuda.yml); fi
-  ci/conda.sh "$environment" "${files[@]}"
+  ci/conda.sh --portable "$environment" "${files[@]}"
   # Flags from outside, such as -march=native, would make the wheel depend on this machine.
   unset CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH CMAKE_ARGS
   PATH=$environment/bin:$PATH source ci/support/compiler.sh

@@ -1,49 +1,85 @@
 # SPDX-License-Identifier: Apache-2.0
 # Third-party packages, from the distribution or from a conda environment. Gloo alone has a pinned source fallback
 # (FindOrFetchGloo). Everything is looked for before the build fails, so that one message names all that is missing.
-include(CheckIncludeFileCXX)
 include(MergewiseConda)
 
 set(missing "")
+# The oldest versions are those of Ubuntu 22.04, but RHEL 8 has an older hwloc and OpenBLAS.
+# docs/install.md states them too.
+macro(mergewise_need_version name found oldest)
+  if("${found}" MATCHES "^[0-9]" AND "${found}" VERSION_LESS "${oldest}")
+    list(APPEND missing "${name} ${oldest} or later (found ${found})")
+  endif()
+endmacro()
+
+# mergewise_need(PACKAGE NAME [OLDEST]). find_package() is not given the version, because some packages would then
+# reject their next major version.
 macro(mergewise_need package name)
   find_package(${package} QUIET)
   if(NOT ${package}_FOUND)
     list(APPEND missing "${name}")
   endif()
+  mergewise_need_version("${name}" "${${package}_VERSION}" "${ARGN}")
+  if(missing)
+    unset(${package}_DIR CACHE)  # The next attempt must look again.
+  endif()
 endmacro()
 
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 11)
-  list(APPEND missing "a C++20 compiler (g++ ${CMAKE_CXX_COMPILER_VERSION} is too old)")
+macro(mergewise_need_header_version name header definition oldest)
+  if(EXISTS "${header}")
+    file(STRINGS "${header}" header_version REGEX "^#define ${definition} ")
+    string(REGEX MATCH "[0-9][0-9.]*" header_version "${header_version}")
+    mergewise_need_version(${name} "${header_version}" ${oldest})
+  endif()
+endmacro()
+
+# Some sites' modules set only the compiler's search paths, and not CMAKE_PREFIX_PATH.
+if(NOT mergewise_conda)
+  string(REPLACE ":" ";" module_prefixes "$ENV{CPATH}:$ENV{CPLUS_INCLUDE_PATH}:$ENV{LIBRARY_PATH}")
+  list(FILTER module_prefixes INCLUDE REGEX "^/")
+  list(TRANSFORM module_prefixes REPLACE "/(include|lib|lib64)/*$" "")
+  list(PREPEND CMAKE_SYSTEM_PREFIX_PATH ${module_prefixes})
+endif()
+
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  mergewise_need_version(g++ ${CMAKE_CXX_COMPILER_VERSION} 11)
+elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  mergewise_need_version(clang ${CMAKE_CXX_COMPILER_VERSION} 14)
 endif()
 find_package(Threads REQUIRED)
-mergewise_need(fmt fmt)
-mergewise_need(yaml-cpp yaml-cpp)
-mergewise_need(nlohmann_json nlohmann-json)
-mergewise_need(CLI11 CLI11)
+mergewise_need(fmt fmt 8.1)
+mergewise_need(yaml-cpp yaml-cpp 0.7)
+mergewise_need(nlohmann_json nlohmann-json 3.10.5)
+mergewise_need(CLI11 CLI11 2.1)
 mergewise_need(ZLIB zlib)
+mergewise_need_version(zlib "${ZLIB_VERSION_STRING}" 1.2.11)
 
 find_package(PkgConfig QUIET)
-if(PkgConfig_FOUND AND NOT mergewise_conda)  # Conda's hwloc.pc asks for a libxml2 package that the build does not need.
-  pkg_check_modules(HWLOC QUIET IMPORTED_TARGET hwloc)
+# pkg-config only gives a hint, because a module's hwloc.pc may ask for packages that the build does not need.
+if(PkgConfig_FOUND AND NOT mergewise_conda AND NOT CMAKE_CROSSCOMPILING)
+  pkg_check_modules(HWLOC QUIET hwloc)
 endif()
-if(NOT TARGET PkgConfig::HWLOC)
-  find_path(MERGEWISE_HWLOC_HEADERS hwloc.h)
-  find_library(MERGEWISE_HWLOC hwloc)
-  if(MERGEWISE_HWLOC_HEADERS AND MERGEWISE_HWLOC)
-    add_library(PkgConfig::HWLOC UNKNOWN IMPORTED)
-    set_target_properties(PkgConfig::HWLOC PROPERTIES
-      IMPORTED_LOCATION "${MERGEWISE_HWLOC}" INTERFACE_INCLUDE_DIRECTORIES "${MERGEWISE_HWLOC_HEADERS}")
-  else()
-    list(APPEND missing hwloc)
-  endif()
+find_path(MERGEWISE_HWLOC_HEADERS hwloc.h HINTS ${HWLOC_INCLUDE_DIRS})
+find_library(MERGEWISE_HWLOC hwloc HINTS ${MERGEWISE_HWLOC_HEADERS}/.. PATH_SUFFIXES lib lib64)
+if(MERGEWISE_HWLOC_HEADERS AND MERGEWISE_HWLOC)
+  add_library(PkgConfig::HWLOC UNKNOWN IMPORTED)
+  set_target_properties(PkgConfig::HWLOC PROPERTIES
+    IMPORTED_LOCATION "${MERGEWISE_HWLOC}" INTERFACE_INCLUDE_DIRECTORIES "${MERGEWISE_HWLOC_HEADERS}")
+  find_file(hwloc_config hwloc/autogen/config.h HINTS ${MERGEWISE_HWLOC_HEADERS} NO_CACHE)
+  mergewise_need_header_version(hwloc "${hwloc_config}" HWLOC_VERSION 2.2)
+else()
+  list(APPEND missing hwloc)
 endif()
 
 set(BLA_VENDOR OpenBLAS)
 find_package(BLAS QUIET)
-check_include_file_cxx(cblas.h MERGEWISE_HAS_CBLAS)
-if(NOT BLAS_FOUND OR NOT MERGEWISE_HAS_CBLAS)
+# Another BLAS may have a cblas.h too, so the search is for the header next to OpenBLAS's.
+get_filename_component(blas_directory "${BLAS_openblas_LIBRARY}" DIRECTORY)
+find_path(MERGEWISE_OPENBLAS_HEADERS openblas_config.h HINTS ${blas_directory}/../include PATH_SUFFIXES openblas)
+if(BLAS_FOUND AND EXISTS "${MERGEWISE_OPENBLAS_HEADERS}/cblas.h")
+  mergewise_need_header_version(OpenBLAS "${MERGEWISE_OPENBLAS_HEADERS}/openblas_config.h" OPENBLAS_VERSION 0.3.15)
+else()
   list(APPEND missing OpenBLAS)
-  unset(MERGEWISE_HAS_CBLAS CACHE)  # The next attempt must look again.
 endif()
 
 if(SKBUILD)
@@ -66,6 +102,10 @@ if(missing MATCHES "Google")
 endif()
 
 if(missing)
+  foreach(path MERGEWISE_HWLOC MERGEWISE_HWLOC_HEADERS MERGEWISE_OPENBLAS_HEADERS BLAS_openblas_LIBRARY ZLIB_INCLUDE_DIR
+               ZLIB_LIBRARY_RELEASE)
+    unset(${path} CACHE)
+  endforeach()
   list(JOIN missing ", " missing)
   # CMake does not wrap lines that are indented.
   message(FATAL_ERROR

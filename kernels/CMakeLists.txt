@@ -11,12 +11,13 @@ mergewise_library(kernels
     primitives/host/host_tools.cpp primitives/host/isa.cpp primitives/host/thread_pool.cpp primitives/host/top_k.cpp
   DEPENDS mergewise::device mergewise::workloads
   PRIVATE fmt::fmt ${CMAKE_DL_LIBS})
+target_include_directories(mergewise_kernels SYSTEM PRIVATE ${MERGEWISE_OPENBLAS_HEADERS})
 target_compile_definitions(mergewise_kernels PRIVATE MERGEWISE_OPENBLAS="${BLAS_openblas_LIBRARY}")
 # In an included source, g++ objects to a class with a member of an unnamed namespace.
 set_source_files_properties(primitives/host/top_k.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-# The hot loops, once for each instruction set: primitives/README.md. No float operation is contracted, so that
-# all sets give the same results. Nothing depends on floating-point traps or on errno.
+# The hot loops, once for each instruction set: primitives/README.md.
+# Nothing depends on floating-point traps or on errno.
 set(loops blocks/block_loops.cpp compress/host_quantizers.cpp compress/host_sparsifiers.cpp primitives/host/top_k_loops.cpp)
 set(isas baseline)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")

@@ -19,11 +19,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [commands, kernels, training, sequences, cuda_torch, newest_torch, asan_cli, asan_diagnose, asan_rates, asan_long, cuda12, no_cuda, portable_wheel]
+        part: [commands, kernels, training, sequences, cuda_torch, newest_torch, asan_cli, asan_diagnose, asan_rates, asan_long, cuda12, oldest, newest, arm, no_cuda, portable_wheel]
         # These parts have tests that need nvcc or NVTX.
         include:
           - {part: commands, wrapper: ci/with_cuda.sh}
           - {part: kernels, wrapper: ci/with_cuda.sh}
+          - {part: oldest, wrapper: ci/with_cuda.sh}
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 1G
@@ -48,6 +49,18 @@ jobs:
         with:
           path: /var/cache/ccache
           key: nightly-${{ matrix.part }}-${{ github.run_id }}
+
+  # This job installs on real Arm cores, as somebody without root does on a GH200.
+  aarch64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+      - run: ci/conda.sh build/env environment.yml ci/environment-cuda.yml -- pip install -C cmake.define.MERGEWISE_CUDA=ON .
+      - run: ci/conda.sh build/env -- mergewise selftest
 
   micro:
     runs-on: ubuntu-24.04

@@ -4,4 +4,10 @@ mergewise_library(config
           json_member.cpp parse.cpp read_json.cpp read_yaml.cpp run_config.cpp run_config_json.cpp simulate_config.cpp
           memory_config.cpp
   DEPENDS mergewise::core nlohmann_json::nlohmann_json
-  PRIVATE fmt::fmt yaml-cpp)
+  PRIVATE fmt::fmt)
+# The target has a namespace from yaml-cpp 0.8 on.
+if(TARGET yaml-cpp::yaml-cpp)
+  target_link_libraries(mergewise_config PRIVATE yaml-cpp::yaml-cpp)
+else()
+  target_link_libraries(mergewise_config PRIVATE yaml-cpp)
+endif()

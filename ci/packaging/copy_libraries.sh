@@ -35,7 +35,9 @@ copy_library() {
     libibverbs.so.* | libnl-* | libudev.so.*) place=lib/fallback ;;
   esac
   install -D -m 755 "$file" "$prefix/$place/$name"
-  patchelf --set-rpath "\$ORIGIN:/usr/lib/$(uname -m)-linux-gnu:/usr/lib64:\$ORIGIN/fallback" "$prefix/$place/$name"
+  # Conda's ICU needs the libstdc++ of the environment that it is installed in.
+  local own=\$ORIGIN${conda:+:\$ORIGIN/../../../..}
+  patchelf --set-rpath "$own:/usr/lib/$(uname -m)-linux-gnu:/usr/lib64:\$ORIGIN/fallback" "$prefix/$place/$name"
   copy_license "$file" "*/$(basename "$(readlink -f "$file")")"
 }
 

@@ -180,7 +180,6 @@ def test_the_portable_build_names_the_tools_that_it_needs(repository, tmp_path: 
     (tmp_path / "bin").mkdir()
     for name in ("bash", "dirname", "mktemp", "realpath", "rm"):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
-    repository.write("../bin/uname", "#!/bin/sh\necho x86_64\n").chmod(0o755)
     done = subprocess.run([repository.root / "ci/wheel.sh", "--portable"], capture_output=True, text=True, check=False,
                           env={"PATH": str(tmp_path / "bin")})
     assert done.returncode == 1

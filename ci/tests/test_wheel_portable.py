@@ -83,7 +83,7 @@ def test_all_of_it_is_fully_optimized() -> None:
 
 def test_it_multiplies_and_communicates_on_glibc_2_28(package: Path, tmp_path: Path) -> None:
     """The sysroot has the loader and the libraries of glibc 2.28."""
-    old = CONDA / "x86_64-conda-linux-gnu/sysroot/lib64"
+    (old,) = CONDA.glob("*-conda-linux-gnu/sysroot/lib64")
     copy = shutil.copytree(package, tmp_path / "copy")
     program = copy / "bin/mergewise"
     for file in (*old.glob("lib*.so.[0-9]"), CONDA / "lib/libgcc_s.so.1"):

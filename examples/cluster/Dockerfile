@@ -2,8 +2,9 @@
 # The image of the Kubernetes manifests in this directory. Build it in the top directory of a clone:
 #   docker build -f examples/cluster/Dockerfile -t registry.example.com/mergewise .
 # CUDA 12.8 supports V100 to Blackwell. NVIDIA's images contain cuBLAS and NCCL.
+# The run image adds a cuDNN older than 9.11, as the V100 needs.
 ARG BUILD_IMAGE=nvidia/cuda:12.8.1-devel-ubuntu24.04
-ARG RUN_IMAGE=nvidia/cuda:12.8.1-runtime-ubuntu24.04
+ARG RUN_IMAGE=nvidia/cuda:12.8.1-cudnn-runtime-ubuntu24.04
 
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /src

@@ -131,7 +131,7 @@ void add_measured_candidates(Question& question, const Result& result) {
     std::swap(one.cases.front(), *std::ranges::find(one.cases, typical));
     one.step_ns = result.cases[typical].summary.value().median;
     one.predicted = false;
-    one.doubts = trust_json(result.cases[typical]).at("causes");
+    trust_json(result.cases[typical]).at("causes").get_to(one.doubts);
   }
 }
 
@@ -188,7 +188,7 @@ void add_stored_candidates(Question& question, const nlohmann::json& advice) {
   const std::vector<Candidate> known = question.candidates;
   for (const nlohmann::json& setting : advice.at("settings")) {
     if (setting.at("cases").at(0) != question.cases[0]) continue;
-    question.assumptions = setting.at("assumptions");
+    setting.at("assumptions").get_to(question.assumptions);
     for (const nlohmann::json& one : setting.at("candidates")) {
       DdpSetting ddp{{}, question.training.current.find_unused, one.at("compressor")};
       if (std::ranges::count(known, ddp.compressor, &Candidate::compressor) > 0) continue;

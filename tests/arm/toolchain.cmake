@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+# Debian's cross compiler for aarch64, with the libraries that ci/support/arm_libraries.sh unpacks.
+set(CMAKE_SYSTEM_NAME Linux)
+set(CMAKE_SYSTEM_PROCESSOR aarch64)
+set(CMAKE_CXX_COMPILER aarch64-linux-gnu-g++)
+get_filename_component(root ${CMAKE_CURRENT_LIST_DIR}/../../build/arm-libraries ABSOLUTE)
+set(CMAKE_FIND_ROOT_PATH ${root})
+foreach(kind INCLUDE LIBRARY PACKAGE)
+  set(CMAKE_FIND_ROOT_PATH_MODE_${kind} ONLY)
+endforeach()
+set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
+set(ENV{PKG_CONFIG_LIBDIR} ${root}/usr/lib/aarch64-linux-gnu/pkgconfig)
+# Unpacking makes none of the links by which Debian chooses a BLAS.
+set(CMAKE_INCLUDE_PATH /usr/include/aarch64-linux-gnu/openblas-pthread)
+set(CMAKE_LIBRARY_PATH /usr/lib/aarch64-linux-gnu/openblas-pthread /lib/aarch64-linux-gnu)
+set(CMAKE_CXX_FLAGS_INIT "-Wno-psabi -isystem ${root}/usr/include/aarch64-linux-gnu")
+set(CMAKE_EXE_LINKER_FLAGS_INIT "-Wl,--disable-new-dtags,-rpath,${root}/usr/lib/aarch64-linux-gnu:${root}/lib/aarch64-linux-gnu")
+set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64 -L /usr/aarch64-linux-gnu)
