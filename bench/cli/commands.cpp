@@ -6,6 +6,7 @@
 #include "bench/cli/help/help_commands.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/core/quantity.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
@@ -56,7 +57,7 @@ ExitCode run_action(const Action& action) {
   try {
     const ExitCode code = action();
     // Buffered output may still fail to be written, for example on a full disk.
-    if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
+    if (std::fflush(standard_output()) != 0 || std::ferror(standard_output()) != 0) {
       return report_error("cannot write to standard output: is the disk full, or nobody reading?",
                           ExitCode::kRunFailed);
     }
@@ -127,6 +128,15 @@ void add_commands(CLI::App& app, Action& action) {
   normalize_values(app);
 }
 
+// These commands load libraries that may print, so they write their JSON to standard_output().
+bool needs_reserved_output(const CLI::App& command) {
+  const std::set<std::string> names{"calibrate", "check", "describe", "list",
+                                    "recommend", "run",   "selftest", "version"};
+  if (!names.contains(command.get_name())) return false;
+  const CLI::Option* const format = command.get_option("--format");
+  return command.count("--json") > 0 || (!format->empty() && format->as<std::string>() == "json");
+}
+
 // Parsing sets `action`, by the callback of the chosen command. Throws InputError for bad usage.
 void parse_words(CLI::App& app, const std::vector<std::string>& words, Action& action) {
   if (const std::string unknown = unknown_command(app, words); !unknown.empty()) {
@@ -134,6 +144,7 @@ void parse_words(CLI::App& app, const std::vector<std::string>& words, Action& a
   }
   try {
     app.parse(std::vector(words.rbegin(), words.rend()));
+    if (needs_reserved_output(chosen_command(app))) reserve_standard_output();
   } catch (const CLI::CallForHelp&) {
     action = print_action(help_text(chosen_command(app)));
   } catch (const CLI::CallForVersion&) {

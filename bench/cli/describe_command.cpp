@@ -6,6 +6,7 @@
 #include "bench/cli/model_options.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/file_kind.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
@@ -62,7 +63,7 @@ ExitCode describe(const DescribeArguments& arguments) {
   if (arguments.measure) {
     print_layer_measurement(user_model.workload, arguments.format);
   } else if (arguments.format == "json") {
-    fmt::print("{}", describe_json(user_model));
+    fmt::print(standard_output(), "{}", describe_json(user_model));
   } else if (arguments.format == "yaml") {
     fmt::print("{}", user_model_yaml(user_model));
   } else {

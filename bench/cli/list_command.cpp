@@ -2,6 +2,7 @@
 // `mergewise list` prints the strategies, models, compressors and other ids that this build knows.
 #include "bench/cli/commands.hpp"
 #include "bench/core/error.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/cluster.hpp"
@@ -118,7 +119,7 @@ void print_entries(const std::vector<Entry>& all, const std::string& format) {
           {{"id", entry.id}, {"summary", entry.summary}, {"options", options}});
       document[entry.kind].back().update(entry.more);
     }
-    fmt::print("{}\n", document.dump(2));
+    fmt::print(standard_output(), "{}\n", document.dump(2));
     return;
   }
   std::vector<std::vector<std::string>> rows;

@@ -13,6 +13,7 @@
 #include "bench/cli/plan_document.hpp"
 #include "bench/cli/rank_options.hpp"
 #include "bench/cli/report_option.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
 #include "bench/distributed/launch/launcher.hpp"
@@ -157,7 +158,7 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     throw;
   }
   if (options.format == "json") {
-    fmt::print("{}\n", advice.dump(2));
+    fmt::print(standard_output(), "{}\n", advice.dump(2));
   } else {
     const std::string text =
         fmt::format("{}\n{}{}\n{}\n", device_line(result), ranking(result.cases),

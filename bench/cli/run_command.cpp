@@ -10,6 +10,7 @@
 #include "bench/cli/report_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
@@ -197,7 +198,9 @@ ExitCode run(const RunArguments& arguments) {
   }
   if (arguments.dry_run) {
     const std::string text = dry_run(config, workloads, arguments.launches, arguments.format);
-    if (should_log) fmt::print("{}", arguments.format == "json" ? text : fit_to_terminal(text));
+    if (should_log)
+      fmt::print(standard_output(), "{}",
+                 arguments.format == "json" ? text : fit_to_terminal(text));
     return ExitCode::kOk;
   }
   note_unused_gpus(config.device, identity);

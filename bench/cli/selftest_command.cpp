@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise selftest` tests this installation on this host's GPUs, or else on its CPU.
 #include "bench/cli/commands.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/measure/result/output_checks.hpp"
 #include "bench/measure/selftest/in_child.hpp"
 #include "bench/measure/selftest/selftest.hpp"
@@ -33,7 +34,8 @@ ExitCode run_selftest(const SelftestArguments& arguments) {
   settings.stop_requested = stop_requested;
   settings.announce = [](const std::string& step) { fmt::print(stderr, "testing {} ...\n", step); };
   const selftest::Report report = selftest::run_steps(settings);
-  fmt::print("{}", arguments.format == "json" ? report.json_text() : "\n" + report.text());
+  fmt::print(standard_output(), "{}",
+             arguments.format == "json" ? report.json_text() : "\n" + report.text());
   return report.count(selftest::Verdict::kFailed) > 0 ? ExitCode::kRunFailed : ExitCode::kOk;
 }
 

@@ -2,6 +2,7 @@
 // `mergewise version` prints what a bug report or a cluster's administrator needs to know about
 // this build.
 #include "bench/cli/commands.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
@@ -66,8 +67,9 @@ void add_version_command(CLI::App& app, Action& action) {
   command->callback([&action, format] {
     action = [format] {
       const CudaBuild cuda = cuda_build();
-      fmt::print("{}", *format == "json" ? version_json(cuda).dump(2) + "\n"
-                                         : fit_to_terminal(version_text(cuda)));
+      fmt::print(standard_output(), "{}",
+                 *format == "json" ? version_json(cuda).dump(2) + "\n"
+                                   : fit_to_terminal(version_text(cuda)));
       return ExitCode::kOk;
     };
   });

@@ -139,9 +139,14 @@ VariableLookup without_lone_task(const VariableLookup& environment) {
   const auto tasks = environment(slurm_size(environment));
   if (!inside_srun(environment) || (tasks != "1" && !typed_in_pty(environment))) return environment;
   const bool its_pmi = environment("PMI_SIZE") == tasks && !environment("MPI_LOCALRANKID");
-  return [its_pmi, environment](const std::string& name) {
-    const bool hides =
-        name == "SLURM_STEP_ID" || (its_pmi && (name == "PMI_RANK" || name == "PMI_SIZE"));
+  // In a PyTorch container, a hook of enroot copies the task's numbers into torchrun's variables.
+  const bool copied = environment("PYTORCH_VERSION") && environment("RANK") == "0" &&
+                      environment("WORLD_SIZE") == tasks && !environment("TORCHELASTIC_RUN_ID") &&
+                      !environment("MERGEWISE_LOCAL_LAUNCHER");
+  return [its_pmi, copied, environment](const std::string& name) {
+    const bool hides = name == "SLURM_STEP_ID" ||
+                       (its_pmi && (name == "PMI_RANK" || name == "PMI_SIZE")) ||
+                       (copied && (name == "RANK" || name == "WORLD_SIZE"));
     return hides ? std::nullopt : environment(name);
   };
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/distributed/launch/launcher.hpp"
 
+#include "bench/core/standard_output.hpp"
 #include "bench/core/units.hpp"
 #include "bench/distributed/launch/rendezvous_directory.hpp"
 
@@ -97,9 +98,14 @@ pid_t spawn(std::vector<std::string> arguments, std::vector<std::string> environ
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
   posix_spawnattr_setpgroup(&attributes, 0);
   posix_spawnattr_setsigmask(&attributes, &signal_mask);
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  if (standard_output() != stdout)
+    posix_spawn_file_actions_adddup2(&actions, fileno(standard_output()), STDOUT_FILENO);
   pid_t pid = -1;
-  const int error = posix_spawn(&pid, "/proc/self/exe", nullptr, &attributes,
+  const int error = posix_spawn(&pid, "/proc/self/exe", &actions, &attributes,
                                 pointers(arguments).data(), pointers(environment).data());
+  posix_spawn_file_actions_destroy(&actions);
   posix_spawnattr_destroy(&attributes);
   if (error != 0) {
     throw BackendError(

@@ -134,6 +134,7 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
       record.ranks[rank]["environment"].update(transports[rank].at("environment"));
     }
     add_findings(record, socket_fallback(record.ranks, record.hosts));
+    add_findings(record, missing_gpu_direct(record.ranks, record.hosts));
     add_findings(record, below_line_rate(record.links, record.ranks, record.hosts));
   }
   add_findings(record, paths.wrong_interfaces);

@@ -4,6 +4,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/measure/cluster_check/check.hpp"
+#include "bench/measure/cluster_check/host_transport.hpp"
 #include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/cpu_info.hpp"
@@ -107,18 +108,24 @@ std::string links_table(const CheckRecord& record) {
 
 std::string transport_line(const CheckRecord& record) {
   if (record.device == "cpu") return "";
-  std::set<std::string> networks;
-  std::set<std::string> paths;
-  for (const json& rank : record.ranks) {
-    const json transport = fact(rank, "/environment/nccl_transport");
-    const std::string network = fact_text(transport, "/network");
-    networks.insert(network.empty() ? "unknown" : network);
-    for (const json& path : fact(transport, "/paths")) paths.insert(fact_text(path, ""));
+  const std::vector<HostTransport> transports = host_transports(record.ranks, record.hosts);
+  std::map<std::string, std::vector<std::string>> hosts_by_text;
+  for (std::size_t host = 0; host < transports.size(); ++host) {
+    const std::set<std::string>& networks = transports[host].networks;
+    const std::set<std::string>& paths = transports[host].paths;
+    std::string text =
+        networks.empty() ? "unknown" : join_names({networks.begin(), networks.end()});
+    if (!paths.empty())
+      text +=
+          ", and its channels use " + join(std::vector<std::string>(paths.begin(), paths.end()));
+    hosts_by_text[text].push_back(record.hosts.names[host]);
   }
-  std::string text = "NCCL's network is " + join_names({networks.begin(), networks.end()});
-  if (!paths.empty())
-    text += ", and its channels use " + join(std::vector<std::string>(paths.begin(), paths.end()));
-  return text + ".\n";
+  std::string lines;
+  for (const auto& [text, names] : hosts_by_text) {
+    if (hosts_by_text.size() > 1) lines += fmt::format("On {}, ", join_names(names));
+    lines += fmt::format("NCCL's network is {}.\n", text);
+  }
+  return lines;
 }
 
 std::string gpu_pairs_line(const CheckRecord& record) {
@@ -167,7 +174,8 @@ std::string findings_text(const CheckRecord& record) {
   for (const Finding& finding : record.findings) {
     text += (finding.must_fix ? "Fix: " : "Note: ") + finding.sentence() + "\n";
     if (finding.must_fix) ++problems;
-    slow = slow || finding.kind == kBelowLineRate || finding.kind == kSocketTransport;
+    slow = slow || finding.kind == kBelowLineRate || finding.kind == kSocketTransport ||
+           finding.kind == kNoGpuDirect;
   }
   if (problems == 0 && slow)
     return text +

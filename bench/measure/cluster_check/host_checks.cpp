@@ -39,6 +39,8 @@ std::vector<UniformProperty> fixed_properties() {
       {"/library", "the library", true, install},
       {"/environment/nccl_transport/network", "NCCL's network", false,
        "give all hosts the same RDMA devices and network plugin"},
+      {"/environment/nccl_transport/provider", "libfabric's provider", false,
+       "give all hosts the same RDMA devices and libfabric"},
       {"/environment/gpu/name", "the GPU", true, alike},
       {"/environment/gpu/driver", "the GPU's driver", false, install},
       {"/environment/processor/model", "the CPU", false, alike},
@@ -64,8 +66,8 @@ bool differs_by_design(const std::string& name) {
   return starts_with_any(name,
                          {"CUDA_VISIBLE_DEVICES", "CUDA_MPS_", "CUDA_CACHE_PATH", "OMP_PLACES",
                           "NCCL_HOSTID", "NCCL_DEBUG", "NCCL_IB_HCA", "NCCL_SOCKET_IFNAME",
-                          "GLOO_SOCKET_IFNAME", "UCX_NET_DEVICES", "SLURM_"}) ||
-         name.ends_with("_FILE");
+                          "GLOO_SOCKET_IFNAME", "UCX_NET_DEVICES", "SLURM_", "FI_LOG_"}) ||
+         name.ends_with("_FILE") || name.ends_with("_IFACE") || name.ends_with("_DEVICE_NAME");
 }
 
 std::vector<UniformProperty> variable_properties(const std::vector<json>& ranks) {
@@ -77,8 +79,8 @@ std::vector<UniformProperty> variable_properties(const std::vector<json>& ranks)
   std::vector<UniformProperty> properties;
   for (const std::string& name : names) {
     if (differs_by_design(name)) continue;
-    const bool changes_times =
-        starts_with_any(name, {"NCCL_", "NVIDIA_"}) || name.ends_with("_NUM_THREADS");
+    const bool changes_times = starts_with_any(name, {"NCCL_", "NVIDIA_", "FI_", "OFI_NCCL_"}) ||
+                               name.ends_with("_NUM_THREADS");
     properties.push_back({(json::json_pointer("/environment/settings") / name).to_string(),
                           excerpt(name), changes_times, "give it the same value on all ranks"});
   }

@@ -188,17 +188,19 @@ LinkSurvey survey_neighbours(ControlPlane& control, Backend& backend, const Netw
                              const HostList& hosts, const Connection& ring, Nanoseconds budget_ns,
                              const std::function<bool()>& stop_requested) {
   if (hosts.names.size() < 2) return {};
-  std::vector<Finding> known = socket_fallback(gather_transports(control, backend), hosts);
-  known.insert(known.begin(), ring.findings.begin(), ring.findings.end());
+  LinkSurvey survey;
   // Ranks outside the ring do not know how it is connected.
-  if (from_rank0<char>(control, ring.link != nullptr || why_untimed(ring.flags) ? 1 : 0) != 0) {
-    return {{}, known};
+  if (from_rank0<char>(control, ring.link != nullptr || why_untimed(ring.flags) ? 1 : 0) == 0) {
+    const Nanoseconds time_ns =
+        budget_ns > 0 ? std::min(budget_ns / 10, kTimeForNeighbours) : kTimeForNeighbours;
+    survey = survey_links(control, backend, network, hosts, neighbour_pairs(hosts.of_rank),
+                          {kLargestBetweenNeighbours, time_ns, stop_requested});
   }
-  const Nanoseconds time_ns =
-      budget_ns > 0 ? std::min(budget_ns / 10, kTimeForNeighbours) : kTimeForNeighbours;
-  LinkSurvey survey = survey_links(control, backend, network, hosts, neighbour_pairs(hosts.of_rank),
-                                   {kLargestBetweenNeighbours, time_ns, stop_requested});
-  survey.findings.insert(survey.findings.begin(), known.begin(), known.end());
+  // This comes last, because NCCL may connect a channel only when it is first used.
+  const auto transports = gather_transports(control, backend);
+  for (const auto& known :
+       {missing_gpu_direct(transports, hosts), socket_fallback(transports, hosts), ring.findings})
+    survey.findings.insert(survey.findings.begin(), known.begin(), known.end());
   return survey;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/cluster_check/network_checks.hpp"
 
+#include "bench/measure/cluster_check/host_transport.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/text_file.hpp"
 
@@ -25,8 +26,27 @@ std::set<std::filesystem::path> entries_of(const std::filesystem::path& director
           std::filesystem::directory_iterator()};
 }
 
-std::string nccl_network(const json& facts) {
-  return fact_text(facts, "/environment/nccl_transport/network");
+json device_json(const std::filesystem::path& device, double gbps) {
+  return {{"name", device.filename().string()}, {"gbps", gbps > 0 ? json(gbps) : json(nullptr)}};
+}
+
+const char* socket_remedy(const HostTransport& transport, const json& devices) {
+  if (transport.libfabric_tcp) {
+    return "libfabric chose its TCP provider, so look at FI_PROVIDER and fi_info, and give a "
+           "container the device and the site's libfabric";
+  }
+  bool active = false;
+  for (const json& device : devices) {
+    if (fact_text(device, "/name").starts_with("cxi")) {
+      return "Slingshot needs the plugin aws-ofi-nccl, so load the site's module for it, and look "
+             "at NCCL_NET and LD_LIBRARY_PATH";
+    }
+    active = active || device.at("gbps").is_number();
+  }
+  return active
+             ? "look at NCCL_IB_DISABLE, NCCL_NET and NCCL_IB_HCA, and give a container "
+               "/dev/infiniband, libibverbs and the site's network plugin"
+             : "none of its ports is active, so look at ibstat, the cables and the subnet manager";
 }
 
 struct LineRate {
@@ -35,15 +55,14 @@ struct LineRate {
 };
 
 // NCCL may have chosen any of the RDMA devices, so the slowest one counts.
-LineRate line_rate(const json& facts) {
-  const std::string network = nccl_network(facts);
+LineRate line_rate(const json& facts, const HostTransport& transport) {
   LineRate slowest;
   const auto consider = [&](const json& device) {
     const json gbps = fact(device, "/gbps");
     if (gbps.is_number() && (slowest.gbps == 0 || gbps.get<double>() < slowest.gbps))
       slowest = {gbps.get<double>(), fact_text(device, "/name")};
   };
-  if (!network.empty() && network != "Socket") {
+  if (transport.rdma) {
     for (const json& device : fact(facts, "/rdma_devices")) consider(device);
   }
   if (slowest.gbps == 0) consider(fact(facts, "/interface"));
@@ -54,15 +73,21 @@ LineRate line_rate(const json& facts) {
 
 json rdma_devices(const std::filesystem::path& sys) {
   json devices = json::array();
-  for (const auto& device : entries_of(sys)) {
+  for (const auto& device : entries_of(sys / "infiniband")) {
     double gbps = 0;
     for (const auto& port : entries_of(device / "ports")) {
       // The files contain "4: ACTIVE" and "400 Gb/sec (4X NDR)".
       if (!read_line(port / "state").value_or("").ends_with("ACTIVE")) continue;
       gbps = std::max(gbps, std::strtod(read_line(port / "rate").value_or("").c_str(), nullptr));
     }
-    devices.push_back(
-        {{"name", device.filename().string()}, {"gbps", gbps > 0 ? json(gbps) : json(nullptr)}});
+    devices.push_back(device_json(device, gbps));
+  }
+  // A Slingshot card is also an Ethernet interface, whose speed is in Mbit/s.
+  for (const auto& device : entries_of(sys / "cxi")) {
+    double mbps = 0;
+    for (const auto& port : entries_of(device / "device/net"))
+      mbps = std::max(mbps, std::strtod(read_line(port / "speed").value_or("").c_str(), nullptr));
+    devices.push_back(device_json(device, mbps / 1000));
   }
   return devices;
 }
@@ -76,35 +101,60 @@ std::vector<json> gather_transports(ControlPlane& control, Backend& backend) {
 
 std::vector<Finding> socket_fallback(const std::vector<json>& ranks, const HostList& hosts) {
   if (hosts.names.size() < 2) return {};
-  std::set<std::string> affected;
-  std::set<std::string> devices;
-  bool active = false;
-  for (std::size_t rank = 0; rank < std::min(ranks.size(), hosts.of_rank.size()); ++rank) {
-    if (nccl_network(ranks[rank]) != "Socket") continue;
-    for (const json& device : fact(ranks[rank], "/rdma_devices")) {
-      affected.insert(hosts.name_of_rank(rank));
-      devices.insert(fact_text(device, "/name"));
-      active = active || device.at("gbps").is_number();
-    }
+  struct Affected {
+    std::vector<std::string> hosts;
+    std::set<std::string> devices;
+  };
+  std::map<std::string, Affected> by_remedy;
+  const std::vector<HostTransport> transports = host_transports(ranks, hosts);
+  for (std::size_t host = 0; host < transports.size(); ++host) {
+    if (!transports[host].sockets && !transports[host].libfabric_tcp) continue;
+    const json devices =
+        fact(ranks.at(static_cast<std::size_t>(hosts.first_rank[host])), "/rdma_devices");
+    if (devices.empty()) continue;
+    Affected& affected = by_remedy[socket_remedy(transports[host], devices)];
+    affected.hosts.push_back(hosts.names[host]);
+    for (const json& device : devices) affected.devices.insert(fact_text(device, "/name"));
   }
-  if (affected.empty()) return {};
-  const std::vector<std::string> names(affected.begin(), affected.end());
-  return {
-      {kSocketTransport, false, names,
-       fmt::format("NCCL uses TCP sockets on {}, although there is an RDMA device ({})",
-                   join_names(names), join_names({devices.begin(), devices.end()})),
-       active
-           ? "look at NCCL_IB_DISABLE, NCCL_NET and NCCL_IB_HCA, and give a container "
-             "/dev/infiniband, libibverbs and the site's network plugin"
-           : "none of its ports is active, so look at ibstat, the cables and the subnet manager"}};
+  std::vector<Finding> findings;
+  for (const auto& [remedy, affected] : by_remedy) {
+    findings.push_back(
+        {kSocketTransport, false, affected.hosts,
+         fmt::format("NCCL uses TCP sockets on {}, although there is an RDMA device ({})",
+                     join_names(affected.hosts),
+                     join_names({affected.devices.begin(), affected.devices.end()})),
+         remedy});
+  }
+  return findings;
+}
+
+std::vector<Finding> missing_gpu_direct(const std::vector<json>& ranks, const HostList& hosts) {
+  const std::vector<HostTransport> transports = host_transports(ranks, hosts);
+  std::map<GpuDirect, std::vector<std::string>> by_level;
+  for (std::size_t host = 0; host < transports.size(); ++host)
+    by_level[transports[host].gpu_direct].push_back(hosts.names[host]);
+  by_level.erase(GpuDirect::kUnused);
+  std::vector<Finding> findings;
+  for (const auto& [level, names] : by_level) {
+    if (level == by_level.rbegin()->first) break;
+    findings.push_back(
+        {kNoGpuDirect, false, names,
+         fmt::format("NCCL uses GPUDirect RDMA on {}, but not on {}{}",
+                     join_names(by_level.rbegin()->second),
+                     level == GpuDirect::kSome ? "all ranks of " : "", join_names(names)),
+         "load nvidia-peermem or a driver with DMA-BUF there, and look at NCCL_NET_GDR_LEVEL and "
+         "nvidia-smi topo -m"});
+  }
+  return findings;
 }
 
 std::vector<Finding> below_line_rate(const std::vector<LinkRate>& links,
                                      const std::vector<json>& ranks, const HostList& hosts) {
   std::map<std::string, LineRate> rates;
+  const std::vector<HostTransport> transports = host_transports(ranks, hosts);
   for (std::size_t host = 0; host < hosts.names.size(); ++host) {
     rates[hosts.names[host]] =
-        line_rate(ranks.at(static_cast<std::size_t>(hosts.first_rank[host])));
+        line_rate(ranks.at(static_cast<std::size_t>(hosts.first_rank[host])), transports[host]);
   }
   const auto limit = [&](const LinkRate& link) {
     return rates.at(rates.at(link.from).gbps <= rates.at(link.to).gbps ? link.from : link.to);

@@ -2,6 +2,7 @@
 #include "bench/measure/layers/measure_layers.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 
@@ -125,8 +126,9 @@ void print_layer_measurement(const Workload& workload, const std::string& format
         workload.name));
   }
   const LayerMeasurement measured = measure_layer_times(workload.layers);
-  fmt::print("{}", format == "json" ? layer_measurement_json(workload, measured)
-                                    : fit_to_terminal(layer_measurement_table(workload, measured)));
+  fmt::print(standard_output(), "{}",
+             format == "json" ? layer_measurement_json(workload, measured)
+                              : fit_to_terminal(layer_measurement_table(workload, measured)));
 }
 
 std::string layer_measurement_table(const Workload& workload, const LayerMeasurement& measured) {

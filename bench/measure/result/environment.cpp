@@ -65,8 +65,8 @@ json memory_json() {
 
 // Variables that change what is measured. A list of what is allowed, so that no secret slips out.
 bool is_setting(std::string_view name) {
-  constexpr std::array<std::string_view, 6> kPrefixes{"NCCL_", "GLOO_", "CUDA_",
-                                                      "OMP_",  "UCX_",  "OPENBLAS_"};
+  constexpr std::array<std::string_view, 8> kPrefixes{"NCCL_", "FI_",  "OFI_NCCL_", "GLOO_",
+                                                      "CUDA_", "OMP_", "UCX_",      "OPENBLAS_"};
   return name == "SLURM_JOB_ID" || name == "NVIDIA_TF32_OVERRIDE" ||
          std::any_of(kPrefixes.begin(), kPrefixes.end(),
                      [&](std::string_view prefix) { return name.starts_with(prefix); });

@@ -9,8 +9,8 @@ namespace mergewise {
 
 /// Returns the version and git revision of the build, the host and kernel, the CPU with its
 /// affinity and governor, the memory, and the cgroup limits. It includes the variables NCCL_*,
-/// GLOO_*, CUDA_*, OMP_*, UCX_*, OPENBLAS_*, NVIDIA_TF32_OVERRIDE and SLURM_JOB_ID. Unknown values
-/// are null.
+/// FI_*, OFI_NCCL_*, GLOO_*, CUDA_*, OMP_*, UCX_*, OPENBLAS_*, NVIDIA_TF32_OVERRIDE and
+/// SLURM_JOB_ID. Unknown values are null.
 [[nodiscard]] nlohmann::json capture_environment();
 /// Returns only the part that describes the build, for results that do not depend on the machine.
 [[nodiscard]] nlohmann::json describe_program();

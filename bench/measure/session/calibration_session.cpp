@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/calibration_session.hpp"
 
+#include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/control/placement.hpp"
@@ -367,7 +368,7 @@ void CalibrationSession::write(bool complete) {
 
 void print(const CalibrationRequest& request, const CalibrationRecord& record) {
   if (request.format == "json") {
-    fmt::print("{}\n", to_json(record).dump(2));
+    fmt::print(standard_output(), "{}\n", to_json(record).dump(2));
     return;
   }
   const std::string text = fmt::format("{}{}\nHosts:   {} on {}\nVerdict: {}.\n",

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/check_session.hpp"
 
+#include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/measure/cluster_check/check.hpp"
 #include "bench/measure/session/device_line.hpp"
@@ -19,7 +20,7 @@ namespace {
 // a cause.
 void repeat_problems_if_redirected(const CheckRecord& record) {
   struct stat output {};
-  if (fstat(fileno(stdout), &output) != 0 || !S_ISREG(output.st_mode)) return;
+  if (fstat(fileno(standard_output()), &output) != 0 || !S_ISREG(output.st_mode)) return;
   for (const Finding& finding : record.findings) {
     if (finding.must_fix) fmt::print(stderr, "mergewise: {}\n", finding.sentence());
   }
@@ -37,8 +38,8 @@ ExitCode run_check(const CheckRequest& request, const RankIdentity& identity,
   const bool json = request.format == "json";
   const auto print = [&](const std::string& text) {
     if (identity.rank != 0) return;
-    std::fputs((json ? text : fit_to_terminal(text)).c_str(), stdout);
-    std::fflush(stdout);
+    std::fputs((json ? text : fit_to_terminal(text)).c_str(), standard_output());
+    std::fflush(standard_output());
   };
   CheckSettings settings{request.budget_ns, stop_requested};
   if (!json) {

@@ -4,6 +4,7 @@
 #include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/ranking/conclusion_text.hpp"
 #include "bench/analysis/ranking/ranking.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/measure/result/result_directory.hpp"
@@ -44,7 +45,7 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
                   const std::vector<LoadedWorkload>& workloads, const SessionOptions& options) {
   const Result result = writer.snapshot();
   if (options.format == "json") {
-    fmt::print("{}\n", to_json(result).dump(2));
+    fmt::print(standard_output(), "{}\n", to_json(result).dump(2));
   } else {
     const std::string details = placement_summary(result.cases) +
                                 costs_text(config, workloads, result, options.local_launch);
@@ -164,7 +165,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   try {
     const ExitCode code = options.conclude ? options.conclude(*writer)
                                            : conclude(*writer, config, workloads, options);
-    if (std::fflush(stdout) == 0) {
+    if (std::fflush(standard_output()) == 0) {
       control.reset();
       warn_if_incomplete(writer->snapshot(), config, shortfall, options.shortlist == 0);
       if (options.afterwards && writer->saved())
@@ -172,7 +173,7 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
       return code;
     }
   } catch (const std::system_error&) {
-    if (std::ferror(stdout) == 0) throw;
+    if (std::ferror(standard_output()) == 0) throw;
   }
   shutdown.fail("cannot write to standard output");
 }

@@ -87,6 +87,9 @@ class DebugLog {
     const std::lock_guard lock(mutex_);
     environment["nccl_transport"] = {{"network", nullptr}, {"paths", paths_}};
     if (!network_.empty()) environment["nccl_transport"]["network"] = network_;
+    // The plugin may select a provider, and then lose against another network.
+    const bool libfabric = network_.ends_with("Libfabric") || network_.ends_with("OFI");
+    if (libfabric && !provider_.empty()) environment["nccl_transport"]["provider"] = provider_;
     for (const auto& [name, value] : replaced_) {
       environment["settings"][name] = value;
       if (value.empty()) environment["settings"].erase(name);
@@ -146,6 +149,10 @@ class DebugLog {
   void take(const std::string& line) {
     const std::string_view network = text_after(line, "NCCL INFO Using network ");
     if (!network.empty()) network_ = network;
+    for (const char* mark : {"Selected Provider is ", "Selected provider is "}) {
+      const std::string_view provider = text_after(line, mark);
+      if (!provider.empty()) provider_ = provider.substr(0, provider.find_first_of(", "));
+    }
     // Such a line ends with "via P2P/CUMEM", "via SHM/direct/direct" or "via NET/IB/0/GDRDMA".
     const std::string_view path = text_after(text_after(line, "NCCL INFO Channel "), " via ");
     if (!path.empty()) paths_.emplace(path.substr(0, path.find('/')));
@@ -166,6 +173,7 @@ class DebugLog {
   std::mutex mutex_;  // guards the reading of the pipe, and the members below
   std::string line_;
   std::string network_;
+  std::string provider_;
   std::set<std::string> paths_;
 };
 

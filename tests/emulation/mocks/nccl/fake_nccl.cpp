@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <condition_variable>
 #include <cstdint>
+#include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <deque>
@@ -176,11 +177,21 @@ const std::byte* bytes(const void* memory) { return static_cast<const std::byte*
 std::byte* bytes(void* memory) { return static_cast<std::byte*>(memory); }
 
 // Writes a line of each kind that NCCL logs when it connects. NCCL_NET chooses the network.
+// PTX_NCCL_LOG names a file whose lines are written instead.
 void log_connection() {
   const char* const level = std::getenv("NCCL_DEBUG");
   const char* const file = std::getenv("NCCL_DEBUG_FILE");
   const char* const network = std::getenv("NCCL_NET");
+  // NCCL before 2.22 prints its banner whatever NCCL_DEBUG_FILE says.
+  if (level != nullptr && state().version < 22200) {
+    std::puts("NCCL version of the mock");
+    std::fflush(stdout);
+  }
   if (level == nullptr || std::strcmp(level, "INFO") != 0 || file == nullptr) return;
+  if (const char* const log = std::getenv("PTX_NCCL_LOG")) {
+    std::ofstream(file, std::ios::app) << std::ifstream(log).rdbuf();
+    return;
+  }
   std::ofstream(file, std::ios::app) << fmt::format(
       "n:1:1 [0] NCCL INFO NCCL version 2.28.0\n"
       "\nn:1:1 [0] init.cc:1 NCCL WARN This is a mock\n"

@@ -92,6 +92,25 @@ TEST(RankIdentity, IgnoresSlurmsReservedSteps) {
   }
 }
 
+TEST(RankIdentity, ALoneTaskInAPyTorchContainerIsAloneUnlessALauncherRunsInIt) {
+  const auto in_container = [](std::map<std::string, std::string> all) {
+    all.insert({{"SLURM_STEP_NUM_TASKS", "1"},
+                {"SLURM_STEP_ID", "0"},
+                {"SLURM_PROCID", "0"},
+                {"PYTORCH_VERSION", "2.8.0"},
+                {"RANK", "0"},
+                {"WORLD_SIZE", "1"}});
+    return find(all);
+  };
+  expect(in_container({}), 0, 1, 0, "alone");
+  expect(in_container({{"TORCHELASTIC_RUN_ID", "none"}}), 0, 1, 0, "RANK");
+  expect(in_container({{"MERGEWISE_LOCAL_LAUNCHER", "7"}}), 0, 1, 0, "RANK");
+  expect(in_container({{"WORLD_SIZE", "2"}}), 0, 2, 0, "RANK");
+  expect(in_container({{"WORLD_SIZE", "2"}, {"SLURM_STEP_NUM_TASKS", "2"}}), 0, 2, 0, "RANK");
+  expect(in_container({{"OMPI_COMM_WORLD_RANK", "1"}, {"OMPI_COMM_WORLD_SIZE", "2"}}), 1, 2, 1,
+         "OMPI_COMM_WORLD_RANK");
+}
+
 TEST(RankIdentity, ALoneTaskOfSrunIsAloneWhateverItsMpiPluginSets) {
   using Variables = std::map<std::string, std::string>;
   for (const Variables& step : {Variables{{"SLURM_STEP_NUM_TASKS", "1"}},

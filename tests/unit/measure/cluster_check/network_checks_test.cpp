@@ -56,6 +56,31 @@ TEST(SocketFallback, NeedsSocketsAnRdmaDeviceAndASecondHost) {
   EXPECT_THAT(socket_fallback({fallen, fallen}, on_hosts({"a", "a"})), IsEmpty());
 }
 
+json rank_on(const char* network, const std::vector<std::string>& paths) {
+  json facts = rank_with(10, network);
+  facts["environment"]["nccl_transport"]["paths"] = paths;
+  return facts;
+}
+
+TEST(HostTransport, OnlyTheRanksThatUseTheNetworkCount) {
+  const HostList two = on_hosts({"a", "a", "b", "b"});
+  const json direct = rank_on("IB", {"GDRDMA", "NET"});
+  const json staged = rank_on("IB", {"NET"});
+  const json inner = rank_on("IB", {"P2P"});
+  EXPECT_THAT(missing_gpu_direct({direct, direct, inner, direct}, two), IsEmpty());
+  EXPECT_THAT(missing_gpu_direct({direct, staged, staged, direct}, two), IsEmpty());
+  EXPECT_THAT(missing_gpu_direct({inner, staged, inner, direct}, two).at(0).hosts,
+              ElementsAre("a"));
+  EXPECT_EQ(missing_gpu_direct({direct, direct, staged, direct}, two).at(0).text,
+            "NCCL uses GPUDirect RDMA on a, but not on all ranks of b");
+  const json nvlink = rank_on("Socket", {"P2P"});
+  EXPECT_THAT(
+      socket_fallback({nvlink, rank_on("Socket", {}), nvlink, rank_on("Socket", {"NET"})}, two)
+          .at(0)
+          .hosts,
+      ElementsAre("b"));
+}
+
 TEST(GpuPairs, ASlowGpuIsANoteAboutItsHost) {
   CheckRecord record;
   record.hosts = on_hosts({"a", "b", "a", "b", "a", "b", "a", "c"});
