@@ -10,7 +10,8 @@ from mergewise_track.compare import compare
 from mergewise_track.errors import BadInput
 from mergewise_track.excluded_runs import notes_of
 from mergewise_track.readers import deterministic_fields
-from mergewise_track.readers.files import MEASUREMENTS, content_of, document_in, read_side
+from mergewise_track.readers.content import content_of
+from mergewise_track.readers.files import MEASUREMENTS, read_side
 from mergewise_track.sides import side_of
 from mergewise_track.verdicts import Comparison
 
@@ -47,10 +48,10 @@ def run(options: argparse.Namespace) -> int:
 
 def _is_saved_base(file: Path) -> bool:
     """Whether --save wrote this file. --save may overwrite only such a file, because a result holds much more."""
-    return (
-        file.is_file()
-        and document_in(content_of(file).decode(errors="replace")).get("schema") == deterministic_fields.FACTS
-    )
+    if not file.is_file():
+        return False
+    with content_of(file) as content:
+        return content.document().get("schema") == deterministic_fields.FACTS
 
 
 def _run_exact(options: argparse.Namespace) -> int:

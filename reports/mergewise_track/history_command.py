@@ -19,7 +19,8 @@ from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.examples import EXAMPLES
 from mergewise_track.history import baselines, check, corrections, ingest, links, lookup, outcome, page, store
 from mergewise_track.history.records import History
-from mergewise_track.readers.files import MEASUREMENTS, content_of, read_side
+from mergewise_track.readers.content import content_of
+from mergewise_track.readers.files import MEASUREMENTS, read_side
 from mergewise_track.verdicts import Comparison, Row
 
 _ALIASES = {"baseline": ["anchor"]}
@@ -234,7 +235,8 @@ def _export(options: argparse.Namespace) -> int:
 
 def _exported(file: Path) -> History:
     try:
-        history = msgspec.json.decode(content_of(file), type=History)
+        with content_of(file) as content:
+            history = msgspec.json.decode(content.json_bytes() or content.head, type=History)
         history.make_printable()
         for addition in history.additions:
             if not all(0 <= index < len(history.series) for index in addition.values):

@@ -15,6 +15,7 @@ from mergewise_track.cases import ExcludedRun, Run, escape_ci_commands, printabl
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.measured_cluster import COLLECTIVES, Cluster, Found, size_text
 from mergewise_track.readers import files
+from mergewise_track.readers.content import Content
 from mergewise_track.readers.nccl_run import collective_of
 
 EXIT_CODES = "Exit codes: 0 success; 2 bad input or usage. See docs/simulation.md."
@@ -58,8 +59,8 @@ def declare(parser: argparse.ArgumentParser) -> None:
                         help="the line rate of one node's network (default: the least that the logs prove)")
 
 
-def _runs_in(side: Path, content: bytes, file: Path) -> list[Found] | None:
-    if (runs := files.nccl_runs_in(content.decode(errors="replace"))) is None:
+def _runs_in(side: Path, content: Content, file: Path) -> list[Found] | None:
+    if (runs := files.nccl_runs_in(content)) is None:
         return None
     return [Found(str(Run(str(file), run.line if len(runs) > 1 else 0)),
                   collective_of(run, files.names_of(file, side)), run) for run in runs]

@@ -10,6 +10,7 @@ from pathlib import Path
 import false_alarms
 import numpy as np
 import pytest
+from mergewise_track.errors import BadInput
 from mergewise_track.history import links, store
 from samples import google, name, result
 
@@ -190,3 +191,12 @@ def test_anchor_is_an_alias_of_baseline(mergewise, add):
     assert mergewise("history anchor n1").out.startswith("The baseline is now n1; before, it was n0.")
     done = json.loads(mergewise("history anchor n2 --case ddp --format json").out)
     assert (done["anchor"], done["before"], store.read(DB).case_anchors) == ("n2", "n1", {name("ddp"): "n2"})
+
+
+def test_a_full_disk_is_not_called_damage(add):
+    add([1])
+    before = DB.read_bytes()
+    with pytest.raises(BadInput, match="disk is full.*unchanged: check the free space"), store.changing(DB) as db:
+        db.execute("PRAGMA max_page_count = 1")
+        db.execute("INSERT INTO anchors (label, moved) VALUES (zeroblob(100000), '')")
+    assert DB.read_bytes() == before

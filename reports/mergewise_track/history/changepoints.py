@@ -13,6 +13,7 @@ import numpy as np
 from scipy import special
 
 from mergewise_track import inference
+from mergewise_track.history import noise
 from mergewise_track.inference import Array, Finding
 
 MIN_ENTRIES = 8
@@ -20,6 +21,8 @@ MIN_ENTRIES = 8
 # the resulting false alarms per year.
 _ALPHA = 0.012
 _MIN_TESTS = 20  # _ALPHA is divided by at least this: with few cases, being stricter costs little.
+_SPIKE_MEMORY = 30  # For this many entries, a spike in one series excuses one in any other.
+_MIN_BURST = 0.1  # Smaller spikes count only as noise.
 _RECENT = 5  # A lost gain is reported for this many entries, even if the case is no slower than its baseline.
 
 
@@ -35,13 +38,26 @@ class Trend:
     margin: float = 0  # Half the width of the 95 % interval of a single entry.
 
 
-def _noise(series: Array) -> tuple[float, float]:
-    """Estimates the noise variance and its degrees of freedom from successive differences, ignoring step changes."""
-    differences = np.sort(np.diff(series))
-    distances = np.abs(differences - differences[len(differences) // 2])
-    # The upper quartile of normal distances is 1.15 sigma.
-    usual = differences[distances <= 3.5 * np.sort(distances)[3 * (len(distances) - 1) // 4] + 0.01]
-    return float(np.var(usual, ddof=1)) / 2, 2 * len(usual) / 3
+@dataclass(frozen=True)
+class _Level:
+    """Consecutive entries with one mean."""
+
+    values: Array  # Spikes are clipped.
+    raw: Array
+    weights: Array  # The inverse of each entry's noise variance.
+
+    def __len__(self) -> int:
+        return len(self.values)
+
+    def __getitem__(self, span: slice) -> "_Level":
+        return _Level(self.values[span], self.raw[span], self.weights[span])
+
+    def mean(self) -> float:
+        return float(self.values @ self.weights / self.weights.sum())
+
+    def error(self) -> float:
+        """Returns the standard error of the mean."""
+        return 1 / math.sqrt(self.weights.sum())
 
 
 def _median_filter(series: Array) -> Array:
@@ -51,14 +67,15 @@ def _median_filter(series: Array) -> Array:
     return np.concatenate((middles[:1], middles, middles[-1:]))
 
 
-def _best_boundary(part: Array) -> tuple[int, float]:
-    """Returns the split at which two means fit best, and their difference in standard errors for unit noise."""
-    counts = np.arange(1, len(part))
-    distances = np.abs(np.cumsum(part - part.mean())[:-1]) / np.sqrt(counts * (1 - counts / len(part)))
+def _best_boundary(part: _Level) -> tuple[int, float]:
+    """Returns the split at which two means fit best, and their difference in standard errors."""
+    weights = np.cumsum(part.weights)
+    sums = np.cumsum((part.values - part.mean()) * part.weights)[:-1]
+    distances = np.abs(sums) / np.sqrt(weights[:-1] * (1 - weights[:-1] / weights[-1]))
     return int(distances.argmax()) + 1, float(distances.max())
 
 
-def _boundaries(series: Array, least: float) -> list[int]:
+def _boundaries(series: _Level, least: float) -> list[int]:
     """Finds the changepoints by binary segmentation (Scott and Knott, 1974)."""
     boundaries, parts = [], [(0, len(series))]
     while parts:
@@ -68,8 +85,9 @@ def _boundaries(series: Array, least: float) -> list[int]:
         at, distance = _best_boundary(series[begin:end])
         if distance < least and end - begin > 8:
             # A short level that came and went hardly moves two long means, but it begins with a jump.
-            sums = np.convolve(series[begin:end], (1, 1, 1, -1, -1, -1), "valid")
-            at, distance = int(np.abs(sums).argmax()) + 3, float(np.abs(sums).max()) / math.sqrt(6) / 1.5
+            sums = np.convolve(series.values[begin:end], (1, 1, 1, -1, -1, -1), "valid")
+            sums /= np.sqrt(np.convolve(1 / series.weights[begin:end], np.ones(6), "valid"))
+            at, distance = int(np.abs(sums).argmax()) + 3, float(np.abs(sums).max()) / 1.5
         if distance >= least:
             boundaries.append(begin + at)
             parts += [(begin, begin + at), (begin + at, end)]
@@ -89,38 +107,43 @@ class _Scale:
     """The limits for changes in one series. The last three fields are multiples of a standard error."""
 
     threshold: float
-    spread: float
+    spread: float  # The present noise.
     quantile: float  # The half-width of the 95 % interval.
     critical: float  # The smallest significant changepoint.
-    alone: float  # The smallest significant deviation of a single entry.
+    alone: tuple[float, float]  # The smallest significant deviations of the first and of the last entry.
 
 
 class _Levels:
     """The levels of one series, starting with the level that contains its baseline."""
 
-    def __init__(self, series: Array, baseline: int, scale: _Scale) -> None:
-        self.series, self.baseline, self.scale = series, baseline, scale
+    def __init__(self, series: Array, spreads: Array, baseline: int, scale: _Scale) -> None:
+        self.series, self.spreads, self.baseline, self.scale = series, spreads, baseline, scale
         self.limits = inference.bounds(scale.threshold, scale.spread)
-        spread, critical, alone = scale.spread, scale.critical, scale.alone
         nearby = _median_filter(series)
-        self.calm = np.clip(series, nearby - 1.5 * spread, nearby + 1.5 * spread)
-        self.boundaries = _boundaries(self.calm, critical * spread)
+        self.calm = _Level(np.clip(series, nearby - 1.5 * spreads, nearby + 1.5 * spreads), series, 1 / spreads**2)
+        self.boundaries = _boundaries(self.calm, scale.critical)
         # The first or last entry forms a level of its own if it deviates more than spikes do.
         for at, boundary, rest in ((0, 1, slice(1, min([*self.boundaries, len(series)]))),
                                  (-1, len(series) - 1, slice(max([0, *self.boundaries]), -1))):
             others = self.calm[rest]
-            if len(others) and abs(series[at] - others.mean()) > alone * spread * math.sqrt(1 + 1 / len(others)):
-                self.calm[at] = series[at]
+            if others and abs(series[at] - others.mean()) > scale.alone[at] * math.hypot(spreads[at], others.error()):
+                self.calm.values[at] = series[at]
                 self.boundaries = sorted({*self.boundaries, boundary})
-        means = [part.mean() for part in np.split(self.calm, self.boundaries)]
+        spans = list(pairwise([0, *self.boundaries, len(series)]))
+        means = [self.calm[begin:end].mean() for begin, end in spans]
         self.steps = [boundary for boundary, (old, new) in zip(self.boundaries, pairwise(means), strict=True)
-                      if abs(new - old) >= self.limits[0]]
-        spans = [span for span in pairwise([0, *self.boundaries, len(series)]) if span[1] > baseline]
+                      if abs(new - old) >= inference.bounds(scale.threshold, spreads[boundary])[0]]
+        spans = [span for span in spans if span[1] > baseline]
         self.begins = [begin for begin, _ in spans]
         self.parts = [self.calm[begin:end] for begin, end in spans]
 
-    def _is_sure(self, old: Array, new: Array, change: float, error: float) -> bool:
+    def _is_sure(self, old: _Level, new: _Level, change: float, error: float) -> bool:
         """Applies tests beyond significance, because checking every case every night multiplies the false alarms."""
+        # A busy machine has bursts of spikes, so a short level must stand out from as many of the recent spikes.
+        if 1 < len(new) < _RECENT:
+            spikes = np.sort(np.sign(change) * (old.raw[-noise.RECENT:] - old.mean()))[-len(new):]
+            if np.minimum(spikes, 1.25 * abs(change)).mean() > max(0.9 * abs(change), _MIN_BURST):
+                return False
         # With heavy tails, two spikes in a row do happen. Also, a spurious short level that contains the baseline would
         # raise an alarm every night.
         doubt = 1.55 if min(len(old), len(new)) <= 2 else 1.3 if len(old) < len(new) else 0.9
@@ -128,20 +151,23 @@ class _Levels:
         clear_of_threshold = abs(change) - 1.25 * error >= math.log1p(self.scale.threshold)
         return bool(lasts) and clear_of_threshold and abs(change) > doubt * self.scale.critical * error
 
-    def compare(self, old: Array, new: Array, apart: bool) -> Trend:
+    def compare(self, old: _Level, new: _Level, apart: bool) -> Trend:
         """Compares two levels. The change can only be significant if `apart` is set."""
-        change, error = float(new.mean() - old.mean()), self.scale.spread * math.sqrt(1 / len(old) + 1 / len(new))
+        change, error = new.mean() - old.mean(), math.hypot(old.error(), new.error())
         interval = change - self.scale.quantile * error, change + self.scale.quantile * error
-        verdict = inference.verdict_of(change, interval, apart and self._is_sure(old, new, change, error), self.limits)
-        return Trend(Finding(verdict, change, *interval, self.limits[0]), float(old.mean()), self.steps)
+        sure, limits = apart and self._is_sure(old, new, change, error), self.limits
+        if sure:  # A change that counted in a quiet period still counts when the noise has grown.
+            limits = inference.bounds(self.scale.threshold, float(self.spreads[-len(new):].min()))[0], limits[1]
+        verdict = inference.verdict_of(change, interval, sure, limits)
+        return Trend(Finding(verdict, change, *interval, limits[0]), old.mean(), self.steps)
 
     def cause(self, sign: float, threshold: float) -> tuple[str, int]:
         """Returns ("step", index) for the latest step above the threshold, or ("drift", index) if a ramp fits better.
         """
         jumps = [sign * float(new.mean() - old.mean()) for old, new in pairwise(self.parts)]
         steps = [begin for begin, jump in zip(self.begins[1:], jumps, strict=True) if jump >= threshold]
-        begin, left = _best_ramp(self.calm[self.begins[0]:])
-        of_levels = sum(len(part) * float(part.var()) for part in self.parts)
+        begin, left = _best_ramp(self.calm.values[self.begins[0]:])
+        of_levels = sum(len(part) * float(part.values.var()) for part in self.parts)
         if steps and of_levels + self.scale.spread**2 * (10 * (len(jumps) - 1) - 2) < left:
             return "step", steps[-1]
         return "drift", max(self.begins[0] + begin, self.baseline + 1)
@@ -153,11 +179,15 @@ class _Levels:
             trend = self.compare(last[:half], last[-half:], False)
         else:
             # A changepoint may be found one entry late, which leaves an accepted step's baseline in the older level.
-            beyond = np.sign(last.mean() - first.mean()) * (last.mean() - self.series[self.baseline])
-            trend = self.compare(first, last, beyond > self.limits[0] / 4)
+            # A baseline far from its level's end is no such case, and its own noise must not excuse a later step.
+            after = first[self.baseline - self.begins[0]:]
+            accepted = after.mean() if len(after) > 2 * _RECENT else self.series[self.baseline]
+            beyond = np.sign(last.mean() - first.mean()) * (last.mean() - accepted)
+            least = inference.bounds(self.scale.threshold, self.spreads[self.baseline:].min())[0]
+            trend = self.compare(first, last, beyond > least / 4)
         trend.reference_end = self.begins[0] + len(first)
         if trend.finding.verdict in ("slower", "faster"):
-            trend.kind, trend.began = self.cause(math.copysign(1, trend.finding.change), self.limits[0])
+            trend.kind, trend.began = self.cause(math.copysign(1, trend.finding.change), trend.finding.threshold)
         if trend.finding.verdict != "slower" and len(self.parts) > 2 and len(last) <= _RECENT <= len(self.parts[-2]):
             relapse = self.compare(self.parts[-2], last, True)
             if relapse.finding.verdict == "slower":
@@ -165,7 +195,7 @@ class _Levels:
                 trend.reference_end = self.begins[-1]
         trend = self._doubted(trend)
         # This is the smallest step that three entries would show. A single entry can always be taken for a spike.
-        error = self.scale.spread * math.sqrt(1 / len(first) + 1 / 3)
+        error = math.hypot(first.error(), self.scale.spread / math.sqrt(3))
         detectable = max(self.limits[0], self.scale.critical * error) + inference.POWER * error
         return replace(trend, finding=replace(trend.finding, detectable=detectable), newest_begin=self.begins[-1],
                        margin=self.scale.quantile * self.scale.spread)
@@ -185,11 +215,21 @@ def trends(all_series: list[tuple[Array, int]], threshold: float) -> list[Trend]
     """Returns the trend of each (series, index of its baseline). Each series needs at least MIN_ENTRIES values."""
     if not all_series:
         return []
-    spreads, degrees = inference.moderated(*np.array([_noise(series) for series, _ in all_series]).T)
-    criticals = -special.stdtrit(degrees, _ALPHA / max(len(all_series), _MIN_TESTS))
+    values = [series for series, _ in all_series]
+    periods = [noise.period_begins(series) for series in values]
+    recent = [series[begins[-1]:] for series, begins in zip(values, periods, strict=True)]
+    present, degrees = inference.moderated(*np.array([noise.variance_of(series) for series in recent]).T)
+    spreads = [noise.spreads_of(*one) for one in zip(values, periods, present.tolist(), strict=True)]
+    criticals = (-special.stdtrit(degrees, _ALPHA / max(len(all_series), _MIN_TESTS))).tolist()
+    quantiles = special.stdtrit(degrees, 0.975).tolist()
     # The size of spikes is estimated from all cases, because real machines have heavier tails than a t distribution.
-    spike = max(float(np.abs(series - _median_filter(series))[2:-1].max()) / spread
-                for (series, _), spread in zip(all_series, spreads, strict=True))
-    return [_Levels(series, baseline, _Scale(threshold, spread, quantile, critical, max(critical, 1.5 * spike))).trend()
-            for (series, baseline), spread, critical, quantile
-            in zip(all_series, spreads.tolist(), criticals, special.stdtrit(degrees, 0.975).tolist(), strict=True)]
+    spikes = [(np.abs(series - _median_filter(series)) / own)[2:-1]
+              for series, own in zip(values, spreads, strict=True)]
+    ever, lately = (max(float(own[begin:].max()) for own in spikes) for begin in (0, -_SPIKE_MEMORY))
+    found = []
+    for at, (series, baseline) in enumerate(all_series):
+        spike = max(lately, float(spikes[at][-min(len(recent[at]), noise.MEMORY):].max()))
+        alone = max(criticals[at], 1.5 * ever), max(criticals[at], 1.5 * spike)
+        scale = _Scale(threshold, float(present[at]), quantiles[at], criticals[at], alone)
+        found.append(_Levels(series, spreads[at], baseline, scale).trend())
+    return found

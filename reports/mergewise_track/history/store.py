@@ -77,6 +77,10 @@ def _connected(file: Path) -> Iterator[sqlite3.Connection]:
                            "one, or mount it with locks (on Lustre, -o flock)") from None
         if "locked" in str(error):
             raise NotMeasured(f"another job has locked {file} for {WAIT_S:g} s: try again when it has ended") from None
+        # An exceeded quota or file size limit is an I/O error to SQLite.
+        if any(cause in str(error) for cause in ("disk is full", "disk I/O error", "readonly", "unable to open")):
+            raise BadInput(f"{file} cannot be used as a history now ({error}), and is unchanged: check the free space, "
+                           "the quota and the permissions there, or choose another --db") from None
         raise BadInput(f"{file} cannot be used as a history ({error}): restore it, or choose another --db") from None
 
 

@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from mergewise_track.cases import Fields, nonempty_fields
 from mergewise_track.readers import files, mergewise_json
+from mergewise_track.readers.content import Content
 
 FACTS = "mergewise/facts/1"
 
@@ -112,8 +113,8 @@ def _of_result(result: Result) -> list[DeterministicFields]:
 
 
 def read_side(side: Path, inputs: list[Path]) -> list[DeterministicFields]:
-    def read(content: bytes, file: Path) -> list[DeterministicFields] | None:
-        document = files.document_in(content.decode(errors="replace"))
+    def read(content: Content, file: Path) -> list[DeterministicFields] | None:
+        document = content.document()
         if mergewise_json.has_schema(document, mergewise_json.RESULT):
             return _of_result(msgspec.convert(document, Result))
         if mergewise_json.has_schema(document, "mergewise/plan/1"):

@@ -38,14 +38,12 @@ from mergewise_track.readers import (
     nvbench,
     pytest_benchmark,
 )
+from mergewise_track.readers.content import Content, content_of
 from mergewise_track.readers.launches import FinishedRun
 from mergewise_track.readers.nccl_run import NcclRun
 
-MAX_BYTES = 1 << 30
 MEASUREMENTS = ("a file of `mergewise run` or `calibrate`, the JSON of Google Benchmark, NVBench, "
                 "pytest-benchmark or hyperfine, or nccl-tests' output")
-# Matches the start of HTML, XML and trace files, which Mergewise and profilers write next to results.
-_NOT_A_RESULT = re.compile(rb'\s*(<[!?]|\{\s*"(displayTimeUnit|traceEvents)")')
 # Matches a result that `mergewise` renamed with a timestamp when it wrote a newer one. Such a result is incomplete or
 # has another config.
 _OLDER = re.compile(r"(.+)-\d{8}T\d{6}Z(-\d)?\.json")
@@ -108,20 +106,6 @@ def files_of(side: Path, left_out: list[ExcludedRun] | None = None) -> list[Path
     return list({file.resolve(): file for file in sorted(found) if file.is_file()}.values())
 
 
-def content_of(file: Path) -> bytes:
-    """Returns the content converted to UTF-8, or b"" for a file that certainly contains no cases."""
-    with file.open("rb") as stream:
-        head = stream.read(4096)
-        encoding = json.detect_encoding(head)
-        start = head.decode(encoding, "ignore")
-        # A log on a network file system can have a gap of zeros.
-        if ("\0" in start and not nccl_log.is_log(start)) or _NOT_A_RESULT.match(head):
-            return b""
-        if file.stat().st_size > MAX_BYTES or len(content := head + stream.read(MAX_BYTES)) > MAX_BYTES:
-            raise ValueError("it is larger than 1 GiB, the most that is read; split it")
-    return content if encoding == "utf-8" else content.decode(encoding, "replace").encode()
-
-
 def _is_companion(file: Path) -> bool:
     """Whether a file without cases is one that Mergewise itself writes next to its results, such as a report."""
     with file.open("rb") as stream:
@@ -131,7 +115,7 @@ def _is_companion(file: Path) -> bool:
     )
 
 
-def read_all(side: Path, read: Callable[[bytes, Path], list[Item] | None], expected: str,
+def read_all(side: Path, read: Callable[[Content, Path], list[Item] | None], expected: str,
              inputs: list[Path], left_out: list[ExcludedRun] | None = None) -> list[Item]:
     """Applies `read` to every file of a side, and returns all items.
 
@@ -142,7 +126,10 @@ def read_all(side: Path, read: Callable[[bytes, Path], list[Item] | None], expec
     items: list[Item] = []
     for file in files_of(side, left_out):
         try:
-            found = read(content_of(file), file)
+            with content_of(file) as content:
+                found = read(content, file)
+        except MemoryError:
+            raise BadInput(f"{file}: its results do not fit into memory; split it, or allow more memory") from None
         except json.JSONDecodeError as error:
             raise BadInput(f"{file}:{error.lineno}:{error.colno}: the JSON is cut off or damaged ({error.msg}); "
                            "make the file again") from None
@@ -161,26 +148,14 @@ def read_all(side: Path, read: Callable[[bytes, Path], list[Item] | None], expec
     return items
 
 
-def document_in(text: str) -> dict[str, object]:
-    """Returns the JSON result in a program's output, which may have other lines around it. Returns {} without one."""
-    documents = []
-    begin, end = re.compile(r'^[ \t]*(\{)\s*("|\Z)', re.MULTILINE), 0
-    while found := begin.search(text, end):
-        document, end = json.JSONDecoder().raw_decode(text, found.start(1))
-        if document.keys() & {"schema", "benchmarks", "results", "nccl_version"}:
-            documents.append(document)
-    if len(documents) > 1:
-        raise ValueError(f"it holds {len(documents)} results, expected one; write each to a file of its own")
-    return documents[0] if documents else {}
-
-
-def nccl_runs_in(text: str) -> list[NcclRun] | None:
+def nccl_runs_in(content: Content) -> list[NcclRun] | None:
     """Parses the output of nccl-tests or rccl-tests. Returns None for any other text."""
-    if (runs := nccl_json.runs_in(text)) is not None:
+    if nccl_json.begins(content.head) and (runs := nccl_json.runs_in("".join(content))) is not None:
         return runs
-    if nccl_log.is_log(text) or (nccl_log.has_failure(text) and not text.lstrip().startswith("{")):
-        return nccl_log.runs_in(text)
-    document = document_in(text) if '"nccl_version"' in text else {}
+    is_json = content.head.lstrip().startswith("{")
+    if any(nccl_log.is_log(chunk) or (not is_json and nccl_log.has_failure(chunk)) for chunk in content):
+        return nccl_log.runs_in(content)
+    document = content.document() if any('"nccl_version"' in chunk for chunk in content) else {}
     return [nccl_json.run_of(document)] if "nccl_version" in document and "schema" not in document else None
 
 
@@ -216,21 +191,21 @@ def _launch(run: Run, measurements: list[Measurement], mark: str, program: str =
     return FinishedRun(launch, [replace(one, launch=launch) for one in measurements], mark, program=program)
 
 
-def _launches_in(content: bytes, file: Path, side: Path) -> list[FinishedRun | ExcludedRun] | None:
-    if result := mergewise_json.clean_result(content):
+def _launches_in(content: Content, file: Path, side: Path) -> list[FinishedRun | ExcludedRun] | None:
+    if result := mergewise_json.clean_result(content.json_bytes()):
         # Mergewise's results always have a start time. Without one, two files are never taken for the same run.
         run = Run(str(file), date=result.started)
         return [_launch(run, mergewise_json.measurements(result), result.started or str(file))]
-    text = content.decode(errors="replace")
-    if (runs := nccl_runs_in(text)) is not None:
+    if (runs := nccl_runs_in(content)) is not None:
         return nccl_tests.launches_of(runs, str(file), names_of(file, side))
     try:
-        found = _of_document(document_in(text), file)
+        found = _of_document(content.document(), file)
     except json.JSONDecodeError:
-        if not google_benchmark.died(text):
+        if not google_benchmark.died(content.json_bytes().decode(errors="replace")):
             raise
         return [ExcludedRun(Run(str(file)), "died", "its JSON is cut off between two benchmarks")]
-    if found is None and not _is_companion(file) and (error := log_lines.launcher_error(text)):
+    errors = filter(None, map(log_lines.launcher_error, content))
+    if found is None and not _is_companion(file) and (error := next(errors, "")):
         return [ExcludedRun(Run(str(file)), "died", "it holds an error and no result", error)]
     return found
 
@@ -242,7 +217,7 @@ def _checked(one: Measurement) -> Measurement:
     return one if is_timed else replace(one, value=None, problem=TOO_SHORT)
 
 
-def _checked_launches(side: Path, content: bytes, file: Path) -> list[FinishedRun | ExcludedRun] | None:
+def _checked_launches(side: Path, content: Content, file: Path) -> list[FinishedRun | ExcludedRun] | None:
     found = _launches_in(content, file, side)
     return found and [
         one if isinstance(one, ExcludedRun) else replace(one, measurements=list(map(_checked, one.measurements)))

@@ -3,12 +3,12 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 Line = tuple[int, str]  # With its number in the file.
 
 _LONGEST = 4000
-_COLOR = re.compile(r"\x1b\[[\d;]*[mK]|\0")
+_COLOR = re.compile(r"\x1b\[[\d;]*[mK]")
 _CTIME = r"[A-Z][a-z]{2} [A-Z][a-z]{2} +\d\d? \d\d:\d\d:\d\d \d{4}"
 # Open MPI tags each piece of output that it forwards, also in the middle of a line.
 _TAG = re.compile(rf"(?:\[?{_CTIME}\]?)?((?:\[[^][]{{1,200}}\]){{0,3}}<std(?:out|err|diag)>:)")
@@ -22,11 +22,23 @@ _DEATH = re.compile(
     r"|_perf(?:_mpi)?: (?:command not found|not found|No such file|Permission denied)", re.MULTILINE)
 
 
-def lines_of(text: str) -> Iterator[Line]:
+def _plain_lines(chunks: Iterable[str]) -> Iterator[str]:
+    rest = ""
+    for chunk in chunks:
+        text = rest + _COLOR.sub("", chunk).replace("\0", "")
+        lines, rest = text.splitlines(), ""
+        if lines and not text.endswith("\n"):
+            last = lines.pop()
+            rest = last[:_LONGEST] + ("" if last.endswith(text[-1]) else text[-1])
+        yield from lines
+    yield from rest.splitlines()
+
+
+def lines_of(chunks: Iterable[str]) -> Iterator[Line]:
     """Yields the numbered lines without colors. A line that Open MPI split into tagged pieces is joined again."""
     begun: dict[str, str] = {}
     number = 0
-    for number, raw in enumerate(_COLOR.sub("", text).splitlines(), 1):
+    for number, raw in enumerate(_plain_lines(chunks), 1):
         line = raw[:_LONGEST]
         if line.count("<std") < 2 and not begun:
             yield number, line
@@ -38,26 +50,25 @@ def lines_of(text: str) -> Iterator[Line]:
     yield from ((number, tag + piece) for tag, piece in begun.items())
 
 
-def by_sender(lines: list[Line], head: re.Pattern[str]) -> list[list[Line]]:
-    """Separates the outputs of concurrent programs, as under pdsh.
+def with_senders(chunks: Iterable[str], head: re.Pattern[str], word: str) -> Iterator[tuple[str, Line]]:
+    """Yields each line with its sender, which separates the outputs of concurrent programs, as under pdsh.
 
-    Each program prints `head` once. The text before it is the prefix that identifies the program's other lines.
+    Each program prints `head` once, which contains `word`. The text before it is the prefix that identifies the
+    program's other lines. `chunks` is iterated up to three times.
     """
-    senders = {_TIME.sub("", line[:found.start()]) for _, line in lines if (found := head.search(line))}
-    if len(senders) < 2:
-        return [lines]
+    senders = {_TIME.sub("", line[:found.start()]) for _, line in lines_of(chunks)
+               if word in line and (found := head.search(line))}
     known = re.compile("|".join(re.escape(sender) for sender in sorted(senders, key=len, reverse=True)))
-    found_senders = [found[0] if (found := known.match(_TIME.sub("", line))) else None for _, line in lines]
-    counts = Counter(found_senders)
+    counts: Counter[str] = Counter()
+    if len(senders) > 1:
+        counts.update(found[0] for _, line in lines_of(chunks) if (found := known.match(_TIME.sub("", line))))
     # A prefix that changes from line to line is a counter or a clock.
-    if min(counts[sender] for sender in senders) < 3:
-        return [lines]
-    streams: dict[str | None, list[Line]] = {}
-    current = next(sender for sender in found_senders if sender is not None)
-    for line, sender in zip(lines, found_senders, strict=True):
-        current = current if sender is None else sender
-        streams.setdefault(current, []).append(line)
-    return list(streams.values())
+    are_concurrent = min((counts[sender] for sender in senders), default=0) >= 3
+    current = next(iter(counts), "")
+    for number, line in lines_of(chunks):
+        if are_concurrent and (found := known.match(_TIME.sub("", line))):
+            current = found[0]
+        yield current, (number, line)
 
 
 def prefix_like(example: str) -> re.Pattern[str]:

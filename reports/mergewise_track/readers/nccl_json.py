@@ -141,6 +141,11 @@ def _rccl_runs(raw: object) -> list[NcclRun]:
     return list(runs.values())
 
 
+def begins(head: str) -> bool:
+    """Whether a file that starts with this text may have one of the two formats."""
+    return bool(_BEGINNING.match(head) or _RCCL.search(head, 0, 1 << 14))
+
+
 def runs_in(text: str) -> list[NcclRun] | None:
     """Returns the runs in the text, or None if it has neither format."""
     is_rccl = _RCCL.search(text, 0, 1 << 14) if '"inPlace"' in text else None

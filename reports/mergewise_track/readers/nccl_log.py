@@ -5,6 +5,8 @@ A log may contain any number of finished or unfinished runs, mixed with the outp
 """
 
 import re
+from collections import defaultdict
+from collections.abc import Iterable
 from enum import IntEnum
 
 from mergewise_track.cases import Fields
@@ -41,8 +43,9 @@ class _Stage(IntEnum):
 
 
 def is_log(text: str) -> bool:
-    return bool(re.search(r"nThread \d+ nGpus|# [nr]ccl-tests version|# Collective test starting|time\s+algbw\s+busbw",
-                          text))
+    # Patterns that start with plain text are found much faster than their alternation.
+    return any(re.search(mark, text) for mark in (r"nThread \d+ nGpus", "# [nr]ccl-tests version",
+                                                  "# Collective test starting", r"time\s+algbw\s+busbw"))
 
 
 def has_failure(text: str) -> bool:
@@ -135,7 +138,7 @@ class _Reader:
             variables = run.preamble
             if self._stage != _Stage.NOTHING:
                 variables = run.environment = run.environment or {}
-            if found := re.search(r"\b([NR]CCL_\w+) set (?:by environment )?to (.*)", message):
+            if "CCL_" in message and (found := re.search(r"\b([NR]CCL_\w+) set (?:by environment )?to (.*)", message)):
                 _add_value(variables, found[1], re.sub(r"(?<=\d)\.$", "", found[2]))
             elif found := re.match(r"Using network (.+)", message):
                 _add_value(run.versions, "NCCL's network", found[1])
@@ -152,6 +155,8 @@ class _Reader:
                                    if "$" not in value}
 
     def _take_version(self, line: str) -> None:
+        if "version" not in line.lower() and "-library=" not in line:
+            return
         if found := re.search(r"([nr]ccl)-library=(\d+)", line):
             self._run.versions[found[1].upper()] = version_text(int(found[2]))
         elif found := re.search(r"\b([NR]CCL|HIP|ROCm) version *:? (\d+(?:\.\d+)+)", line):
@@ -224,19 +229,21 @@ class _Reader:
         self._take_preamble(line)
         if "_perf" in line and "concluded" not in line and (titles := nccl_legacy.TITLE.findall(line)):
             self._legacy_title = titles[0]
-            self._run.commands += [" ".join(titles)] * (not is_head)
+            commands, command = self._run.commands, " ".join(titles)
+            is_repeated = len(commands) > self._own_commands and commands[-1] == command
+            commands += [command] * (not is_head and not is_repeated)
         elif not is_head and self._stage != _Stage.NOTHING:
             self._launcher_error = self._launcher_error or log_lines.launcher_error(line)
 
 
-def runs_in(text: str) -> list[NcclRun]:
-    """Returns the runs in a log. Raises ValueError if a finished table has a damaged row."""
-    hosts = set(re.findall(r" on +(\S+) device ", text))
+def runs_in(chunks: Iterable[str]) -> list[NcclRun]:
+    """Returns the runs in a log, which is iterated repeatedly. Raises ValueError for a finished table's damaged row."""
+    hosts = {host for chunk in chunks for host in re.findall(r" on +(\S+) device ", chunk)}
+    readers: defaultdict[str, _Reader] = defaultdict(lambda: _Reader(hosts))
+    for sender, line in log_lines.with_senders(chunks, _SETTINGS_LINE, "nThread"):
+        readers[sender].take(*line)
     runs = []
-    for lines in log_lines.by_sender(list(log_lines.lines_of(text)), _SETTINGS_LINE):
-        reader = _Reader(hosts)
-        for number, line in lines:
-            reader.take(number, line)
+    for reader in readers.values():
         reader.end(_CUT_OFF)
         runs += reader.runs
     return sorted(runs, key=lambda run: run.line) or [NcclRun(death=_CUT_OFF)]
