@@ -38,7 +38,9 @@ if(NOT mergewise_conda)
   string(REPLACE ":" ";" module_prefixes "$ENV{CPATH}:$ENV{CPLUS_INCLUDE_PATH}:$ENV{LIBRARY_PATH}")
   list(FILTER module_prefixes INCLUDE REGEX "^/")
   list(TRANSFORM module_prefixes REPLACE "/(include|lib|lib64)/*$" "")
-  list(PREPEND CMAKE_SYSTEM_PREFIX_PATH ${module_prefixes})
+  # The compiler prefers their headers, so their libraries must come before any hint too.
+  string(JOIN ":" module_prefixes $ENV{CMAKE_PREFIX_PATH} ${module_prefixes})
+  set(ENV{CMAKE_PREFIX_PATH} "${module_prefixes}")
 endif()
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

@@ -16,9 +16,10 @@ ARG DEVICE=cuda
 RUN [ "$DEVICE" = cpu ] || python3 -m zipfile --list /wheel/*.whl | grep -q mergewise_gpu.so
 
 FROM ${RUN_IMAGE}
-# An MPIJob needs Open MPI.
+# An MPIJob needs Open MPI, and RDMA needs the providers of libibverbs.
 RUN apt-get update && \
-    DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates openmpi-bin python3-venv && \
+    DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+      ca-certificates ibverbs-providers openmpi-bin python3-venv && \
     rm -rf /var/lib/apt/lists/*
 RUN python3 -m venv /opt/mergewise
 ENV PATH=/opt/mergewise/bin:$PATH

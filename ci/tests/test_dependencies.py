@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""CMake uses the libraries of a site's modules, and names those that are too old."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+SOURCE = Path(__file__).resolve().parents[2]
+
+
+def configure(directory, files, cuda="OFF", **variables):
+    """Returns CMake's messages and Ninja's rules. The files and the variables' paths are in the directory `module`."""
+    for name, text in files.items():
+        (directory / "module" / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / "module" / name).write_text(text)
+    done = subprocess.run(["cmake", "-GNinja", "-S", SOURCE, "-B", directory / "build", f"-DMERGEWISE_CUDA={cuda}",
+                           "-DMERGEWISE_TESTS=OFF", "-DMERGEWISE_BENCHMARKS=OFF"], capture_output=True, text=True,
+                          env=os.environ | {name: str(directory / "module" / path) for name, path in variables.items()},
+                          check=False)
+    return done.stderr, (directory / "build/build.ninja").read_text() if done.returncode == 0 else ""
+
+
+def module(yaml, blas, hwloc):
+    return {"lib/cmake/yaml-cpp/yaml-cpp-config.cmake": "add_library(yaml-cpp::yaml-cpp INTERFACE IMPORTED)\n"
+            "target_compile_definitions(yaml-cpp::yaml-cpp INTERFACE YAML_OF_THE_MODULE)\n",
+            "lib/cmake/yaml-cpp/yaml-cpp-config-version.cmake": f"set(PACKAGE_VERSION {yaml})\n",
+            "include/openblas/cblas.h": "", "include/hwloc.h": "", "lib64/libhwloc.so": "",
+            "include/openblas/openblas_config.h": f'#define OPENBLAS_VERSION " OpenBLAS {blas} "\n',
+            "include/hwloc/autogen/config.h": f'#define HWLOC_VERSION "{hwloc}"\n'}
+
+
+@pytest.mark.parametrize("variables", [{"CMAKE_PREFIX_PATH": ""}, {"CPATH": "include"}])
+def test_a_module_is_used_unless_it_is_too_old(tmp_path, variables):
+    said, rules = configure(tmp_path, module("0.6.3", "0.3.3", "1.11"), **variables)
+    assert not rules
+    for need in ("yaml-cpp 0.7 or later (found 0.6.3)", "OpenBLAS 0.3.15 or later", "hwloc 2.2 or later"):
+        assert need in said
+    said, rules = configure(tmp_path, module("0.8.0", "0.3.26", "2.11"), **variables)
+    used = "YAML_OF_THE_MODULE", "module/include/openblas", "module/lib64/libhwloc.so"
+    assert [word for word in used if word not in rules] == [], said
+
+
+def test_nccl_home_overrides_the_nccl_of_the_system(tmp_path):
+    if "mergewise_gpu.so" not in configure(tmp_path, {}, "AUTO")[1]:
+        pytest.skip("needs nvcc")
+    header = "#define NCCL_MAJOR 2\n#define NCCL_MINOR 21\n#define NCCL_PATCH 5\n"
+    said, rules = configure(tmp_path, {"include/nccl.h": header, "lib/libnccl.so.2": ""}, "AUTO", NCCL_HOME="")
+    assert [word for word in ("module/include", "module/lib") if word not in rules] == [], said
