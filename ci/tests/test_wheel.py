@@ -87,6 +87,8 @@ def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(environment: Path, 
     said = []
 
     def shell(command: str) -> None:
+        if "nvidia-cudnn" in command:  # The emulated GPU has its own cuDNN.
+            return
         # A loaded machine needs a larger budget.
         command = command.replace("pip ", "python -m pip --disable-pip-version-check ").replace(
             "mergewise selftest", f"mergewise selftest --budget 10m --python {NEW_TORCH_PYTHON}")
@@ -102,7 +104,8 @@ def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(environment: Path, 
 def test_the_notebook_builds_a_repository_with_the_packages_of_the_setup() -> None:
     commands: list[str] = []
     run_notebook("https://example.org/mergewise.git", commands.append, cells=1)
-    apt, pip = commands
+    cudnn, apt, pip = commands
+    assert "nvidia-cudnn-cu12>=9,<9.11" in cudnn
     assert set(apt.partition("install -qq")[2].split()) <= set((SOURCE / "ci/setup.sh").read_text().split())
     assert pip.endswith('MERGEWISE_ONE_GPU_TARGET=ON "git+https://example.org/mergewise.git"')
 
