@@ -5,7 +5,6 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - cxx-compiler=1.10
   # CUDA 12 runs on drivers from 525 on, and 12.9 has code for every GPU from the V100 to Blackwell.
   - cuda-version=12.9
   - cuda-cuobjdump

@@ -249,7 +249,7 @@ selftest() {
 }
 oldest_part() {
   built oldest ci/conda.sh build/oldest-env ci/support/environment-oldest.yml || return
-  CXX=g++-11 built oldest ci/build.sh oldest mergewise mergewise_gpu || return
+  CXX=g++-11 built oldest ci/build.sh oldest || return
   selftest oldest
 }
 newest_part() {
@@ -259,7 +259,7 @@ newest_part() {
     built newest ci/packaging/debian_gloo.sh "$gloo" || return
   fi
   built newest ci/conda.sh build/newest-env ci/support/environment-newest.yml || return
-  PATH=$PWD/build/newest-env/bin:$PATH FETCHCONTENT_SOURCE_DIR_GLOO=$gloo built newest ci/build.sh newest mergewise || return
+  PATH=$PWD/build/newest-env/bin:$PATH FETCHCONTENT_SOURCE_DIR_GLOO=$gloo built newest ci/build.sh newest || return
   selftest newest
 }
 arm_part() {

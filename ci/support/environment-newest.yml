@@ -5,6 +5,7 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
+  - benchmark
   - cli11
   - cmake
   - conda-gcc-specs

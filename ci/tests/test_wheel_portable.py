@@ -167,6 +167,7 @@ def test_an_old_nccl_is_named(package: Path, tmp_path: Path) -> None:
 def test_every_library_has_a_license_text(package: Path) -> None:
     licenses = package / "share/licenses"
     assert (licenses / "gloo").is_file()
-    for name in ("cli11", "cuda-cudart-static_linux-64", "fmt", "libgfortran5", "libhwloc", "libiconv", "libopenblas",
+    (cudart,) = licenses.glob("cuda-cudart-static_linux-*")
+    for name in ("cli11", cudart.name, "fmt", "libgfortran5", "libhwloc", "libiconv", "libopenblas",
                  "libxml2-16", "nlohmann_json", "yaml-cpp-static"):
         assert {file.name for file in (licenses / name).iterdir()} > {"PACKAGE"}, name
