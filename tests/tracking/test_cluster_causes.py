@@ -125,7 +125,7 @@ def test_series_that_were_named_by_gpu_numbers_continue(mergewise, files):
 def test_a_file_system_without_locks_is_not_called_damage(mergewise, monkeypatch):
     DB.touch()
     monkeypatch.setattr(sqlite3, "connect", Mock(side_effect=sqlite3.OperationalError("disk I/O error")))
-    assert "restore it" in mergewise("history list").err
+    assert "check the free space" in mergewise("history list").err
     monkeypatch.setattr(fcntl, "lockf", Mock(side_effect=OSError(errno.ENOSYS, "")))
     done = mergewise("history list")
     assert done.code == 2 and "without locks" in done.err
