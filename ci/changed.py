@@ -32,7 +32,7 @@ PAGES = ["tests/browser/*", "tests/torch/test_tutorial.py"]
 TRAINING = ["tests/torch/*", "ci/tests/test_beside_ddp.py", "ci/tests/test_compression_steps.py"]
 PLANS_IN_TRAINING = ["tests/torch/test_tune*", "tests/torch/test_find_buckets*", "tests/torch/test_merge_plan.py"]
 ADVISED_CODE = ["tests/torch/test_sharded.py", "tests/torch/test_advised_code.py"]
-MODELS = ["tests/torch/test_networks.py", "tests/torch/test_sharded.py", "python/tests/*"]
+MODELS = ["tests/torch/test_networks.py", "tests/torch/test_sharded.py", "tests/torch/shapes/*", "python/tests/*"]
 MEASURING = [*BINARY, *GPU, *HOSTS, "asan"]
 PLANNING = [*BINARY, *GPU, *PLANS_IN_TRAINING, "tests/torch/test_sharded.py", "ci/tests/test_install.py", "asan"]
 ANALYSIS = [*BINARY, *PAGES]
@@ -70,7 +70,8 @@ RULES: dict[str, list[str]] = {
     "kernels/compute/*": [*BINARY, *GPU, *PACKAGES, "asan", "tsan"],
     "kernels/*": [*BINARY, *GPU, *PACKAGES, *TRAINING, "asan", "tsan"],
     "configs/*": [*BINARY, *GPU, *PAGES, *PACKAGES, "tests/torch/test_sharded.py"],
-    "python/mergewise_export/*": ["python/tests/*", "tests/cli/test_help.py", "ci/tests/test_wheel.py"],
+    "python/mergewise_export/*": ["python/tests/*", "tests/torch/shapes/*", "tests/cli/test_help.py",
+                                  "ci/tests/test_wheel.py"],
     "python/mergewise*": [*TRAINING, "tests/cli/test_selftest.py", "ci/tests/test_wheel.py", "ci/tests/test_site.py"],
     "reports/mergewise*": ["reports/tests/*", "tests/cli/*", "tests/tracking/*", "tests/emulation/cli/*", *PAGES,
                            "tests/torch/test_convergence.py", "ci/tests/test_wheel.py"],

@@ -46,7 +46,7 @@ ALLOWED = {
     "kernels/capi": ["bench/core", "kernels"],
     REPLAY: ["bench/core", "bench/stats", "bench/cost", "bench/plan", DEVICE, NVTX, CONTROL, COLLECTIVE, "kernels"],
     RESULT: ["bench/core", "bench/config", "bench/stats", "bench/cost", "bench/plan"],
-    "bench/loaders": PLANNING,
+    "bench/loaders": [*PLANNING, "workloads/models"],
     ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
     "bench/analysis/describe": [*PLANNING, "bench/loaders"],
     "bench/analysis/sharding": [*PLANNING, "bench/stats", RESULT, ADVICE],

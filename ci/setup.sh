@@ -29,7 +29,7 @@ if [ "$describe" = yes ]; then
   say "or sudo; docs/install.md has a way without. pip installs matplotlib, SciPy${extra:+, pytest} and a few others into .venv."
   if [ "$tests" = yes ]; then
     say "these tests also need clang, Slurm, Open MPI, Chromium and the distribution's PyTorch from apt, and a current"
-    say "PyTorch with Transformers and Lightning in .venv-torch (about 2 GB). pip also installs MkDocs into .venv."
+    say "PyTorch with Transformers, Diffusers, timm and Lightning in .venv-torch (about 2 GB). pip also installs MkDocs into .venv."
   fi
   if [ "$nightly" = yes ]; then
     say "the nightly tests also need PyTorch's CUDA wheel in .venv-cuda-torch (5.5 GB). They install CUDA 12 below build/"

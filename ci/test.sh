@@ -197,7 +197,8 @@ kernels_part() {
   cpp_tests kernels release -L '^nightly\.'
   python_tests kernels -m nightly tests/contract tests/emulation/cli
 }
-training_part() { nightly_python_tests training tests/torch --ignore=tests/torch/test_tune_sequences.py; }
+training_part() { nightly_python_tests training tests/torch --ignore=tests/torch/{test_tune_sequences.py,shapes}; }
+models_part() { nightly_python_tests models tests/torch/shapes; }
 sequences_part() { nightly_python_tests sequences tests/torch/test_tune_sequences.py; }
 cuda_torch_part() { nightly_python_tests cuda_torch tests/emulation/cuda_torch; }
 # The training code relies on private names of PyTorch, which the newest release is the first to change.
@@ -291,7 +292,7 @@ quick_part() {
 }
 
 extended=(slow gpu integration asan tsan headers)
-nightly=(commands kernels training sequences cuda_torch newest_torch asan_cli asan_diagnose asan_rates asan_long
+nightly=(commands kernels training models sequences cuda_torch newest_torch asan_cli asan_diagnose asan_rates asan_long
          cuda12 oldest newest arm no_cuda portable_wheel)
 if [ "${1:-}" = changed ]; then
   selection=$(python3 ci/changed.py "${@:2}") || exit

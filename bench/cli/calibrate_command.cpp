@@ -217,8 +217,7 @@ void add_calibrate_command(CLI::App& app, Action& action) {
                                      "Measure the cost of collectives, copies, compressors and a "
                                      "model's layers on these ranks, and write a profile");
   const auto arguments = std::make_shared<CalibrateArguments>();
-  add_model_options(*command, arguments->model,
-                    "Built-in model to profile, see `mergewise list models`",
+  add_model_options(*command, arguments->model, kModelHelp,
                     "Use this GPU's modeled layer times instead of timing the model's GEMMs, see "
                     "`mergewise list accelerators`");
   command

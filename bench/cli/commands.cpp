@@ -10,6 +10,8 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
+#include "bench/distributed/launch/launcher.hpp"
+#include "bench/loaders/resolve_model.hpp"
 #include "bench/measure/result/output_checks.hpp"
 
 #include <CLI/CLI.hpp>
@@ -211,6 +213,9 @@ void print_notes(const std::vector<std::string>& notes) {
 
 int run_program(int argc, const char* const* argv) {
   set_terminal_columns(detect_terminal_columns());
+  set_model_note_handler([](const std::string& note) {
+    if (!local_launch()) print_notes({note});
+  });
   return static_cast<int>(run_action([&] {
     return run_words(normalize_help_request({argv + 1, argv + argc}));
   }));

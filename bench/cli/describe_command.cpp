@@ -10,6 +10,7 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/resolve_model.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/measure/layers/measure_layers.hpp"
 #include "workloads/workload.hpp"
@@ -24,7 +25,7 @@ namespace {
 
 struct DescribeArguments {
   std::string model;
-  ModelArguments sizes;
+  WorkloadConfig sizes;
   std::int64_t batch = 0;  // 0 selects the default.
   std::string accelerator = "v100";
   std::string arithmetic;
@@ -37,14 +38,17 @@ struct DescribeArguments {
 bool is_file(const std::string& model) {
   const std::vector<std::string> ids = model_ids();
   if (std::find(ids.begin(), ids.end(), as_id(model)) != ids.end()) return false;
-  if (shapes_file(model) || hugging_face_config(model)) return false;
+  if (shapes_file(model) || names_a_hugging_face_model(model)) return false;
   std::error_code ignored;
   return names_a_file(model) || std::filesystem::is_regular_file(model, ignored);
 }
 
 UserModel load(const DescribeArguments& arguments) {
   if (is_file(arguments.model)) return load_user_model(arguments.model);
-  Model model = build_model(arguments.model, arguments.sizes);
+  WorkloadConfig named = arguments.sizes;
+  named.model = arguments.model;
+  named.batch = arguments.batch;
+  Model model = load_model(named);
   print_notes(accelerator_notes(arguments.accelerator));
   const std::int64_t usual = model.recorded ? model.recorded->batch : 1;
   Workload workload = make_workload(
@@ -83,10 +87,7 @@ void add_describe_command(CLI::App& app, Action& action) {
   // Each model checks its own, tighter limits.
   const CLI::Range positive(std::int64_t{1}, std::int64_t{1} << 40);
   const auto arguments = std::make_shared<DescribeArguments>();
-  command
-      ->add_option("MODEL", arguments->model,
-                   "Built-in model (see `mergewise list models`) or model file (.yaml, .json)")
-      ->required();
+  command->add_option("MODEL", arguments->model, kModelHelp)->required();
   // A file has its own sizes and times, which these cannot change.
   std::vector<CLI::Option*> builtin_only{
       command
@@ -105,6 +106,7 @@ void add_describe_command(CLI::App& app, Action& action) {
           ->add_option("--accelerator,--gpu", arguments->accelerator,
                        "GPU whose layer times are modeled, see `mergewise list accelerators`")
           ->capture_default_str(),
+      add_lora_option(*command, arguments->sizes.lora),
       add_arithmetic_option(*command, arguments->arithmetic)};
   command
       ->add_option("--format", arguments->format,

@@ -110,7 +110,7 @@ ExitCode diagnose_files(const DiagnoseArguments& arguments) {
   try {
     return diagnose_trace_files(arguments);
   } catch (const NsightProfileError&) {
-    exec_report_command(nsight_command(arguments), report_command_directories());
+    exec_report_command(nsight_command(arguments), python_command_directories());
   }
 }
 

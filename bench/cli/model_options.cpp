@@ -47,6 +47,13 @@ void add_memory_options(CLI::App& command, MemoryConfig& memory) {
       "Memory of each GPU, in GiB or with a unit (default: the GPU's own)");
 }
 
+CLI::Option* add_lora_option(CLI::App& command, std::int64_t& rank) {
+  return command
+      .add_option("--lora", rank,
+                  "Train only LoRA adapters of this rank, on all linear layers but the head")
+      ->check(CLI::Range(std::int64_t{1}, kMaxLoraRank));
+}
+
 CLI::Option* add_arithmetic_option(CLI::App& command, std::string& arithmetic) {
   return command
       .add_option("--arithmetic", arithmetic,
@@ -66,18 +73,21 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, const std::st
   auto* accelerator =
       command.add_option("--accelerator,--gpu", arguments.accelerator, accelerator_help);
   file->excludes(model)->excludes(batch)->excludes(accelerator);
+  add_lora_option(command, arguments.lora)->needs(model);
   add_grad_dtype_option(command, arguments.grad_dtype);
 }
 
 std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
   WorkloadConfig workload;
+  workload.lora = arguments.lora;
   const std::string path = names_a_file(arguments.model) ? arguments.model : arguments.file;
   if (const auto shapes = shapes_file(path)) {
     workload.model = std::filesystem::absolute(path).string();
     workload.batch = arguments.batch > 0 ? arguments.batch : shapes->batch;
   } else if (!arguments.file.empty()) {
     workload.file = std::filesystem::absolute(arguments.file);
-  } else if (names_a_file(arguments.model) && !hugging_face_config(arguments.model)) {
+  } else if (names_a_file(arguments.model) && !names_a_hugging_face_model(arguments.model)) {
+    if (arguments.lora > 0) reject_lora_for_file(arguments.model);
     if (arguments.batch > 0 || !arguments.accelerator.empty()) {
       throw InputError("the model file " + arguments.model +
                        " has its own batch size and layer times: leave out --batch and --gpu");

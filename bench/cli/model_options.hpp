@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Defines the options that select a model: `--model`, `--batch`, `--file`, `--accelerator` and
-// `--grad-dtype`.
+// Defines the options that select a model: `--model`, `--batch`, `--file`, `--accelerator`,
+// `--lora` and `--grad-dtype`.
 #pragma once
 
 #include "bench/config/memory_config.hpp"
@@ -17,21 +17,27 @@ class Option;
 
 namespace mergewise {
 
+inline constexpr const char* kModelHelp =
+    "One of `mergewise list models`, a model file, a config of Transformers, Diffusers, timm or "
+    "peft, or OWNER/NAME on the Hugging Face hub";
+
 struct ModelOptions {
   std::string model;
   std::int64_t batch = 0;  ///< 0: not given
   std::string file;
   std::string accelerator;
   std::optional<DType> grad_dtype;
+  std::int64_t lora = 0;
 };
 
 void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype);
 /// Adds `--loss`, `--attention`, `--weight-dtype` and `--gpu-memory`.
 void add_memory_options(CLI::App& command, MemoryConfig& memory);
+CLI::Option* add_lora_option(CLI::App& command, std::int64_t& rank);
 /// Adds `--arithmetic`.
 CLI::Option* add_arithmetic_option(CLI::App& command, std::string& arithmetic);
 
-/// Adds all five options. `model_help` and `accelerator_help` are the help texts of `--model` and
+/// Adds all six options. `model_help` and `accelerator_help` are the help texts of `--model` and
 /// `--accelerator`.
 void add_model_options(CLI::App& command, ModelOptions& arguments, const std::string& model_help,
                        const std::string& accelerator_help);

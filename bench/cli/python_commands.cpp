@@ -3,13 +3,12 @@
 // program mergewise-report, and `mergewise export` to mergewise-export.
 #include "bench/cli/commands.hpp"
 #include "bench/cli/help/completion.hpp"
-#include "bench/cli/report_option.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/exporter.hpp"
 #include "bench/measure/result/report_page.hpp"
 
 #include <CLI/CLI.hpp>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -18,24 +17,6 @@ namespace mergewise {
 namespace {
 
 constexpr const char* kPythonCommands[] = {"compare", "ab", "history", "report", "export"};
-
-// The export needs the user's PyTorch, so PATH comes before the checkout's own environment.
-[[noreturn]] void exec_export_command(std::vector<std::string> arguments) {
-  const std::string name = "mergewise-export";
-  std::vector<std::string> programs;
-  for (const auto& directory : report_command_directories()) programs.push_back(directory / name);
-  programs.insert(programs.end() - (source_directory().empty() ? 0 : 1), name);
-  std::vector<char*> argv{nullptr};
-  for (std::string& argument : arguments) argv.push_back(argument.data());
-  argv.push_back(nullptr);
-  for (std::string& program : programs) {
-    argv.front() = program.data();
-    ::execvp(program.c_str(), argv.data());
-  }
-  throw UnsupportedError(name +
-                         " cannot be started: install it next to PyTorch with `pip install "
-                         "BUNDLE/*.whl` or `pip install CLONE/reports`, and put it on PATH");
-}
 
 }  // namespace
 
@@ -55,10 +36,10 @@ Action python_action(std::vector<std::string> words) {
   if (completes) words.emplace(words.begin() + 1, kCompleteCommand);
   if (command == "report" || command == "export") words.erase(words.begin());
   return [command, words]() -> ExitCode {
-    if (command == "export") exec_export_command(words);
+    if (command == "export") exec_exporter(words);
     // The page of an older result asks this binary for the advice.
     ::setenv("MERGEWISE_PROGRAM", program_file().c_str(), 0);
-    exec_report_command(words, report_command_directories());
+    exec_report_command(words, python_command_directories());
   };
 }
 

@@ -48,8 +48,7 @@ void add_node_options(CLI::App& command, SimulationQuery& query) {
 void add_query_options(CLI::App& command, SimulationQuery& query, const std::string& heading) {
   const std::string usual = command.option_defaults()->get_group();
   command.option_defaults()->group(heading);
-  command.add_option("--model", query.models, "One of `mergewise list models`, or a model file")
-      ->delimiter(',');
+  command.add_option("--model", query.models, kModelHelp)->delimiter(',');
   command
       .add_option("--cluster", query.clusters,
                   "One of `mergewise list clusters`, or a cluster file")
@@ -77,6 +76,10 @@ void add_query_options(CLI::App& command, SimulationQuery& query, const std::str
       .add_option("--sequence-length", query.sequence_length,
                   "Tokens per input sequence (default: the model's own)")
       ->check(CLI::Range(1, 1 << 20));
+  command
+      .add_option("--image-size", query.image_size, "Side of an image (default: the model's own)")
+      ->check(CLI::Range(1, 1 << 16));
+  add_lora_option(command, query.lora);
   command.add_option("--accumulation", query.accumulation, "Micro-batches per step (default: 1)")
       ->check(CLI::Range(1, 1'000'000));
   add_arithmetic_option(command, query.arithmetic);

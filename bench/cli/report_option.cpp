@@ -9,7 +9,6 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -24,15 +23,6 @@ void add_report_option(CLI::App& command, bool& wanted) {
       "Do not write report.html (same as MERGEWISE_REPORT=off)");
 }
 
-std::vector<std::filesystem::path> report_command_directories() {
-  // The wheel's launcher script is next to mergewise-report, and passes its own path as argv[0].
-  std::vector<std::filesystem::path> directories{
-      std::filesystem::path(program_invocation_name).parent_path(), program_file().parent_path()};
-  if (!source_directory().empty()) directories.push_back(source_directory() / ".venv/bin");
-  std::erase(directories, "");
-  return directories;
-}
-
 void write_report_page(const std::filesystem::path& result, const std::string& format) {
   std::fflush(stdout);
   // A reader such as `head` may have left meanwhile, which must not change the exit code.
@@ -43,7 +33,7 @@ void write_report_page(const std::filesystem::path& result, const std::string& f
     ::dprintf(out, "Making the report page (--no-report skips it) ...\n");
   }
   try {
-    make_report(result, report_command_directories(), stop_requested);
+    make_report(result, python_command_directories(), stop_requested);
   } catch (const std::exception& error) {
     print_notes({std::string("no report: ") + error.what()});
     return;

@@ -13,9 +13,6 @@ namespace mergewise {
 /// parsed.
 void add_report_option(CLI::App& command, bool& wanted);
 
-/// Returns the directories that are searched for mergewise-report before PATH.
-[[nodiscard]] std::vector<std::filesystem::path> report_command_directories();
-
 /// Creates the report and prints its path, to stderr if `format` is "json". A failure only prints a
 /// note.
 void write_report_page(const std::filesystem::path& result, const std::string& format);

@@ -16,7 +16,7 @@ constexpr std::int64_t kMaxBatch = 1 << 20;
 constexpr std::int64_t kMaxSize = 1 << 16;  // of an image's side
 constexpr std::int64_t kMaxTokens = 1 << 20;
 
-// Returns the id of a built-in model, or the path of a Hugging Face config.
+// Returns the id of a built-in model, a name on the hub, or the path of a Hugging Face config.
 std::string read_model(const Node& model, const std::filesystem::path& directory,
                        const std::vector<std::string>& ids) {
   if (!model.text().empty() && std::ranges::count(ids, as_id(model.text())) == 0) {
@@ -25,6 +25,7 @@ std::string read_model(const Node& model, const std::filesystem::path& directory
       return config->lexically_normal().string();
     }
   }
+  if (is_hub_name(model.text(), directory)) return model.text();
   if (!names_a_file(model.text())) return one_of(model, "model", ids);
   if (!model.text().ends_with(".yaml")) static_cast<void>(existing_file(model, directory));
   model.fail(fmt::format(
@@ -35,7 +36,7 @@ std::string read_model(const Node& model, const std::filesystem::path& directory
 WorkloadConfig read_workload(const Node& node, const std::filesystem::path& directory,
                              const ConfigVocabulary& vocabulary) {
   node.allow_keys(
-      {"model", "batch", "image_size", "sequence_length", "arithmetic", "profile", "file"});
+      {"model", "batch", "image_size", "sequence_length", "arithmetic", "lora", "profile", "file"});
   WorkloadConfig workload;
   const auto model = node.find("model");
   const auto profile = node.find("profile");
@@ -55,6 +56,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
     if (auto length = node.find("sequence_length")) {
       workload.sequence_length = length->as_integer(1, kMaxTokens);
     }
+    if (auto rank = node.find("lora")) workload.lora = rank->as_integer(1, kMaxLoraRank);
     if (auto arithmetic = node.find("arithmetic")) {
       workload.arithmetic = one_of(*arithmetic, "arithmetic", {"fp32", "tf32", "bf16", "fp16"});
     }

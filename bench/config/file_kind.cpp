@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/config/file_kind.hpp"
 
+#include "bench/config/choices.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 #include <initializer_list>
 #include <map>
 #include <mutex>
@@ -13,6 +15,9 @@
 
 namespace mergewise {
 namespace {
+
+// A classifier's config may name 20,000 classes.
+constexpr ParseLimits kHuggingFaceLimits{Bytes{16} << 20};
 
 struct FileKind {
   const char* what;
@@ -54,7 +59,9 @@ std::string kind_of_file(const Node& root) {
     return std::any_of(keys.begin(), keys.end(),
                        [&](const char* key) { return root.find(key).has_value(); });
   };
-  if (has({"model_type", "architectures"}) && !has({"tensors", "workloads"})) return "hugging_face";
+  if (has({"model_type", "architectures", "_class_name", "architecture", "peft_type"}) &&
+      !has({"tensors", "workloads"}))
+    return "hugging_face";
   const bool simulates = has({"clusters", "accelerators", "bandwidths_gbps", "compressor_costs"});
   const bool runs = has({"device", "collective", "compute", "link", "iterations", "budget"});
   if (!root.find("workloads") || simulates == runs) return "";
@@ -79,19 +86,22 @@ void reject_other_kind(const Node& root, std::string_view expected) {
 std::optional<std::filesystem::path> hugging_face_config(const std::filesystem::path& path) {
   std::error_code unreadable;
   if (std::filesystem::is_directory(path, unreadable)) {
-    if (std::filesystem::exists(path / "config.json", unreadable)) return path / "config.json";
+    for (const char* name : {"config.json", "adapter_config.json", "model_index.json"}) {
+      if (std::filesystem::exists(path / name, unreadable)) return path / name;
+    }
     throw InputError(
         fmt::format("the directory '{}' has no config.json, expected that of a Hugging Face model: "
                     "name the model's own directory, or a file",
                     excerpt(path.string(), path.string().size())));
   }
+  const ParseLimits limits = path.filename() == "config.json" ? kHuggingFaceLimits : kConfigLimits;
   // A pipe can be read only once, and a larger file is a model file.
   if (!std::filesystem::is_regular_file(path, unreadable) ||
       as_id(path.extension().string()) != ".json" ||
-      std::filesystem::file_size(path, unreadable) > kConfigLimits.max_bytes) {
+      static_cast<Bytes>(std::filesystem::file_size(path, unreadable)) > limits.max_bytes) {
     return std::nullopt;
   }
-  const Node root = parse_file(path, kConfigLimits);
+  const Node root = parse_hugging_face_config(path);
   const std::string kind = kind_of_file(root);
   const bool by_name =
       kind.empty() && path.filename() == "config.json" && !(root.is_map() && root.find("tensors"));
@@ -120,6 +130,41 @@ std::optional<ShapesFile> shapes_file(const std::filesystem::path& path) {
   if (!times || as_id(times->text()) != "shapes") return std::nullopt;
   const auto batch = root->find("batch");
   return ShapesFile{*root, batch ? batch->as_integer(1, std::int64_t{1} << 20) : 1};
+}
+
+Node parse_hugging_face_config(const std::filesystem::path& file) {
+  std::string text = read_file(file, kHuggingFaceLimits);
+  // Python writes this word, although JSON lacks it. A number of the same length keeps the columns.
+  constexpr std::string_view kWord = "Infinity";
+  for (auto at = text.find(kWord); at != std::string::npos; at = text.find(kWord, at + 1)) {
+    if (at > 0 && text[at - 1] != '"') text.replace(at, kWord.size(), "1.00e300");
+  }
+  return parse_text(text, file.string(), kHuggingFaceLimits);
+}
+
+bool is_hub_name(const std::string& text, const std::filesystem::path& directory) {
+  const auto is_part = [](const std::string& part) {
+    return !part.empty() && part.front() != '.' && std::ranges::all_of(part, [](unsigned char c) {
+      return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
+    });
+  };
+  const auto slash = text.find('/');
+  if (slash == std::string::npos) return false;
+  const std::string name = text.substr(slash + 1);
+  std::error_code unreadable;
+  return is_part(text.substr(0, slash)) && is_part(name) && !names_a_file(name) &&
+         !std::filesystem::exists(directory / text, unreadable);
+}
+
+bool names_a_hugging_face_model(const std::string& text) {
+  return is_hub_name(text) || hugging_face_config(text);
+}
+
+void reject_lora_for_file(const std::string& file) {
+  throw InputError(
+      fmt::format("LoRA cannot be added to the model file {}: name the model's config instead, or "
+                  "write the file with `mergewise export --shapes --lora R`",
+                  file));
 }
 
 }  // namespace mergewise

@@ -7,6 +7,7 @@
 
 #include <filesystem>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace mergewise {
@@ -16,9 +17,10 @@ namespace mergewise {
 /// as "profile" in "mergewise/profile/1".
 void reject_other_kind(const Node& root, std::string_view expected);
 
-/// Returns the Hugging Face config that `path` is, or that the directory `path` holds. Returns
-/// nothing for any other file, and for a path that does not exist. Throws InputError for a
-/// directory without a config.json, and for a .json file that is no JSON.
+/// Returns the Hugging Face config that `path` is, or that the directory `path` holds. It may be
+/// one of Transformers, Diffusers, timm or peft. Returns nothing for any other file, and for a path
+/// that does not exist. Throws InputError for a directory without a config, and for a .json file
+/// that is no JSON.
 [[nodiscard]] std::optional<std::filesystem::path> hugging_face_config(
     const std::filesystem::path& path);
 
@@ -30,5 +32,18 @@ struct ShapesFile {
 /// Returns nothing for any other file, and for a path that is no regular file. The same contents
 /// are parsed only once in a row. Any thread may call it. Throws InputError for a syntax error.
 [[nodiscard]] std::optional<ShapesFile> shapes_file(const std::filesystem::path& path);
+
+/// Parses a config as Python writes it. Throws as parse_file() does.
+[[nodiscard]] Node parse_hugging_face_config(const std::filesystem::path& file);
+
+/// Returns whether `text` has the form OWNER/NAME, and is no path that exists below `directory`.
+[[nodiscard]] bool is_hub_name(const std::string& text,
+                               const std::filesystem::path& directory = {});
+
+/// Returns whether `text` is a name on the hub or a config. Throws as hugging_face_config() does.
+[[nodiscard]] bool names_a_hugging_face_model(const std::string& text);
+
+/// Throws the InputError for a LoRA rank that was given with a model file.
+[[noreturn]] void reject_lora_for_file(const std::string& file);
 
 }  // namespace mergewise

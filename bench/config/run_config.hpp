@@ -48,11 +48,13 @@ struct ConfigVocabulary {
   std::function<std::string(const std::string&)> accelerator_id{};
 };
 
+inline constexpr std::int64_t kMaxLoraRank = 4096;
+
 /// One entry of a config's `workloads`: `{model: resnet50, batch: 64}`, `{profile: FILE}` or
 /// `{file: MODEL.yaml}`. Exactly one of `model`, `profile` and `file` is set. The config's paths
 /// are relative to its directory, and are stored here as absolute paths.
 struct WorkloadConfig {
-  std::string model;            ///< The id of a built-in model, or a Hugging Face config.
+  std::string model;            ///< A built-in id, a Hugging Face config or a name on the hub.
   std::int64_t batch = 0;       ///< The batch size. It is at least 1 with `model`, and otherwise 0.
   std::int64_t image_size = 0;  ///< The side of an image in pixels. 0 selects the model's default.
   std::int64_t sequence_length = 0;  ///< In tokens. 0 selects the model's default.
@@ -61,6 +63,7 @@ struct WorkloadConfig {
   /// The precision that the modeled layer times of `model` assume: "fp32", "tf32" or "bf16". An
   /// empty string selects the default.
   std::string arithmetic{};
+  std::int64_t lora = 0;  ///< The rank of LoRA adapters on the linear layers. 0 adds none.
   friend bool operator==(const WorkloadConfig&, const WorkloadConfig&) = default;
 };
 

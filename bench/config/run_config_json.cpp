@@ -17,6 +17,7 @@ json workload_json(const WorkloadConfig& workload) {
   if (workload.image_size > 0) object["image_size"] = workload.image_size;
   if (workload.sequence_length > 0) object["sequence_length"] = workload.sequence_length;
   if (!workload.arithmetic.empty()) object["arithmetic"] = workload.arithmetic;
+  if (workload.lora > 0) object["lora"] = workload.lora;
   return object;
 }
 

@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <cerrno>
+
 namespace mergewise {
 namespace {
 
@@ -16,6 +18,15 @@ std::filesystem::path program_directory() { return program_file().parent_path().
 std::filesystem::path program_file() {
   std::error_code ignored;
   return std::filesystem::read_symlink("/proc/self/exe", ignored);
+}
+
+std::vector<std::filesystem::path> python_command_directories() {
+  // The wheel's launcher script is next to mergewise-report, and passes its own path as argv[0].
+  std::vector<std::filesystem::path> directories{
+      std::filesystem::path(program_invocation_name).parent_path(), program_file().parent_path()};
+  if (!source_directory().empty()) directories.push_back(source_directory() / ".venv/bin");
+  std::erase(directories, "");
+  return directories;
 }
 
 std::filesystem::path configs_directory() {

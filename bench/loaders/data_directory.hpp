@@ -3,6 +3,7 @@
 #pragma once
 
 #include <filesystem>
+#include <vector>
 
 namespace mergewise {
 
@@ -10,6 +11,9 @@ namespace mergewise {
 [[nodiscard]] std::filesystem::path program_file();
 /// Returns the checkout that the binary was built from. It is empty in an installed binary.
 [[nodiscard]] std::filesystem::path source_directory();
+/// Returns where mergewise-report and mergewise-export may be installed, apart from PATH. The
+/// checkout's environment comes last.
+[[nodiscard]] std::vector<std::filesystem::path> python_command_directories();
 
 /// Returns the directory that contains accelerators/ and clusters/. It is
 /// ../share/mergewise/configs relative to the binary, or else configs/ in the checkout. Throws

@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/resolve_model.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/strategies/registry.hpp"
@@ -179,7 +180,7 @@ void keep_plannable(ProfileCases& cases, const Profile& profile) {
 LoadedWorkload load_as_given(const WorkloadConfig& config, const std::string& accelerator) {
   if (!config.file.empty()) return {load_user_model(config.file).workload, {}};
   if (!config.profile.empty()) return from_profile(config.profile);
-  const Model model = build_model(config.model, {config.image_size, config.sequence_length});
+  const Model model = load_model(config);
   LoadedWorkload loaded{
       make_workload(model, config.batch, load_accelerator(accelerator, accelerators_directory()),
                     config.arithmetic),

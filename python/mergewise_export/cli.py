@@ -10,10 +10,11 @@ import sys
 import traceback
 from pathlib import Path
 
-from mergewise_export import __version__, training
+from mergewise_export import __version__, binary_requests, shapes_command, training
 from mergewise_export.command_line import Parser, fit_to_standard_error
 from mergewise_export.errors import ExportError, UsageError, describe, some, told_as
 from mergewise_export.grad_dtype import TORCH_NAMES, grad_dtype_of
+from mergewise_export.inputs import inputs_of
 from mergewise_export.output import InputWatch, output_path
 from mergewise_export.passes import CudaClock, HostClock, Trainer, sparse_names
 from mergewise_export.summary import summary
@@ -21,7 +22,6 @@ from mergewise_export.times import summarise
 from mergewise_export.tokens import advice_on_tokens
 from mergewise_export.user_model import check_name, to_yaml
 
-IMAGES = (3, 224, 224)
 # Inputs, targets and the factory's weights are the same at every call.
 SEED = 1
 # The largest that a model file may have.
@@ -29,7 +29,13 @@ MAX_BATCH = 1 << 20
 
 
 def main(arguments=None):
-    options = _parser().parse(sys.argv[1:] if arguments is None else arguments)
+    words = list(sys.argv[1:] if arguments is None else arguments)
+    if words[:1] == [binary_requests.COMMAND]:
+        return binary_requests.answer(words[1], _parser().parse(words[2:]))
+    parser = _parser()
+    options = parser.parse(words)
+    if not (options.batch or options.shapes):
+        parser.error("the following arguments are required: --batch (or --shapes)")
     try:
         _export(options)
         return 0
@@ -47,18 +53,26 @@ def _parser():
         prog="mergewise-export",
         description="Times the forward and backward passes of a PyTorch model and writes a Mergewise model file. "
         "The file lists the gradient tensors in the order in which they become ready, with their times. "
+        "With --shapes it records the layers' shapes instead, which needs no GPU and no weights. "
         "`mergewise export` and `mergewise-export` are the same.",
         examples=[
             ("Write resnet18.yaml", "mergewise export --model torchvision.models:resnet18 --batch 32"),
             ("Time the model that build() of my.py returns, on inputs from batch()",
              "mergewise export --model my:build --inputs my:batch --batch 8 -o my.yaml"),
+            ("Record its shapes, for any GPU and batch size",
+             "mergewise export --shapes --model my:build --inputs my:batch -o my.yaml"),
         ],
         epilog="Exit codes: 0 success, 2 bad usage, 3 a training pass failed.",
     )
     add = parser.add_argument
-    add("--model", required=True, metavar="MODULE:FACTORY", help="model factory, e.g. torchvision.models:resnet18")
+    add("--model", required=True, metavar="MODULE:FACTORY", help="model factory, e.g. torchvision.models:resnet18; "
+        "with --shapes also a config of Transformers, Diffusers, timm or peft, or OWNER/NAME on the Hugging Face hub")
     add("--kwargs", type=_json_object, default={}, metavar="JSON", help="its arguments, e.g. '{\"num_classes\": 10}'")
-    add("--batch", type=_batch, required=True, metavar="N", help="batch size per rank")
+    add("--batch", type=_batch, metavar="N", help="batch size per rank (required without --shapes)")
+    add("--shapes", action="store_true", help="record layer shapes instead of times")
+    add("--lora", type=_positive, metavar="N", help="with --shapes: train only LoRA adapters of this rank")
+    add("--sequence-length", type=_positive, metavar="N", help="with --shapes: tokens in a config's default inputs")
+    add("--image-size", type=_positive, metavar="N", help="with --shapes: side of an image in those inputs")
     add("--input-shape", type=_shape, metavar="D,D,..", help="shape of one sample (default: 3,224,224)")
     add("--input-dtype", choices=["float", "long"], help="random numbers (default) or token ids, which need --vocab")
     add("--vocab", type=_positive, metavar="N", help="vocabulary size: token ids are 0 to N-1")
@@ -75,7 +89,8 @@ def _parser():
         type=str.lower,
         help="convert the model, and so its gradients, to this dtype (default: no conversion)",
     )
-    add("--device", metavar="DEVICE", help="device: cpu, cuda or cuda:N (default: cuda if available)")
+    add("--device", metavar="DEVICE", help="device: cpu, cuda or cuda:N (default: cuda if available; "
+        "--shapes uses fake tensors unless you name one)")
     add("--threads", type=_positive, metavar="N", help="CPU threads (default: PyTorch's own setting)")
     add("--passes", type=_positive, default=10, metavar="N", help="measured passes (default: 10)")
     add("--warmup", type=_positive, default=3, metavar="N", help="warm-up passes (default: 3)")
@@ -112,7 +127,8 @@ def _json_object(text):
 
 def _export(options):
     _check_inputs(options)
-    name = options.name or options.model.rpartition(":")[2]
+    source = shapes_command.library_source(options)
+    name = shapes_command.model_name(options, source)
     check_name(name, "--name")
     output = output_path(options.output, name)
     if options.output and options.output.endswith("/"):
@@ -121,7 +137,10 @@ def _export(options):
     _check_output(output)
     # What the user's own code prints must not get into the file.
     with contextlib.redirect_stdout(sys.stderr):
-        text, report = _measure(options, name, InputWatch(output))
+        if options.shapes:
+            text, report = shapes_command.export(options, source, output)
+        else:
+            text, report = _measure(options, name, InputWatch(output))
     try:
         if output == "-":
             sys.stdout.write(text)
@@ -165,7 +184,7 @@ def _measure(options, name, input_watch):
     torch.manual_seed(SEED)
     model = training.build_model(torch, options.model, options.kwargs, device, options.grad_dtype)
     grad_dtype = grad_dtype_of(model)
-    inputs = _inputs(torch, options, device, grad_dtype)
+    inputs = inputs_of(torch, options, options.batch, device, grad_dtype)
     loss = training.find("--loss", options.loss) if options.loss else training.DefaultLoss(torch)
     clock = CudaClock(torch) if device.type == "cuda" else HostClock()
     trainer = Trainer(torch, model, inputs, loss, clock)
@@ -199,16 +218,6 @@ def _source(torch, device, passes):
     if device.type == "cpu":
         parts.append(_count(torch.get_num_threads(), "thread"))
     return ", ".join([*parts, f"median of {_count(passes, 'pass')}"])
-
-
-def _inputs(torch, options, device, grad_dtype):
-    if options.inputs:
-        return training.user_inputs(torch, options.inputs, options.batch, device)
-    shape = options.input_shape or IMAGES
-    with told_as(UsageError, f"making {options.batch} inputs of {list(shape)}"):
-        if options.input_dtype == "long":
-            return training.random_tokens(torch, options.batch, shape, options.vocab, device)
-        return training.random_images(torch, options.batch, shape, device, grad_dtype)
 
 
 def _warnings(times, passes, parameters, sparse, loss):

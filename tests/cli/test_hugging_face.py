@@ -2,11 +2,22 @@
 """A Hugging Face config is a model wherever a built-in one is."""
 
 import json
+import math
+import sys
 
 import pytest
 from hugging_face_configs import CONFIGS, write_config
 
 LLAMA = CONFIGS["Llama-3-8B"]
+
+
+@pytest.fixture(autouse=True)
+def python_without_packages(tmp_path, monkeypatch):
+    python = tmp_path / "python"
+    python.write_text(f'#!/bin/sh\nexec "{sys.executable}" -S -E "$@"\n')
+    python.chmod(0o755)
+    monkeypatch.setenv("MERGEWISE_PYTHON", str(python))
+    monkeypatch.setenv("MERGEWISE_CACHE", str(tmp_path / "cache"))
 
 
 @pytest.mark.parametrize(("name", "parameters"), [
@@ -40,10 +51,13 @@ def test_flags_and_configs_take_the_file_or_its_directory(program, tmp_path, mon
 
 
 @pytest.mark.parametrize(("changes", "words"), [
-    ({"model_type": "gemma2", "architectures": ["Gemma2ForCausalLM"]}, ["'Gemma2ForCausalLM'", "mergewise export"]),
-    ({"model_type": "t5", "architectures": []}, ["'t5'", "mergewise export"]),
-    ({"architectures": ["LlamaForSequenceClassification"]}, ["'LlamaForSequenceClassification'", "mergewise export"]),
-    ({"model_type": "mixtral", "num_local_experts": 8}, ["'mixtral' is a mixture of experts", "mergewise export"]),
+    ({"model_type": "gemma2", "architectures": ["Gemma2ForCausalLM"]}, ["'Gemma2ForCausalLM'", "pip install"]),
+    ({"model_type": "t5", "architectures": []}, ["'t5'", "MERGEWISE_PYTHON"]),
+    ({"architectures": ["LlamaForSequenceClassification"]}, ["'LlamaForSequenceClassification'", "transformers"]),
+    ({"num_local_experts": 8}, ["a mixture of experts", "mergewise export"]),
+    ({"model_type": "mamba2", "time_step_limit": [0, math.inf]}, ["'mamba2' is not built in"]),
+    ({"model_type": "vit", "id2label": dict.fromkeys(range(22000), "x" * 60)}, ["'vit' is not built in"]),
+    ({"model_type": None, "architectures": None, "_class_name": "UNet2DModel"}, ["'UNet2DModel'", "diffusers"]),
     ({"quantization_config": {"bits": 4}}, ["quantization_config"]), ({"hidden_act": "prelu"}, ["'prelu'"]),
     ({"model_type": None, "architectures": None}, ["no `model_type`"]),
     ({"num_key_value_heads": 5}, ["a multiple of `num_key_value_heads`"]), ({"hidden_size": 4097}, ["a multiple"]),
@@ -52,6 +66,25 @@ def test_what_cannot_be_built_is_rejected_by_name(program, tmp_path, changes, wo
     done = program.run("simulate", "--model", write_config(tmp_path, {**LLAMA, **changes}), "--cluster", "h100_nvlink",
                        "--ranks", 8, "-o", tmp_path / "out")
     assert done.returncode == 2 and all(word in done.stderr for word in [*words, "config.json:"]), done.stderr
+
+
+def test_without_peft_an_adapter_is_ignored_with_a_warning_but_the_flag_is_not(program, tmp_path):
+    (write_config(tmp_path, CONFIGS["GPT-2"]) / "adapter_config.json").write_text('{"peft_type": "LORA"}')
+    flags = ["simulate", "--model", tmp_path, "--gpu", "a100", "--ranks", 2, "-o", tmp_path / "out"]
+    done = program.run(*flags)
+    assert done.returncode == 0 and done.stderr.count("full training and not LoRA") == 1 and "peft" in done.stderr
+    assert "not LoRA" in (tmp_path / "out/result.json").read_text()
+    done = program.run(*flags, "--lora", 8)
+    assert done.returncode == 2 and "pip install torch transformers peft" in done.stderr
+
+
+@pytest.mark.parametrize(("script", "code", "words"), [
+    (None, 2, "which is no program"), ("echo broken >&2", 2, "('broken')"), ("kill -9 $$", 3, "by signal 9")])
+def test_a_broken_python_gets_one_sentence(program, tmp_path, script, code, words):
+    (tmp_path / "python").write_text(f"#!/bin/sh\n{script}\n")
+    (tmp_path / "python").chmod(0o755 if script else 0o644)
+    done = program.run("describe", "gpt2", "--lora", 8)
+    assert done.returncode == code and words in done.stderr and done.stderr.count("\n") == 1, done.stderr
 
 
 def test_a_directory_needs_a_config(program, tmp_path):

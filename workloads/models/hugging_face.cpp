@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "workloads/models/hugging_face.hpp"
 
+#include "bench/config/file_kind.hpp"
 #include "bench/config/node.hpp"
 #include "bench/core/text.hpp"
 #include "workloads/models/families.hpp"
@@ -41,10 +42,14 @@ constexpr std::array<Architecture, 7> kArchitectures{{
     {"bert", "BertForMaskedLM", kBertBase},
 }};
 
-[[noreturn]] void reject_model(const Node& node, const std::string& what,
-                               std::string_view expected) {
-  node.fail(fmt::format("{}, expected {}: make a model file of it with `mergewise export`", what,
-                        expected));
+// The config may be valid, but only its own library can build the model.
+class NotBuiltIn : public InputError {
+ public:
+  using InputError::InputError;
+};
+
+[[noreturn]] void reject_model(const Node& node, const std::string& what) {
+  throw NotBuiltIn(fmt::format("{}: {} is not built in", node.where(), what));
 }
 
 // Transformers writes null for what is not set.
@@ -87,38 +92,43 @@ const Architecture& architecture_of(const Node& config) {
   const auto type = find_set(config, "model_type");
   const auto name = class_of(config);
   if (!type && !name) {
+    for (const char* key : {"_class_name", "architecture", "peft_type"}) {
+      if (const auto other = find_set(config, key))
+        reject_model(*other, "'" + excerpt(other->text()) + "'");
+    }
     config.fail(
-        "there is no `model_type`, expected a config.json as Transformers saves it: add that key");
+        "there is no `model_type`, expected a config as Transformers, Diffusers or timm save it: "
+        "give other models to `mergewise export --shapes`");
   }
   const Node& where = name ? *name : *type;
   std::string label = fmt::format("'{}'", excerpt(where.text()));
   if (name && type) label += fmt::format(" of type '{}'", excerpt(type->text()));
-  for (const char* key : {"num_local_experts", "num_experts", "n_routed_experts"}) {
-    const auto experts = find_set(config, key);
-    if (experts && experts->as_integer(0) > 1) {
-      reject_model(*experts, label + " is a mixture of experts", "a dense model");
-    }
-  }
-  std::vector<std::string> names;
   for (const Architecture& known : kArchitectures) {
     // The first configs of Llama spell it LLaMA.
     if ((!type || type->text() == known.model_type) &&
         (!name || as_id(name->text()) == as_id(known.name))) {
       return known;
     }
-    names.emplace_back(known.name);
   }
-  reject_model(where, "the architecture " + label + " is not built in", "one of " + join(names));
+  reject_model(where, "the architecture " + label);
 }
 
 // Each of these keys gives a known architecture other parameters.
 void reject_variants(const Node& config) {
+  for (const char* key : {"num_local_experts", "num_experts", "n_routed_experts"}) {
+    const auto experts = find_set(config, key);
+    if (experts && experts->as_integer(0) > 1) {
+      experts->fail(
+          fmt::format("`{}` makes this a mixture of experts, but its class in Transformers is "
+                      "dense: give your own code to `mergewise export --shapes`",
+                      key));
+    }
+  }
   if (const auto quantization = find_set(config, "quantization_config")) {
-    reject_model(*quantization, "the model has a `quantization_config`",
-                 "weights that are all trained");
+    reject_model(*quantization, "a model with a `quantization_config`");
   }
   if (flag_or(config, "add_cross_attention", false)) {
-    reject_model(config.at("add_cross_attention"), "`add_cross_attention` is true", "false");
+    reject_model(config.at("add_cross_attention"), "a model with `add_cross_attention`");
   }
 }
 
@@ -130,10 +140,7 @@ std::int64_t tensors_of_activation(const Node& function) {
       {"quick_gelu", 3}, {"gelu_new", 5}, {"gelu_fast", 8}};
   const auto found = kTensors.find(function.text());
   if (found != kTensors.end()) return found->second;
-  reject_model(
-      function,
-      fmt::format("the activation function '{}' is not built in", excerpt(function.text())),
-      "one such as silu, gelu or relu");
+  reject_model(function, fmt::format("the activation function '{}'", excerpt(function.text())));
 }
 
 void require_multiple(const Node& config, const char* key, std::int64_t value, const char* of,
@@ -200,14 +207,12 @@ LlamaOptions llama_options(const Node& config, const Architecture& architecture,
 BertOptions bert_options(const Node& config, const Architecture& architecture,
                          const TransformerSize& size) {
   if (!size.tied) {
-    reject_model(config.at("tie_word_embeddings"), "this BERT has no `tie_word_embeddings`",
-                 "true");
+    reject_model(config.at("tie_word_embeddings"), "a BERT without `tie_word_embeddings`");
   }
   const auto positions = find_set(config, "position_embedding_type");
   if (positions && positions->text() != "absolute") {
     reject_model(*positions,
-                 fmt::format("`position_embedding_type` is '{}'", excerpt(positions->text())),
-                 "'absolute'");
+                 fmt::format("the `position_embedding_type` '{}'", excerpt(positions->text())));
   }
   return {.segments = size_or(config, "type_vocab_size", 2, kMostWords),
           .next_sentence = architecture.name == "BertForPreTraining"};
@@ -228,7 +233,7 @@ std::string hugging_face_name(const std::filesystem::path& file) {
 }
 
 Model hugging_face_model(const std::filesystem::path& file, const ModelArguments& arguments) {
-  const Node config = parse_file(file, kConfigLimits);
+  const Node config = parse_hugging_face_config(file);
   const Architecture& architecture = architecture_of(config);
   reject_variants(config);
   const std::string name = hugging_face_name(file);
@@ -245,6 +250,16 @@ Model hugging_face_model(const std::filesystem::path& file, const ModelArguments
   model.trains_in_bf16 = true;
   model.from_config = true;
   return model;
+}
+
+std::string why_not_built_in(const std::filesystem::path& file) {
+  try {
+    // Every model has a first position, whatever its default length is.
+    static_cast<void>(hugging_face_model(file, {.sequence_length = 1}));
+    return "";
+  } catch (const NotBuiltIn& error) {
+    return error.what();
+  }
 }
 
 }  // namespace mergewise

@@ -18,4 +18,8 @@ namespace mergewise {
 [[nodiscard]] Model hugging_face_model(const std::filesystem::path& file,
                                        const ModelArguments& arguments);
 
+/// Returns the place and the feature for which a config needs the exporter, or "" if
+/// hugging_face_model() builds it. Throws InputError for an invalid config.
+[[nodiscard]] std::string why_not_built_in(const std::filesystem::path& file);
+
 }  // namespace mergewise

@@ -97,6 +97,7 @@ std::string assumptions_of(const Simulation& simulation, const SimulatedWorkload
         "The layer times were measured during communication, so no slowdown is added.");
   }
   sentences.push_back(trained_text(workload));
+  sentences.push_back(workload.model_warning);
   if (workload.model && workload.model->recorded)
     sentences.push_back(join(workload.model->recorded->assumptions, " "));
   std::erase(sentences, "");

@@ -42,7 +42,8 @@ struct SimulatedWorkload {
   /// The shapes of a built-in model or a Hugging Face config. Without them, activations are
   /// unknown.
   std::shared_ptr<const Model> model{};
-  std::string model_id{};  ///< what build_model() takes to build it with another input
+  std::string model_id{};       ///< what build_model() takes to build it with another input
+  std::string model_warning{};  ///< what the model lacks of the user's job
   MemoryConfig memory{};
   bool unfitted = false;  ///< whether the GPU of modeled layer times was fitted to no published run
 

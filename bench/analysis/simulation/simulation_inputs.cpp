@@ -11,6 +11,7 @@
 #include "bench/loaders/data_directory.hpp"
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/loaders/profile_cases.hpp"
+#include "bench/loaders/resolve_model.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "workloads/segments.hpp"
@@ -186,8 +187,7 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
                                         const SimulateConfig& config,
                                         const Accelerators& accelerators) {
   if (workload.model.empty()) return {with_own_times(workload, config)};
-  const auto model = std::make_shared<const Model>(
-      build_model(workload.model, {workload.image_size, workload.sequence_length}));
+  const auto model = std::make_shared<const Model>(load_model(workload));
   std::vector<SimulatedWorkload> on_each;
   for (const auto& [accelerator, networks] : accelerators) {
     const Accelerator device = load_accelerator(accelerator, accelerators_directory());
@@ -204,7 +204,8 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
     on_each.back().arithmetic = in_arithmetic(device, *model, modeled.arithmetic).arithmetic;
     on_each.back().sequence_length = model->sequence_length();
     on_each.back().model = model;
-    on_each.back().model_id = workload.model;
+    on_each.back().model_id = resolve_model(workload).id;
+    on_each.back().model_warning = resolve_model(workload).warning;
   }
   return on_each;
 }

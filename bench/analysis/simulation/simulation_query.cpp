@@ -35,6 +35,7 @@ void check_flag(std::string_view flag, const std::vector<Value>& values, std::st
     if (std::count(values.begin(), values.end(), value) > 1) {
       throw InputError(fmt::format("{}: '{}' is given twice, expected once", flag, excerpt(text)));
     }
+    if (flag == "--model" && is_hub_name(text)) continue;
     std::error_code unreadable;
     if (names_a_file(text) && !std::filesystem::exists(text, unreadable)) {
       throw InputError(fmt::format("{}: there is no file '{}', expected a file or an id such as {}",
@@ -46,7 +47,7 @@ void check_flag(std::string_view flag, const std::vector<Value>& values, std::st
 std::string short_name_of(const std::string& id) {
   std::error_code unreadable;
   const bool is_directory = std::filesystem::is_directory(id, unreadable);
-  return hugging_face_name(is_directory ? id + "/config.json" : id);
+  return hugging_face_name(is_directory || is_hub_name(id) ? id + "/config.json" : id);
 }
 
 // Returns a name for the result's directory, such as "resnet50-aws_p4d-64".
@@ -55,6 +56,7 @@ std::string query_name(const SimulationQuery& query) {
   for (const auto* ids : {&query.models, &query.clusters}) {
     for (const std::string& id : *ids) parts.push_back(as_id(short_name_of(id)));
   }
+  if (query.lora > 0) parts.push_back(fmt::format("lora{}", query.lora));
   if (query.clusters.empty() && !query.accelerator.empty()) {
     parts.push_back(
         std::filesystem::path(accelerator_id(query.accelerator, accelerators_directory()))
@@ -71,11 +73,13 @@ std::string query_name(const SimulationQuery& query) {
 
 nlohmann::json query_workload(const std::string& model, const SimulationQuery& query) {
   const auto shapes = names_a_file(model) ? shapes_file(model) : std::nullopt;
-  if (shapes || !names_a_file(model) || hugging_face_config(model)) {
+  if (shapes || !names_a_file(model) || names_a_hugging_face_model(model)) {
     nlohmann::json workload{{"model", model}, {"batch", shapes ? shapes->batch : 1}};
     if (query.batch > 0) workload["batch"] = query.batch;
     if (query.sequence_length > 0) workload["sequence_length"] = query.sequence_length;
     if (!query.arithmetic.empty()) workload["arithmetic"] = query.arithmetic;
+    if (query.image_size > 0) workload["image_size"] = query.image_size;
+    if (query.lora > 0) workload["lora"] = query.lora;
     return workload;
   }
   const auto reject = [&](const char* flag, const char* own) {
@@ -85,6 +89,8 @@ nlohmann::json query_workload(const std::string& model, const SimulationQuery& q
   if (query.batch > 0) reject("--batch", "batch size");
   if (query.sequence_length > 0) reject("--sequence-length", "layer times");
   if (!query.arithmetic.empty()) reject("--arithmetic", "layer times");
+  if (query.image_size > 0) reject("--image-size", "layer times");
+  if (query.lora > 0) reject_lora_for_file(model);
   return {{"file", model}};
 }
 

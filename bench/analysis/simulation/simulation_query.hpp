@@ -32,6 +32,8 @@ struct SimulationQuery {
   Options ddp_options;  ///< the user's present setting of DDP or FSDP, if it is not the default
   MemoryConfig memory{};
   MeasuredSteps measured{};
+  std::int64_t image_size = 0;  ///< 0: the model's own
+  std::int64_t lora = 0;        ///< the rank of the adapters; 0: not given
   friend bool operator==(const SimulationQuery&, const SimulationQuery&) = default;
 
   /// Returns whether no flag was given.

@@ -18,8 +18,9 @@ std::string model_options(const RunConfig& config, const WorkloadConfig& workloa
   if (workload.model.empty() || workload.image_size > 0 || workload.sequence_length > 0 ||
       !workload.arithmetic.empty())
     return "--file MODEL.yaml";
-  const std::string options =
+  std::string options =
       fmt::format("--model {} --batch {}", shell_word(workload.model), workload.batch);
+  if (workload.lora > 0) options += fmt::format(" --lora {}", workload.lora);
   return config.compute.mode == "timed"
              ? options + " --accelerator " + shell_word(config.compute.accelerator)
              : options;

@@ -116,6 +116,9 @@ def as_on_a_gpu(recorder: Recorder) -> Iterator[None]:
         # Fake tensors count as finite, so that a guard against overflow does not depend on values.
         library.impl("isfinite", lambda tensor: ~(tensor.isnan() | tensor.isinf()), "AutogradCPU")
         library.impl("dropout", _dropout, "AutogradCPU")
+        if not all(map(recorder.has_values, recorder.modules[0].parameters())):
+            # Some routers convert their weights in every pass, which fake parameters do not allow.
+            stack.enter_context(mock.patch.object(torch.nn.Module, "to", lambda module, *_args, **_kwargs: module))
         for name in _FP32_UNDER_AUTOCAST:
             library.impl(name, functools.partial(_in_fp32, name), "AutocastCPU")
         # The recurrent layers of these libraries, and the fast path of frozen transformers, would hide their GEMMs.

@@ -1,0 +1,250 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes default inputs for a model of Transformers, from the arguments of its forward() and from its config."""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import inspect
+import itertools
+from typing import Any
+
+import torch
+from transformers.models.auto import modeling_auto
+
+from mergewise_export.errors import UsageError
+from mergewise_export.libraries.job import Inputs, Sizes
+from mergewise_export.libraries.packages import OWN_INPUTS
+from mergewise_export.libraries.sample import Sample, pair, setting
+from mergewise_export.shapes.fake import Fakes
+from mergewise_export.shapes.recorder import Recorder
+from mergewise_export.shapes.weights import Weights, build_without_weights
+
+# These two are the defaults of the built-in Llama and BERT.
+_DECODER_TOKENS = 8192
+_ENCODER_TOKENS = 128
+_TOKENS_WITHOUT_POSITIONS = 2048
+_RECURRENT_TOKENS = 512
+_SOURCE_TOKENS = 512
+_TARGET_TOKENS = 128
+_AUDIO_SECONDS = 10
+_FRAMES_PER_SECOND = 100
+_POSITIONS = ("max_position_embeddings", "n_positions", "max_seq_len", "context_length")
+
+
+def classes_for(task: str) -> dict[str, Any]:
+    """Returns the name of the class, or several, by `model_type`."""
+    return getattr(modeling_auto, f"MODEL_FOR_{task}_MAPPING_NAMES", {})
+
+
+def default_inputs(model_class: Any, config: Any, sizes: Sizes) -> list[Inputs]:
+    """A language model that also reads images gets one, and text alone as the second choice."""
+    plain = _Signature(model_class, config, sizes)
+    if not plain.has_optional_media:
+        return [plain.inputs()]
+    choices = []
+    with_image = _Signature(model_class, config, sizes)
+    if with_image.add_image_in_text():
+        choices.append(with_image.inputs())
+        if sizes.image_size or plain.arguments["pixel_values"].default is not None:
+            return choices
+    plain.sample.notes.append("It has only text, so the encoders of images or audio get no gradients.")
+    return [*choices, plain.inputs()]
+
+
+class _Signature:
+    def __init__(self, model_class: Any, config: Any, sizes: Sizes) -> None:
+        self.model_class, self.config, self.sample = model_class, config, Sample(sizes)
+        self.arguments = dict(list(inspect.signature(model_class.forward).parameters.items())[1:])
+        self.text = config.get_text_config()
+        self.vision = setting(config, "vision_config", "encoder", "encoder_config", default=config)
+        self.audio = setting(config, "audio_config", "encoder", "encoder_config", default=config)
+        self.generates = model_class.can_generate() or self.has_task("CAUSAL_LM")
+        self.image_token = setting(config, "image_token_id", "image_token_index")
+        self.image_tokens = 0
+        marks = self.image_token or setting(config, "audio_token_id", "audio_token_index")
+        self.has_optional_media = bool(marks and "input_ids" in self.arguments and self.text is not config)
+
+    def has_task(self, *tasks: str) -> bool:
+        name, tables = self.model_class.__name__, map(classes_for, tasks)
+        return any(name in ([one] if isinstance(one, str) else one) for table in tables for one in table.values())
+
+    def inputs(self) -> Inputs:
+        if "input_ids" in self.arguments:
+            self.add_text()
+        if not self.has_optional_media:
+            self.add_images()
+            self.add_audio()
+            self.add_series()
+        if "decoder_input_ids" in self.arguments:
+            self.add_target()
+        self.add_labels()
+        for name, value in (("use_cache", False), ("return_loss", True)):
+            if name in self.arguments:
+                self.sample.shared(name, value)
+        missing = [name for name, one in self.arguments.items() if name not in self.sample.makers
+                   and one.default is one.empty and one.kind is one.POSITIONAL_OR_KEYWORD]
+        if missing or not self.sample.parts:
+            raise UsageError(f"{self.model_class.__name__} takes `{[*missing, *self.arguments][0]}`, for which there "
+                             f"is no default: {OWN_INPUTS}")
+        return self.sample.inputs()
+
+    def tokens(self, length: int) -> torch.Tensor:
+        """Returns ordinary tokens and the end of a sequence, which some heads look for."""
+        special = [value for key, value in vars(self.text).items() if "token" in key]
+        tokens = torch.full([length], next(token for token in range(3, 4 + len(special)) if token not in special))
+        end = setting(self.text, "eos_token_id")
+        if isinstance(end, int) and 0 < end < setting(self.text, "vocab_size", default=0):
+            tokens[-1] = end
+        return tokens
+
+    def add_text(self) -> None:
+        positions = max(setting(self.text, *_POSITIONS, default=0), 0)
+        usual = _ENCODER_TOKENS
+        if "decoder_input_ids" in self.arguments:
+            usual = _SOURCE_TOKENS
+        elif self.generates or self.has_optional_media:
+            usual = _DECODER_TOKENS if positions else _TOKENS_WITHOUT_POSITIONS
+        if getattr(self.model_class, "_is_stateful", False):
+            # Without their GPU kernels, these layers loop over the tokens, or over chunks of them, in Python.
+            in_chunks = setting(self.text, "chunk_size", "mamba_chunk_size", "linear_key_head_dim")
+            usual = _RECURRENT_TOKENS if in_chunks else _RECURRENT_TOKENS // 8
+            self.sample.notes.append("Recurrent layers count as PyTorch's plain operators, which need far more time "
+                                     "and memory than fused kernels.")
+        length = self.sample.length(min(usual, positions or usual))
+        self.check_length(length, positions)
+        tokens = self.tokens(length)
+        if self.image_tokens:
+            if length < self.image_tokens + 2:
+                raise UsageError(f"an image takes {self.image_tokens} of the {length} tokens: raise --sequence-length")
+            tokens[0] = setting(self.config, "vision_start_token_id", default=tokens[0])
+            tokens[1:1 + self.image_tokens] = self.image_token
+        for name in self.arguments.keys() & {"mm_token_type_ids", "token_type_ids"} if self.image_token else ():
+            self.sample.repeated(name, (tokens == self.image_token).long())
+        choices = self.has_task("MULTIPLE_CHOICE")
+        self.sample.repeated("input_ids", tokens.expand(4, -1) if choices else tokens)
+        self.sample.parts.append(f"4 choices of {length} tokens" if choices else f"{length} tokens")
+
+    def check_length(self, length: int, positions: int) -> None:
+        """Fake tensors would not notice an index beyond the learned positions."""
+        if 0 < positions < length and any(
+                isinstance(module, torch.nn.Embedding) and 0 <= module.num_embeddings - positions <= 2
+                and ("position" in name or name.endswith("wpe")) for name, module in self.meta_model().named_modules()):
+            raise UsageError(f"{self.model_class.__name__} has {positions} positions, so {length} tokens do not fit: "
+                             "lower --sequence-length")
+
+    def add_target(self) -> None:
+        positions = setting(self.text, "max_target_positions", *_POSITIONS, default=0)
+        length = min(_TARGET_TOKENS, positions or _TARGET_TOKENS)
+        if "input_ids" not in self.arguments:
+            length = self.sample.length(length)
+            self.check_length(length, positions)
+        if self.generates or "labels" not in self.arguments:
+            self.sample.repeated("decoder_input_ids", self.tokens(length))
+            self.sample.parts.append(f"{length} target tokens")
+
+    def add_labels(self) -> None:
+        makers = self.sample.makers
+        tokens = makers.get("decoder_input_ids") or makers.get("input_ids")
+        if tokens and "labels" in self.arguments and (self.generates or self.has_task("MASKED_LM")):
+            makers["labels"] = tokens
+        elif tokens and "next_sentence_label" in self.arguments:
+            makers["labels"] = tokens
+            self.sample.repeated("next_sentence_label", 0)
+
+    def add_images(self) -> None:
+        if "grid_thw" in self.arguments:
+            self.add_patches(next(iter(self.arguments)), "grid_thw")
+            return
+        name = next((name for name in ("pixel_values", "pixel_values_videos") if name in self.arguments), None)
+        if name is None:
+            return
+        usual = 640 if setting(self.config, "num_queries") else 512 if self.has_task("SEMANTIC_SEGMENTATION") else 224
+        if usual == 224:
+            usual = setting(setting(self.vision, "backbone_config"), "image_size", default=usual)
+        size = self.sample.image(setting(self.vision, "image_size", "crop_size", "img_size", default=usual))
+        channels = setting(self.vision, "num_channels", default=3)
+        if frames := setting(self.vision, "num_frames", "frames_per_clip"):
+            self.sample.floats(name, frames, channels, *size, what="a video")
+        else:
+            self.sample.floats(name, channels, *size, what="an image")
+
+    def add_patches(self, name: str, grid_name: str) -> int:
+        """Adds an image as the flat patches that Qwen-VL and its relatives take. Returns the number of its tokens."""
+        patch, merge = pair(self.vision.patch_size)[0], setting(self.vision, "spatial_merge_size", default=1)
+        side: int = max(round(self.sample.image(448)[0] / (patch * merge)), 1) * merge
+        width = 3 * setting(self.vision, "temporal_patch_size", default=1) * patch ** 2
+        self.sample.makers[name] = lambda batch: torch.randn(batch * side ** 2, width)
+        self.sample.repeated(grid_name, [1, side, side])
+        self.sample.parts.append(f"an image of 3 x {side * patch} x {side * patch}")
+        return int(side // merge) ** 2
+
+    def add_image_in_text(self) -> bool:
+        """Adds an image whose features replace some tokens. Returns whether their number could be found."""
+        if not self.image_token or "pixel_values" not in self.arguments:
+            return False
+        if "image_grid_thw" in self.arguments and setting(self.vision, "patch_size"):
+            self.image_tokens = self.add_patches("pixel_values", "image_grid_thw")
+            return True
+        self.add_images()
+        self.image_tokens = setting(self.config, "num_query_tokens") or self.count_image_tokens()
+        return self.image_tokens > 0
+
+    def count_image_tokens(self) -> int:
+        """Tries the image whole and as tiles. Returns 0 if the model takes its images in a layout of its own."""
+        image = self.sample.batch(1)["pixel_values"].shape[1:]
+        model, fakes = self.meta_model(), Fakes()
+        Weights(model).install(torch.float32, torch.float32, fakes)
+        for with_sizes, tiles in itertools.product((False, True), ([], [1], [2], [3])):
+            if with_sizes:
+                self.sample.repeated("image_sizes", image[-2:])
+            self.sample.floats("pixel_values", *tiles, *image)
+            with contextlib.suppress(Exception), torch.no_grad(), Recorder(model, fakes):
+                features = model.get_image_features(**self.sample.batch(1))
+                return sum(part.numel() // part.shape[-1] for part in getattr(features, "pooler_output", features))
+        return 0
+
+    def add_audio(self) -> None:
+        bins = setting(self.audio, "num_mel_bins", "feature_projection_input_dim", "input_feat_per_channel",
+                       "feature_size")
+        frames = _AUDIO_SECONDS * _FRAMES_PER_SECOND
+        if "input_features" in self.arguments:
+            shape: tuple[int, ...] = frames, bins or 80
+            if setting(self.audio, "num_mel_bins") and (positions := setting(self.audio, "max_source_positions")):
+                shape = bins, 2 * positions  # Whisper's encoder takes only this length.
+            elif setting(self.audio, "spec_size"):
+                shape = 1, *shape
+            elif not bins:
+                shape = self.shape_for_first_layer(frames) or shape
+            self.sample.floats("input_features", *shape, what="audio features")
+        elif "input_values" in self.arguments and setting(self.audio, "time_stride"):
+            self.sample.floats("input_values", self.audio.max_length, bins, what="a spectrogram")
+        elif "input_values" in self.arguments:
+            rate = setting(self.audio, "sampling_rate", "sample_rate", default=16000)
+            is_codec = setting(self.audio, "audio_channels", "codebook_size")
+            channels = [setting(self.audio, "audio_channels", default=1)] if is_codec else []
+            self.sample.floats("input_values", *channels, _AUDIO_SECONDS * rate)
+            self.sample.parts.append(f"{_AUDIO_SECONDS} s of audio at {rate} Hz")
+
+    def add_series(self) -> None:
+        """Adds a time series, or the sequence of vectors that a part of a larger model takes."""
+        name = next(iter(self.arguments))
+        if name == "past_values" and setting(self.config, "num_input_channels"):
+            self.sample.floats(name, self.config.context_length, self.config.num_input_channels, what="a time series")
+        elif name in ("latents", "hidden_states", "inputs_embeds", "spectrogram") and not self.sample.parts and (
+                shape := self.shape_for_first_layer(self.sample.length(_ENCODER_TOKENS))):
+            self.sample.floats(name, *shape, what=f"`{name}`")
+
+    def shape_for_first_layer(self, length: int) -> tuple[int, ...] | None:
+        model = self.meta_model()
+        for module in (getattr(model, "encoder", None) or model).modules():
+            if isinstance(module, (torch.nn.Conv1d, torch.nn.ConvTranspose1d)):
+                return module.in_channels, length
+            if isinstance(module, torch.nn.Linear):
+                return length, module.in_features
+            if isinstance(module, torch.nn.Conv2d):
+                break
+        return None
+
+    def meta_model(self) -> Any:
+        return build_without_weights(lambda: self.model_class(copy.deepcopy(self.config)))
