@@ -72,11 +72,11 @@ std::vector<Row> sums_by_kind(const std::vector<Row>& rows) {
   return sums;
 }
 
-std::string milliseconds(Nanoseconds time) { return fmt::format("{:.3f}", time / 1e6); }
+std::string layer_ms(Nanoseconds time) { return fmt::format("{:.3f}", time / 1e6); }
 
 std::vector<std::string> cells(const Row& row, const LayerMeasurement& measured) {
-  std::vector<std::string> cells{row.name, name_of(row.kind), milliseconds(row.time.forward_ns),
-                                 milliseconds(row.time.backward_ns)};
+  std::vector<std::string> cells{row.name, name_of(row.kind), layer_ms(row.time.forward_ns),
+                                 layer_ms(row.time.backward_ns)};
   const auto add_rate = [&](double rate, double ceiling) {
     cells.push_back(rate > 0 ? fmt::format("{:.1f}", rate / 1e9) : "");
     cells.push_back(rate > 0 ? fmt::format("{:.0f} %", 100 * rate / ceiling) : "");
@@ -95,16 +95,17 @@ nlohmann::json to_json(const LayerTime& time) {
 }
 
 nlohmann::json to_json(const Row& row, const LayerMeasurement& measured) {
-  nlohmann::json json = to_json(row.time);
-  json.update({{"name", row.name},
-               {"kind", name_of(row.kind)},
-               {"flops", number_or_null(row.flops)},
-               {"flops_per_s", number_or_null(row.flops_per_s())},
-               {"of_gemm_ceiling", number_or_null(row.flops_per_s() / measured.gemm_flops_per_s)},
-               {"bytes", number_or_null(row.bytes)},
-               {"bytes_per_s", number_or_null(row.bytes_per_s())},
-               {"of_copy_ceiling", number_or_null(row.bytes_per_s() / measured.copy_bytes_per_s)}});
-  return json;
+  nlohmann::json document = to_json(row.time);
+  document.update(
+      {{"name", row.name},
+       {"kind", name_of(row.kind)},
+       {"flops", number_or_null(row.flops)},
+       {"flops_per_s", number_or_null(row.flops_per_s())},
+       {"of_gemm_ceiling", number_or_null(row.flops_per_s() / measured.gemm_flops_per_s)},
+       {"bytes", number_or_null(row.bytes)},
+       {"bytes_per_s", number_or_null(row.bytes_per_s())},
+       {"of_copy_ceiling", number_or_null(row.bytes_per_s() / measured.copy_bytes_per_s)}});
+  return document;
 }
 
 std::string method(const LayerMeasurement& measured) {
@@ -140,8 +141,8 @@ std::string layer_measurement_table(const Workload& workload, const LayerMeasure
   std::vector<std::vector<std::string>> kinds;
   for (const Row& row : sums_by_kind(rows)) kinds.push_back(cells(row, measured));
   for (auto& kind : kinds) kind[0] = "all";
-  kinds.push_back({"a pass", "", milliseconds(measured.pass.forward_ns),
-                   milliseconds(measured.pass.backward_ns), "", "", "", ""});
+  kinds.push_back({"a pass", "", layer_ms(measured.pass.forward_ns),
+                   layer_ms(measured.pass.backward_ns), "", "", "", ""});
   kinds.push_back({"ceiling", "", "", "", fmt::format("{:.1f}", measured.gemm_flops_per_s / 1e9),
                    "", fmt::format("{:.1f}", measured.copy_bytes_per_s / 1e9), ""});
   return fmt::format("{}, batch {}\n\n{}\n{}\n{}\n", workload.name, workload.batch,
@@ -151,18 +152,18 @@ std::string layer_measurement_table(const Workload& workload, const LayerMeasure
 
 std::string layer_measurement_json(const Workload& workload, const LayerMeasurement& measured) {
   const std::vector<Row> rows = rows_of(workload, measured);
-  nlohmann::json json = to_json(measured.pass);
-  json["name"] = workload.name;
-  json["batch"] = workload.batch;
-  json["threads"] = measured.threads;
-  json["blas"] = measured.blas;
-  json["method"] = method(measured);
-  json["ceilings"] = {{"flops_per_s", measured.gemm_flops_per_s},
-                      {"bytes_per_s", measured.copy_bytes_per_s}};
-  for (const LayerTime& pass : measured.passes) json["passes"].push_back(to_json(pass));
-  for (const Row& row : sums_by_kind(rows)) json["kinds"].push_back(to_json(row, measured));
-  for (const Row& row : rows) json["layers"].push_back(to_json(row, measured));
-  return json.dump(2) + "\n";
+  nlohmann::json document = to_json(measured.pass);
+  document["name"] = workload.name;
+  document["batch"] = workload.batch;
+  document["threads"] = measured.threads;
+  document["blas"] = measured.blas;
+  document["method"] = method(measured);
+  document["ceilings"] = {{"flops_per_s", measured.gemm_flops_per_s},
+                          {"bytes_per_s", measured.copy_bytes_per_s}};
+  for (const LayerTime& pass : measured.passes) document["passes"].push_back(to_json(pass));
+  for (const Row& row : sums_by_kind(rows)) document["kinds"].push_back(to_json(row, measured));
+  for (const Row& row : rows) document["layers"].push_back(to_json(row, measured));
+  return document.dump(2) + "\n";
 }
 
 }  // namespace mergewise
