@@ -125,7 +125,8 @@ def try_example(program, line):
         ab_command.declare(parser := Parser("mergewise ab"))
         assert (options := parser.parse(words[1:])).resume or options.base and options.new
     elif words[0] == "export":  # It needs PyTorch.
-        assert export_cli._parser().parse(words[1:]).batch > 0
+        options = export_cli._parser().parse(words[1:])
+        assert options.shapes or options.batch > 0
     elif words[0] in ("run", "recommend", "check", "calibrate") and "--dry-run" not in words:
         # They need ranks. A bad timeout or a missing GPU stops them only after the whole command line was parsed.
         code, said = call(program, [*words, "--timeout", "never"])
