@@ -19,6 +19,7 @@ from pathlib import Path
 from mergewise_export import shapes_command
 from mergewise_export.errors import ExportError, UsageError, told_as
 from mergewise_export.libraries import hub
+from mergewise_export.libraries.built_in import BUILT_IN
 from mergewise_export.libraries.packages import MissingPackage
 from mergewise_export.libraries.source import find_source
 
@@ -40,6 +41,9 @@ def answer(request: str, options: Namespace) -> int:
 
 
 def _record(options: Namespace) -> tuple[Path, list[Path]]:
+    if options.model not in BUILT_IN and not os.path.isabs(options.model):
+        raise UsageError(f"{options.model} has no linear layers for LoRA apart from its classifier: leave that out, "
+                         f"or take one of {', '.join(BUILT_IN)}")
     source = find_source(options.model)
     document = shapes_command.record(options, source)
     output = Path(options.output)

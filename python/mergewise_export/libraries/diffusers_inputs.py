@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import inspect
 import re
+from dataclasses import replace
 from typing import Any
 
 import torch
@@ -49,7 +50,8 @@ class _Signature:
         for name, one in self.arguments.items():
             if name not in self.sample.makers and one.default is one.empty and one.kind is one.POSITIONAL_OR_KEYWORD:
                 raise UsageError(f"{self.name} takes `{name}`, for which there is no default: {OWN_INPUTS}")
-        return self.sample.inputs()
+        # Answers must not give the throughput in tokens of the prompt.
+        return replace(self.sample.inputs(), sequence_length=None)
 
     def taken(self, *names: str) -> list[str]:
         return [name for name in names if name in self.arguments]

@@ -158,7 +158,17 @@ def test_a_config_of_timm_has_its_classes_and_takes_no_tokens(user):
     assert "--sequence-length does not apply" in user.error("describe mine --sequence-length 8")
 
 
-def test_learned_positions_limit_the_length(user):
+def test_a_model_that_loops_over_its_images_is_recorded_for_the_batch(user):
+    text = {**LLAMA, "model_type": "qwen2_vl_text", "rope_parameters": {"mrope_section": [2, 3, 3]}}
+    write_config(user.directory / "mine", {
+        "model_type": "qwen2_vl", "text_config": text, "image_token_id": 99, "vision_start_token_id": 98,
+        "vision_config": {"depth": 1, "embed_dim": 32, "hidden_size": 32, "num_heads": 2}})
+    answer = " ".join(user.run("simulate --model mine --image-size 56 --batch 3 --gpu a100 --ranks 2").stdout.split())
+    assert "batch 3" in answer and "an image of 3 x 56 x 56 and 16 tokens" in answer and user.starts() == 2
+
+
+def test_built_in_models_keep_their_limits_with_lora(user):
+    assert "no linear layers for LoRA" in user.error("describe resnet50 --lora 2")
     assert "1024 positions" in user.error("describe gpt2 --lora 2 --sequence-length 2048")
 
 
