@@ -60,8 +60,7 @@ def export(options: Namespace, source: Source | None, output: str) -> tuple[str,
 def record(options: Namespace, source: Source | None) -> dict[str, Any]:
     """Returns the model file's document. If none of a config's default inputs work, the first error counts."""
     adapted = options.lora or (source and source.adapter)
-    if source:
-        hub.forbid_remote_code()
+    hub.forbid_remote_code()
     packages.require(["torch", *([source.library] if source else []), *(["peft"] if adapted else [])])
     torch = training.import_torch(options.threads)
     from mergewise_export.shapes import record_shapes

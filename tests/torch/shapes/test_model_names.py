@@ -190,6 +190,15 @@ def test_own_code_is_recorded_on_fake_or_real_tensors(user):
     assert "--lora needs --shapes" in user.error("export --model my:plain --batch 1 --lora 2")
 
 
+def test_own_code_may_load_pretrained_weights(user):
+    (user.directory / "my.py").write_text(
+        "from transformers import LlamaConfig, LlamaForCausalLM\n"
+        f"LlamaForCausalLM(LlamaConfig(**{LLAMA})).save_pretrained('saved')\n"
+        "def build(): return LlamaForCausalLM.from_pretrained('saved')\n")
+    user.run("export --shapes --model my:build --input-dtype long --vocab 100 --input-shape 8 --lora 2 -o mine.yaml")
+    assert user.trained("mine.yaml") == 2 * LORA_PER_RANK
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize("model", ["bert_base", "bert_large", "gpt2", "llama_3_2_1b", "llama_3_8b", "llama_3_70b",
                                    "vit_b16"])
