@@ -74,16 +74,12 @@ Activations built_activations(const Model& model, std::int64_t batch, Bytes elem
   return activations;
 }
 
-// The head and the loss count with the logits.
-double recorded_temporary(const Model& model, std::int64_t batch, Bytes element) {
-  auto layer = model.layers.rbegin();
-  for (bool in_loss = model.logits > 0; in_loss && layer != model.layers.rend(); ++layer)
-    in_loss = layer->gemms.empty();
-  double widest = 0;
-  for (; layer != model.layers.rend(); ++layer) {
-    widest = std::max(widest, static_cast<double>(layer->outputs() * (layer->batched ? batch : 1)));
-  }
-  return 3 * static_cast<double>(element) * widest;
+// Returns the index of the head, or the number of layers if there are no logits.
+std::size_t head_of(const Model& model) {
+  std::size_t head = model.layers.size();
+  for (bool in_loss = model.logits > 0; in_loss && head > 0;)
+    in_loss = model.layers[--head].gemms.empty();
+  return head;
 }
 
 Activations recorded_activations(const Model& model, std::int64_t batch, Bytes element, bool casts,
@@ -92,21 +88,27 @@ Activations recorded_activations(const Model& model, std::int64_t batch, Bytes e
   const auto bytes_of = [&](const Layer& layer, std::int64_t elements) {
     return static_cast<double>(element * elements) * static_cast<double>(layer.batched ? batch : 1);
   };
+  const std::size_t head = head_of(model);  // It counts with the logits.
   Activations activations;
   std::set<std::size_t> tied;
+  double freed = 0;  // by the runs that the backward pass has left
   for (const LayerRun& run : model.recorded.value().runs) {
-    double saved = 0;
-    double output = 0;
-    for (std::size_t index = run.begin; index < run.end; ++index) {
+    double& saved = activations.saved.emplace_back();
+    double& output = activations.output.emplace_back();
+    double& temporary = activations.run_temporary.emplace_back();
+    for (std::size_t index = run.end; index-- > run.begin;) {
       const Layer& layer = model.layers[index];
+      if (output == 0 && layer.has_backward()) output = bytes_of(layer, layer.outputs());
+      // The gradients of a layer's inputs and output exist beside that of the residual stream.
+      const double gradients = bytes_of(layer, layer.inputs + layer.outputs()) + output;
+      if (index < head) temporary = std::max(temporary, gradients - saved);
       saved += static_cast<double>(batch) * static_cast<double>(layer.saved_bytes[precision]) +
                static_cast<double>(layer.fixed_saved_bytes[precision]);
       if (masked) saved += bytes_of(layer, layer.saved.masked_elements);
-      if (layer.has_backward()) output = bytes_of(layer, layer.outputs());
       if (run.block.empty()) tied.insert(layer.shared.begin(), layer.shared.end());
     }
-    activations.saved.push_back(saved);
-    activations.output.push_back(output);
+    activations.temporary = std::max(activations.temporary, temporary - freed);
+    freed += saved;
   }
   for (const std::size_t tensor : tied) {
     activations.tied_gradient = std::max(
@@ -114,7 +116,6 @@ Activations recorded_activations(const Model& model, std::int64_t batch, Bytes e
   }
   const auto length = static_cast<double>(model.sequence_length());
   if (masked) activations.mask = static_cast<double>(batch) * length * length;
-  activations.temporary = recorded_temporary(model, batch, element);
   return activations;
 }
 

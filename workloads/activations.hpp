@@ -21,6 +21,7 @@ struct Activations {
   double mask = 0;             ///< the boolean attention mask, which checkpoints keep
   double logits = 0;           ///< the logits, their softmax and their gradients, at their peak
   double tied_gradient = 0;    ///< the head's own gradient of a weight that it shares
+  std::vector<double> run_temporary{};  ///< of a recorded model, what each run adds at its peak
   [[nodiscard]] double total_saved() const;
 };
 

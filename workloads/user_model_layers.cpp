@@ -161,6 +161,8 @@ class LayerReader {
       layer.stride = std::ranges::max(layer.convolution->stride);
     }
     read_training_keys(node, layer);
+    if (!layer.has_backward() && !layer.tensors.empty())
+      node.fail("a layer that is `first` and `frozen` has no backward pass, expected no `tensors`");
     check_totals(node, layer);
     model_.layers.push_back(std::move(layer));
   }

@@ -84,10 +84,10 @@ def selects_by_its_input(model, x, mask):
     return model.b(padded[mask]) if torch.isfinite(padded).all() else None
 
 
-def overwrites_zeros(model, x):
+def overwrites_zeros(model, x, read=bool):
     total = torch.zeros(x.shape)
     total[:, :2] += model.a(x)[:, :2]
-    return model.b(total) if total.sum() else total
+    return model.b(total) if read(total[0, 0]) else total
 
 
 def routes(model, x):
@@ -118,7 +118,10 @@ MODELS = {
                                                       use_reentrant=False)),
     "branches": small(branches),
     "overwrites": small(overwrites_zeros),
-    "selects": small(selects_by_its_input, lambda batch: (torch.randn(batch, 6, 8), torch.arange(6).repeat(batch, 1) < 4),
+    "lists": small(lambda model, x: overwrites_zeros(model, x, lambda one: one.tolist())),
+    "endless": small(lambda model, x: [x.neg_() for _ in iter(int, 1)]),
+    "selects": small(selects_by_its_input,
+                     lambda batch: (torch.randn(batch, 6, 8), torch.arange(6).repeat(batch, 1) < 4),
                      length=lambda: nn.Buffer(torch.tensor(6))),
     "routes": small(routes, floats(16, 8), experts=lambda: nn.ModuleList(nn.Linear(8, 8) for _ in range(8))),
     "attends": small(attends, floats(512, 8)),

@@ -98,6 +98,8 @@ class FsdpMemory::Step {
     for (auto run = job_.runs_.rbegin(); run != job_.runs_.rend(); ++run) {
       if (!run->in_root) unshard(gathered_bytes(*run));
       observe({.gathered_parameters = buffer, .activations = run->saved_bytes});
+      if (!run->segment.has_backward())
+        observe({.gathered_parameters = buffer, .activations = run->temporary_bytes});
       live_.activations += kept_bytes(*run);
       if (is_gathered_again(*run)) live_.gathered_parameters -= gathered_bytes(*run);
     }
@@ -132,8 +134,7 @@ class FsdpMemory::Step {
     const bool recomputes = sharding_.checkpointing && !run.in_root;
     // The head's backward pass has one of the three tensors of the logits' peak.
     observe({.unsharded_gradients = largest,
-             .activations = (recomputes ? run.saved_bytes : 0) +
-                            (run.in_root && activations_.logits > 0 ? 0 : activations_.temporary),
+             .activations = (recomputes ? run.saved_bytes : 0) + run.temporary_bytes,
              .logits = index == 0 ? activations_.logits / 3 : 0});
     live_.activations -= kept_bytes(run);
     live_.unsharded_gradients += gradients;
@@ -141,7 +142,7 @@ class FsdpMemory::Step {
     const double sum = index + 1 == job_.runs_.size() ? activations_.tied_gradient : 0;
     // A block's last gradients are computed while up to half of its activations remain.
     observe({.unsharded_gradients = sum + (accumulates_in_place() ? largest : 0),
-             .activations = run.in_root ? 0 : (run.saved_bytes + activations_.temporary) / 2});
+             .activations = run.in_root ? 0 : (run.saved_bytes + run.temporary_bytes) / 2});
     if (run.in_root) return;
     reshard(run);
     finish_backward(run.elements);
@@ -261,7 +262,12 @@ FsdpMemory::FsdpMemory(const Profile& profile, const std::optional<Activations>&
     run.segment = segment;
     run.in_root = segment.block.empty();
     if (activations) run.output_bytes = activations_.output.at(by_segment ? runs_.size() : tensor);
-    if (by_segment) run.saved_bytes = activations_.saved.at(runs_.size());
+    if (by_segment) {
+      run.saved_bytes = activations_.saved.at(runs_.size());
+      run.temporary_bytes = activations_.run_temporary.at(runs_.size());
+    } else if (!run.in_root || activations_.logits == 0) {
+      run.temporary_bytes = activations_.temporary;
+    }
     for (const std::size_t end = tensor + segment.tensors; tensor < end; ++tensor) {
       const double elements = padded_elements(profile, profile.tensors[tensor], shard_ranks);
       run.elements += elements;

@@ -39,6 +39,7 @@ class FsdpMemory {
     double largest = 0;   // the elements of its largest tensor
     double saved_bytes = 0;
     double output_bytes = 0;
+    double temporary_bytes = 0;
     ModelSegment segment{};
   };
   std::vector<Run> runs_;  // in ready order

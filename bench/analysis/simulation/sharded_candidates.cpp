@@ -220,8 +220,8 @@ SettingAdvice advise_with_sharding(Question question, std::span<const Scenario> 
   const SimulatedWorkload& workload = *scenario.workload;
   const std::optional<PeakMemory> ddp = question.candidates[question.baseline.value()].peak;
   if (!ddp || scenario.network == nullptr) return advise(std::move(question));
-  const bool may_gain =
-      !leaves_headroom(*ddp) || (question.sends && workload.profile.param_dtype != DType::kFloat32);
+  const bool may_gain = !leaves_headroom(*ddp) || (workload.is_language_model() && question.sends &&
+                                                   workload.profile.param_dtype != DType::kFloat32);
   std::optional<ShardingSearch> search;
   std::vector<Candidate> sharded;
   if (ddp->exceeds_gpu() || (workload.has_known_blocks() && may_gain)) {

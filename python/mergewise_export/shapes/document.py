@@ -85,6 +85,9 @@ def _add_tensors(entries: list[dict[str, Any]], step: Step) -> None:
         owner = owners.get(name, owner)
         if name not in owners:
             owner.setdefault("tensors", []).append(name)
+        # The gradient of a bias needs a backward pass, even if the weight and the input need none.
+        if owner.get("frozen"):
+            owner.pop("first", None)
 
 
 def _mark_ends_of_blocks(entries: list[dict[str, Any]], layers: list[Layer], blocks: set[str]) -> None:

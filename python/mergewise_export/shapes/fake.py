@@ -8,15 +8,19 @@ model can inspect its masks, lengths and position ids.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager
 from typing import Any
+from unittest import mock
 
 import torch
 from torch._subclasses import fake_tensor
 from torch._subclasses.fake_tensor import FakeTensor, FakeTensorMode
+from torch.multiprocessing.reductions import StorageWeakRef
 
 aten = torch.ops.aten
-# A larger result is fake even if its values could be computed.
-MOST_REAL_BYTES = 64 << 20
+# A larger result is fake even if its values could be computed. Models rarely inspect floats.
+_MOST_REAL_BYTES = 64 << 20
+_MOST_REAL_FLOAT_BYTES = 4 << 20
 
 
 class NeedsValuesError(Exception):
@@ -59,7 +63,11 @@ def has_large_result(operator: Any, args: Any, kwargs: dict[str, Any]) -> bool:
         result = operator(*mapped(on_meta, args), **mapped(on_meta, kwargs))
     except Exception:  # The size depends on values, or the real call will report the error.
         return False
-    return any(tensor.numel() * tensor.element_size() > MOST_REAL_BYTES for tensor in tensors_in([result]))
+    return any(
+        tensor.numel() * tensor.element_size()
+        > (_MOST_REAL_FLOAT_BYTES if tensor.is_floating_point() else _MOST_REAL_BYTES)
+        for tensor in tensors_in([result])
+    )
 
 
 class Fakes:
@@ -67,8 +75,8 @@ class Fakes:
 
     def __init__(self) -> None:
         self._mode = FakeTensorMode(allow_non_fake_inputs=True, allow_fallback_kernels=True)
-        # These real tensors were overwritten with fake values. Holding them keeps their ids unique.
-        self._overwritten: dict[int, torch.Tensor] = {}
+        # These real tensors were overwritten with fake values. A weak reference keeps an id unique.
+        self._overwritten: dict[int, StorageWeakRef] = {}
         # Repeated blocks repeat their operators, and this cache is several times as fast as that of the mode.
         self._results: dict[Any, Any] = {}
 
@@ -85,6 +93,17 @@ class Fakes:
     def has_values(self, tensor: torch.Tensor) -> bool:
         return not (isinstance(tensor, FakeTensor) or tensor.is_meta or storage_id(tensor) in self._overwritten)
 
+    def guard(self, method: str) -> AbstractContextManager[Any]:
+        """Keeps a method that bypasses the dispatcher from returning the old values of an overwritten tensor."""
+        own = getattr(torch.Tensor, method)
+
+        def guarded(tensor: torch.Tensor, **options: Any) -> Any:
+            if not self.has_values(tensor):
+                raise NeedsValuesError
+            return own(tensor, **options)
+
+        return mock.patch.object(torch.Tensor, method, guarded)
+
     def run(self, operator: Any, args: Any, kwargs: dict[str, Any]) -> Any:
         if operator in _PLAIN_VIEWS and isinstance(args[0], FakeTensor) and args[0].layout == torch.strided:
             with fake_tensor.in_kernel_invocation_manager(self._mode):
@@ -95,9 +114,12 @@ class Fakes:
             return operator(*args, **kwargs)
         if all(map(self.has_values, operands)) and not has_large_result(operator, args, kwargs):
             return operator(*args, **kwargs)
-        if _overwrites_first(operator) and isinstance(args[0], torch.Tensor) and not isinstance(args[0], FakeTensor):
-            self._overwritten[storage_id(args[0])] = args[0]
-            return args[0]
+        written = args[0] if _overwrites_first(operator) else kwargs.get("out")
+        for tensor in tensors_in([written]):
+            if not isinstance(tensor, FakeTensor):
+                self._overwritten[storage_id(tensor)] = StorageWeakRef(tensor.untyped_storage())
+                if tensor is written:
+                    return tensor
         return self._run_without_values(operator, args, kwargs)
 
     def _run_without_values(self, operator: Any, args: Any, kwargs: dict[str, Any]) -> Any:

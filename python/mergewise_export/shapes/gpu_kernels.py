@@ -57,7 +57,8 @@ def _hides_the_future(recorder: Recorder, mask: torch.Tensor | None) -> bool:
 
 
 def _attention(recorder: Recorder, *args: Any, **options: Any) -> torch.Tensor:
-    query, key, value, mask, _, is_causal = (*args, *(None, 0.0, False)[len(args) - 3 :])
+    args += (None, 0.0, False)[len(args) - 3 :]  # The dispatcher leaves out trailing defaults.
+    query, key, value, mask, _, is_causal = args
     layer = layers.attention(query, value, is_causal or _hides_the_future(recorder, mask))
     operands = [query, key, value]
     if mask is not None and mask.is_floating_point():

@@ -14,6 +14,7 @@ import torch
 from torch.nn.modules.module import register_module_forward_hook, register_module_forward_pre_hook
 from torch.utils._python_dispatch import TorchDispatchMode
 
+from mergewise_export.errors import UsageError
 from mergewise_export.shapes import layers
 from mergewise_export.shapes.fake import Fakes, aten, mapped, storage_id, tensors_in
 from mergewise_export.shapes.layers import FIRST_FACTOR, Layer, distinct_elements
@@ -21,6 +22,11 @@ from mergewise_export.shapes.layers import FIRST_FACTOR, Layer, distinct_element
 _MOVES_NOTHING = re.compile(r"(new_)?empty.*|_unsafe_view|unsafe_(split|chunk).*|lift_fresh.*|scalar_tensor")
 _ROUTING = (aten.topk.default, aten.argmax.default, aten.max.dim)
 _ALMOST_ONE = 0.996
+_MOST_OPERATORS = 50_000
+
+
+class TooManyOperatorsError(UsageError):
+    """A loop over positions would take hours to record."""
 
 
 class _Saved:
@@ -65,6 +71,7 @@ class Recorder(TorchDispatchMode):
         self._saved: list[weakref.ref[_Saved]] = []
         self._open: Layer | None = None  # The next operator may join this layer.
         self._records = False
+        self._operators = 0
 
     @classmethod
     def _should_skip_dynamo(cls) -> bool:
@@ -96,6 +103,9 @@ class Recorder(TorchDispatchMode):
             stack.enter_context(register_module_forward_hook(leave, always_call=True))
             stack.enter_context(torch.autograd.graph.saved_tensors_hooks(pack, unpack))
             stack.enter_context(self.recording(True))
+            if self._fakes:
+                stack.enter_context(self._fakes.guard("tolist"))
+                stack.enter_context(self._fakes.guard("numpy"))
             yield
 
     @contextlib.contextmanager
@@ -134,6 +144,12 @@ class Recorder(TorchDispatchMode):
         result = self._run(name, operator, args, kwargs)
         if not self._records or operator.is_view:
             return result
+        self._operators += 1
+        if self._operators > _MOST_OPERATORS:
+            raise TooManyOperatorsError(
+                f"the forward pass has more than {_MOST_OPERATORS} operators when it is in "
+                f"{type(self.modules[-1]).__name__}: take shorter inputs, or time the model on a GPU without --shapes"
+            )
         if operator in _ROUTING:
             result = self._routed_evenly(operator, args, result)
         elif name in ("rand", "uniform_") and result.numel() == 1 and len(args) == 1:

@@ -24,7 +24,7 @@ from mergewise_export.shapes.failures import ON_REAL_TENSORS, explained
 from mergewise_export.shapes.fake import Fakes
 from mergewise_export.shapes.gpu_kernels import as_on_a_gpu, without_checkpointing
 from mergewise_export.shapes.layers import Layer
-from mergewise_export.shapes.recorder import Recorder
+from mergewise_export.shapes.recorder import Recorder, TooManyOperatorsError
 from mergewise_export.shapes.scaling import SMALL_BATCH, follows_the_batch
 from mergewise_export.shapes.weights import Weights, build_without_weights
 
@@ -183,6 +183,8 @@ def _built(build: Callable[[], Any], device: torch.device | None) -> torch.nn.Mo
 def _fp32_steps(job: _Job, batch: int) -> tuple[Step, Step | None]:
     try:
         small = job.step(SMALL_BATCH, backward=True)
+    except TooManyOperatorsError:
+        raise
     except ExportError:
         # The model or its loss may be written for the user's batch size alone.
         try:

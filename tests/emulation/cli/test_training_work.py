@@ -2,6 +2,7 @@
 """What a run records about its convolutions, precision, libraries and clocks."""
 
 import json
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -47,6 +48,18 @@ def test_the_result_counts_the_convolutions_that_stay_gemms(
     compute = machine.result()["cases"][0]["compute"]
     assert (compute["cudnn_convolutions"], compute["gemm_convolutions"]) == (2 - gemm, gemm)
     assert compute["gemm_reason"].endswith(reason) and f"{gemm} of 2 convolutions as GEMMs" in said
+
+
+@pytest.mark.parametrize("frozen", [False, True])
+def test_recorded_shapes_run_without_the_gradients_of_frozen_layers(machine: Any, frozen: bool) -> None:
+    shapes = json.loads((Path(__file__).parents[2] / "golden/shapes/partly_frozen.json").read_text())
+    shapes["layers"][1].update(frozen=frozen, first=not frozen)
+    (machine.directory / "net.yaml").write_text(json.dumps(shapes))
+    said = machine.run(workloads=[{"model": "net.yaml", "batch": 3}], compute=MIXED, ranks=[2], PTX_CALLS=".")
+    calls = {name.split()[0] for _, name in machine.calls(1)}
+    assert "3 of 3 convolutions with cuDNN" in said and machine.verified()
+    assert any(name.startswith("cublasGemm") for name in calls)
+    assert ("cudnnConvolutionBackwardFilter" in calls) != frozen
 
 
 def test_a_resumed_run_does_not_mix_the_two_ways(machine: Any) -> None:

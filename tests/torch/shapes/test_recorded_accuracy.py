@@ -39,7 +39,8 @@ def test_the_peak_is_near_that_of_pytorchs_tracker(tmp_path, name, setting):
         "name": "s", "strategies": [{"fsdp": options} if options else "ddp"], "clusters": ["a100_nvlink"], "ranks": [8],
         "workloads": [{"model": str(recorded_file(tmp_path, name)), "batch": BATCHES[name], "arithmetic": "bf16"}]}))
     ours = mergewise("simulate", tmp_path / "s.yaml", "--no-report", "--out", tmp_path / "out")["cases"][0]["memory"]
-    theirs = ask_pytorch("peak_memory", name=name, batch=BATCHES[name], blocks=recorded(name)["blocks"], options=options)
+    theirs = ask_pytorch("peak_memory", name=name, batch=BATCHES[name], blocks=recorded(name)["blocks"],
+                         options=options)
     error = ours["needed_bytes"] / theirs["Total"] - 1
     print(f"{name}, {setting}: {error:+.1%} of {theirs['Total'] / 2**30:.2f} GiB")
     assert -0.1 <= error <= 0.15, f"{ours} {theirs}"

@@ -32,8 +32,13 @@ def test_a_branch_on_values_names_its_place_and_works_on_real_tensors():
     assert len(recorded("branches", device="cpu")["tensors"]) == 4
 
 
-def test_a_real_tensor_has_no_values_once_a_fake_one_is_added_to_it():
-    assert "depends on a tensor's values" in recorded("overwrites")["error"]
+def test_a_loop_without_end_is_refused():
+    assert "more than 50000 operators" in recorded("endless")["error"]
+
+
+@pytest.mark.parametrize("name", ["overwrites", "lists"])
+def test_a_real_tensor_has_no_values_once_a_fake_one_is_added_to_it(name):
+    assert "depends on a tensor's values" in recorded(name)["error"]
 
 
 def test_wrong_inputs_are_not_blamed_on_fake_tensors():
