@@ -89,4 +89,6 @@ def test_times_from_a_cpu_get_a_warning(program, source, warns):
 def test_cpu_ranks_replay_its_gemms(program, make_config):
     config = make_config(workloads=[{"file": str(FILE), "batch": 8}], compute={"mode": "gemm"}, strategies=["ddp"])
     found = program.json("run", config, "--json", "--no-report")
-    assert [(one["batch"], one["status"], one["verified"]) for one in found["cases"]] == [(8, "ok", True)]
+    assert [(one["status"], one["verified"]) for one in found["cases"]] == [("ok", True)]
+    assert found["config"]["workloads"] == [{"model": str(FILE), "batch": 8}]
+    assert all(profile["measured_on_cpu"] for profile in found["profiles"].values())
