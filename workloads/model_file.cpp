@@ -19,6 +19,12 @@ constexpr std::array<Unit, 3> kUnits{{{"_ns", 1}, {"_us", 1e3}, {"_ms", 1e6}}};
 
 }  // namespace
 
+std::vector<std::string> with_shape_keys(std::vector<std::string> keys) {
+  keys.insert(keys.end(), {"fixed_batch", "library", "checkpointing", "sequence_length", "logits",
+                           "fp32_loss", "assumptions", "blocks", "frozen_tensors"});
+  return keys;
+}
+
 void check_model_schema(const Node& root) {
   constexpr const char* kSchema = "mergewise/model/1";
   const Node schema = root.at("schema");

@@ -18,6 +18,8 @@ inline constexpr std::int64_t kMaxElements = std::int64_t{1} << 40;  // of one t
 inline constexpr Bytes kMaxTotalBytes = Bytes{1} << 50;
 inline constexpr Nanoseconds kMaxTime = 1e15;
 
+/// Returns `keys` and the top-level keys that only a file of shapes may have.
+[[nodiscard]] std::vector<std::string> with_shape_keys(std::vector<std::string> keys = {});
 /// Throws InputError unless the key `schema` is that of a model file.
 void check_model_schema(const Node& root);
 /// Reads a name, which must not be empty or contain control characters.

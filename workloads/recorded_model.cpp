@@ -103,9 +103,8 @@ void check_recorded_input(const Model& model, const ModelArguments& arguments) {
 Model recorded_model(const ShapesFile& file, const ModelArguments& arguments) {
   const Node& root = file.root;
   detail::check_model_schema(root);
-  root.allow_keys({"schema", "times", "name", "batch", "source", "input_shape", "fixed_batch",
-                   "grad_dtype", "library", "checkpointing", "sequence_length", "logits",
-                   "fp32_loss", "assumptions", "blocks", "frozen_tensors", "tensors", "layers"});
+  root.allow_keys(detail::with_shape_keys({"schema", "times", "name", "batch", "source",
+                                           "input_shape", "grad_dtype", "tensors", "layers"}));
   Model model;
   RecordedShapes& recorded = model.recorded.emplace(read_recording(file));
   model.name = detail::name_from(root.at("name"));

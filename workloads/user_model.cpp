@@ -119,9 +119,13 @@ void read_head(const Node& root, const std::filesystem::path& file, Workload& wo
   reject_other_kind(root, "model");
   if (const auto times = root.find("times"); times && as_id(times->text()) == "shapes")
     times->fail("this model has shapes and no times: save it as a file, and give that to --model");
-  root.allow_keys({"schema", "name", "batch", "times", "source", "forward_ns", "forward_us",
-                   "forward_ms", "tensors", "input_shape", "layers", "grad_dtype",
-                   "includes_slowdown", "measured_on_cpu"});
+  root.allow_keys(detail::with_shape_keys(
+      {"schema", "name", "batch", "times", "source", "forward_ns", "forward_us", "forward_ms",
+       "tensors", "input_shape", "layers", "grad_dtype", "includes_slowdown", "measured_on_cpu"}));
+  for (const std::string& key : detail::with_shape_keys()) {
+    if (const auto node = root.find(key))
+      node->fail("`" + key + "` needs `times: shapes`, but this file has times: leave it out");
+  }
   detail::check_model_schema(root);
   workload.name = detail::name_from(root.at("name"));
   if (const auto batch = root.find("batch")) {

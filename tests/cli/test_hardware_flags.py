@@ -54,7 +54,7 @@ def test_the_printed_assumptions_are_flags_that_change_nothing(program, command)
     assumed = (done.stdout + done.stderr).split("Assumed: ")[1].splitlines()[0].split("`")[1::2]
     assert {"--batch 1", "--gpu v100", "--arithmetic fp32", "--network-latency-us 30.3"} < set(assumed)
     given = program.json("simulate", *flags, *" ".join(assumed).split(), "--json")
-    assert given["advice"]["settings"][0]["assumptions"] == ""
+    assert given["advice"]["settings"][0]["assumptions"] == "All 110 million parameters are trained."
     assert steps(given) == steps(program.json("simulate", *flags, "--json"))
 
 

@@ -171,7 +171,7 @@ def test_the_users_software_changes_the_memory_and_the_code(simulate):
         return result["cases"][0]["memory"], result["text"]
 
     usual, text = answer()
-    assert re.search("`--loss fp32`.*eager execution, fused Adam.*model.float", text)
+    assert re.search("`--loss fp32`.*eager execution and fused Adam.*model.float", text)
     lean, text = answer("--loss", "BF16", "--attention", "flash", "--weight-dtype", "bf16", "--gpu-memory", 40)
     assert (usual["logits_bytes"], lean["logits_bytes"]) == (12 * 8192 * 128256, 6 * 8192 * 128256)
     assert usual["activations_bytes"] - lean["activations_bytes"] == 32 * 8192 * 2 * (8192 + 2 * 24 * 128)
