@@ -41,7 +41,7 @@ def default_inputs(model_class: Any, config: Any, sizes: Sizes) -> list[Inputs]:
     """A language model that also reads images gets one, and text alone as the second choice."""
     plain = _Signature(model_class, config, sizes)
     if not plain.has_optional_media:
-        return [plain.inputs()]
+        return [_Signature(model_class, config, sizes).inputs(*audio) for audio in plain.audio_layouts() or [()]]
     choices = []
     with_image = _Signature(model_class, config, sizes)
     if with_image.add_image_in_text():
@@ -59,6 +59,7 @@ class _Signature:
         self.text = config.get_text_config()
         self.vision = setting(config, "vision_config", "encoder", "encoder_config", default=config)
         self.audio = setting(config, "audio_config", "encoder", "encoder_config", default=config)
+        self.rate = setting(self.audio, "sampling_rate", "sample_rate", default=16000)
         self.generates = model_class.can_generate() or self.has_task("CAUSAL_LM")
         self.image_token = setting(config, "image_token_id", "image_token_index")
         self.image_tokens = 0
@@ -69,12 +70,12 @@ class _Signature:
         name, tables = self.model_class.__name__, map(classes_for, tasks)
         return any(name in ([one] if isinstance(one, str) else one) for table in tables for one in table.values())
 
-    def inputs(self) -> Inputs:
+    def inputs(self, audio: tuple[int, ...] = (), audio_length: int = 0) -> Inputs:
         if "input_ids" in self.arguments:
             self.add_text()
         if not self.has_optional_media:
             self.add_images()
-            self.add_audio()
+            self.add_audio(audio, audio_length)
             self.add_series()
         if "decoder_input_ids" in self.arguments:
             self.add_target()
@@ -159,6 +160,13 @@ class _Signature:
         name = next((name for name in ("pixel_values", "pixel_values_videos") if name in self.arguments), None)
         if name is None:
             return
+        if "spatial_shapes" in self.arguments:
+            patch = self.vision.patch_size
+            rows, columns = (side // patch for side in self.sample.image(256))
+            self.sample.floats(name, rows * columns, 3 * patch ** 2, what="an image as patches")
+            self.sample.repeated("spatial_shapes", [rows, columns])
+            self.sample.repeated("pixel_attention_mask", [1] * (rows * columns))
+            return
         usual = 640 if setting(self.config, "num_queries") else 512 if self.has_task("SEMANTIC_SEGMENTATION") else 224
         if usual == 224:
             usual = setting(setting(self.vision, "backbone_config"), "image_size", default=usual)
@@ -183,6 +191,8 @@ class _Signature:
         """Adds an image whose features replace some tokens. Returns whether their number could be found."""
         if not self.image_token or "pixel_values" not in self.arguments:
             return False
+        if "spatial_shapes" in self.arguments:
+            return False
         if "image_grid_thw" in self.arguments and setting(self.vision, "patch_size"):
             self.image_tokens = self.add_patches("pixel_values", "image_grid_thw")
             return True
@@ -204,27 +214,42 @@ class _Signature:
                 return sum(part.numel() // part.shape[-1] for part in getattr(features, "pooler_output", features))
         return 0
 
-    def add_audio(self) -> None:
+    def audio_layouts(self) -> list[Any]:
+        """Returns the shapes to try, each with its length in time. No config says which axis is the time."""
         bins = setting(self.audio, "num_mel_bins", "feature_projection_input_dim", "input_feat_per_channel",
-                       "feature_size")
-        frames = _AUDIO_SECONDS * _FRAMES_PER_SECOND
+                       "feature_size", default=80)
+        length = _AUDIO_SECONDS * _FRAMES_PER_SECOND
         if "input_features" in self.arguments:
-            shape: tuple[int, ...] = frames, bins or 80
             if setting(self.audio, "num_mel_bins") and (positions := setting(self.audio, "max_source_positions")):
-                shape = bins, 2 * positions  # Whisper's encoder takes only this length.
-            elif setting(self.audio, "spec_size"):
-                shape = 1, *shape
-            elif not bins:
-                shape = self.shape_for_first_layer(frames) or shape
-            self.sample.floats("input_features", *shape, what="audio features")
-        elif "input_values" in self.arguments and setting(self.audio, "time_stride"):
-            self.sample.floats("input_values", self.audio.max_length, bins, what="a spectrogram")
-        elif "input_values" in self.arguments:
-            rate = setting(self.audio, "sampling_rate", "sample_rate", default=16000)
-            is_codec = setting(self.audio, "audio_channels", "codebook_size")
-            channels = [setting(self.audio, "audio_channels", default=1)] if is_codec else []
-            self.sample.floats("input_values", *channels, _AUDIO_SECONDS * rate)
-            self.sample.parts.append(f"{_AUDIO_SECONDS} s of audio at {rate} Hz")
+                return [((bins, 2 * positions), 2 * positions)]  # Whisper takes only this length.
+            shapes = [(length, bins), (bins, length), (1, length, bins), *self.shapes_for_first_layers(length)]
+        elif "input_values" not in self.arguments:
+            return []
+        elif setting(self.audio, "time_stride"):
+            return [((self.audio.max_length, bins), self.audio.max_length)]
+        else:
+            length = _AUDIO_SECONDS * self.rate
+            shapes = [(setting(self.audio, "audio_channels", default=1), length), (length,)]
+            if setting(self.audio, "feat_extract_activation"):
+                shapes.reverse()  # The family of wav2vec 2.0 has no axis of channels.
+        return [(shape, length) for shape in dict.fromkeys(shapes)]
+
+    def audio_masks(self) -> list[str]:
+        """Most models run faster without a mask, so only those that need one get it."""
+        names = ("input_features_mask", "feature_attention_mask", "padding_mask", "attention_mask")
+        return [name for name in names if name in self.arguments
+                and (self.arguments[name].default is not None or self.has_task("RNNT", "TDT"))]
+
+    def add_audio(self, shape: tuple[int, ...], length: int) -> None:
+        if not shape:
+            return
+        name = "input_features" if "input_features" in self.arguments else "input_values"
+        is_waveform = shape[-1] == _AUDIO_SECONDS * self.rate
+        self.sample.floats(name, *shape, what="" if is_waveform else "audio features")
+        if is_waveform:
+            self.sample.parts.append(f"{_AUDIO_SECONDS} s of audio at {self.rate} Hz")
+        for name in self.audio_masks():
+            self.sample.repeated(name, torch.ones(length, dtype=torch.long))
 
     def add_series(self) -> None:
         """Adds a time series, or the sequence of vectors that a part of a larger model takes."""
@@ -232,19 +257,17 @@ class _Signature:
         if name == "past_values" and setting(self.config, "num_input_channels"):
             self.sample.floats(name, self.config.context_length, self.config.num_input_channels, what="a time series")
         elif name in ("latents", "hidden_states", "inputs_embeds", "spectrogram") and not self.sample.parts and (
-                shape := self.shape_for_first_layer(self.sample.length(_ENCODER_TOKENS))):
-            self.sample.floats(name, *shape, what=f"`{name}`")
+                shapes := self.shapes_for_first_layers(self.sample.length(_ENCODER_TOKENS))):
+            self.sample.floats(name, *shapes[0], what=f"`{name}`")
 
-    def shape_for_first_layer(self, length: int) -> tuple[int, ...] | None:
+    def shapes_for_first_layers(self, length: int) -> list[tuple[int, ...]]:
+        """Returns an input for the first layer of each part, since parts need not be defined in their order of use."""
         model = self.meta_model()
-        for module in (getattr(model, "encoder", None) or model).modules():
-            if isinstance(module, (torch.nn.Conv1d, torch.nn.ConvTranspose1d)):
-                return module.in_channels, length
-            if isinstance(module, torch.nn.Linear):
-                return length, module.in_features
-            if isinstance(module, torch.nn.Conv2d):
-                break
-        return None
+        kinds = (torch.nn.Conv1d, torch.nn.ConvTranspose1d, torch.nn.Linear)
+        parts = (getattr(model, "encoder", None) or model).children()
+        layers = [next((one for one in part.modules() if isinstance(one, kinds)), None) for part in parts]
+        return [(length, layer.in_features) if isinstance(layer, torch.nn.Linear) else (layer.in_channels, length)
+                for layer in layers if layer is not None]
 
     def meta_model(self) -> Any:
         return build_without_weights(lambda: self.model_class(copy.deepcopy(self.config)))

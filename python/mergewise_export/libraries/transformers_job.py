@@ -8,6 +8,7 @@ import re
 from typing import Any
 
 import transformers
+from huggingface_hub.errors import StrictDataclassError
 from transformers.models.auto import modeling_auto
 
 from mergewise_export.errors import UsageError
@@ -39,7 +40,10 @@ def job_of(saved: dict[str, Any], sizes: Sizes) -> Job:
     model_class, assumptions = _class_of(saved)
     kind = saved.get("model_type")
     config_class = transformers.CONFIG_MAPPING[kind] if kind else model_class.config_class
-    config = config_class.from_dict(_cleaned(saved))
+    try:
+        config = config_class.from_dict(_cleaned(saved))
+    except StrictDataclassError as error:  # Its first line does not say what is wrong.
+        raise UsageError(f"Transformers rejects the config ({' '.join(str(error).split())}): correct it") from error
     if changed := sorted(set(_make_deterministic(config))):
         assumptions.append(f"The config's {' and '.join(changed)} is 0, so that all steps are alike.")
     if model_class.config_class is type(config.get_text_config()):

@@ -31,7 +31,7 @@ SMALL = {
     "pocket_tts_audio_tokenizer_decoder": {"num_filters": 4},
     "gptj": {"n_layer": 2, "n_embd": 128, "n_head": 2, "n_positions": 32},
     "WanVACETransformer3DModel": {"num_layers": 2, "vace_layers": [0], "num_attention_heads": 1, "ffn_dim": 32},
-    "AutoencoderKLHunyuanImage": {"block_out_channels": [64] * 6, "sample_size": 64},
+    "AutoencoderKLHunyuanImage": {"block_out_channels": [64] * 6, "latent_channels": 4, "sample_size": 64},
 }
 SMALL_IMAGES = {"WanVACETransformer3DModel": 32, "d_fine": 160, "densenet264d": 64, "inception_v3": 96,
                 "focalnet_base_lrf": 64}
