@@ -14,7 +14,8 @@ from mergewise_export.containers import parts_of
 def loss_of(output: Any) -> Any:
     """Returns the output's own loss, or else one that reaches all its tensors and saves none of them."""
     own = getattr(output, "loss", None)
-    if isinstance(own, torch.Tensor):
+    # Without logits, the loss may be only one term, such as that of an audio codec's quantizer.
+    if isinstance(own, torch.Tensor) and any("logits" in key for key in output):
         return own.mean()
     return sum(tensor.mean() for tensor in _trained_tensors(output, depth=3))
 
