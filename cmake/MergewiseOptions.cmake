@@ -12,6 +12,8 @@ set(warnings
   -Wconversion -Wno-sign-conversion
   # g++ 12 reports -Wrestrict inside std::string's operator+ where nothing overlaps (GCC bug 105329).
   $<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_LESS:$<CXX_COMPILER_VERSION>,13>>:-Wno-restrict>
+  # Later ones assume that a temporary Node owns the list that it returns, but its document does.
+  $<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_GREATER_EQUAL:$<CXX_COMPILER_VERSION>,13>>:-Wno-dangling-reference>
   $<$<BOOL:${MERGEWISE_WERROR}>:-Werror>)
 # An older nvcc may warn falsely, as 12.0 does of a variable that is used only in a braced list.
 set(cuda_werror $<AND:$<BOOL:${MERGEWISE_WERROR}>,$<VERSION_GREATER_EQUAL:$<CUDA_COMPILER_VERSION>,12.9>>)
