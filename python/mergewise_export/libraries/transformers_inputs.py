@@ -29,6 +29,8 @@ _SOURCE_TOKENS = 512
 _TARGET_TOKENS = 128
 _AUDIO_SECONDS = 10
 _FRAMES_PER_SECOND = 100
+_RECURRENT_KEYS = ("state_size", "ssm_state_size", "mamba_d_state", "linear_key_head_dim", "linear_head_dim",
+                   "lru_width", "rescale_every")
 _POSITIONS = ("max_position_embeddings", "n_positions", "max_seq_len", "context_length")
 
 
@@ -106,9 +108,9 @@ class _Signature:
             usual = _SOURCE_TOKENS
         elif self.generates or self.has_optional_media:
             usual = _DECODER_TOKENS if positions else _TOKENS_WITHOUT_POSITIONS
-        if getattr(self.model_class, "_is_stateful", False):
+        if setting(self.text, *_RECURRENT_KEYS):
             # Without their GPU kernels, these layers loop over the tokens, or over chunks of them, in Python.
-            in_chunks = setting(self.text, "chunk_size", "mamba_chunk_size", "linear_key_head_dim")
+            in_chunks = setting(self.text, "chunk_size", "mamba_chunk_size", "linear_key_head_dim", "linear_head_dim")
             usual = _RECURRENT_TOKENS if in_chunks else _RECURRENT_TOKENS // 8
             self.sample.notes.append("Recurrent layers count as PyTorch's plain operators, which need far more time "
                                      "and memory than fused kernels.")

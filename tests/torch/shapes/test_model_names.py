@@ -167,6 +167,12 @@ def test_a_model_that_loops_over_its_images_is_recorded_for_the_batch(user):
     assert "batch 3" in answer and "an image of 3 x 56 x 56 and 16 tokens" in answer and user.starts() == 2
 
 
+def test_a_recurrent_model_gets_few_tokens_and_a_warning(user):
+    write_config(user.directory / "mine", {"model_type": "mamba", "num_hidden_layers": 1, "hidden_size": 16})
+    summary = user.run("export --shapes --model mine").stderr
+    assert "A sample has 64 tokens." in summary and "Recurrent layers count as PyTorch's plain operators" in summary
+
+
 def test_built_in_models_keep_their_limits_with_lora(user):
     assert "no linear layers for LoRA" in user.error("describe resnet50 --lora 2")
     assert "1024 positions" in user.error("describe gpt2 --lora 2 --sequence-length 2048")
