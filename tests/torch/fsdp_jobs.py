@@ -2,6 +2,7 @@
 """Sets up FSDP2 as the options of the strategy `fsdp` describe it, and builds models from configs."""
 
 import functools
+from pathlib import Path
 
 import torch
 import torch.distributed as dist
@@ -14,7 +15,12 @@ DTYPES = {"fp32": torch.float32, "bf16": torch.bfloat16, "fp16": torch.float16}
 
 def build_model(directory):
     config = transformers.AutoConfig.from_pretrained(directory)
-    return getattr(transformers, config.architectures[0])(config).train()
+    model = getattr(transformers, config.architectures[0])(config)
+    if Path(directory, "adapter_config.json").exists():
+        import peft
+
+        model = peft.get_peft_model(model, peft.LoraConfig.from_pretrained(directory))
+    return model.train()
 
 
 def blocks_of(model):

@@ -110,7 +110,7 @@ def small(function, inputs=None, **members):
     return lambda: Of(function, **{name: make() for name, make in members.items()}), inputs or floats(8)
 
 
-TINY_LLAMA = decoder("Llama", 8, 256, 1024, 4, 2, 100)
+TINY_LLAMA = decoder("Llama", 8, 256, 1024, 4, 2, 100, tie_word_embeddings=True)
 MODELS = {
     "partly frozen": (partly_frozen, floats(2, 4, 4)),
     "plain": small(lambda model, x: model.b(model.a(x).relu())),
@@ -134,6 +134,8 @@ MODELS = {
     "tiny late lora": (with_lora(TINY_LLAMA, r=4, target_modules=["q_proj"], layers_to_transform=[0, 5]), text(64)),
     "tiny encoder": (lambda: nn.TransformerEncoder(nn.TransformerEncoderLayer(64, 4, 128, 0, batch_first=True), 3),
                      floats(64, 64)),
+    "tiny convnet": (lambda: nn.Sequential(*(nn.Sequential(nn.Conv2d(64, 64, 3), nn.BatchNorm2d(64), nn.ReLU())
+                                             for _ in range(4))), floats(64, 10, 10)),
     "resnet50": (of_package("torchvision.models", "resnet50"), floats(3, 224, 224)),
     "densenet121": (of_package("torchvision.models", "densenet121"), floats(3, 224, 224)),
     "bert_base": (of_transformers("BertForPreTraining"),

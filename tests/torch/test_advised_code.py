@@ -5,6 +5,7 @@ import json
 
 import pytest
 from hugging_face_configs import decoder, write_config
+from recorded_jobs import recorded_file
 from scenarios import scenarios_of
 from sharded_jobs import advice_for, mergewise, nightly
 
@@ -75,3 +76,19 @@ def test_lightning_shards_in_fp16_with_a_loss_scale(tmp_path):
                         "--compressor", "none", "--framework", "lightning")
     advised, found = follow(tmp_path, advice, 4)
     assert "16-mixed" in advice["code"] and found["steps"][1] == advised["collectives"]
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_fsdp_gathers_the_frozen_weights_of_lora(tmp_path, framework):
+    write_config(tmp_path, decoder("Llama", 8, 256, 1024, 4, 2, 100, tie_word_embeddings=True))
+    (tmp_path / "adapter_config.json").write_text(json.dumps({
+        "peft_type": "LORA", "task_type": "CAUSAL_LM", "r": 4, "target_modules": "all-linear"}))
+    advice = advice_for(tmp_path, recorded_file(tmp_path, "tiny lora"), 0.7, "--accumulation", 2,
+                        "--framework", framework, "--compressor", "none")
+    request = tmp_path / "request.json"
+    request.write_text(json.dumps({"directory": str(tmp_path), "framework": framework, "code": advice["code"],
+                                   "shards": True}))
+    found = scenarios_of("train_advised.py", ranks=4, seconds=900)(request)
+    assert found[0]["steps"][1] == advice["candidates"][advice["advised"]]["collectives"]
+    assert all(rank["weights"] == found[0]["weights"] for rank in found)

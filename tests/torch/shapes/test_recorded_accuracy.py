@@ -46,7 +46,7 @@ def test_the_peak_is_near_that_of_pytorchs_tracker(tmp_path, name, setting):
     assert -0.1 <= error <= 0.15, f"{ours} {theirs}"
 
 
-@pytest.mark.parametrize("name", ["tiny lora", nightly("tiny late lora"), nightly("tiny encoder")])
+@pytest.mark.parametrize("name", ["tiny lora", *map(nightly, ("tiny late lora", "tiny encoder", "tiny convnet"))])
 def test_the_lines_to_paste_send_the_predicted_bytes(tmp_path, name):
     model = recorded_file(tmp_path, name, sequence_length=64)
     advice = advice_for(tmp_path, model, 0.99, "--compressor", "none",
