@@ -34,6 +34,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <memory>
 
 namespace mergewise {
@@ -112,6 +113,11 @@ void print(const PlanArguments& arguments, const Options& given, const PlannedCa
     std::string text = bucket_table(planned, model) + "\n" + plan_summary(planned, profile);
     if (planned.plan.sharded)
       text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));
+    const auto is_frozen = [](const ModelSegment& one) {
+      return one.frozen_bytes(DType::kFloat32) > 0;
+    };
+    if (planned.plan.sharded && std::ranges::any_of(profile.segments, is_frozen))
+      text += "The sizes are the gradients'. The all-gathers also send the frozen weights.\n";
     if (arguments.explain) text += "\n" + explanation_text(planned, decisions, profile);
     fmt::print("{}", fit_to_terminal(text));
   }

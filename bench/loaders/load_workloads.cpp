@@ -298,6 +298,12 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
                     "off: calibrate with --grad-dtype {1}",
                     name_of(*loaded.converted_from), name_of(loaded.workload.grad_dtype)));
   }
+  std::int64_t frozen = 0;
+  for (const ModelSegment& segment : loaded.workload.segments) frozen += segment.frozen_elements;
+  if (!loaded.workload.segments.empty()) {
+    const std::int64_t trained = loaded.total_bytes() / size_of(loaded.workload.grad_dtype);
+    notes.push_back(fmt::format("{} of {} parameters are trained", trained, trained + frozen));
+  }
   notes.insert(notes.end(), loaded.workload.assumptions.begin(), loaded.workload.assumptions.end());
   if (loaded.workload.measured_on_cpu && config.device != "cpu" && config.compute.mode == "timed") {
     notes.emplace_back(

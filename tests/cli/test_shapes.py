@@ -88,7 +88,9 @@ def test_times_from_a_cpu_get_a_warning(program, source, warns):
 @pytest.mark.slow
 def test_cpu_ranks_replay_its_gemms(program, make_config):
     config = make_config(workloads=[{"file": str(FILE), "batch": 8}], compute={"mode": "gemm"}, strategies=["ddp"])
-    found = program.json("run", config, "--json", "--no-report")
+    done = program.run("run", config, "--json", "--no-report")
+    assert "296 of 2416 parameters are trained" in done.stderr
+    found = json.loads(done.stdout)
     assert [(one["status"], one["verified"]) for one in found["cases"]] == [("ok", True)]
     assert found["config"]["workloads"] == [{"model": str(FILE), "batch": 8}]
     assert all(profile["measured_on_cpu"] for profile in found["profiles"].values())
