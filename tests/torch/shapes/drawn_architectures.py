@@ -66,13 +66,15 @@ def own_parameters(library: str, name: str, directory: str) -> dict:
     return {key: list(parameter.shape) for key, parameter in model.named_parameters()}
 
 
-def real_order(directory: str, side: int | None) -> list[str]:
+def real_order(directory: str, side: int | None, sample: str) -> list[str]:
     job, order = find_source(directory).job(Sizes(image_size=side)), []
     model = job.build().train()
     for name, parameter in model.named_parameters():
         if parameter.requires_grad:
             parameter.register_post_accumulate_grad_hook(functools.partial(lambda key, _: order.append(key), name))
-    (job.loss or training.DefaultLoss(torch))(training.call(model, job.default_inputs()[0].make(2))).backward()
+    choices = job.default_inputs()
+    inputs = next((one for one in choices if sample in one.assumptions), choices[0])
+    (job.loss or training.DefaultLoss(torch))(training.call(model, inputs.make(2))).backward()
     return order
 
 
@@ -84,8 +86,8 @@ def main(library: str, name: str, directory: str) -> None:
         small = exported(write(library, name, Path(directory), SMALL[name]), *[f"--image-size={side}"] * bool(side))
     Path(directory, "model.json").write_text(json.dumps(whole))
     recorded = {one["name"]: one["shape"] for one in whole["tensors"] + whole.get("frozen_tensors", [])}
-    print(json.dumps({"parameters": [recorded, parameters],
-                      "order": [[one["name"] for one in small["tensors"]], real_order(directory, side)]}))
+    orders = [one["name"] for one in small["tensors"]], real_order(directory, side, small["assumptions"][0])
+    print(json.dumps({"parameters": [recorded, parameters], "order": orders}))
 
 
 if __name__ == "__main__":
