@@ -1,17 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A config and a result of commit d3b4bf1, and the profile in it, work as they did then."""
+"""The configs, results, profiles and model files of the commits d3b4bf1 and 900433b work as they did then."""
 
 import json
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 from typing import Any
 
 import pytest
+from page_text import page_of
 from processes import ROOT, result_of
 
 GOLDEN = ROOT / "tests/golden/d3b4bf1"
 OLD = result_of(GOLDEN)
+LATER = ROOT / "tests/golden/900433b"
 
 
 @pytest.mark.slow
@@ -52,3 +55,19 @@ def test_its_result_becomes_a_report_with_every_case(tmp_path: Path) -> None:
     for case in OLD["cases"]:
         assert case["strategy"] in text
         assert f"{case['summary']['median_ns'] / 1e6:.4g}" in text
+
+
+def test_a_model_file_of_900433b_is_described_as_then(program: Any) -> None:
+    then = json.loads((LATER / "described.json").read_text())
+    assert then.items() <= program.json("describe", LATER / "exported.yaml", "--json").items()
+
+
+def test_a_simulation_of_900433b_keeps_its_advice_its_plans_and_its_times(program: Any, tmp_path: Path) -> None:
+    then = json.loads((LATER / "simulated.json").read_text())
+    assert program.json("diagnose", LATER / "simulated.json", "--advice", "--json") == then["advice"]
+    assert then["advice"]["settings"][0]["headline"] in page_of(Path(shutil.copy(LATER / "simulated.json", tmp_path)))
+    for case in then["cases"]:
+        (tmp_path / "profile.json").write_text(json.dumps(then["profiles"][case["profile"]]))
+        plan = program.json("plan", "--profile", tmp_path / "profile.json", "--strategy", case["strategy"], "--json")
+        assert plan["groups"] == case["plan"]["groups"]
+        assert plan["iteration_ns"] == pytest.approx(case["predicted_ns"], rel=1e-12)

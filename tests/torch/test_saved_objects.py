@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that the pickles and checkpoints that the releases 7c0bb17 and 9577c54 wrote still load.
+"""Checks that the pickles and checkpoints that the releases 7c0bb17, 9577c54 and 900433b wrote still load.
 
 A pickle names the module, the class and the attributes of each object, so a rename can break it.
 """
@@ -15,7 +15,7 @@ def loaded(release):
     return scenarios_of("saved_objects.py")("load", ROOT / "tests/golden" / release)
 
 
-@pytest.fixture(params=["7c0bb17", "9577c54"])
+@pytest.fixture(params=["7c0bb17", "9577c54", "900433b"])
 def ranks(request):
     return loaded(request.param)
 
@@ -48,10 +48,11 @@ def test_a_saved_tuning_resumes_without_a_search(ranks, search):
 
 
 @pytest.mark.parametrize("name", ["int8", "int4", "fixed_int8", "fixed_int4", "fixed_topk", "tuned_int8", "hsdp_int8"])
-def test_a_checkpoint_with_the_evenly_spaced_levels_resumes_with_its_counters(name):
-    saved = json.loads((ROOT / "tests/golden/9577c54/counters.json").read_text())
+@pytest.mark.parametrize("release", ["9577c54", "900433b"])
+def test_a_checkpoint_resumes_with_its_counters(release, name):
+    saved = json.loads((ROOT / "tests/golden" / release / "counters.json").read_text())
     steps, lossy_steps, bytes_sent = saved[name]
-    for rank in loaded("9577c54"):
+    for rank in loaded(release):
         found = rank[name]
         assert found["counters"][:2] == [steps + 1, lossy_steps + 1] and found["counters"][2] > bytes_sent > 0
         assert found["same_seed"] if name in ("int8", "int4") else found["compressed"] and "Resumed" in found["text"]

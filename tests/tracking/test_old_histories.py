@@ -57,3 +57,13 @@ def test_an_old_history_that_is_imported_later_joins_at_the_next_addition(mergew
     add(mergewise, "commit16")
     mergewise("history move commit16 --after commit15")
     assert {case for case, row in mergewise(CHECK).cases.items() if row["fails"]} == {"BM_Sum"}
+
+
+@pytest.mark.parametrize("name", ["history.db", "export.json"])
+def test_a_history_of_900433b_opens_whole_and_goes_on(mergewise, name):
+    stored = ROOT / "tests/golden/900433b"
+    assert "Added 2 of 2" in mergewise("history import", stored / name).out
+    assert json.loads(mergewise("history export").out) == json.loads((stored / "export.json").read_text())
+    series = len(store.read(DB).series)
+    assert mergewise("history add --machine bench --label commit3", stored / "modeled.json").code == 0
+    assert len(store.read(DB).series) == series
