@@ -53,6 +53,7 @@ nav:
       - report.md
       - tracking.md
       - pytorch.md
+      - pytorch-limits.md
       - diagnose.md
   - Concepts:
       - models.md

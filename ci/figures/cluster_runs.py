@@ -15,12 +15,11 @@ from tutorial_page import ROOT
 CLUSTERS = {
     "4 hosts": (4, 1, "100mbit", "reno", "ddp fp16 powersgd int8 int4 compact"),
     "4 hosts, BBR": (4, 1, "100mbit", "bbr", "fp16 int8 int4"),
-    "8 hosts": (8, 1, "100mbit", "reno", "fp16 int8 int4 compact"),
+    "8 hosts": (8, 1, "100mbit", "reno", "fp16 powersgd int8 int4 compact"),
     "8 hosts, BBR": (8, 1, "100mbit", "bbr", "fp16 int8 int4"),
     "2 hosts of 4 ranks": (2, 4, "100mbit", "reno", "fp16 flat-int8 int8"),
     "4 hosts, 1 Gbit/s": (4, 1, "1gbit", "reno", "ddp fp16 powersgd int8 int4 compact"),
 }
-HOOK_CLUSTERS = {f"{hosts} hosts": (hosts, 1, "100mbit", "reno", "fp16 powersgd int8 int4") for hosts in (4, 8)}
 TRAINED = ("PyTorch fp16", "PyTorch PowerSGD rank 2", "int8", "int4", "topk 0.01 compact")
 
 
@@ -48,28 +47,22 @@ def _timed(out: Path, hosts: int, ranks: int, rate: str, tcp: str, rows: str) ->
     return dict(json.loads((directory / f"resnet-{rate}.json").read_text()))
 
 
-def hooks(out: Path, record: Json) -> None:
-    record["clusters"] = {name: _timed(out, *cluster) for name, cluster in HOOK_CLUSTERS.items()}
-
-
 def step_times(out: Path, record: Json) -> None:
     record["clusters"] = {name: _timed(out, *cluster) for name, cluster in CLUSTERS.items()}
 
 
 def examples(record: Json) -> None:
-    """Records what `run` and `compare` print for the README."""
+    """Records what `compare` prints for the README."""
 
-    def run(config: str, rate: str, results: Path) -> str:
-        printed = _run("ci/cluster.sh", 2, rate, "--", PROGRAM, "run", f"ci/figures/{config}.yaml",
-                       "--interface", "eth0", "--no-report", "--out", results)
+    def run(rate: str, results: Path) -> None:
+        _run("ci/cluster.sh", 2, rate, "--", PROGRAM, "run", "ci/figures/regression.yaml",
+             "--interface", "eth0", "--no-report", "--out", results)
         check_undisturbed(json.loads((results / "result.json").read_text()))
-        return printed
 
     with tempfile.TemporaryDirectory() as name:
-        record["run"] = run("bench", "1gbit", Path(name, "bench"))
         for launch in "123":
-            run("regression", "1gbit", Path(name, "base", launch))
-            run("regression", "800mbit", Path(name, "new", launch))
+            run("1gbit", Path(name, "base", launch))
+            run("800mbit", Path(name, "new", launch))
         record["compare"] = _run(sys.executable, "-m", "mergewise_track", "compare", Path(name, "base"),
                                  Path(name, "new"), allowed=(1,))
 

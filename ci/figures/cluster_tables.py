@@ -9,7 +9,7 @@ from markdown_text import console, table, tables_in, wrapped
 from mergewise_report import units
 
 INT8_BYTES = 130 / 128  # A block of 128 elements also has a step of two bytes.
-HOOKS_HEAD = "step at 100 Mbit/s, ms (of the fp16 hook's)"
+HOOKS_HEAD = "step, ms (of the fp16 hook's)"
 LOSSES_HEAD = "loss against dense (range of seeds)"
 # The names of the hooks in the table of step times, and in that of the losses.
 HOOKS = {"PyTorch's fp16 hook": "PyTorch fp16", "PyTorch's PowerSGD hook, rank 2": "PyTorch PowerSGD rank 2",
@@ -30,17 +30,13 @@ def _timed(head: str, clusters: Json) -> str:
     return f"{table([head, *clusters], cells)}\n\nA cell's blocks differ by at most {units.percent(max(spreads))}."
 
 
-def hooks(clusters: Json) -> str:
-    return f"{_timed(HOOKS_HEAD, clusters)} PyTorch is {clusters['4 hosts']['torch']}."
-
-
 def step_times(clusters: Json) -> str:
     shared = clusters["2 hosts of 4 ranks"]
     sent = {key: f"{row['sent_bytes'] / 1e6:.1f}{units.NBSP}MB" for key, row in shared["rows"].items()}
     text = (f"On 2 hosts of 4 ranks, a host sends {sent['int8']} in a step with `int8`, "
             f"including headers. The formula gives {INT8_BYTES * shared['elements'] / 1e6:.1f}{units.NBSP}MB. With "
             f"`topology=flat` it sends {sent['flat-int8']}, and with the fp16 hook {sent['fp16']}.")
-    return _timed("step, ms (of the fp16 hook's)", clusters) + "\n" + wrapped(text)
+    return _timed(HOOKS_HEAD, clusters) + "\n" + wrapped(text)
 
 
 def _experiments(time_to_loss: Json) -> dict[str, list[dict[str, str]]]:
@@ -95,15 +91,12 @@ def headline(results_page: str) -> str:
     tables = {next(iter(rows[0])): rows for rows in tables_in(results_page)}
     changes = {name: sorted((cell.partition(" (")[0] for cell in cells), key=lambda cell: float(cell.split()[0]))
                for name, *cells in (row.values() for row in tables[LOSSES_HEAD])}
-    rows = [[name.removesuffix(", DDP's buckets"), *cells, f"{changes[HOOKS[name]][0]} to {changes[HOOKS[name]][-1]}"]
-            for name, *cells in (row.values() for row in tables[HOOKS_HEAD])]
-    machine = re.findall(r"^Machine: .*", results_page.partition(HOOKS_HEAD)[2], re.MULTILINE)[0]
-    return f"{table([*tables[HOOKS_HEAD][0], 'held-out loss'], rows)}\n\n{machine}"
+    steps = {row[HOOKS_HEAD]: row for row in tables[HOOKS_HEAD]}
+    return table([HOOKS_HEAD, "100 Mbit/s", "1 Gbit/s", "held-out loss"],
+                 ([name.removesuffix(", DDP's buckets"), steps[name]["4 hosts"], steps[name]["4 hosts, 1 Gbit/s"],
+                   f"{changes[variant][0]} to {changes[variant][-1]}"] for name, variant in HOOKS.items()))
 
 
-def examples(record: Json) -> dict[str, str]:
-    run = re.sub(r"(?m)^\[0\] ", "", record["run"])
-    strategies = run[run.index("\nstrategy "):].partition("\n\n")[0]
-    verdict = record["compare"][record["compare"].index("\nverdict "):]
-    return {"run": console("srun -K -N2 mergewise run ci/figures/bench.yaml", f"...{strategies}"),
-            "compare": console("mergewise compare base new", f"...{verdict}")}
+def comparison(record: Json) -> str:
+    verdict = record["compare"][record["compare"].index("\nverdict "):].partition("\n\n")[0]
+    return console("mergewise compare base new", f"...{verdict}")

@@ -9,13 +9,14 @@ from statistics import median
 
 import cluster_tables
 import demo_files
+import four_models
 import simulated_parts
 from figure_runs import DEMO, PROGRAM, Json, RunRejected, check_undisturbed
 from markdown_text import table, wrapped
 from mergewise_report import units
 from tutorial_page import steps_of, with_outputs
 
-MEASURING_STEPS = ("demo", "tutorial", "compressors", "examples", "ddp", "hooks", "step_times", "time_to_loss",
+MEASURING_STEPS = ("demo", "four_models", "tutorial", "compressors", "examples", "ddp", "step_times", "time_to_loss",
                    "predictions")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
@@ -30,21 +31,27 @@ def write(out: Path, root: Path) -> None:
     records = {step: json.loads(file.read_text()) for step in MEASURING_STEPS
                if (file := out / f"{step}.json").is_file()}
     simulated = json.loads(simulated_parts.simulate(PROGRAM, "configs/simulate.yaml --json"))
-    results = {"simulated": _simulated(simulated)}
+    results = {"simulated": _simulated(simulated), "expectations": simulated_parts.expectations(PROGRAM)}
+    usual = re.findall(r"(?m)^Machine: .*", (root / "docs/results.md").read_text(encoding="utf-8"))[0]
     for name, (step, make) in _measured_parts().items():
         if step in records:
-            results[name] = f"{make(records[step])}\n\n{_machine(records[step])}"
+            machine = _machine(records[step])
+            is_usual = set(machine.split(", ")) <= set(usual.split(", "))
+            results[name] = make(records[step]) + ("" if is_usual else f"\n\n{machine}")
     pages = {"docs/results.md": _filled(root / "docs/results.md", results),
              "docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records)}
-    readme = {"question": simulated_parts.question(PROGRAM), "expectations": simulated_parts.expectations(PROGRAM),
-              "simulated": _simulated_gap(simulated), "compression": cluster_tables.headline(pages["docs/results.md"])}
+    for page, flags in simulated_parts.EXAMPLES.items():
+        pages[page] = _filled(root / page, {"example": simulated_parts.example(PROGRAM, flags)})
+    readme = {"question": simulated_parts.question(PROGRAM),
+              "compression": cluster_tables.headline(pages["docs/results.md"])}
     if "examples" in records:
-        readme |= cluster_tables.examples(records["examples"])
-        readme["compare"] += f"\n\n{_machine(records['examples'])}"
+        readme["compare"] = cluster_tables.comparison(records["examples"])
+    if record := records.get("four_models"):
+        readme["four models"] = f"{four_models.strategies(record)}\n\n{_machine(record)}"
     if "demo" in records:
         result = records["demo"]["result"]
         check_undisturbed(result)
-        readme["measured"] = f"{_measured_gap(result)}\n{_machine(records['demo'])}"
+        readme["measured"] = _measured_gap(result)
         pages |= demo_files.files(result, _setup(result))
     pages["README.md"] = _filled(root / "README.md", readme)
     for name, text in pages.items():
@@ -58,11 +65,11 @@ def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
     """Each part of docs/results.md is made from the record of one step, so none mixes machines."""
     return {
         "measured": ("demo", lambda record: _measured(record["result"])),
+        "four models": ("four_models", four_models.with_errors),
         "compressors": ("compressors", lambda record: _compressors(record["compressors"])),
         "blocks": ("compressors", lambda record: _blocks(record["blocks"])),
         "top-k": ("compressors", lambda record: _top_k(record["top_k"])),
         "ddp": ("ddp", cluster_tables.real_ddp),
-        "hooks": ("hooks", lambda record: cluster_tables.hooks(record["clusters"])),
         "step times": ("step_times", lambda record: cluster_tables.step_times(record["clusters"])),
         "losses": ("time_to_loss", cluster_tables.losses),
         "diagnosed": ("predictions", cluster_tables.diagnosed),
@@ -188,19 +195,7 @@ def _top_k(top_k: Json) -> str:
 
 def _measured_gap(result: Json) -> str:
     medians = _medians(result)
-    return wrapped(f"**Measured gap to the optimum.** The demo runs {_setup(result)}. An iteration takes "
-                   f"{_ms(medians['optimal'])} with the optimal buckets. The gap to that time is "
-                   f"{_relative(medians['ddp'], medians['optimal'])} for DDP's default.")
-
-
-def _simulated_gap(simulated: Json) -> str:
-    predictions = _predictions(simulated)
-    ranks = sorted(count for _, count in predictions)
-
-    def span(strategy: str, model: str) -> str:
-        ratios = [times[strategy] / times["optimal"] for (name, _), times in predictions.items() if name == model]
-        return " to ".join(dict.fromkeys(_relative(ratio, 1) for ratio in (min(ratios), max(ratios))))
-
-    return wrapped(f"**Simulated gap.** For {ranks[0]} to {ranks[-1]} V100s in fp32 on 10{units.NBSP}Gbit/s Ethernet, "
-                   f"DDP's gap is {span('ddp', 'resnet50')} for ResNet-50 and {span('ddp', 'bert_base')} for "
-                   "BERT-base.")
+    gaps = {strategy: _relative(time, medians["optimal"]) for strategy, time in medians.items()}
+    return wrapped(f"The demo runs {_setup(result)}. A step takes {_ms(medians['optimal'])} with the optimal buckets. "
+                   f"The gap to that time is {gaps['mg_wfbp']} for MG-WFBP, {gaps['ddp']} for DDP's default, and "
+                   f"{gaps['single']} for a single bucket.")

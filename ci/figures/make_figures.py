@@ -11,6 +11,7 @@ from pathlib import Path
 import cluster_runs
 import figure_pages
 import figure_runs
+import four_models
 import picture
 from tutorial_page import ROOT, StepFailed
 
@@ -24,6 +25,7 @@ def main() -> int:
     parser.add_argument("--busy", action="store_true", help="measure next to other work, and label the figures so")
     parser.add_argument("--no-build", action="store_true", help="measure with build/release as it is")
     options = parser.parse_args()
+    options.steps = ["step_times" if step == "hooks" else step for step in options.steps]  # It is an older name.
     if unknown := set(options.steps) - set(STEPS):
         parser.error(f"there is no step '{min(unknown)}', expected some of {', '.join(STEPS)}")
     if options.demo and not (options.demo / "result.json").is_file():
@@ -31,11 +33,11 @@ def main() -> int:
     out = ROOT / "out/figures"
     measurements: dict[str, Callable[[figure_runs.Json], None]] = {
         "demo": partial(figure_runs.demo, options.demo),
+        "four_models": partial(four_models.measure, out),
         "tutorial": figure_runs.tutorial,
         "compressors": figure_runs.compressors,
         "examples": cluster_runs.examples,
         "ddp": cluster_runs.ddp,
-        "hooks": partial(cluster_runs.hooks, out),
         "step_times": partial(cluster_runs.step_times, out),
         "time_to_loss": partial(cluster_runs.time_to_loss, out),
         "predictions": partial(cluster_runs.predictions, out),

@@ -102,10 +102,10 @@ def _worded(compressor):
 def _alone(ranked, cells):
     alone = [s for s in ranked if s.alone]
     if not alone:
-        return ["No strategy is 1 % faster than all others in any setting."]
+        return ["No strategy is 1 % faster than all others in any job."]
     best = max(alone, key=lambda s: s.largest_lead.value if s.largest_lead else 0)
     text = join_words(f"{s.name} in {s.alone}" for s in alone)
-    text = f"One strategy is at least 1 % faster than all others: {text} of {len(cells):,} settings"
+    text = f"One strategy is at least 1 % faster than all others: {text} of {len(cells):,} jobs"
     if best.largest_lead:
         lead = best.largest_lead
         text += f". The largest lead is {best.name}'s {percent(lead.value)} ({lead.place})"

@@ -216,7 +216,7 @@ def test_the_outcome_says_by_what_a_strategy_beats_the_optimum(field_of):
 
 def test_nothing_that_leads_by_one_per_cent_is_said(field_of):
     text = text_of(simulation_words.outcome(field_of({(1, 2): {"wfbp": 100, "single": 100.5}})))
-    assert "No strategy is 1 % faster than all others in any setting." in text
+    assert "No strategy is 1 % faster than all others in any job." in text
     assert "Bucketing gains nothing over one collective per tensor" in text
 
 

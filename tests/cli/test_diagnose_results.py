@@ -142,7 +142,7 @@ def test_the_next_forward_pass_waits_for_all_gathers(program: Any, tmp_path: Pat
 
 
 def test_sharded_parameters_are_explained_without_advice(program: Any, tmp_path: Path) -> None:
-    """This is the example of docs/performance-model.md, in ns."""
+    """This is the example of bench/plan/README.md, in ns."""
     given = json.loads((ROOT / "tests/golden/planner/edge_fsdp.json").read_text())
     (found,) = diagnoses(program, tmp_path, given, "fsdp")
     assert causes(found, 1) == {"other_collectives": 28, "earlier_buckets": 9, "last_transfer": 18, "next_forward": 39}

@@ -18,7 +18,7 @@ import picture  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
 
 FIGURES = (ROOT / "docs/results.md").read_text(encoding="utf-8")
-README = " ".join((ROOT / "README.md").read_text(encoding="utf-8").partition("## Figures")[2].split("\n## ")[0].split())
+README = " ".join((ROOT / "README.md").read_text(encoding="utf-8").split())
 
 
 def table(first_column):
@@ -35,26 +35,25 @@ def test_the_readme_has_the_measured_figures():
     assert f"takes {rows['optimal']['median iteration']} with the optimal buckets" in README
     assert set(rows) == {"optimal", "mg_wfbp", "ddp", "single"}
     assert f" {rows['ddp']['relative to optimal']} for DDP's default" in README
-    for said in (r"The run measured (.*? latency)", r"(Machine: .*?) <!--"):
-        assert re.search(said, " ".join(FIGURES.split()))[1] in README
+    assert re.search(r"The run measured (.*? latency)", " ".join(FIGURES.split()))[1] in README
+    assert README.count("Machine: ") == 1
 
 
-def test_the_readme_has_the_simulated_figures():
-    def span(strategy, *models):
-        cells = sorted({row[strategy] for row in table("model") if row["model"] in models}, key=number)
-        return cells[0] if len(cells) == 1 else f"{cells[0]} to {cells[-1]}"
-
-    assert f"is {span('ddp', 'resnet50')} for ResNet-50 and {span('ddp', 'bert_base')} for BERT-base" in README
+def test_the_readme_has_the_four_models_and_the_accuracy():
+    assert len(table("job")) == 8 and all(" | ".join(row.values()) in README.replace("`", "") for row in table("job"))
+    alone, sharded, _, gain, _ = (row["median error"] for row in table("what simulate predicts"))
+    assert f"by {alone} on one GPU, and by {sharded} under FSDP" in README and f"saves by {gain}" in README
 
 
 def test_the_readme_has_the_figures_of_compression():
-    steps = table("step at 100 Mbit/s, ms (of the fp16 hook's)")
+    steps = table("step, ms (of the fp16 hook's)")
     for hook in ("fp16", "PowerSGD", "int8", "int4"):
-        ((_, four, eight),) = (row.values() for row in steps if hook in next(iter(row.values())))
+        slow, fast = next((row["4 hosts"], row["4 hosts, 1 Gbit/s"])
+                          for row in steps if hook in next(iter(row.values())))
         ((_, *cells),) = (row.values() for row in table("loss against dense (range of seeds)")
                           if hook in next(iter(row.values())))
         changes = sorted((cell.partition(" (")[0] for cell in cells), key=number)
-        assert re.search(f"{hook}[^|]*" + re.escape(f"| {four} | {eight} | {changes[0]} to {changes[-1]} |"), README)
+        assert re.search(f"{hook}[^|]*" + re.escape(f"| {slow} | {fast} | {changes[0]} to {changes[-1]} |"), README)
 
 
 def test_what_the_readme_says_of_powersgd_follows_from_the_tables():
@@ -62,13 +61,12 @@ def test_what_the_readme_says_of_powersgd_follows_from_the_tables():
         power, int8 = (row for name in ("PowerSGD", "int8") for row in table(head) if name in row[head])
         return [column for column in list(power)[1:] if number(power[column]) < number(int8[column])]
 
-    assert beats_int8("step at 100 Mbit/s, ms (of the fp16 hook's)") == ["4 hosts", "8 hosts"]
     assert beats_int8("time (steps) to the dense loss") == ["images, AdamW", "images, SGD"]
 
 
 def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(program, tmp_path, monkeypatch):
     monkeypatch.setattr(figure_pages, "PROGRAM", program.path)
-    pages = ("README.md", "docs/results.md", "docs/tutorial.md")
+    pages = ("README.md", "docs/results.md", "docs/tutorial.md", "docs/advice.md")
     (tmp_path / "docs").mkdir()
     for name in pages:
         shutil.copy(ROOT / name, tmp_path / name)

@@ -57,7 +57,7 @@ def test_the_conclusion_has_the_saving_against_ddp(program):
     saving = f"{100 * (1 - advised / ddp):.1f} %"
     assert f"is predicted to save {saving} of the step." in program.run("simulate", *given).stdout
     both = program.json("simulate", *given, "--ranks", "1", "--json")["advice"]["headline"]
-    assert both == f"A change pays in 1 of 2 settings. It is predicted to save up to {saving} without loss."
+    assert both == f"A change pays in 1 of 2 jobs. It is predicted to save up to {saving} without loss."
 
 
 def test_files_work_as_model_and_cluster_and_are_not_overwritten(program):

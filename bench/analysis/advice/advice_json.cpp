@@ -141,7 +141,7 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
   std::vector<std::string> sentences;
   const auto count = [&](const char* start, auto some) {
     if (some > 0)
-      sentences.push_back(fmt::format("{} {} of {} settings.", start, some, settings.size()));
+      sentences.push_back(fmt::format("{} {} of {} jobs.", start, some, settings.size()));
   };
   const std::string unsafe = unsafe_gain_text(settings, std::max(lossless, lossy));
   count("A change pays in", changes);

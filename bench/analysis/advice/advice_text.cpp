@@ -80,7 +80,7 @@ std::string settings_table(const json& settings) {
     if (!setting.at("doubt").get<std::string>().empty()) row[1] += " (unsure)";
     rows.push_back(std::move(row));
   }
-  return format_table({"setting", "advice", "step", "saves"}, rows, 2) + "\n";
+  return format_table({"job", "advice", "step", "saves"}, rows, 2) + "\n";
 }
 
 }  // namespace
@@ -102,7 +102,7 @@ std::string advice_text(const json& advice) {
                         [&](const json& a, const json& b) { return interest(a) < interest(b); });
   return text +
          paragraph({advice.at("headline").get<std::string>(),
-                    "The result has the advice for each setting.",
+                    "The result has the advice for each job.",
                     advised_saving(largest) > 0 ? "The advised change saves most in this one:"
                                                 : "This is one of them:"}) +
          "\n" + setting_text(largest);

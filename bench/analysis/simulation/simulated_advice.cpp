@@ -22,7 +22,8 @@
 namespace mergewise {
 namespace {
 
-// Returns what a communication hook allocates next to DDP. docs/pytorch.md has these figures.
+// Returns what a communication hook allocates next to DDP. docs/pytorch-limits.md has these
+// figures.
 Bytes hook_bytes(const Scenario& scenario, const TimeModel& model) {
   constexpr Bytes kNvlinkBuffersPerPeer = 32 * (Bytes{12} << 20);
   const WireFormat& wire = model.wire();

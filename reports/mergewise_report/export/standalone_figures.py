@@ -56,7 +56,7 @@ def standalone_figures(run: RunView) -> list[StandaloneFigure]:
 
 def _of_run(run: RunView) -> Iterator[StandaloneFigure]:
     if run.overview and isinstance(chart := run.overview.renditions.data, overview.Overview):
-        remark = f"{chart.left_out} more settings are left out." if chart.left_out else ""
+        remark = f"{chart.left_out} more jobs are left out." if chart.left_out else ""
         yield _of_figure(run.overview, f"Every strategy against {chart.against}", remark)
     for group in run.groups.values():
         yield from (_of_figure(figure, group.title) for _, figure in group.answers if figure)

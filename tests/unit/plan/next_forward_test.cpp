@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests the timelines of plans that overlap with the next forward pass: the examples of
-// docs/performance-model.md, and the invariants of all such plans.
+// bench/plan/README.md, and the invariants of all such plans.
 #include "bench/core/error.hpp"
 #include "bench/plan/timeline.hpp"
 #include "tests/unit/plan/spans.hpp"

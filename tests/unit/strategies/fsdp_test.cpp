@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests `fsdp` on the worked example of docs/performance-model.md and on variations of it.
+// Tests `fsdp` on the worked example of bench/plan/README.md and on variations of it.
 #include "bench/strategies/fsdp.hpp"
 
 #include "bench/core/error.hpp"
