@@ -73,7 +73,7 @@ std::vector<char*> exporter_argv(std::vector<std::string>& words) {
 [[noreturn]] void reject_exporter(const std::string& program) {
   throw MissingPackage(program +
                        " cannot be started: install it next to PyTorch with `pip install "
-                       "BUNDLE/*.whl` or `pip install CLONE/reports`, and put it on PATH, or set "
+                       "BUNDLE/*.whl` or `pip install CLONE`, and put it on PATH, or set "
                        "MERGEWISE_PYTHON to the Python that you train with");
 }
 

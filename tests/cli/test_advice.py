@@ -97,7 +97,9 @@ def check_setting(program, flags):
     for said in sentences + [cell for row in advice["rows"] for cell in row["cells"][1:]]:
         assert words(said) in words(text)
     # The page adds two lines, and the code has an empty one on each side.
-    assert len(re.sub(r"\n\n(    .*\n+)+", "\n", text).splitlines()) + 2 <= 24, text
+    # The answer fits a screen, and only its assumptions may scroll out of it.
+    assumed = text[text.index("Assumed: "):].partition("\n\n")[0].count("\n") + 1
+    assert assumed <= 8 and len(re.sub(r"\n\n(    .*\n+)+", "\n", text).splitlines()) - assumed + 2 <= 24, text
 
     lossless, advised = (advice["candidates"][advice[key]] for key in ("lossless", "advised"))
     read_back = flags_of_fsdp_code if advice["outcome"] == "shard" else flags_of_code

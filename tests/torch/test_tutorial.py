@@ -16,12 +16,11 @@ sys.path.insert(0, str(ROOT / "ci/figures"))
 import tutorial_page  # noqa: E402
 
 PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise"))
-SHORTER_PAGE = {"budget=30": "budget=1", "--batch 8": "--batch 2 --passes 2", "(8, 3, 64, 64)": "(2, 3, 32, 32)",
-                "(8,)": "(2,)"}
+SHORTER_PAGE = {"budget=30": "budget=1", "(8, 3, 64, 64)": "(2, 3, 32, 32)", "(8,)": "(2,)"}
 SHORTER_DEMO = {"profile: profiles/": f"profile: {ROOT}/configs/profiles/",
                 "a_us: 1000, gbps: 0.9}": "a_us: 100, gbps: 20}", "block: 1, max: 15": "block: 1, max: 2"}
 # Lines that no measurement changes, apart from their numbers.
-STEADY = re.compile(r"strategy |Result:|Report:|wrote |next: |  forward |  backward |Trained ")
+STEADY = re.compile(r"strategy |Result:|Report:|wrote |next: |Trained ")
 
 
 def substituted(text, substitutions):

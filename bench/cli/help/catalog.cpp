@@ -11,7 +11,7 @@ constexpr CommandSummary kCommandSummaries[] = {
     {"measure", "selftest", "Test this installation and its GPUs in two minutes"},
     {"measure", "calibrate", "Measure collectives and layers, and write a profile for `plan`"},
     {"measure", "export", "Time your PyTorch model, and write a model file"},
-    {"predict", "simulate", "Predict which buckets or compressor pay on your hardware"},
+    {"predict", "simulate", "Predict which buckets, compressor or FSDP settings pay and fit"},
     {"predict", "plan", "Compute one strategy's buckets, and export them to a framework"},
     {"predict", "import", "Make a model or cluster file from a trace or from nccl-tests"},
     {"predict", "reproduce", "Recompute the results of the published papers"},

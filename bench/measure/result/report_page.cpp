@@ -39,7 +39,7 @@ std::vector<char*> as_arguments(std::vector<std::string>& words) {
 std::string not_started(const std::string& command, int error) {
   return fmt::format(
       "{} cannot be started ({}): install it with `pip install BUNDLE/*.whl` or `pip "
-      "install CLONE/reports`, and put it on PATH",
+      "install CLONE`, and put it on PATH",
       command, std::strerror(error));
 }
 
