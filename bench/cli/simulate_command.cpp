@@ -104,9 +104,10 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
 }  // namespace
 
 void add_simulate_command(CLI::App& app, Action& action) {
-  auto* command = app.add_subcommand("simulate",
-                                     "Predict which buckets or compressor pay on given hardware, "
-                                     "and how fast each strategy is, without starting ranks");
+  auto* command =
+      app.add_subcommand("simulate",
+                         "Predict the step and the GPU memory on given hardware, and which "
+                         "buckets, compressor or settings of FSDP pay, without starting ranks");
   const auto arguments = std::make_shared<SimulateArguments>();
   command->add_option("CONFIG", arguments->config,
                       "Simulation config (YAML), or one of `mergewise list configs`");

@@ -17,6 +17,10 @@ OLD = result_of(GOLDEN)
 LATER = ROOT / "tests/golden/900433b"
 
 
+def scaled(fields: dict[str, Any], factor: float) -> dict[str, Any]:
+    return {key: pytest.approx(factor * value) if key.endswith("_ns") else value for key, value in fields.items()}
+
+
 @pytest.mark.slow
 def test_its_quickstart_is_understood_and_measured_as_then(program: Any, tmp_path: Path) -> None:
     """With the fewest iterations there can be, since all of them take minutes."""
@@ -30,9 +34,13 @@ def test_its_quickstart_is_understood_and_measured_as_then(program: Any, tmp_pat
     assert new["schema"] == OLD["schema"] and OLD.keys() <= new.keys()
     for then, now in zip(OLD["cases"], new["cases"], strict=True):
         assert then.keys() <= now.keys()
-        for key in ("workload", "strategy", "options", "compressor", "ranks", "status", "verified", "profile"):
+        for key in ("strategy", "options", "compressor", "ranks", "status", "verified", "profile"):
             assert now[key] == then[key], key
-        assert new["profiles"][now["profile"]]["tensors"] == OLD["profiles"][then["profile"]]["tensors"]
+        # The layer times are now scaled to another published run, so all of them differ by one factor.
+        factor = now["workload"]["forward_ns"] / then["workload"]["forward_ns"]
+        assert now["workload"] == scaled(then["workload"], factor) | {"times_from": now["workload"]["times_from"]}
+        assert new["profiles"][now["profile"]]["tensors"] == [
+            scaled(tensor, factor) for tensor in OLD["profiles"][then["profile"]]["tensors"]]
         if then["strategy"] in ("wfbp", "single", "ddp"):  # The other plans depend on what was calibrated.
             assert now["plan"] == then["plan"]
 

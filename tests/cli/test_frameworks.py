@@ -27,7 +27,7 @@ def ask(program, tmp_path):
 
 @pytest.mark.parametrize("framework", OWN_WORDS)
 def test_each_framework_gets_its_own_arguments(ask, framework):
-    advice = ask(f"{BERT} --strategy ddp --compressor fp16 --option bucket_cap_mb=500 --framework {framework.upper()}")
+    advice = ask(f"{BERT} --strategy ddp --compressor bf16 --option bucket_cap_mb=500 --framework {framework.upper()}")
     assert [name for name, words in OWN_WORDS.items() if words in advice["code"]] == [framework]
     assert any(one["bucket_cap_mb_list"] for one in advice["candidates"]) == (framework in ("pytorch", "lightning"))
     assert "--framework" not in advice["said"]

@@ -122,6 +122,13 @@ def test_an_implausible_step_is_answered_with_a_warning(simulate, times):
     assert "mergewise diagnose" in advice(simulate(GEFORCE + times))["doubt"]
 
 
+def test_the_advice_for_another_framework_keeps_the_warning(program, simulate):
+    result = simulate(VGG + "--nodes 2 --network-gbps 25 --step-ms 90000")
+    Path("stored.json").write_text(json.dumps(result))
+    (again,) = program.json("diagnose", "stored.json", "--advice", "--framework", "trainer", "--json")["settings"]
+    assert again["doubt"] == advice(result)["doubt"] != ""
+
+
 @pytest.mark.parametrize(("flags", "words"), [
     ("--step-ms 100 --compute-ms 110", "shorter than its compute"), ("--node-gbps 5GB", "5GBps"),
     ("--node-link usb", "host"), ("--step-ms 0", "--step-ms"), ("--compute-ms nan", "compute")])

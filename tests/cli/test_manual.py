@@ -164,6 +164,8 @@ def test_the_examples_pass_every_check(program: Program, refusal: Refusal) -> No
         if key in GPU_KEYS:
             assert "'device: cpu'" in on_cpu, key
             assert refusal(on_gpu, example) == only_the_gpu_is_missing, key
+        elif key == "workloads.lora":  # This tier's Python has no PyTorch. tests/torch/shapes has the answers.
+            assert "pip install torch transformers peft" in on_cpu
         elif key == "nvtx" and not (program.path.parent / "nvtx_recorder.so").exists():
             # The recorder is built wherever NVTX's headers are. A build without them must reject this valid example.
             assert "built without NVTX" in on_cpu

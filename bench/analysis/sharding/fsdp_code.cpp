@@ -114,7 +114,6 @@ class FsdpScript {
         memory_(memory),
         framework_(framework),
         of_transformers_(of_transformers),
-        is_recorded_(has_segments(profile)),
         has_frozen_(std::ranges::any_of(
             profile.segments,
             [&](const ModelSegment& one) { return one.frozen_bytes(sharding.param_dtype) > 0; })),
@@ -184,7 +183,7 @@ class FsdpScript {
           torch_dtype(sharding_.param_dtype));
     }
     code += weights_code();
-    if (is_recorded_ && !of_transformers_ && mixes_precision()) {
+    if (!of_transformers_ && mixes_precision()) {
       code +=
           fmt::format(R"(for name, buffer in model.named_buffers():  # Batch norm needs one type.
     if name.endswith(("running_mean", "running_var")):
@@ -356,7 +355,6 @@ class Sharded(L.LightningModule):
   const MemoryConfig& memory_;
   Framework framework_;
   bool of_transformers_;
-  bool is_recorded_;
   bool has_frozen_;
   bool is_quantized_;
   int micro_batches_;
