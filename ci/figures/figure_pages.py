@@ -36,7 +36,7 @@ def write(out: Path, root: Path) -> None:
     for name, (step, make) in _measured_parts().items():
         if step in records:
             machine = _machine(records[step])
-            is_usual = set(machine.split(", ")) <= set(usual.split(", "))
+            is_usual = set(machine.replace(units.NBSP, " ").split(", ")) <= set(usual.split(", "))
             results[name] = make(records[step]) + ("" if is_usual else f"\n\n{machine}")
     pages = {"docs/results.md": _filled(root / "docs/results.md", results),
              "docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records)}

@@ -173,7 +173,8 @@ def test_the_peak_is_no_less_than_that_of_pytorchs_tracker_and_at_most_a_tenth_m
 
 
 @pytest.mark.parametrize(("name", "share", "accumulation", "flags", "words"), [
-    ("llama", 0.99, 2, ["--compressor", "none"], ["gradient_sync", "after_backward", "forward=False"]),
+    ("llama", 0.99, 2, ["--compressor", "none", "--node-gbps", 0.001],
+     ["gradient_sync", "after_backward", "forward=False"]),
     ("qwen2", 0.99, 2, ["--compressor", "int8"], ["compress_gradients", "set_requires_all_reduce"]),
     nightly("qwen3 with biases", 0.9, 1, ["--compressor", "none", "--batch", 32], ["gradient_checkpointing_enable"]),
     nightly("gpt2", 0.99, 1, ["--compressor", "int8"], ["compress_gradients"]),
