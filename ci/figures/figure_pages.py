@@ -40,8 +40,6 @@ def write(out: Path, root: Path) -> None:
             results[name] = make(records[step]) + ("" if is_usual else f"\n\n{machine}")
     pages = {"docs/results.md": _filled(root / "docs/results.md", results),
              "docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records)}
-    for page, flags in simulated_parts.EXAMPLES.items():
-        pages[page] = _filled(root / page, {"example": simulated_parts.example(PROGRAM, flags)})
     readme = {"question": simulated_parts.question(PROGRAM),
               "compression": cluster_tables.headline(pages["docs/results.md"])}
     if "examples" in records:

@@ -10,8 +10,6 @@ from markdown_text import console, table
 from mergewise_report import units
 
 QUESTION = "--model vit_b16 --batch 64 --arithmetic bf16 --gpu l40s --nodes 2 --gpus-per-node 4 --network-gbps 25"
-EXAMPLES = {"docs/advice.md": "--model bert_base --batch 16 --gpu rtx4090 --nodes 2 --gpus-per-node 4 "
-                              "--network-gbps 25"}
 # Each job has its model, its batch, further flags, its GPU, its arithmetic, its GPUs per node, and network rates.
 JOBS = (
     ("densenet121", 96, "", "v100", "fp32", 1, (1,)),
@@ -30,10 +28,6 @@ def simulate(program: Path, words: str) -> str:
 def question(program: Path) -> str:
     job, settings, _, code, _ = simulate(program, QUESTION).split("\n\n")
     return console(f"mergewise simulate {QUESTION}", f"{job}\n\n{settings}\n...\n{code}")
-
-
-def example(program: Path, flags: str) -> str:
-    return console(f"mergewise simulate {flags}", simulate(program, flags).partition("\nResult: ")[0])
 
 
 def _gains(setting: Json) -> list[str]:

@@ -66,7 +66,7 @@ def test_what_the_readme_says_of_powersgd_follows_from_the_tables():
 
 def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(program, tmp_path, monkeypatch):
     monkeypatch.setattr(figure_pages, "PROGRAM", program.path)
-    pages = ("README.md", "docs/results.md", "docs/tutorial.md", "docs/advice.md")
+    pages = ("README.md", "docs/results.md", "docs/tutorial.md")
     (tmp_path / "docs").mkdir()
     for name in pages:
         shutil.copy(ROOT / name, tmp_path / name)
