@@ -42,7 +42,7 @@ endfunction()
 
 mergewise_export(core compressor_spec.hpp dtype.hpp error.hpp options.hpp segment.hpp units.hpp)
 mergewise_export(config memory_config.hpp node.hpp run_config.hpp simulate_config.hpp)
-mergewise_export(cost algorithm.hpp cluster.hpp cost_model.hpp fit.hpp profile.hpp wire.hpp)
+mergewise_export(cost algorithm.hpp cluster.hpp cost_model.hpp fit.hpp link_kind.hpp profile.hpp wire.hpp)
 mergewise_export(plan merge_plan.hpp time_model.hpp timeline.hpp)
 mergewise_export(strategies registry.hpp strategy.hpp)
 install(FILES ${PROJECT_BINARY_DIR}/generated/bench/core/version.hpp DESTINATION include/mergewise/bench/core

@@ -67,7 +67,11 @@ std::vector<Reference> references_of(const Model& model, const Accelerator& acce
   if (!std::ranges::all_of(references, has_other_input)) std::erase_if(references, has_other_input);
   const auto batch_of = [](const Reference& one) { return one.published->batch; };
   std::ranges::stable_sort(references, {}, batch_of);
-  references.erase(std::ranges::unique(references, {}, batch_of).begin(), references.end());
+  // clang 14 cannot compile the subrange that std::ranges::unique returns.
+  const auto same = [&](const auto& one, const auto& other) {
+    return batch_of(one) == batch_of(other);
+  };
+  references.erase(std::unique(references.begin(), references.end(), same), references.end());
   return references;
 }
 
