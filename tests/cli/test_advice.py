@@ -98,7 +98,7 @@ def check_setting(program, flags):
         assert words(said) in words(text)
     # The page adds two lines, and the code has an empty one on each side.
     # The answer fits a screen, and only its assumptions may scroll out of it.
-    assumed = text[text.index("Assumed: "):].partition("\n\n")[0].count("\n") + 1
+    assumed = text[text.index(advice["assumptions"][:20]):].partition("\n\n")[0].count("\n") + 1
     assert assumed <= 8 and len(re.sub(r"\n\n(    .*\n+)+", "\n", text).splitlines()) - assumed + 2 <= 24, text
 
     lossless, advised = (advice["candidates"][advice[key]] for key in ("lossless", "advised"))

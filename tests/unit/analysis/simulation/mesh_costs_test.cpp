@@ -29,7 +29,7 @@ TEST(MeshCosts, TheAllReducesOfANodesShardsCostAsMuchAsOneOfTheWhole) {
 TEST(MeshCosts, ReplicasOfSeveralNodesShareTheNetworkWithTheirShards) {
   const MeshCosts mesh = mesh_costs(nodes_of_four(), 16, 8);
   EXPECT_EQ(mesh.all_reduce(1000), 2 * 100 + 8 * 4000);
-  EXPECT_EQ(mesh.all_gather(1000), (100 + 8 * 4000) + (3 * 10 + 6000));
+  EXPECT_EQ(mesh.all_gather(1000), 7 * (100 + 8 * 1000));
   EXPECT_EQ(mesh.shared_link, 1);
 }
 
@@ -72,7 +72,7 @@ TEST(MeshCosts, BothHalvesAreRingsUnlessEachNodeHasOneGpu) {
     EXPECT_EQ(costs.reduce_scatter->planning()(64), time);
   };
   Cluster cluster = nodes_of_four();
-  expect_time(cluster, (15 * 100 + 8 * 60) + (3 * 10 + 48));
+  expect_time(cluster, 63 * 100 + 8 * 63);
   cluster.gpus_per_node = 64;
   expect_time(cluster, 63 * 10 + 63);
   cluster.gpus_per_node = 1;

@@ -94,13 +94,13 @@ TEST_F(SimulationInputs, TheConfigBeatsTheProfile) {
 
 TEST_F(SimulationInputs, AModelIsAWorkloadOnEachAccelerator) {
   const Simulation simulation = load(
-      "workloads: [{model: resnet18, batch: 4}, {profile: profile.json}]\n"
+      "workloads: [{model: resnet18, batch: 64}, {profile: profile.json}]\n"
       "accelerators: [v100, a100]\nclusters: [mine.yaml]\nranks: [2]\n");
   ASSERT_THAT(simulation.workloads, SizeIs(3));
   EXPECT_EQ(simulation.workloads[0].accelerator, "v100");
   EXPECT_EQ(simulation.workloads[1].accelerator, "a100");
   EXPECT_EQ(simulation.workloads[2].accelerator, "");
-  EXPECT_EQ(simulation.workloads[0].batch, 4);
+  EXPECT_EQ(simulation.workloads[0].batch, 64);
   EXPECT_EQ(simulation.workloads[0].times, "modelled");
   EXPECT_GT(simulation.workloads[0].profile.forward_ns, simulation.workloads[1].profile.forward_ns);
 }

@@ -80,6 +80,7 @@ TEST(Simulation, TimesAreThoseOfTheTimeModelOnTheClustersCosts) {
   ASSERT_THAT(result.cases, SizeIs(6));
   Profile profile = workload().profile;
   profile.all_reduce = costs_of(links(), 4).all_reduce;
+  profile.bucket_overhead_ns = 75e3;
   const TimeModel model(profile);
   const CaseRecord& single = result.cases[4];
   EXPECT_EQ(single.strategy, "single");
