@@ -27,13 +27,12 @@ void add_python_commands(CLI::App& app) {
 Action python_action(std::vector<std::string> words) {
   // The last word of a completion is unfinished, so it names no command yet.
   const bool completes = words.size() > 2 && words[0] == kCompleteCommand;
-  if (completes) words.erase(words.begin());
+  if (completes) std::swap(words[0], words[1]);  // The Python programs take the command first.
   if (words.empty()) return {};
   const std::string command = words[0];
-  const bool imports_logs = command == "import" && words.size() > (completes ? 2U : 1U) &&
-                            as_id(words[1]) == as_id("nccl-tests");
+  const bool imports_logs = command == "import" && words.size() > (completes ? 3U : 1U) &&
+                            as_id(words[completes ? 2 : 1]) == as_id("nccl-tests");
   if (!imports_logs && std::ranges::count(kPythonCommands, command) == 0) return {};
-  if (completes) words.emplace(words.begin() + 1, kCompleteCommand);
   if (command == "report" || command == "export") words.erase(words.begin());
   return [command, words]() -> ExitCode {
     if (command == "export") exec_exporter(words);
