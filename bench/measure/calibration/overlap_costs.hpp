@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Measures what buckets cost the compute stream: a fixed time for each, and the slowdown while
-// their collectives run. It replays a few plans in turns, and compares how long that stream is
+// their collectives run. It interleaves a few plans, and compares how long that stream is
 // busy.
 #pragma once
 
