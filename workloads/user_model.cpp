@@ -108,6 +108,7 @@ TimesKind times_kind_from(const Node& node) {
       return kind;
     }
   }
+  names.emplace_back("shapes");
   node.fail(unknown_name("kind of times", node.as_string(), names));
 }
 
@@ -122,17 +123,17 @@ void read_head(const Node& root, const std::filesystem::path& file, Workload& wo
   root.allow_keys(detail::with_shape_keys(
       {"schema", "name", "batch", "times", "source", "forward_ns", "forward_us", "forward_ms",
        "tensors", "input_shape", "layers", "grad_dtype", "includes_slowdown", "measured_on_cpu"}));
+  detail::check_model_schema(root);
+  if (const auto times = root.find("times")) {
+    workload.times = times_kind_from(*times);
+  }
   for (const std::string& key : detail::with_shape_keys()) {
     if (const auto node = root.find(key))
       node->fail("`" + key + "` needs `times: shapes`, but this file has times: leave it out");
   }
-  detail::check_model_schema(root);
   workload.name = detail::name_from(root.at("name"));
   if (const auto batch = root.find("batch")) {
     workload.batch = batch->as_integer(1, kMaxBatch);
-  }
-  if (const auto times = root.find("times")) {
-    workload.times = times_kind_from(*times);
   }
   if (const auto dtype = root.find("grad_dtype")) workload.grad_dtype = read_grad_dtype(*dtype);
   const auto source = root.find("source");

@@ -121,8 +121,8 @@ std::string Node::as_string() const { return text(); }
 
 bool Node::as_bool() const {
   const bool plain = is_scalar() && !quoted();
-  if (plain && text() == "true") return true;
-  if (plain && text() == "false") return false;
+  if (plain && as_id(text()) == "true") return true;
+  if (plain && as_id(text()) == "false") return false;
   unexpected(*this, "true or false");
 }
 

@@ -41,7 +41,7 @@ class Node {
   /// unit, as in "25MiB".
   [[nodiscard]] bool quoted() const;
   [[nodiscard]] std::string as_string() const;  ///< Returns a copy of any scalar's text.
-  [[nodiscard]] bool as_bool() const;           ///< Accepts only unquoted `true` and `false`.
+  [[nodiscard]] bool as_bool() const;           ///< Takes unquoted true or false, in any case.
   /// Returns a decimal integer in [minimum, maximum]. A whole number such as 1e6 is accepted too.
   /// If the key's name implies a unit, as in cap_bytes or a_us, the value may be written with
   /// another unit of that dimension (25MiB, 10ms). It is then converted to the key's unit.

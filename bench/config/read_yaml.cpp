@@ -116,12 +116,22 @@ void reject_lookalike_spaces(std::string_view text, const std::string& name, Pla
   }
 }
 
+// A carriage return alone ends a line in YAML, but not in yaml-cpp, where a comment would then hide
+// the lines after it.
+std::string with_line_feeds(std::string text) {
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    if (text[at] == '\r' && text[at + 1] != '\n') text[at] = '\n';
+  }
+  return text;
+}
+
 }  // namespace
 
 Node read_yaml(std::string_view text, const std::string& name, int max_depth) {
-  const Place end = reject_binary(text, name);
+  const std::string lines = with_line_feeds(std::string(text));
+  const Place end = reject_binary(lines, name);
   // yaml-cpp accepts a file that ends inside a quoted text, unless a document marker follows.
-  std::istringstream stream(fmt::format("{}\n...\n", text));
+  std::istringstream stream(fmt::format("{}\n...\n", lines));
   YamlHandler handler(name, max_depth);
   try {
     YAML::Parser parser(stream);
@@ -129,7 +139,7 @@ Node read_yaml(std::string_view text, const std::string& name, int max_depth) {
     }
   } catch (const YAML::Exception& error) {
     const Place place = place_of(error.mark);
-    reject_lookalike_spaces(text, name, place);
+    reject_lookalike_spaces(lines, name, place);
     if (place.line < end.line || (place.line == end.line && place.column < end.column)) {
       fail_at(name, place, fmt::format("not valid YAML: {}", error.msg));
     }

@@ -35,6 +35,13 @@ def test_the_saved_bytes_follow_the_batch_and_the_arithmetic(program):
         assert (found["total_parameters"], found["frozen_parameters"]) == (TRAINED, FROZEN)
 
 
+@pytest.mark.parametrize("line_end", ["\r\n", "\r"])
+def test_a_file_edited_by_hand_gives_the_same_model(program, line_end):
+    lines = [f"{key}: {json.dumps(value).replace('true', 'True')} # checked" for key, value in SHAPES.items()]
+    Path("edited.yaml").write_bytes(line_end.join(lines).encode())
+    assert program.json("describe", "edited.yaml", "--json") == program.json("describe", changed(), "--json")
+
+
 def test_the_name_of_a_built_in_model_does_not_scale_the_times(program):
     own, named = (program.json("describe", model, "--json") for model in (FILE, changed(name="resnet50")))
     assert own["backward_ns"] == named["backward_ns"]
@@ -62,6 +69,7 @@ def test_an_answer_has_the_trained_parameters_and_the_assumptions(program, comma
 
 @pytest.mark.parametrize(("changes", "flags", "words"), [
     ({"sequence_length": 16}, ("--sequence-length", 32), "`mergewise export --shapes`"),
+    ({"times": "shape"}, (), "did you mean 'shapes'"),
     ({"fixed_batch": True}, ("--batch", 3), "export --shapes --batch 3"),
     ({"frozen_tensors": []}, ("--frozen-bits", 4), "add --lora"),
     ({"frozen_tensors": [{"name": "6.bias", "shape": [4]}]}, (), "is a tensor already"),

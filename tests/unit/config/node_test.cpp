@@ -91,7 +91,9 @@ TEST(NodeNumber, NamesTextPlaceAndRange) {
 TEST(NodeBool, IsTrueOrFalseOnly) {
   EXPECT_TRUE(value("true").as_bool());
   EXPECT_FALSE(value("false").as_bool());
-  for (const char* text : {"yes", "no", "True", "1", "'true'", "on", "[]"}) {
+  EXPECT_TRUE(value("True").as_bool());
+  EXPECT_FALSE(value("FALSE").as_bool());
+  for (const char* text : {"yes", "no", "1", "'true'", "on", "[]"}) {
     expect_input_error([&] { (void)value(text).as_bool(); }, "f.yaml:1:4: ", "true or false");
   }
 }
