@@ -13,6 +13,7 @@ from transformers.pytorch_utils import Conv1D
 
 from mergewise_export.errors import UsageError, told_as
 from mergewise_export.libraries.job import Job
+from mergewise_export.libraries.mistyped import defaults_of, naming_mistyped_keys
 
 # These keys only choose initial values, which needs the weights or a tokenizer, or they name a module to import.
 _IGNORED = ("init_lora_weights", "loftq_config", "eva_config", "corda_config", "lora_ga_config", "prompt_tuning_init",
@@ -32,8 +33,11 @@ def with_adapters(job: Job, rank: int | None, saved: dict[str, Any] | None) -> J
     def build() -> Any:
         model = job.build()
         with told_as(UsageError, f"applying {'--lora' if rank else 'adapter_config.json'} with peft"):
-            config = _all_linear(model, rank) if rank else peft.PeftConfig.from_peft_type(**settings)
-            return peft.get_peft_model(model, config)
+            if rank:
+                return peft.get_peft_model(model, _all_linear(model, rank))
+            defaults = defaults_of(peft.PEFT_TYPE_TO_CONFIG_MAPPING[kind])
+            with naming_mistyped_keys("adapter_config.json", settings, defaults):
+                return peft.get_peft_model(model, peft.PeftConfig.from_peft_type(**settings))
 
     note = f"The adapters ({kind.replace('LORA', 'LoRA')}) are those of adapter_config.json."
     if rank:

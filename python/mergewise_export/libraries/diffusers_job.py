@@ -12,6 +12,7 @@ from mergewise_export.errors import UsageError, told_as
 from mergewise_export.libraries.diffusers_inputs import default_inputs
 from mergewise_export.libraries.job import Inputs, Job, Sizes
 from mergewise_export.libraries.loss import loss_of
+from mergewise_export.libraries.mistyped import defaults_of, naming_mistyped_keys
 from mergewise_export.libraries.packages import OWN_CODE
 from mergewise_export.shapes.weights import build_without_weights
 
@@ -24,7 +25,8 @@ def job_of(config: dict[str, Any], sizes: Sizes) -> Job:
                          f"unet or transformer, upgrade Diffusers, or {OWN_CODE}")
 
     def build() -> Any:
-        return getattr(diffusers, name).from_config(dict(config))
+        with naming_mistyped_keys(f"the config of {name}", config, defaults_of(model_class)):
+            return getattr(diffusers, name).from_config(dict(config))
 
     def inputs() -> list[Inputs]:
         with told_as(UsageError, f"building {name} from its config"):

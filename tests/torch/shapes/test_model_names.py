@@ -158,6 +158,17 @@ def test_a_config_of_timm_has_its_classes_and_takes_no_tokens(user):
     assert "--sequence-length does not apply" in user.error("describe mine --sequence-length 8")
 
 
+@pytest.mark.parametrize(("file", "config", "cause"), [
+    ("config.json", {"architecture": "resnet18", "num_classes": "10"}, '`num_classes` is "10", expected'),
+    ("config.json", {"_class_name": "UNet2DModel", "block_out_channels": [32.0, 32, 32, 32]},
+     "`block_out_channels` is [32.0, 32, 32, 32], expected"),
+    ("adapter_config.json", {**ADAPTER, "r": None}, "`r` is null, expected a value like 8")])
+def test_a_mistyped_number_is_named(user, file, config, cause):
+    write_config(user.directory / "mine", GEMMA)
+    (user.directory / "mine" / file).write_text(json.dumps(config))
+    assert cause in user.error("describe mine")
+
+
 def test_a_model_that_loops_over_its_images_is_recorded_for_the_batch(user):
     text = {**LLAMA, "model_type": "qwen2_vl_text", "rope_parameters": {"mrope_section": [2, 3, 3]}}
     write_config(user.directory / "mine", {
