@@ -29,8 +29,8 @@ def test_the_advice_covers_a_compressor_that_a_strategy_lacks(program, tmp_path)
 
 @pytest.mark.nightly
 def test_strategies_that_make_one_plan_are_known_as_such(program, tmp_path):
-    text = simulated(program, tmp_path, strategies=["ddp", "mg_wfbp", "omgs"])
-    assert text.count("same plan as") == 1 and "same plan as mg_wfbp" in text
+    text = simulated(program, tmp_path, strategies=["ddp", "single", {"mergecomp": {"max_groups": 1}}])
+    assert text.count("same plan as") == 1 and "same plan as single" in text
 
 
 @pytest.mark.nightly
