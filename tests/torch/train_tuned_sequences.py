@@ -151,6 +151,9 @@ class Life:
             self.calm_steps = 0
             # Another compressor begins with the buckets that the DDP has, and those of a new DDP are provisional.
             self.repeats_exactly &= "spec" not in event[1] or event[1] == job.arguments
+            # A second search waits one step for DDP's own buckets to return, but a new DDP still has them.
+            searches_again = "compress" in event[1] and event[1] != job.arguments
+            self.repeats_exactly &= not (searches_again and job.steps_of_ddp == 0)
             job.call(event[1])
             return
         self.calm_steps = self.calm_steps + 1 if job.tuning.done else 0
