@@ -90,6 +90,8 @@ def supervise(pids, seconds):
     wait(seconds, until_failure=True)
     if len(codes) == len(pids) and not any(codes.values()):
         return None
+    if any(codes.values()):  # A rank that raises closes its connections before it ends, so another may end first.
+        wait(10, until_failure=False)
     failure = ", ".join(f"rank {rank} ended with exit code {code}" for rank, code in sorted(codes.items()) if code)
     # At SIGALRM, a rank prints the stacks of its threads and ends.
     for ending in (signal.SIGALRM, signal.SIGKILL):
