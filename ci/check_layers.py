@@ -16,7 +16,7 @@ SESSION, CALIBRATION, CLUSTER_CHECK, RESULT = (
     f"bench/measure/{name}" for name in ("session", "calibration", "cluster_check", "result"))
 TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE = (
     f"bench/analysis/{name}" for name in ("torch_trace/reader", "torch_trace/steps", "framework_export", "diagnose"))
-ADVICE = "bench/analysis/advice"
+ADVICE, TIMING, TERMINAL = "bench/analysis/advice", "bench/runtime/timing", "bench/measure/terminal"
 PLANNING = ["bench/core", "bench/config", "workloads", "bench/cost", "bench/plan", "bench/strategies"]
 REPLAYING = [DEVICE, NET, CONTROL, COLLECTIVE, "kernels", REPLAY]
 
@@ -45,6 +45,7 @@ ALLOWED = {
     "kernels": ["bench/core", DEVICE, "workloads"],
     "kernels/capi": ["bench/core", "kernels"],
     REPLAY: ["bench/core", "bench/stats", "bench/cost", "bench/plan", DEVICE, NVTX, CONTROL, COLLECTIVE, "kernels"],
+    TIMING: ["bench/core", "bench/stats", "bench/plan", *REPLAYING],
     RESULT: ["bench/core", "bench/config", "bench/stats", "bench/cost", "bench/plan"],
     "bench/loaders": [*PLANNING, "workloads/models"],
     ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
@@ -68,11 +69,12 @@ ALLOWED = {
     CLUSTER_CHECK: ["bench/core", "bench/stats", *REPLAYING, RESULT, BACKEND],
     CALIBRATION: [
         "bench/core", "bench/stats", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, BACKEND,
-        CLUSTER_CHECK, "bench/config/json_member.hpp",
+        CLUSTER_CHECK, TIMING, "bench/config/json_member.hpp",
     ],
+    TERMINAL: ["bench/core", "bench/config", "bench/loaders", CONTROL, RESULT, CLUSTER_CHECK],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
-        ADVICE, "bench/analysis/ranking",
+        ADVICE, "bench/analysis/ranking", TIMING, TERMINAL,
     ],
     "bench/measure/layers": ["bench/core", "workloads", "kernels"],
     "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],

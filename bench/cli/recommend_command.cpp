@@ -22,9 +22,9 @@
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/measure/result/output_checks.hpp"
 #include "bench/measure/result/untimed.hpp"
-#include "bench/measure/session/device_line.hpp"
-#include "bench/measure/session/placement_summary.hpp"
 #include "bench/measure/session/run_session.hpp"
+#include "bench/measure/terminal/device_line.hpp"
+#include "bench/measure/terminal/placement_summary.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/strategies/registry.hpp"
 

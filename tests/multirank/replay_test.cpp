@@ -4,7 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
 #include "bench/runtime/device/host/host_device.hpp"
-#include "bench/runtime/replay/plan_benchmark.hpp"
+#include "bench/runtime/timing/plan_benchmark.hpp"
 #include "bench/strategies/registry.hpp"
 #include "kernels/compute/compute.hpp"
 #include "tests/unit/distributed/control/rank_threads.hpp"

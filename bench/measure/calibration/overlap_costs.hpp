@@ -5,7 +5,7 @@
 #pragma once
 
 #include "bench/plan/time_model.hpp"
-#include "bench/runtime/replay/lockstep.hpp"
+#include "bench/runtime/timing/lockstep.hpp"
 
 #include <optional>
 #include <span>

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(session
-  SOURCES calibration_session.cpp case_set.cpp device_line.cpp dry_run.cpp
-          check_session.cpp costs_text.cpp plan_sensitivity.cpp shutdown.cpp measured_evaluator.cpp progress.cpp
+  SOURCES calibration_session.cpp case_set.cpp dry_run.cpp
+          check_session.cpp plan_sensitivity.cpp shutdown.cpp measured_evaluator.cpp
           records.cpp result_writer.cpp resume_session.cpp run_session.cpp session.cpp
-          session_costs.cpp stop_signals.cpp sweep.cpp placement_summary.cpp workload_compute.cpp
+          session_costs.cpp stop_signals.cpp sweep.cpp workload_compute.cpp
           budget.cpp session_budget.cpp
-  DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check mergewise::ranking
+  DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check mergewise::ranking mergewise::terminal
   PRIVATE fmt::fmt mergewise::advice mergewise::diagnose)

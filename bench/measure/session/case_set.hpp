@@ -11,7 +11,7 @@
 #include "bench/measure/cluster_check/link_survey.hpp"
 #include "bench/measure/result/result.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
-#include "bench/runtime/replay/plan_benchmark.hpp"
+#include "bench/runtime/timing/plan_benchmark.hpp"
 #include "bench/strategies/strategy.hpp"
 #include "workloads/workload.hpp"
 

@@ -4,8 +4,8 @@
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/measure/cluster_check/check.hpp"
-#include "bench/measure/session/device_line.hpp"
 #include "bench/measure/session/shutdown.hpp"
+#include "bench/measure/terminal/device_line.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

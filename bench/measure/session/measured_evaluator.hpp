@@ -3,7 +3,7 @@
 // them.
 #pragma once
 
-#include "bench/runtime/replay/search_evaluator.hpp"
+#include "bench/runtime/timing/search_evaluator.hpp"
 #include "bench/strategies/strategy.hpp"
 
 #include <cstddef>

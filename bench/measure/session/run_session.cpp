@@ -9,13 +9,13 @@
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/measure/result/result_directory.hpp"
 #include "bench/measure/result/utc_now.hpp"
-#include "bench/measure/session/costs_text.hpp"
-#include "bench/measure/session/device_line.hpp"
-#include "bench/measure/session/placement_summary.hpp"
 #include "bench/measure/session/result_writer.hpp"
 #include "bench/measure/session/resume_session.hpp"
 #include "bench/measure/session/session.hpp"
 #include "bench/measure/session/shutdown.hpp"
+#include "bench/measure/terminal/costs_text.hpp"
+#include "bench/measure/terminal/device_line.hpp"
+#include "bench/measure/terminal/placement_summary.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
 #include <fmt/format.h>

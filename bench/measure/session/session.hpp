@@ -11,9 +11,9 @@
 #include "bench/measure/calibration/rank_group_calibrator.hpp"
 #include "bench/measure/session/budget.hpp"
 #include "bench/measure/session/case_set.hpp"
-#include "bench/measure/session/progress.hpp"
 #include "bench/measure/session/result_writer.hpp"
 #include "bench/measure/session/sweep.hpp"
+#include "bench/measure/terminal/progress.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
 #include <functional>

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(replay
   SOURCES
-    overlap_check.cpp compressed_reference.cpp plan_benchmark.cpp
-    device_floats.cpp gradients.cpp message_compressor.cpp half_gradients.cpp local_collective.cpp lockstep.cpp search_evaluator.cpp
+    compressed_reference.cpp device_floats.cpp gradients.cpp message_compressor.cpp half_gradients.cpp local_collective.cpp
     replayable.cpp replayer.cpp replayer_blocks.cpp span_recorder.cpp spans.cpp verify.cpp
     topology.cpp two_round_compressor.cpp two_round_reference.cpp two_rounds.cpp
   DEPENDS mergewise::plan mergewise::stats mergewise::nvtx mergewise::collective mergewise::kernels

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Checks that ranks make the same decisions even if their clocks differ. The ranks are threads.
-#include "bench/runtime/replay/lockstep.hpp"
+#include "bench/runtime/timing/lockstep.hpp"
 
-#include "bench/runtime/replay/plan_benchmark.hpp"
-#include "bench/runtime/replay/search_evaluator.hpp"
+#include "bench/runtime/timing/plan_benchmark.hpp"
+#include "bench/runtime/timing/search_evaluator.hpp"
 #include "tests/unit/distributed/control/rank_threads.hpp"
 #include "tests/unit/runtime/replay/fakes.hpp"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/runtime/replay/overlap_check.hpp"
+#include "bench/runtime/timing/overlap_check.hpp"
 
 #include "bench/core/error.hpp"
 #include "tests/unit/runtime/replay/fakes.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/runtime/replay/plan_benchmark.hpp"
+#include "bench/runtime/timing/plan_benchmark.hpp"
 
 #include "kernels/compress/host_compressor.hpp"
 #include "tests/unit/runtime/replay/fakes.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/runtime/replay/search_evaluator.hpp"
+#include "bench/runtime/timing/search_evaluator.hpp"
 
 #include "tests/unit/runtime/replay/fakes.hpp"
 

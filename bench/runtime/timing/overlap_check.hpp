@@ -5,8 +5,8 @@
 
 #include "bench/plan/measurement.hpp"
 #include "bench/runtime/device/activity.hpp"
-#include "bench/runtime/replay/lockstep.hpp"
 #include "bench/runtime/replay/span_recorder.hpp"
+#include "bench/runtime/timing/lockstep.hpp"
 
 #include <cstddef>
 #include <functional>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/session/placement_summary.hpp"
+#include "bench/measure/terminal/placement_summary.hpp"
 
 #include "bench/core/text.hpp"
 #include "bench/distributed/control/placement.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/runtime/replay/lockstep.hpp"
+#include "bench/runtime/timing/lockstep.hpp"
 
 #include "bench/core/error.hpp"
 #include "bench/runtime/replay/exchange.hpp"

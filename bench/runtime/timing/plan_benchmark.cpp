@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/runtime/replay/plan_benchmark.hpp"
+#include "bench/runtime/timing/plan_benchmark.hpp"
 
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
 #include "bench/runtime/replay/exchange.hpp"
-#include "bench/runtime/replay/lockstep.hpp"
 #include "bench/runtime/replay/spans.hpp"
+#include "bench/runtime/timing/lockstep.hpp"
 #include "bench/stats/random.hpp"
 
 #include <fmt/format.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/session/costs_text.hpp"
+#include "bench/measure/terminal/costs_text.hpp"
 
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/session/progress.hpp"
+#include "bench/measure/terminal/progress.hpp"
 
 #include <fmt/format.h>
 #include <sys/ioctl.h>

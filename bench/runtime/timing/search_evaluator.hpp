@@ -4,7 +4,7 @@
 
 #include "bench/plan/measurement.hpp"
 #include "bench/plan/merge_plan.hpp"
-#include "bench/runtime/replay/lockstep.hpp"
+#include "bench/runtime/timing/lockstep.hpp"
 
 #include <cstdint>
 #include <functional>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/session/device_line.hpp"
+#include "bench/measure/terminal/device_line.hpp"
 
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/comparisons.hpp"

@@ -9,10 +9,10 @@
 #include "bench/plan/measurement.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
-#include "bench/runtime/replay/lockstep.hpp"
-#include "bench/runtime/replay/overlap_check.hpp"
 #include "bench/runtime/replay/replayer.hpp"
 #include "bench/runtime/replay/spans.hpp"
+#include "bench/runtime/timing/lockstep.hpp"
+#include "bench/runtime/timing/overlap_check.hpp"
 #include "bench/stats/stopping.hpp"
 
 #include <cstddef>

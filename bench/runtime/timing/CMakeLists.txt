@@ -1,0 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+mergewise_library(timing
+  SOURCES lockstep.cpp overlap_check.cpp plan_benchmark.cpp search_evaluator.cpp
+  DEPENDS mergewise::replay
+  PRIVATE fmt::fmt)
