@@ -64,8 +64,6 @@ report() {
 
 # run PART PATTERN COMMAND...: runs it, shows its output but for ctest's lines about tests that start and pass, reports
 # its last line that matches PATTERN. COMMAND may be `await NAME`, which cannot stand in a pipeline.
-# In the scheduler's batch class a thread that wakes does not displace the one that
-# woke it. Gloo's would, and then spin on that one's lock, which doubles the time of tests with more ranks than cores.
 run() {
   local part=$1 pattern=$2 log=$logs/${#summary[@]} line status
   shift 2
@@ -74,7 +72,7 @@ run() {
     status=$?
     cat "$log"
   else
-    counted "$part" chrt --batch 0 "$@" 2>&1 | tee "$log" |
+    counted "$part" "$@" 2>&1 | tee "$log" |
       grep --line-buffered -vE '^ +Start +[0-9]+: |^ *[0-9]+/[0-9]+ Test .* Passed +[0-9.]+ sec$'
     status=${PIPESTATUS[0]}
   fi

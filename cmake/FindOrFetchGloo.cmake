@@ -35,3 +35,5 @@ if(NOT Gloo_FOUND)
   install(FILES ${gloo_SOURCE_DIR}/LICENSE DESTINATION share/licenses RENAME gloo)
 endif()
 target_link_libraries(mergewise_gloo INTERFACE gloo)
+# That directory replaces a header that Gloo's packages lack.
+target_compile_options(mergewise_gloo INTERFACE "SHELL:-idirafter \"${PROJECT_SOURCE_DIR}/cmake/include\"")

@@ -4,6 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/distributed/control/collective_timeout.hpp"
 #include "bench/runtime/collective/gloo/pipe_signal_guard.hpp"
+#include "bench/runtime/collective/gloo/tcp_context.hpp"
 #include "bench/runtime/collective/half_sum.hpp"
 
 #include <fmt/format.h>
@@ -38,7 +39,7 @@ class MeshContext : public gloo::Context {
       : gloo::Context(own_rank, ranks) {
     setTimeout(timeout);
     device_ = std::move(device);
-    transportContext_ = device_->createContext(own_rank, ranks);
+    transportContext_ = detail::make_tcp_context(device_, own_rank, ranks);
   }
 
   /// The address that `peer` must connect to, as Gloo's bytes.

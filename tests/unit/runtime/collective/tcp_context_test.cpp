@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/runtime/collective/gloo/tcp_context.hpp"
+
+#include <gloo/transport/context.h>
+#include <gloo/transport/tcp/pair.h>
+#include <gtest/gtest.h>
+#include <sys/resource.h>
+
+#include <thread>
+
+namespace mergewise {
+namespace {
+
+struct PairLock : gloo::transport::tcp::Pair {
+  static std::mutex& of(Pair& pair) { return pair.*&PairLock::m_; }
+};
+
+// Returns how often the handler gave up its core in 50 calls on a locked connection.
+long sleeps_of_handler(gloo::transport::Context& context) {
+  auto& pair = dynamic_cast<gloo::transport::tcp::Pair&>(*context.createPair(1));
+  const std::scoped_lock lock(PairLock::of(pair));
+  rusage usage{};
+  std::thread([&] {
+    for (int i = 0; i < 50; ++i) pair.handleEvents(EPOLLIN);
+    getrusage(RUSAGE_THREAD, &usage);
+  }).join();
+  return usage.ru_nvcsw;
+}
+
+TEST(TcpContext, SleepsOnALockedConnectionWhereGlooSpinsAndNeverWaitsForEver) {
+  const auto device = gloo::transport::tcp::CreateDevice("127.0.0.1");
+  EXPECT_LT(sleeps_of_handler(*device->createContext(0, 2)), 25);
+  EXPECT_GT(sleeps_of_handler(*detail::make_tcp_context(device, 0, 2)), 25);
+}
+
+}  // namespace
+}  // namespace mergewise
