@@ -32,6 +32,11 @@ struct LineFit {
 /// two different sizes, and all sizes and times are finite and above 0.
 [[nodiscard]] LineFit fit_line(const MeasuredPoints& points);
 
+/// Returns a line with a >= 0 and b >= 0 that a few wrong points do not move. Of the lines through
+/// the points, it has the least sum of absolute relative errors. `table` must be valid for a
+/// CostModel. Of more than 64 points, it uses 64 that are evenly spaced.
+[[nodiscard]] LinearCost fit_robust_line(const MeasuredCost& table);
+
 /// A piecewise linear fit. Between two segments, the cost is interpolated from the end of one to
 /// the start of the next, so a jump stays as steep as the measurements show it.
 struct SegmentedFit {

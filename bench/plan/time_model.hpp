@@ -108,6 +108,12 @@ class TimeModel {
   /// as the corresponding buckets of this model. Throws std::logic_error unless `ends`, the end
   /// indices of the runs, strictly increase and finish at tensor_count().
   [[nodiscard]] TimeModel merged(const std::vector<std::size_t>& ends) const;
+  /// Returns a model whose transfer() follows fit_robust_line() instead of each measured table.
+  /// Returns nothing if it follows no such table.
+  [[nodiscard]] std::optional<TimeModel> with_fitted_transfers() const;
+  /// Returns a model whose transfer() takes `factor` times as long. Each bucket also takes
+  /// `bucket_ns` longer, both on the link and on the compute stream. Neither may be negative.
+  [[nodiscard]] TimeModel with_scaled_costs(double factor, Nanoseconds bucket_ns) const;
 
   /// Returns the time to send a bucket, after compression, by collective(). If the message has
   /// several parts, their times add up. For int8 and int4, it covers both rounds and the kernel

@@ -6,6 +6,7 @@
 #include "bench/strategies/explain.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <limits>
 #include <map>
 
@@ -76,6 +77,26 @@ Candidate bisect(Probes& probes, const Ends& base) {
   return best;
 }
 
+/// Does the work of bisect() for noisy times, in as many probes. Neighbouring boundaries differ by
+/// less than any noise, so it tries those at a distance from the best so far, and halves that
+/// distance. Noise then misleads it only between plans that are about equally fast.
+Candidate halve_distance(Probes& probes, const Ends& base) {
+  const std::size_t units = base.back();
+  std::size_t best = units / 2;
+  Nanoseconds fastest = probes.time(with_boundary(base, best));
+  for (std::size_t distance = units - best; distance > 1;) {
+    distance = (distance + 1) / 2;
+    for (const std::size_t boundary :
+         {best - std::min(distance, best - 1), std::min(best + distance, units - 1)}) {
+      const Nanoseconds time = probes.time(with_boundary(base, boundary));
+      if (time >= fastest) continue;
+      fastest = time;
+      best = boundary;
+    }
+  }
+  return {with_boundary(base, best), fastest};
+}
+
 /// Returns the best plan that ternary search visits with one more boundary in [low, high]. If two
 /// probes are equal, it continues between them, because the middle of a plateau leaves the most
 /// room for other boundaries.
@@ -140,8 +161,12 @@ Ends best_boundaries(PlanEvaluator& evaluator, std::size_t units, std::size_t ma
   Candidate best{{units}, 0};
   if (units == 1 || max_buckets == 1) return best.ends;
   best.time = probes.time(best.ends);
-  Candidate current = bisect(probes, best.ends);
-  if (!probes.better(current.time, best.time)) return best.ends;
+  const bool noisy = evaluator.noise() > 0;
+  Candidate current = (noisy ? halve_distance : bisect)(probes, best.ends);
+  // The authors' code always makes two buckets, so noise alone must not undo them.
+  if (noisy ? !std::isfinite(current.time) || probes.better(best.time, current.time)
+            : !probes.better(current.time, best.time))
+    return best.ends;
   best = current;
   while (current.ends.size() < max_buckets) {
     const std::size_t buckets = current.ends.size();
@@ -158,7 +183,7 @@ Ends best_boundaries(PlanEvaluator& evaluator, std::size_t units, std::size_t ma
 std::vector<OptionSpec> Mergecomp::do_options() const {
   return {{.name = "max_groups",
            .kind = OptionKind::kInteger,
-           .summary = "the maximum number of buckets; the paper uses 2",
+           .summary = "the maximum number of buckets; the authors' code uses 2",
            .default_value = std::int64_t{2},
            .minimum = 1,
            .choices = {}},

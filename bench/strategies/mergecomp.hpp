@@ -10,7 +10,7 @@
 namespace mergewise {
 
 /// Follows Wang, Wu and Ng, arXiv 2103.15195. It reads no cost model, and gets all times from the
-/// evaluator, which predicts or measures them. The paper's search is that for `max_groups: 2`, and
+/// evaluator, which predicts or measures them. The authors' code has `max_groups: 2`, and
 /// more buckets are our extension. Each pass times O(log tensors) plans per boundary, and no plan
 /// is timed twice.
 class Mergecomp final : public Strategy {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/strategies/mg_wfbp.hpp"
 
+#include "bench/strategies/rule_costs.hpp"
+
 #include <algorithm>
 
 namespace mergewise {
@@ -40,11 +42,17 @@ std::vector<OptionSpec> MgWfbp::do_options() const {
            .summary = "smaller buckets always take the next tensor (the authors' code uses 8192)",
            .default_value = std::int64_t{0},
            .maximum = kMaxMinElements,
-           .choices = {}}};
+           .choices = {}},
+          detail::costs_option()};
+}
+
+Options MgWfbp::do_recorded(const Options& given) const {
+  return detail::without_default_costs(resolve(options(), given));
 }
 
 MergePlan MgWfbp::do_plan(const Task& task) const {
-  const TimeModel& model = task.model;
+  const std::optional<TimeModel> fitted = detail::fitted_model(task.model, task.options);
+  const TimeModel& model = fitted ? *fitted : task.model;
   const Bytes element = model.wire().element_bytes();
   const std::int64_t min_elements = task.options.integer("min_elements");
   const std::size_t count = model.tensor_count();

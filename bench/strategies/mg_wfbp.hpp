@@ -20,6 +20,7 @@ class MgWfbp final : public Strategy {
     return "MG-WFBP: merge when waiting costs less than the latency it saves";
   }
   [[nodiscard]] std::vector<OptionSpec> do_options() const override;
+  [[nodiscard]] Options do_recorded(const Options& given) const override;
   [[nodiscard]] MergePlan do_plan(const Task& task) const override;
 };
 

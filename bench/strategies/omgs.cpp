@@ -5,6 +5,8 @@
 // long p would wait for the previous collective anyway.
 #include "bench/strategies/omgs.hpp"
 
+#include "bench/strategies/rule_costs.hpp"
+
 #include <algorithm>
 
 namespace mergewise {
@@ -25,8 +27,15 @@ Decision omgs_decision(std::size_t border, Nanoseconds waiting, Nanoseconds savi
 
 }  // namespace
 
+std::vector<OptionSpec> Omgs::do_options() const { return {detail::costs_option()}; }
+
+Options Omgs::do_recorded(const Options& given) const {
+  return detail::without_default_costs(resolve(options(), given));
+}
+
 MergePlan Omgs::do_plan(const Task& task) const {
-  const TimeModel& model = task.model;
+  const std::optional<TimeModel> fitted = detail::fitted_model(task.model, task.options);
+  const TimeModel& model = fitted ? *fitted : task.model;
   const std::size_t count = model.tensor_count();
   std::vector<std::size_t> ends;
   Nanoseconds sent = 0;      // end of the previous bucket, from the start of the backward pass

@@ -16,6 +16,7 @@
 #include "bench/strategies/mg_wfbp.hpp"
 #include "bench/strategies/omgs.hpp"
 #include "bench/strategies/optimal.hpp"
+#include "bench/strategies/robust.hpp"
 #include "bench/strategies/saturation.hpp"
 #include "bench/strategies/single.hpp"
 #include "bench/strategies/tuned.hpp"
@@ -33,10 +34,10 @@ std::unique_ptr<Strategy> make() {
 }
 
 constexpr Factory kFactories[] = {
-    make<Wfbp>,          make<Single>, make<Ddp>,        make<Horovod>,
-    make<MgWfbp>,        make<Omgs>,   make<Mergecomp>,  make<Dear>,
-    make<Bytescheduler>, make<Tuned>,  make<Optimal>,    make<Megatron>,
-    make<Deepspeed>,     make<Xla>,    make<Saturation>, make<Fsdp>,
+    make<Wfbp>,       make<Single>,    make<Ddp>,      make<Horovod>,       make<MgWfbp>,
+    make<Omgs>,       make<Mergecomp>, make<Dear>,     make<Bytescheduler>, make<Tuned>,
+    make<Optimal>,    make<Robust>,    make<Megatron>, make<Deepspeed>,     make<Xla>,
+    make<Saturation>, make<Fsdp>,
 };
 
 }  // namespace

@@ -81,7 +81,8 @@ def layers_forward(ends: list[int]) -> list[int]:
 @pytest.mark.parametrize(("path", "strategy"), list(golden_plans()))
 def test_plan_equals_the_expected_plan(program, path: Path, strategy: str):
     expected = json.loads(path.read_text())["expected"][strategy]
-    plan = program.json("plan", "--profile", path, "--strategy", strategy, "--format", "json")
+    by_table = ["--option", "costs=table"] * (strategy in ("mg_wfbp", "omgs") and "measured" in path.stem)
+    plan = program.json("plan", "--profile", path, "--strategy", strategy, *by_table, "--format", "json")
     assert plan["iteration_ns"] == pytest.approx(expected["iteration_ns"], rel=1e-9)
     if "layers_per_group_forward" in expected:
         assert layers_forward(plan["groups"]) == expected["layers_per_group_forward"]

@@ -30,7 +30,7 @@ from mergewise_torch.tuning_result import Tuning
 
 # `mergewise plan --export ddp` accepts these strategies. They are listed here because only rank 0 needs the binary, and
 # all ranks must raise the same error.
-STRATEGIES = ("wfbp", "single", "ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal",
+STRATEGIES = ("wfbp", "single", "ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "robust",
               "megatron", "deepspeed", "xla", "saturation")
 OPTIMIZERS = ("dgc", "signsgd", "signum")
 NO_LIST_TO_PIN = ("Under torch.compile there is no list to pin, since DDP would also split the graph by it: keep the "

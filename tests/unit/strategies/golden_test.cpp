@@ -59,7 +59,9 @@ TEST_P(GoldenPlan, HasTheExpectedTimesAndGroups) {
   for (const auto& [id, expected] : document.at("expected").items()) {
     SCOPED_TRACE(id);
     const auto strategy = make_strategy(id);
-    const MergePlan plan = strategy->plan(model, known_options(*strategy, profile.options));
+    Options options = profile.options;
+    if (model.with_fitted_transfers()) options.set("costs", std::string("table"));
+    const MergePlan plan = strategy->plan(model, known_options(*strategy, options));
     const auto iteration = expected.at("iteration_ns").get<double>();
     EXPECT_NEAR(predict(model, plan).iteration_ns, iteration, kTolerance * iteration);
     if (expected.contains("layers_per_group_forward")) {

@@ -57,11 +57,11 @@ TEST(Mergecomp, KeepsOneGroupWhenNoBorderWins) {
   EXPECT_THAT(Mergecomp().search(equal_tensors(40), {}, evaluator).ends(), ElementsAre(40));
 }
 
-TEST(Mergecomp, AGainWithinTheNoiseIsNone) {
+TEST(Mergecomp, OneBucketMustWinByMoreThanTheNoise) {
   for (const double noise : {0.04, 0.06}) {
-    test::Asked evaluator(two_groups([](std::size_t) { return 95; }), noise);
+    test::Asked evaluator(two_groups([](std::size_t) { return 105; }), noise);
     EXPECT_THAT(Mergecomp().search(equal_tensors(40), {}, evaluator).ends(),
-                SizeIs(noise < 0.05 ? 2 : 1));
+                SizeIs(noise < 0.05 ? 1 : 2));
   }
 }
 

@@ -84,7 +84,9 @@ TEST(MgWfbp, EmptyTensorNeverMerges) {
 TEST(MgWfbp, FollowsAJumpOfTheMeasuredCost) {
   // Up to 10 bytes a collective takes 100 whatever its size, beyond it jumps to 1000.
   const MeasuredCost cost{{{1, 100}, {10, 100}, {11, 1000}, {20, 1000}}};
-  EXPECT_THAT(ends({{5, 10}, {5, 10}, {5, 10}, {5, 10}}, cost), ElementsAre(2, 4));
+  EXPECT_THAT(
+      ends({{5, 10}, {5, 10}, {5, 10}, {5, 10}}, cost, Options({{"costs", std::string("table")}})),
+      ElementsAre(2, 4));
 }
 
 TEST(MgWfbp, SmallGroupsAlwaysMergeOn) {

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// Derives performance models with other costs, for strategies that do not take a calibration at
+// its word.
+#include "bench/cost/fit.hpp"
+#include "bench/plan/time_model.hpp"
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+CostModel raised_cost(const CostModel& cost, double factor, Nanoseconds added_ns) {
+  if (cost.measured() != nullptr) {
+    MeasuredCost table = *cost.measured();
+    for (auto& [bytes, time] : table.points) time = factor * time + added_ns;
+    return table;
+  }
+  BestOfCost best = cost.best_of() != nullptr ? *cost.best_of() : BestOfCost{{*cost.linear()}};
+  for (LinearCost& line : best.lines)
+    line = {factor * line.a_ns + added_ns, factor * line.b_ns_per_byte};
+  return best;
+}
+
+}  // namespace
+
+std::optional<TimeModel> TimeModel::with_fitted_transfers() const {
+  const auto is_table = [](const std::optional<CostModel>& cost) {
+    return cost && cost->measured() != nullptr;
+  };
+  // On a cluster whose collectives are formulas, the table of `rounds` only samples these formulas.
+  const bool measured = rounds_ ? is_table(rounds_) && std::ranges::any_of(costs_, is_table)
+                                : is_table(transfer_) || is_table(gather_);
+  if (!measured) return std::nullopt;
+  TimeModel fitted = *this;
+  for (CostModel* cost :
+       {fitted.rounds_ ? &*fitted.rounds_ : &fitted.transfer_, &fitted.reduce_, &fitted.gather_}) {
+    if (const MeasuredCost* table = cost->measured()) *cost = fit_robust_line(*table);
+  }
+  return fitted;
+}
+
+TimeModel TimeModel::with_scaled_costs(double factor, Nanoseconds bucket_ns) const {
+  TimeModel worse = *this;
+  if (rounds_) worse.rounds_ = raised_cost(*rounds_, factor, bucket_ns);
+  worse.transfer_ = raised_cost(transfer_, factor, bucket_ns / wire_.messages());
+  worse.reduce_ = raised_cost(reduce_, factor, 0);
+  worse.gather_ = raised_cost(gather_, factor, 0);
+  worse.fill_ = raised_cost(fill_, 1, bucket_ns);
+  return worse;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/strategies/robust.hpp"
+
+#include "bench/plan/timeline.hpp"
+#include "bench/strategies/explain.hpp"
+#include "bench/strategies/optimal.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <limits>
+
+namespace mergewise {
+namespace {
+
+using Boundaries = std::vector<std::size_t>;
+
+// This is just below 1 %, so that no rounding of a reader's own exceeds the promise.
+constexpr double kMaxPrice = 0.00999;
+constexpr double kSlowerLink = 1.3;
+// With real GEMMs on CPUs, a bucket costs about this share of the step more than was calibrated.
+constexpr double kBucketShare = 0.001;
+// A local search ends when it has predicted this many buckets. Real models need far fewer.
+constexpr std::size_t kMaxPredictedBuckets = 400'000;
+
+// Returns the boundaries that the search tries. In a large model, they are those around the tensors
+// at which another 1/128 of the bytes or of the backward pass is complete.
+Boundaries searched_boundaries(const TimeModel& model) {
+  constexpr std::size_t kParts = 128;
+  const std::size_t count = model.tensor_count();
+  const auto part_of = [&](std::size_t end) {
+    const double bytes = static_cast<double>(model.bytes(0, end)) /
+                         static_cast<double>(std::max<Bytes>(model.bytes(0, count), 1));
+    const double time = model.ready(end - 1) / std::max(model.ready(count - 1), 1.0);
+    return static_cast<int>(kParts * bytes) + static_cast<int>(kParts * time);
+  };
+  Boundaries ends{1};
+  for (std::size_t end = 2; end <= count; ++end) {
+    if (count <= 4 * kParts || end == count || part_of(end - 1) != part_of(end + 1))
+      ends.push_back(end);
+  }
+  return ends;
+}
+
+class RobustSearch {
+ public:
+  explicit RobustSearch(const TimeModel& model)
+      : model_(model),
+        searched_(searched_boundaries(model)),
+        optimum_(Optimal().plan(model, {}).ends()),
+        optimum_ns_(predict_iteration(model, optimum_)),
+        bucket_ns_(std::max(model.transfer_of(model.wire().element_bytes()) + model.copy_in(1),
+                            kBucketShare * optimum_ns_)) {}
+
+  Boundaries run() {
+    if (optimum_ns_ <= 0) return optimum_;
+    // Slower compute acts like a faster link, and exposes a large last bucket.
+    std::vector<Boundaries> seeds{add_scenario(1 / kSlowerLink, 0), add_scenario(kSlowerLink, 0),
+                                  add_scenario(1, bucket_ns_),
+                                  add_scenario(kSlowerLink, bucket_ns_)};
+    // A plan with the boundaries of two plans often suits the links of both.
+    Boundaries both;
+    std::ranges::set_union(seeds[2], seeds[3], std::back_inserter(both));
+    for (int divisor = 2; divisor <= 32 && rated(seeds.back()).regret == kTooSlow; divisor *= 4) {
+      seeds.push_back(optimum_of(
+          model_.with_scaled_costs(1 + (kSlowerLink - 1) / divisor, bucket_ns_ / divisor)));
+    }
+    seeds.push_back(std::move(both));
+    RatedPlan best = rated(optimum_);
+    for (Boundaries& seed : seeds) keep_better(best, std::move(seed));
+    while (improve(best)) {
+    }
+    return best.ends;
+  }
+
+ private:
+  static constexpr double kTooSlow = std::numeric_limits<double>::infinity();
+
+  struct CostScenario {
+    TimeModel model;
+    Nanoseconds optimum_ns;
+  };
+  struct RatedPlan {
+    Boundaries ends;
+    double regret;
+  };
+
+  [[nodiscard]] Boundaries optimum_of(const TimeModel& model) const {
+    Boundaries ends = Optimal().plan(model.merged(searched_), {}).ends();
+    for (std::size_t& end : ends) end = searched_[end - 1];
+    return ends;
+  }
+
+  // Returns the scenario's optimal plan.
+  Boundaries add_scenario(double factor, Nanoseconds bucket_ns) {
+    TimeModel worse = model_.with_scaled_costs(factor, bucket_ns);
+    Boundaries ends = optimum_of(worse);
+    const Nanoseconds time = predict_iteration(worse, ends);
+    scenarios_.push_back({std::move(worse), time});
+    return ends;
+  }
+
+  [[nodiscard]] RatedPlan rated(Boundaries ends) const {
+    const MergePlan plan = plan_from_ends("robust", ends, model_.collective());
+    const double price = predict_iteration(model_, plan) / optimum_ns_ - 1;
+    if (price > kMaxPrice) return {std::move(ends), kTooSlow};
+    double sum = price * price;
+    for (const CostScenario& scenario : scenarios_) {
+      const double regret =
+          std::max(predict_iteration(scenario.model, plan) / scenario.optimum_ns - 1, 0.0);
+      sum += regret * regret;
+    }
+    return {std::move(ends), sum};
+  }
+
+  bool keep_better(RatedPlan& best, Boundaries ends) const {
+    RatedPlan other = rated(std::move(ends));
+    // A difference that rounding could make is a tie, and goes to the plan with fewer buckets.
+    const double margin = other.ends.size() < best.ends.size() ? 1e-14 : -1e-12;
+    if (other.regret > best.regret + margin) return false;
+    best = std::move(other);
+    return true;
+  }
+
+  // At each place, it removes the boundary, or else moves a neighbour there or adds one.
+  bool improve(RatedPlan& best) {
+    bool improved = false;
+    Boundaries places;
+    std::ranges::set_union(searched_, best.ends, std::back_inserter(places));
+    places.pop_back();
+    for (const std::size_t place : places) {
+      if ((predicted_buckets_ += 3 * best.ends.size()) > kMaxPredictedBuckets) return false;
+      Boundaries with = best.ends;
+      const auto at = std::ranges::lower_bound(with, place) - with.begin();
+      const auto try_without = [&](std::ptrdiff_t index) {
+        if (index < 0 || index + 1 >= std::ssize(with)) return;
+        Boundaries ends = with;
+        ends.erase(ends.begin() + index);
+        improved = keep_better(best, std::move(ends)) || improved;
+      };
+      if (with.begin()[at] == place) {
+        try_without(at);
+        continue;
+      }
+      with.insert(with.begin() + at, place);
+      try_without(at - 1);
+      try_without(at + 1);
+      improved = keep_better(best, with) || improved;
+    }
+    return improved;
+  }
+
+  const TimeModel& model_;
+  const Boundaries searched_;
+  const Boundaries optimum_;
+  const Nanoseconds optimum_ns_;
+  const Nanoseconds bucket_ns_;
+  std::vector<CostScenario> scenarios_;
+  std::size_t predicted_buckets_ = 0;
+};
+
+}  // namespace
+
+MergePlan Robust::do_plan(const Task& task) const {
+  const Boundaries ends = RobustSearch(task.model).run();
+  if (task.decisions != nullptr) *task.decisions = explain_by_toggling(task.model, ends);
+  return plan_from_ends(id(), ends, task.model.collective());
+}
+
+}  // namespace mergewise
