@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/stats/comparison.hpp"
 
+#include "bench/core/median.hpp"
+#include "bench/stats/student.hpp"
+
 #include <algorithm>
 #include <cmath>
 
@@ -8,11 +11,11 @@ namespace mergewise {
 namespace {
 
 // The bootstrap of k blocks is too confident if k is small: at two blocks, it finds a difference
-// between equal plans in a quarter of all runs. Widening it by (k + 1) / (k - 1) brings that rate
-// to between 2 and 7 %.
+// between equal plans in a quarter of all runs. It is therefore widened by (k + 1) / (k - 1), and
+// at most by 2.
 double widening(const Summary& summary, std::size_t block) {
   const double blocks =
-      std::max(2.0, static_cast<double>(summary.count) / static_cast<double>(block));
+      std::max(3.0, static_cast<double>(summary.count) / static_cast<double>(block));
   return (blocks + 1) / (blocks - 1);
 }
 
@@ -26,6 +29,37 @@ double log_ratio(double over, double under) {
 double margin_above(const Summary& over, const Summary& under, std::size_t block) {
   return std::hypot(widening(over, block) * log_ratio(over.interval.high, over.median),
                     widening(under, block) * log_ratio(under.median, under.interval.low));
+}
+
+// The middle of some values, and half the width of its 95 % interval.
+struct TrimmedMean {
+  double value;
+  double margin;
+};
+
+// A fifth of the values at each end count only by their rank, so that a disturbed round hides no
+// difference (Tukey and McLaughlin's trimmed t). Fewer than 7 values have none to spare. That test
+// errs in up to 6.5 % where it promises 5, and a run compares many pairs, so it is asked for 3.
+TrimmedMean trimmed_mean(std::vector<double> values) {
+  std::ranges::sort(values);
+  const std::size_t cut = values.size() < 7 ? 0 : values.size() / 5;
+  const auto kept = std::span(values).subspan(cut, values.size() - 2 * cut);
+  for (double& value : values) value = std::clamp(value, kept.front(), kept.back());
+  const double middle = mean(values);
+  double squares = 0;
+  for (const double value : values) squares += (value - middle) * (value - middle);
+  const std::size_t degrees = kept.size() - 1;
+  return {mean(kept), student_bound(0.03, degrees) *
+                          std::sqrt(squares / static_cast<double>(kept.size() * degrees))};
+}
+
+// Returns the margin that the samples would have if all were independent.
+double least_margin(const SampleRounds& rounds) {
+  std::vector<double> logs;
+  for (const auto round : rounds) {
+    for (const double sample : round) logs.push_back(log_ratio(sample, 1));
+  }
+  return logs.size() < kMinSamplesForInterval ? 0 : trimmed_mean(std::move(logs)).margin;
 }
 
 }  // namespace
@@ -53,6 +87,28 @@ Ratio median_ratio(const Summary& over, const Summary& under, std::size_t block)
   return {std::exp(middle),
           {std::exp(middle - margin_below), std::exp(middle + margin_above(over, under, block)),
            over.interval.confidence}};
+}
+
+Ratio time_ratio(const MeasuredTimes& over, const MeasuredTimes& under, std::size_t block,
+                 bool interleaved) {
+  Ratio ratio = median_ratio(over.summary, under.summary, block);
+  Interval& interval = ratio.interval;
+  const std::size_t shared = interleaved ? std::min(over.rounds.size(), under.rounds.size()) : 0;
+  if (shared < kMinPairedRounds) {
+    // The bootstrap of a few blocks can be narrow by luck.
+    const double least =
+        std::exp(std::hypot(least_margin(over.rounds), least_margin(under.rounds)));
+    interval.low = std::min(interval.low, ratio.value / least);
+    interval.high = std::max(interval.high, ratio.value * least);
+    return ratio;
+  }
+  std::vector<double> logs;
+  for (std::size_t i = 0; i < shared; ++i)
+    logs.push_back(log_ratio(median(over.rounds[i]), median(under.rounds[i])));
+  const TrimmedMean paired = trimmed_mean(std::move(logs));
+  interval.low = std::min(std::exp(paired.value - paired.margin), ratio.value);
+  interval.high = std::max(std::exp(paired.value + paired.margin), ratio.value);
+  return ratio;
 }
 
 Ordering ordering_of(const Ratio& ratio, std::size_t samples) {

@@ -2,6 +2,7 @@
 #include "bench/stats/comparison.hpp"
 
 #include "bench/stats/random.hpp"
+#include "tests/unit/stats/noise.hpp"
 
 #include <gtest/gtest.h>
 
@@ -26,13 +27,7 @@ TEST(Ordering, NeedsOnePercentAndAnIntervalWithoutOne) {
 
 // Summarizes times that are about normally distributed, with a standard deviation of 5 %.
 Summary noisy_summary(double median, std::size_t count, std::size_t block, SplitMix64& random) {
-  std::vector<double> samples;
-  while (samples.size() < count) {
-    double sum = -6;
-    for (int i = 0; i < 12; ++i) sum += static_cast<double>(random.below(1001)) / 1000;
-    samples.push_back(median * (1 + 0.05 * sum));
-  }
-  return summarize(samples, block, 1);
+  return summarize(test::noisy_steps(median, 0.05, count, random), block, 1);
 }
 
 TEST(MedianRatio, IsTheReciprocalTheOtherWayRound) {
@@ -47,35 +42,59 @@ TEST(MedianRatio, IsTheReciprocalTheOtherWayRound) {
   EXPECT_TRUE(std::isfinite(median_ratio(one, Summary{}, 5).interval.high));
 }
 
-// Returns the fraction of all pairs of 60 and 60 runs in which one is called faster or slower.
-double rate_of_differences(double factor, std::size_t count, std::size_t block) {
-  constexpr int kRuns = 60;
+// Returns the fraction of all pairs of 100 and 100 runs in which one is called faster or slower.
+double rate_of_differences(double factor, std::size_t count, std::size_t block, bool interleaved) {
+  constexpr std::size_t kRuns = 100;
   SplitMix64 random(7);
-  std::vector<Summary> ones;
-  std::vector<Summary> others;
-  for (int i = 0; i < kRuns; ++i) {
-    ones.push_back(noisy_summary(1e6 * factor, count, block, random));
-    others.push_back(noisy_summary(1e6, count, block, random));
+  std::vector<std::vector<double>> samples(2 * kRuns);
+  std::vector<MeasuredTimes> runs;
+  for (std::vector<double>& own : samples) {
+    own = test::noisy_steps(runs.size() < kRuns ? 1e6 * factor : 1e6, 0.05, count, random);
+    runs.push_back({summarize(own, block, 1), split_rounds(own, block)});
   }
   double found = 0;
-  for (const Summary& one : ones) {
-    for (const Summary& other : others) {
-      const Ordering ordering = ordering_of(median_ratio(one, other, block), count);
+  for (const MeasuredTimes& one : std::span(runs).first(kRuns)) {
+    for (const MeasuredTimes& other : std::span(runs).last(kRuns)) {
+      const Ordering ordering = ordering_of(time_ratio(one, other, block, interleaved), count);
       if (ordering == Ordering::kFaster || ordering == Ordering::kSlower) ++found;
     }
   }
   return found / (kRuns * kRuns);
 }
 
-TEST(MedianRatio, RarelyTellsEqualPlansApartAndFindsAPlantedGain) {
-  for (const auto& [count, block] : {std::pair(10U, 5U), {10U, 2U}, {20U, 5U}, {50U, 5U}}) {
-    const double false_alarms = rate_of_differences(1, count, block);
-    const double found = rate_of_differences(0.8, count, block);
-    RecordProperty(std::to_string(count) + "_in_blocks_of_" + std::to_string(block),
-                   std::to_string(false_alarms) + " " + std::to_string(found));
-    EXPECT_LT(false_alarms, 0.1) << count << " samples in blocks of " << block;
-    EXPECT_GT(found, 0.9) << count << " samples in blocks of " << block;
+TEST(TimeRatio, RarelyTellsEqualPlansApartAndFindsAPlantedGain) {
+  for (const auto& [count, block] :
+       {std::pair(10U, 5U), {10U, 2U}, {10U, 1U}, {20U, 5U}, {20U, 1U}, {50U, 5U}}) {
+    for (const bool interleaved : {true, false}) {
+      const double false_alarms = rate_of_differences(1, count, block, interleaved);
+      const double found = rate_of_differences(0.8, count, block, interleaved);
+      const std::string name = std::to_string(count) + "_in_blocks_of_" + std::to_string(block) +
+                               (interleaved ? "" : "_apart");
+      RecordProperty(name, std::to_string(false_alarms) + " " + std::to_string(found));
+      EXPECT_LE(false_alarms, 0.06) << name;
+      EXPECT_GE(found, count == 2 * block ? 0.98 : 0.995) << name;
+    }
   }
+}
+
+TEST(TimeRatio, FindsASmallGainOnAMachineWhoseSpeedVariesFromRoundToRound) {
+  SplitMix64 random(3);
+  int paired = 0;
+  int apart = 0;
+  for (int run = 0; run < 100; ++run) {
+    std::vector<double> fast;
+    std::vector<double> slow;
+    for (const double step : test::noisy_steps(1e6, 0.1, 10, random)) {
+      fast.push_back(step * (0.96 + 0.01 * test::normal(random)));
+      slow.push_back(step * (1 + 0.01 * test::normal(random)));
+    }
+    const MeasuredTimes over{summarize(fast, 1, 1), split_rounds(fast, 1)};
+    const MeasuredTimes under{summarize(slow, 1, 1), split_rounds(slow, 1)};
+    if (ordering_of(time_ratio(over, under, 1, true), 10) == Ordering::kFaster) ++paired;
+    if (ordering_of(time_ratio(over, under, 1, false), 10) == Ordering::kFaster) ++apart;
+  }
+  EXPECT_GE(paired, 95);
+  EXPECT_LE(apart, 5);
 }
 
 }  // namespace
