@@ -14,7 +14,7 @@ workloads:
   - {model: bert_base, batch: 16, sequence_length: 128}
   - {model: gpt2, batch: 4, sequence_length: 512}
 
-strategies: [wfbp, single, ddp, mg_wfbp, mergecomp, optimal]
+strategies: [wfbp, single, ddp, mg_wfbp, mergecomp, optimal, robust]
 compressors: [none, int8, topk]
 strategies_by_compressor:
   topk: [ddp, mg_wfbp, omgs, mergecomp]

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Which merge strategy overlaps best, and what compression adds, in about a minute on two cores:
 #   mergewise run demo
-# Two local processes train a simulated DenseNet-121 over an emulated link, about as fast as TCP on 1 Gbit/s Ethernet.
+# Two local processes replay DenseNet-121 with simulated compute over an emulated link, about as fast as TCP on 1 Gbit/s Ethernet.
 # Sending the gradients takes 1.5 times as long as the backward pass. Better buckets overlap more of that time, and
 # compression removes most of it.
 name: demo
@@ -14,8 +14,8 @@ name: demo
 workloads:
   - {profile: profiles/demo.json}
 
-# Each case takes about 7 s. Two cores cannot keep up with the 364 all-reduces that wfbp has in every step.
-strategies: [ddp, single, mg_wfbp, optimal]
+# Each case takes about 7 s, and wfbp twice as long.
+strategies: [ddp, wfbp, single, mg_wfbp, optimal]
 compressors: [none, topk, int8]
 # OMGS-SGD and MergeComp were made for compressed gradients.
 strategies_by_compressor:

@@ -216,7 +216,8 @@ void add_recommend_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
       "recommend",
       "Recommend buckets for a model on these ranks: calibrate, predict the strategies, then "
-      "measure the best three against PyTorch DDP's default and one all-reduce per tensor");
+      "measure the best three, `optimal` and `robust` against PyTorch DDP's default and one "
+      "all-reduce per tensor");
   const auto arguments = std::make_shared<RecommendArguments>();
   add_model_options(*command, arguments->model, kModelHelp,
                     "Use this GPU's modeled layer times instead of running the model's GEMMs, see "

@@ -21,6 +21,9 @@ inline constexpr const char* kPerTensorBaseline = "wfbp";
 /// The baseline that most users run: PyTorch DDP's bucketing, used with its default options.
 inline constexpr const char* kDdpBaseline = "ddp";
 
+/// The strategy that wins a tie between measured plans.
+inline constexpr const char* kRobustStrategy = "robust";
+
 struct PlannedCase {
   MergePlan plan;
   Options options;  ///< the strategy's options as results record them

@@ -41,7 +41,7 @@ struct Breakdown {
   std::vector<std::pair<std::string, Nanoseconds>> labels_ns;
   Nanoseconds iteration_ns = 0;  ///< The mean time of an instrumented iteration.
   Nanoseconds busy_ns = 0;       ///< The length of the union of the communication spans.
-  Nanoseconds exposed_ns = 0;    ///< The part of busy_ns that overlaps with no compute span.
+  Nanoseconds exposed_ns = 0;    ///< The part of busy_ns in which the compute stream is idle.
   Nanoseconds hidden_ns = 0;     ///< The rest of busy_ns.
   /// The overhead of recording: the median instrumented iteration minus the median uninstrumented
   /// one.
@@ -55,7 +55,7 @@ struct Overlap {
   Nanoseconds iteration_ns = 0;
   Nanoseconds compute_ns = 0;  ///< The time in which forward or backward work ran.
   Nanoseconds busy_ns = 0;     ///< The time in which collectives ran or waited for a rank.
-  Nanoseconds exposed_ns = 0;  ///< The part of busy_ns without forward or backward work.
+  Nanoseconds exposed_ns = 0;  ///< The part of busy_ns in which the compute stream is idle.
   [[nodiscard]] Nanoseconds hidden_ns() const { return busy_ns - exposed_ns; }
 };
 

@@ -17,8 +17,11 @@ struct BackgroundLoad {
   std::vector<std::vector<std::size_t>> backward_layers;
   std::string description;  ///< a human-readable summary of the layers
 };
+/// A GPU needs larger layers to stay busy. Emulated GPUs only check the calls, and get tiny ones.
+enum class LoadSize { kTiny, kCpu, kGpu };
+
 /// Returns a GEMM and a memory pass, which resemble a model's layers and take a few milliseconds
 /// each. Simulated compute would be no load, because it uses neither CPU nor memory bandwidth.
-[[nodiscard]] BackgroundLoad background_load();
+[[nodiscard]] BackgroundLoad background_load(LoadSize size = LoadSize::kCpu);
 
 }  // namespace mergewise

@@ -32,6 +32,10 @@ _CAUSES = {
 }
 
 
+# During these stalls, the compute stream is busy or no collective runs. They are no exposed communication.
+_OVERHEADS = ("compression", "packing", "not_started")
+
+
 def cause(key: str) -> Cause:
     """Looks up a cause by its JSON key. An unknown key, which a later release may write, is shown as it is."""
     return _CAUSES.get(key) or Cause(key.replace("_", " "), "other", "")
@@ -55,6 +59,7 @@ class Diagnosis:
     measured: bool
     step_ns: float
     exposed_ns: float
+    stalled_ns: float  # The causes add up to it.
     causes_ns: dict[str, float]  # the largest first
     buckets_ns: dict[int, float]  # by the number of the bucket, from 1; the largest first
     marks: tuple[Mark, ...]
@@ -67,14 +72,20 @@ def time_of(node: Node, key: str) -> float:
     return float(node[key].number() or 0.0)
 
 
+def _stalled(node: Node) -> float:
+    """Method 1 stored this time under `exposed_ns`."""
+    return time_of(node, "exposed_ns" if node.get("stalled_ns").is_null() else "stalled_ns")
+
+
 def diagnosis(node: Node) -> Diagnosis:
     causes = {key: value.number() or 0.0 for key, value in node["causes_ns"].members()}
-    buckets = {(n["group"].whole() or 0) + 1: time_of(n, "exposed_ns") for n in node["groups"].items()}
+    buckets = {(n["group"].whole() or 0) + 1: _stalled(n) for n in node["groups"].items()}
     alternative = node["alternative"]
     return Diagnosis(
         measured=node["measured"].flag(),
         step_ns=time_of(node, "step_ns"),
-        exposed_ns=time_of(node, "exposed_ns"),
+        exposed_ns=sum(ns for key, ns in causes.items() if key not in _OVERHEADS),
+        stalled_ns=_stalled(node),
         causes_ns=dict(sorted(causes.items(), key=lambda item: -item[1])),
         buckets_ns=dict(sorted(buckets.items(), key=lambda item: -item[1])),
         marks=tuple(

@@ -37,6 +37,12 @@ def tables(result: Result, jobs: Sequence[Scenario]) -> list[CompressorTable]:
     return [_table(stored.get(compressor, Conclusion(compressor)), jobs) for compressor in compressors]
 
 
+def headline(result: Result) -> str:
+    """Returns the sentence on the winner, without compression if possible. It is "" if no strategies were ranked."""
+    ranked = [one for one in result.conclusions if one.ranks_strategies and one.sentences]
+    return min(ranked, key=lambda one: one.compressor != "none").sentences[0] if ranked else ""
+
+
 def _table(conclusion: Conclusion, jobs: Sequence[Scenario]) -> CompressorTable:
     rows = []
     for job in jobs:

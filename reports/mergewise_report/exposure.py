@@ -41,7 +41,7 @@ def table(section: Section) -> Table | None:
 
 
 def _named_causes(one: causes.Diagnosis) -> list[str]:
-    least = min(_MIN_FRACTION * one.step_ns, one.exposed_ns / 10)
+    least = min(_MIN_FRACTION * one.step_ns, one.stalled_ns / 10)
     return [key for key, ns in one.causes_ns.items() if ns > least]
 
 
@@ -57,7 +57,7 @@ def _row(name: str, one: causes.Diagnosis) -> Row:
         exposed=units.duration(one.exposed_ns),
         share=units.percent(units.ratio(one.exposed_ns, one.step_ns)),
         causes=[(causes.cause(key), units.duration(one.causes_ns[key])) for key in named],
-        rest=units.duration(rest) if rest > _MIN_FRACTION * one.exposed_ns else "",
+        rest=units.duration(rest) if rest > _MIN_FRACTION * one.stalled_ns else "",
         buckets=listed,
         remedy=one.remedy,
         plan=f"groups: {list(one.groups)}" if 0 < len(one.groups) <= _MAX_PROPOSED_BUCKETS else "",

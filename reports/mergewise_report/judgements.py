@@ -11,6 +11,7 @@ from mergewise_report.document import Node
 
 # The binary distrusts a case with one of these flags. A later release may store further causes in `trust`.
 CAUSES = {
+    "drift": "drifted during the measurement",
     "few_samples": "got fewer than 10 samples",
     "machine_bound": "measured this machine instead of the emulated link",
     "unstable": "did not settle during warm-up",
@@ -42,6 +43,7 @@ class Conclusion:
     compressor: str
     sentences: tuple[str, ...] = ()
     leaders: frozenset[int] = frozenset()
+    ranks_strategies: bool = True  # It is false if only one strategy was timed.
 
 
 def conclusions(stored: Node, count: int) -> tuple[Conclusion, ...]:
@@ -49,7 +51,8 @@ def conclusions(stored: Node, count: int) -> tuple[Conclusion, ...]:
         Conclusion(node["compressor"].text(),
                    tuple(filter(None, (node["text"].text(), node["compression_text"].text()))),
                    frozenset(index for job in node["jobs"].items() for index in _indices(job["leaders"], count)
-                             if job["outcome"].text() in ("winner", "tie", "inconclusive")))
+                             if job["outcome"].text() in ("winner", "tie", "inconclusive")),
+                   node.get("outcome").text() != "alone")
         for node in stored.items())
 
 

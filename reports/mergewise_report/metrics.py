@@ -9,6 +9,7 @@ from statistics import median
 
 from mergewise_report.options import options_text as options_text
 from mergewise_report.results import Case
+from mergewise_report.step_parts import parts as parts, stands_for_several as stands_for_several
 from mergewise_report.units import duration, plural, ratio, size
 from mergewise_report.untimed import is_untimed
 
@@ -134,31 +135,6 @@ def hidden_share(case):
     if "one_rank" in case.flags:
         return None
     return ratio(case.breakdown.hidden_ns, case.breakdown.busy_ns) if case.breakdown else None
-
-
-@dataclass(frozen=True)
-class Parts:
-    """An iteration's median, split for the bars; the parts sum to it."""
-
-    compute_ns: float
-    tax_ns: float
-    exposed_ns: float
-    known: bool  # False: nothing to split by, all of it is in exposed_ns
-    synthetic: bool = False  # one GPU stood for several: the tax is that of an emulated link
-
-
-def stands_for_several(case):
-    return case.link is not None and (case.link.ranks or 0) > (case.ranks or 1)
-
-
-def parts(case, simulated=False):
-    """compute alone + tax + what is left of the cost of communication = median."""
-    total = case.predicted_ns if simulated else case.summary.median_ns
-    if case.compute_alone_ns is None:
-        return Parts(0.0, 0.0, total, False)
-    compute = min(case.compute_alone_ns, total)
-    tax = min(max(case.tax_ns or 0.0, 0.0), total - compute)
-    return Parts(compute, tax, total - compute - tax, True, stands_for_several(case))
 
 
 def settings(result):

@@ -32,6 +32,8 @@ class Setting:
             remarks.append(f"{link.overran} of {link.collectives} collectives were slower than the link")
         if "unstable" in case.flags:
             remarks.append("warm-up never settled")
+        if "drift" in case.flags:
+            remarks.append("its time drifted")
         return "; ".join(filter(None, remarks))
 
 

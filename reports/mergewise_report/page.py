@@ -4,7 +4,7 @@
 import json
 from dataclasses import dataclass, field
 
-from mergewise_report import advice, advice_view, buckets, compression, conclusion_view, doubts, exposure, fields, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
+from mergewise_report import advice, advice_view, buckets, compression, conclusion_view, conditions, doubts, exposure, fields, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
 from mergewise_report.exposure import Table
 from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, overlap_slowdown, overview, prediction, samples, strategy_steps, time_against_memory, timeline
 from mergewise_report.prediction_error import Errors
@@ -59,6 +59,7 @@ class SectionView:
     buckets: list = field(default_factory=list)
     doubts: list = field(default_factory=list)
     scope: str = ""
+    has_throughput: bool = True  # Layers that only wait process no samples.
 
 
 @dataclass
@@ -107,6 +108,8 @@ class RunView:
     maps: list = field(default_factory=list)  # advice_view.AdviceMap
     groups: dict = field(default_factory=dict)  # gains.key_of() -> SettingView
     conclusion: list = field(default_factory=list)  # conclusion_view.CompressorTable
+    winner: str = ""
+    conditions: str = ""
 
 
 def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
@@ -147,6 +150,7 @@ def _run(whole, ident, left, errors):
         views.append(_section(section, f"{ident}s{index + 1}", index in illustrated))
         views[-1].doubts = doubts.noise(section, result) + doubts.uncertain_plans(section)
         views[-1].lead = doubts.qualified(views[-1].lead, cases)
+        views[-1].has_throughput = result.simulated or conditions.has_real_compute(result)
         views[-1].buckets = buckets.rows(section, result)
     settings = gains.scenarios(result)
     compressions = [_compression(one, f"{ident}c{index + 1}") for index, one in enumerate(compression.fields(result))]
@@ -175,6 +179,8 @@ def _run(whole, ident, left, errors):
         gains_most=next(iter(_by_saving(advised)), None),
         overview=chart,
         conclusion=conclusion_view.tables(result, settings),
+        winner=conclusion_view.headline(result),
+        conditions=conditions.line(whole),
         phrases=strategy_descriptions.explained(result.cases) if chart or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
     )

@@ -8,6 +8,7 @@ from mergewise_report.advice import Advice
 from mergewise_report.document import Node
 from mergewise_report.host_records import HostRecords, host_records
 from mergewise_report.options import differences
+from mergewise_report.predicted_parts import PredictedParts, predicted_parts
 from mergewise_report.spans import Span, spans_from
 
 SCHEMA = "mergewise/result/1"
@@ -60,6 +61,7 @@ class Link:
     collectives: int | None
     overran: int | None
     ranks: int | None = None  # that it joins
+    overrun_ns: float | None = None
 
 
 @dataclass(frozen=True)
@@ -130,6 +132,7 @@ class Case:
     distrust: tuple[str, ...] = ()  # The times are not trusted for these causes.
     other_plan: judgements.OtherPlan | None = None
     memory: judgements.Shortfall | None = None
+    predicted_parts: PredictedParts | None = None
     index: int = field(default=0, compare=False)  # It is the case's place in the file.
     # These are the result's verdicts against other cases, by their index. An older result has None.
     verdicts: dict[int, str] | None = field(default=None, compare=False, repr=False)
@@ -255,6 +258,7 @@ def _case(node):
     status = node["status"]
     if status.value not in STATUSES:
         status.fail(f"is {status.value!r}, which is none of {', '.join(STATUSES)}")
+    predicted_spans = spans_from(node["predicted_spans"])
     return Case(
         workload=_workload(node["workload"]),
         strategy=node["strategy"].required_text(),
@@ -280,7 +284,8 @@ def _case(node):
         breakdown=_optional(node["breakdown"], _breakdown),
         link=_optional(node["link"], _link),
         spans=spans_from(node["spans"]),
-        predicted_spans=spans_from(node["predicted_spans"]),
+        predicted_spans=predicted_spans,
+        predicted_parts=predicted_parts(node, predicted_spans),
         flags=tuple(n.text() for n in node["flags"].items()),
         cluster=node.get("cluster").text(),  # these are younger than the schema
         accelerator=node.get("accelerator").text(),
@@ -372,12 +377,18 @@ def _summary(node):
 
 
 def _breakdown(node):
+    labels = {k: v.number() for k, v in node["labels_ns"].members()}
+    busy, exposed, hidden = (node[key].number() for key in ("busy_ns", "exposed_ns", "hidden_ns"))
+    # Method 1 counted communication during compression as exposed. The labels never did.
+    if labels.get("pack") and None not in (busy, labels.get("transfer"), labels.get("wait")):
+        exposed = min(labels["transfer"] + labels["wait"], busy)
+        hidden = busy - exposed
     return Breakdown(
         iteration_ns=node["iteration_ns"].number(),
-        labels_ns={k: v.number() for k, v in node["labels_ns"].members()},
-        busy_ns=node["busy_ns"].number(),
-        exposed_ns=node["exposed_ns"].number(),
-        hidden_ns=node["hidden_ns"].number(),
+        labels_ns=labels,
+        busy_ns=busy,
+        exposed_ns=exposed,
+        hidden_ns=hidden,
         observer_ns=node["observer_ns"].number(),
         clock_error_ns=node.get("clock_error_ns").number(),  # younger than the schema
     )
@@ -390,6 +401,7 @@ def _link(node):
         node["collectives"].whole(),
         node["overran"].whole(),
         node.get("ranks").whole(),  # younger than the schema
+        node.get("overrun_ns").number(),
     )
 
 

@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the spans of a timeline, which both the cases and the advice of a result have."""
 
+import math
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from mergewise_report.document import Node
 
 LANES = ("compute", "communication", "replicas")  # Only HSDP has the last one.
+PASSES = ("forward", "backward")
+PACKING = ("pack", "unpack")
 
 
 @dataclass(frozen=True)
@@ -30,6 +34,19 @@ def spans_from(node: Node) -> tuple[Span, ...]:
             stages = _stages(n["stages"], lane.value, group) if "stages" in n.value else ()
             spans.append(Span(lane.value, n["activity"].text(), group, begin, end, stages))
     return tuple(spans)
+
+
+def time_of(spans: tuple[Span, ...], activities: tuple[str, ...]) -> float:
+    return sum(span.end_ns - span.begin_ns for span in spans if span.activity in activities)
+
+
+def covered_time(spans: Iterable[Span]) -> float:
+    """Returns the time in which any of the spans runs."""
+    total, reached = 0.0, -math.inf
+    for span in sorted(spans, key=lambda span: span.begin_ns):
+        total += max(span.end_ns - max(span.begin_ns, reached), 0)
+        reached = max(reached, span.end_ns)
+    return total
 
 
 def with_gathers(spans: tuple[Span, ...], buckets: int) -> tuple[Span, ...]:

@@ -18,6 +18,7 @@ DESCRIPTIONS = {
     "bytescheduler": "tensors split into chunks and sent by priority",
     "tuned": "DDP's buckets with the best single size cap",
     "optimal": "the best contiguous buckets under the performance model",
+    "robust": "within 1 % of the optimum, and tolerant of wrong costs",
     "plan": "the buckets of your own plan file",
     "megatron": "Megatron-LM's buckets of 40 million elements or more by default",
     "deepspeed": "DeepSpeed's buckets of up to 500 million elements by default",

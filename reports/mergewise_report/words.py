@@ -16,6 +16,7 @@ FLAGS = {
     "oversubscribed": "more threads than CPUs",
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",
+    "drift": "time drifted",
     "few_samples": "few samples",
     "sends_more": "sends more than no compression",
     "compression_modelled": "compression costs are modeled",
@@ -361,9 +362,12 @@ def _flag_banners(result):
         ),
         "machine_bound": (
             "Machine-bound",
-            "The time differs from the prediction by more than 5 %, although the link was emulated. "
-            "These cases measured this machine, not the link.",
+            ("Collectives that were slower than the emulated link cost more than 5 % of the step. "
+             if any(c.link and c.link.overrun_ns is not None for c in result.cases) else
+             "The time differs from the prediction by more than 5 %, although the link was emulated. ")
+            + "These cases measured this machine, not the link.",
         ),
+        "drift": ("Time drifted", "The step time rose or fell during the measurement, by more than its noise explains."),
         "unstable": (
             "Warm-up never settled",
             "Successive blocks still differed by more than 1 % when measuring began.",

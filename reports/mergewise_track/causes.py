@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds what changed together with a slower case, and splits its loss into compute and exposed communication."""
+"""Finds what changed together with a slower case, and splits its loss into compute and the cost of communication."""
 
 import math
 from collections import Counter
@@ -48,12 +48,12 @@ class Cause:
             found.append(f"These vary, but do not separate the slow runs from the fast: {', '.join(self.varying)}.")
         unknown = self.not_recorded
         if self.compute_ns is None or self.exposed_ns is None:
-            unknown = [*unknown, "the split into compute and exposed communication"]
+            unknown = [*unknown, "the split into compute and communication"]
         else:
             least = _NEGLIGIBLE * abs(self.compute_ns + self.exposed_ns)
             compute, exposed = (_signed(ns) if abs(ns) > least else "is unchanged"
                                 for ns in (self.compute_ns, self.exposed_ns))
-            found.insert(0, f"Compute {compute}, exposed communication {exposed}.")
+            found.insert(0, f"Compute {compute}, cost of communication {exposed}.")
         return found + [f"These are not recorded: {', '.join(unknown)}."] * bool(unknown)
 
 

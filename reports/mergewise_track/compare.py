@@ -9,7 +9,7 @@ from statistics import median
 
 from mergewise_report.lists import listed
 
-from mergewise_track import causes, details, inference, modeled_times
+from mergewise_track import causes, details, inference, release_changes
 from mergewise_track.cases import (
     TOO_SHORT,
     Measurement,
@@ -85,10 +85,9 @@ def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
     return f"the runs of one side differ in {mixed[0].partition(':')[0]}: compare them separately" if mixed else ""
 
 
-def _releases_differ(old: list[Measurement], new: list[Measurement]) -> str:
+def _releases_differ(old: list[Measurement], new: list[Measurement]) -> release_changes.Change | None:
     runs = [(one.details, one.software) for one in old + new if one.value]
-    change = next(filter(None, (modeled_times.change_between(*one, *other) for one, other in pairwise(runs))), "")
-    return change and f"{change}: measure both sides with one release"
+    return next(filter(None, (release_changes.change_between(*one, *other) for one, other in pairwise(runs))), None)
 
 
 def _is_zero(side: list[Measurement]) -> bool:
@@ -142,9 +141,12 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
     row.changed = changes(*(merge_fields(one.software for one in side) for side in (old, new)))
     if plan := causes.plan_change(_details(old), _details(new)):
         row.changed.append(printable(f"plan of {name}: {plan}"))
-    if why := _machines_differ(old, new) or _releases_differ(old, new):
+    if why := _machines_differ(old, new):
         row.new = row.new if new[0].unit == row.unit else None
         return replace(row, verdict="not comparable", advice=why, low_power=True)
+    if change := _releases_differ(old, new):
+        return replace(row, verdict="not comparable", advice=f"{change.text}: measure both sides with one release",
+                       low_power=True, due=change.due)
     lacking = inference.MIN_RUNS - min(len(row.base_launches), len(row.new_launches))
     if lacking > 0 and not _assumed_noise(row, old + new):
         return replace(row, verdict="unclear", ratio=row.new / row.base, more_launches=lacking, low_power=True,

@@ -25,6 +25,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     margin: Amount | None = None  # Half the width of the value's 95 % interval, as a difference of logarithms.
     resolution: Amount = 0  # Values below this cannot be told apart.
     modeled: bool = False  # The run waited for layer times that its release of Mergewise estimated.
+    planner: int = 1  # The latest method of `run` that changed how this case gets its plan.
 
 
 NO_DETAILS = Details()
@@ -57,4 +58,5 @@ def pooled(runs: Sequence[Details]) -> Details:
                    {key: median(values) for key, values in by_key(run.costs for run in runs).items()},
                    any(run.pinned for run in runs), median(computes) if computes else None,
                    tuple(sorted({flag for run in runs for flag in run.distrust})),
-                   resolution=max(run.resolution for run in runs), modeled=all(run.modeled for run in runs))
+                   resolution=max(run.resolution for run in runs), modeled=all(run.modeled for run in runs),
+                   planner=max(run.planner for run in runs))

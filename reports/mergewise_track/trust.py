@@ -8,7 +8,8 @@ from mergewise_track.cases import printable
 
 # Results without the key `trust` are distrusted for these flags. A cause that is not listed is shown by its name.
 MEANINGS = {"few_samples": "got fewer than 10 samples", "unstable": "did not settle during warm-up",
-            "machine_bound": "measured the machine instead of the emulated link"}
+            "machine_bound": "measured the machine instead of the emulated link",
+            "drift": "drifted during the measurement"}
 
 
 def summary(cases: Iterable[dict[str, list[str]]]) -> dict[str, object]:

@@ -102,7 +102,7 @@ def test_what_has_no_page_is_rejected(tmp_path: Path, capsys: Any, changes: dict
 
 def test_a_case_has_its_marks_and_its_row(read: Any, document: dict[str, Any]) -> None:
     section = metrics.section(read(sample_diagnosis.result()).cases, False)
-    assert ("ink", "exposed: last transfer") in timeline.legend(section.timed)
+    assert ("ink", "stalled: last transfer") in timeline.legend(section.timed)
     table = exposure.table(section)
     assert table and [row.name for row in table.rows] == [row.name for row in section.timed]
     assert [cause.words for cause in table.causes] == ["last transfer"]

@@ -131,6 +131,8 @@ def test_buckets_come_with_throughput_and_bus_bandwidth(read: Read, undrawn: Pag
     made["workload"] |= {"batch": 64, "bytes": 50_000_000}
     made["breakdown"]["busy_ns"] = 60e6
     document = document_of(made, profiles={made["profile"]: {"accumulation": 2}})
+    assert "2 buckets: 512 KiB, 3.00 MiB 10.0" in words_of(undrawn(document)), "simulated compute trains nothing"
+    document["config"]["compute"] = {"mode": "gemm"}
     assert "2 buckets: 512 KiB, 3.00 MiB 5,120 10.0" in words_of(undrawn(document))
     result = read(document)
     (row,) = buckets.rows(metrics.sections(result)[0], result)

@@ -170,7 +170,8 @@ def test_a_time_far_beyond_the_others_is_cut_and_marked(read, document):
 
 def test_legends_name_only_what_can_be_seen(read, document):
     rows = metrics.sections(read(document))[0].timed
-    assert [text for _, text in bars.legend(rows)] == ["compute alone", "exposed communication"]
+    assert [text for _, text in bars.legend(rows)] == [
+        "compute alone", "exposed communication", "other: idle, recomputed or noise"]
     assert "pack, unpack" not in [text for _, text in timeline.legend(rows)]
     assert "idle" not in [text for _, text in labels.legend(rows)]
 

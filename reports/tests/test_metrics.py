@@ -123,8 +123,8 @@ def test_the_parts_of_a_bar_sum_to_the_median(read, document):
     document["cases"][0]["tax_ns"] = 5e6
     case = read(document).cases[0]
     split = metrics.parts(case)
-    assert split.tax_ns == 5e6
-    total = split.compute_ns + split.tax_ns + split.exposed_ns
+    assert split.tax_ns > 0 and split.exposed_ns == case.breakdown.exposed_ns
+    total = split.compute_ns + split.tax_ns + split.packing_ns + split.exposed_ns + split.other_ns
     assert total == pytest.approx(case.summary.median_ns)
 
 
@@ -138,9 +138,15 @@ def test_compute_alone_above_the_median_leaves_no_negative_part(read, document):
     case = read(document).cases[0]
     slow = replace(case, compute_alone_ns=2 * case.summary.median_ns, tax_ns=-3.0)
     split = metrics.parts(slow)
-    assert (
-        split.exposed_ns == 0 and split.tax_ns == 0 and split.compute_ns == case.summary.median_ns
-    )
+    assert split.tax_ns == split.other_ns == 0
+    assert split.compute_ns == pytest.approx(case.summary.median_ns - case.breakdown.exposed_ns)
+
+
+def test_compression_hides_communication_in_an_older_result_too(read, document):
+    labels = {"compute": 60, "pack": 30, "transfer": 8, "wait": 2}
+    document["cases"][0]["breakdown"].update(labels_ns=labels, busy_ns=50, exposed_ns=40, hidden_ns=10)
+    case = read(document).cases[0]
+    assert (metrics.hidden_share(case), metrics.parts(case).exposed_ns) == (0.8, 10)
 
 
 def test_hidden_is_not_defined_without_communication(read, document):

@@ -163,7 +163,7 @@ def test_what_graphs_change_stands_beside_the_strategy(page_of, document):
 def test_a_real_network_is_not_called_emulated(page_of):
     result = sample_results.make_result(link=None)
     text = words_of(page_of(result)).split("How to read this")[0]
-    assert "mulated" not in text and "Predicted against measured" in text
+    assert "emulated" not in text.lower() and "Predicted against measured" in text
 
 
 @pytest.mark.parametrize(

@@ -31,7 +31,8 @@ def test_the_title_says_that_no_ranks_ran_and_where_the_times_come_from(small_pa
 
 
 def test_a_measured_result_is_not_called_simulated(quickstart_page):
-    assert "imulated" not in words_of(quickstart_page).split("How to read this")[0]
+    text = words_of(quickstart_page).split("How to read this")[0]
+    assert text.count("imulated") == text.count("Compute: simulated") == 1
 
 
 def test_a_page_of_a_simulation_is_balanced_and_loads_nothing(small_page, swept_page):

@@ -61,7 +61,7 @@ def test_a_figure_stands_alone_within_the_folder(export, one_figure, capsys):
     one_figure["cases"][0]["workload"]["name"] = "../../$<b>$ 网" + 300 * "x"
     pdf, svg = sorted(export(one_figure, "--svg", "--pdf").iterdir())
     said = " ".join(ElementTree.parse(svg).getroot().itertext())
-    assert "exposed communication" in said and "../../$<b>$ 网" in said and "Emulated" in said
+    assert "cost of communication" in said and "../../$<b>$ 网" in said and "Emulated" in said
     assert b"var(" not in svg.read_bytes() and b"#fe01" not in svg.read_bytes()
     assert b"/FontFile2" in pdf.read_bytes() and b"/Type3" not in pdf.read_bytes()
     assert f"{pdf}: shows boxes" in capsys.readouterr().err

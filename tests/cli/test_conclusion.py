@@ -28,7 +28,7 @@ def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
     cases, page = result["cases"], page_of(tmp_path / "result.json")
     assert [case["strategy"] for case in cases] == ["ddp", "wfbp", "mg_wfbp", "ddp", "omgs", "mergecomp"] * 2
     assert done.stdout.count("link_emulated") == 1 and done.stdout.count("Uncertain costs") <= 1
-    between = done.stdout[done.stdout.index("Costs:"):done.stdout.index("Measured:")]
+    between = done.stdout[done.stdout.index("All cases:"):done.stdout.index("Measured:")]
     assert len(re.findall(r"strategy +net0 +net1\n", between)) == 2
     assert "With topk density=0.01 ddp OMGS-SGD MergeComp net0" in page
     dense, compressed = result["conclusion"]
@@ -40,6 +40,43 @@ def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
             assert sum(gain["parts_ns"].values()) == pytest.approx(ddp - fastest, abs=1)
     assert program.run("run", config, "--out", tmp_path, "--resume").returncode == 0
     assert result_of(tmp_path)["conclusion"] == result["conclusion"]
+
+
+def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_words(
+        program: Any, make_config: Any, tmp_path: Path) -> None:
+    config = make_config(tensors=[(40000, 40)] * 3, strategies=["ddp", "optimal", "robust"],
+                         compressors=["none", "topk"], strategies_by_compressor={"topk": ["ddp"]},
+                         link={"a_us": 100, "gbps": 0.008}, iterations={"block": 1, "max": 10})
+    done = program.run("run", config, "--out", tmp_path)
+    text, page, result = done.stdout, page_of(tmp_path / "result.json"), result_of(tmp_path)
+    conditions = "Compute: simulated (the layers only wait). Link: emulated"
+    winner, advice = result["conclusion"][0]["text"], result["advice"]["headline"]
+    assert text.index(conditions) < text.index("vs DDP") < text.index(winner) < text.index(f"Advice: {advice}")
+    assert text.count("step [95 %]") == 1 and "against default" not in text and "samples/s" not in text + page
+    name, gain = re.match(r"`(\w+)` saves ([\d.]+ %)", advice).groups()
+    assert f"`{name}` saves" in winner and f"({gain})" in winner and re.search(rf"(?m)^{name} +none .* -{gain}", text)
+    assert page.index(conditions) < page.index("there is a tie") < page.index(f"{gain} of the step")
+    phases = [line.partition(", at most")[0] for line in done.stderr.splitlines()]
+    assert len(phases) == len(set(phases)) and "optimal" not in done.stderr
+    for parts in (case["breakdown"] for case in result["cases"]):
+        assert parts["exposed_ns"] == pytest.approx(parts["labels_ns"]["transfer"] + parts["labels_ns"]["wait"])
+
+
+def test_one_rank_behind_an_emulated_link_is_not_ranked(program: Any, make_config: Any, tmp_path: Path) -> None:
+    done = program.run("run", make_config(ranks=[1], link={"a_us": 100, "gbps": 1}), "--out", tmp_path)
+    assert "Link: none" in done.stdout and "hidden" not in done.stdout and result_of(tmp_path)["conclusion"] == []
+
+
+def test_real_gemms_are_planned_with_costs_beside_compute_and_share_their_rounds(
+        program: Any, make_config: Any, tmp_path: Path) -> None:
+    config = make_config(workloads=[{"file": str(Path(__file__).parents[2] / "configs/models/tiny.yaml")}],
+                         compute={"mode": "gemm"}, iterations={"block": 2, "max": 30, "target": 0.1})
+    done = program.run("run", config, "--out", tmp_path)
+    assert "Compute: real GEMMs. Link: real, within one host." in done.stdout, done.stderr
+    result = result_of(tmp_path)
+    (profile,) = result["profiles"].values()
+    assert set(profile["all_reduce"]["variants"]) == {"back_to_back", "beside_compute"}
+    assert len({len(case["rounds"]) for case in result["cases"]}) == 1
 
 
 @pytest.mark.parametrize(("pairs", "said"), [

@@ -152,10 +152,13 @@ def test_sharded_parameters_are_explained_without_advice(program: Any, tmp_path:
 def assert_adds_up(case: Json, spans: list[Json]) -> None:
     found = case["diagnosis"]
     work = sum(span["end_ns"] - span["begin_ns"] for span in spans if span["activity"] in ("forward", "backward"))
-    exposed = pytest.approx(max(span["end_ns"] for span in spans) - work, abs=1e-2)
-    assert found["exposed_ns"] == exposed
-    assert sum(found["causes_ns"].values()) == exposed
-    assert sum(group["exposed_ns"] for group in found["groups"]) + found["causes_ns"]["not_started"] == exposed
+    stalled = pytest.approx(max(span["end_ns"] for span in spans) - work, abs=1e-2)
+    assert found["stalled_ns"] == stalled
+    assert sum(found["causes_ns"].values()) == stalled
+    assert sum(group["stalled_ns"] for group in found["groups"]) + found["causes_ns"]["not_started"] == stalled
+    assert sum(group["exposed_ns"] for group in found["groups"]) == pytest.approx(found["exposed_ns"], abs=1e-2)
+    if not found["measured"]:
+        assert found["exposed_ns"] == pytest.approx(case["predicted_parts"]["exposed_ns"], abs=1)
     for cause, ns in found["causes_ns"].items():
         marked = sum(mark["end_ns"] - mark["begin_ns"] for mark in found["marks"] if mark["cause"] == cause)
         assert marked == pytest.approx(ns, abs=1e-2)

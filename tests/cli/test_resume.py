@@ -27,7 +27,7 @@ def test_a_killed_run_goes_on_after_its_finished_sets_on_another_host(
     table = process.communicate(timeout=60)[0].split("Result:")[0]
     before = result_of(out)
     finished = [case for case in before["cases"] if case["status"] == "ok"]
-    assert 2 <= len(finished) < 4 and "quick, batch 2, 2 ranks, compressor fp16" in table
+    assert 2 <= len(finished) < 4 and "quick, batch 2, 2 ranks (times" in table and " fp16 " in table
 
     done = program.run("run", config, "--out", out, "--resume", "--budget", "10m", SLURMD_NODENAME="n2")
     assert done.returncode == 0, done.stderr

@@ -58,7 +58,7 @@ def test_two_hosts_of_two_ranks_are_hierarchical_unless_told_otherwise(
     config = make_config(tensors=TENSORS, ranks=[4], strategies=["single"], iterations=SHORT,
                          compressors=["int8", {"int8": {"topology": "flat"}}])
     printed = on_hosts(program, tmp_path, "abab", "run", config, "--out", tmp_path)
-    assert "compressor int8, hierarchical exchange" in printed and "topology=flat, flat exchange" in printed
+    assert "int8 used the hierarchical exchange" in printed and "topology=flat used the flat exchange" in printed
     result = valid_result(tmp_path)
     by_hosts, flat = result["cases"]
     assert (by_hosts["topology"], flat["topology"]) == ("hierarchical", "flat")

@@ -28,13 +28,13 @@ def test_distrust_reaches_the_file_and_the_page_but_not_the_exit_code(program: A
         "tensors": [{"name": name, "bytes": 400, "backward_ns": 1000} for name in "ab"]}))
     (tmp_path / "r.yaml").write_text(json.dumps({
         "name": "r", "workloads": [{"profile": "p.json"}], "strategies": ["wfbp", "ddp"], "ranks": [2],
-        "link": {"a_us": 1000, "gbps": 1}, "iterations": {"block": 5, "max": 10}}))
+        "link": {"a_us": 1, "gbps": 1000}, "iterations": {"block": 5, "max": 10}}))
     done = program.run("run", tmp_path / "r.yaml", "--no-report", "--out", tmp_path)
     assert done.returncode == 0, done.stderr
     result = result_of(tmp_path)
     assert "machine_bound" in result["trust"]["causes"] and len(result["comparisons"]) == 1
     text = page_of(tmp_path / "result.json")
-    first, _, above_the_table, *_ = done.stdout.splitlines()
+    first, _, _, above_the_table, *_ = done.stdout.splitlines()
     assert first.endswith("Gloo. Do not trust these times.") and above_the_table == result["trust"]["text"]
     assert result["trust"]["text"] in text and "Costs are pinned" in text
 

@@ -62,4 +62,4 @@ def test_terminal_and_page_give_the_change_in_percent_and_the_page_begins_with_t
 
 
 def test_a_negligible_part_of_a_loss_has_no_figure():
-    assert Cause(2e3, 105e6).sentences == ["Compute is unchanged, exposed communication +105.0 ms."]
+    assert Cause(2e3, 105e6).sentences == ["Compute is unchanged, cost of communication +105.0 ms."]

@@ -118,12 +118,16 @@ class DdpAdviceWriter {
         "Keep {}: {}.", is_default(kept.setting, training_) ? what : "your setting", reason);
   }
 
+  [[nodiscard]] std::string subject(const Candidate& one) const {
+    if (one.named_after.empty()) return setting_subject(one.setting, training_);
+    return one.lossy() ? candidate_name(one, training_) : strategy_name(one.named_after);
+  }
+
   void write_change() {
     const Candidate& best = advised();
-    advice_.headline =
-        fmt::format("{} {} {} of the step.", setting_subject(best.setting, training_),
-                    best.predicted ? "is predicted to save" : "saves",
-                    percent_text(saving(best.step_ns, baseline().step_ns)));
+    advice_.headline = fmt::format("{} {} {} of the step.", subject(best),
+                                   best.predicted ? "is predicted to save" : "saves",
+                                   percent_text(saving(best.step_ns, baseline().step_ns)));
     if (best.lossy() && best.compressor() != baseline().compressor()) {
       advice_.outcome = AdviceOutcome::kCompress;
       advice_.action = "Compression is lossy, so check your loss:";
@@ -138,6 +142,7 @@ class DdpAdviceWriter {
   [[nodiscard]] std::string origin_note() const {
     const Candidate& one = advised();
     if (keeps_buckets(one) || one.ddp().caps.empty()) return "";
+    if (!one.named_after.empty() && one.strategies.size() == 1) return "";
     if (!one.strategies.empty())
       return fmt::format("The buckets are those of {}.", strategy_names(one.strategies));
     if (one.derived_from.empty()) return "The cap comes from a search over caps.";
@@ -153,6 +158,12 @@ class DdpAdviceWriter {
     if (!advised().lossy()) return "";
     const Candidate& one = all_[choice_.lossless.value()];
     const std::size_t caps = one.shards() ? 0 : one.ddp().caps.size();
+    if (!one.named_after.empty()) {
+      return fmt::format(
+          "The best lossless setting is {}, which saves {}{}.", subject(one),
+          percent_text(saving(one.step_ns, baseline().step_ns)),
+          caps > 0 && caps <= kMaxPastedCaps ? " with " + caps_argument(one.ddp().caps) : "");
+    }
     return fmt::format("The best lossless setting is {}{}.",
                        caps > 0 && caps <= kMaxPastedCaps ? caps_argument(one.ddp().caps)
                                                           : setting_name(one.setting, training_),
@@ -265,7 +276,8 @@ SettingAdvice decide(Question question) {
   const bool may_not_fit = baseline.shards() && baseline.peak.value().lower_bound;
   if (may_not_fit && baseline.fits && choice.advised) choice.advised = asked.baseline;
   if (choice.advised && asked.samples_per_step > 0 && all[*choice.advised].step_ns > 0)
-    advice.notes.push_back(fmt::format("The advised setting trains {}.",
+    advice.notes.push_back(fmt::format("The advised setting {} {}.",
+                                       all[*choice.advised].predicted ? "would reach" : "trains",
                                        throughput_text(asked, all[*choice.advised].step_ns)));
   if (choice.advised && asked.sends) {
     add_hazard_notes(advice);

@@ -34,7 +34,7 @@ nlohmann::json terms_json(const SettingAdvice& advice) {
 }
 
 nlohmann::json candidate_json(const Candidate& one, const Training& training, bool with_memory) {
-  nlohmann::json out{{"label", setting_name(one.setting, training)},
+  nlohmann::json out{{"label", candidate_name(one, training)},
                      {"compressor", one.compressor()},
                      {"lossy", one.lossy()},
                      {"bucket_cap_mb", nullptr},

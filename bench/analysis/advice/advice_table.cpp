@@ -67,17 +67,16 @@ class SettingsTableWriter {
   [[nodiscard]] std::string name_text(std::size_t index) const {
     const Candidate& one = all_[index];
     if (content_.is_traced && index == content_.baseline)
-      return one.shards() ? setting_name(one.setting, training_) + " (traced)"
-                          : "the traced buckets";
+      return one.shards() ? candidate_name(one, training_) + " (traced)" : "the traced buckets";
     if (!one.shards() || table_.rows.empty() || is_default(one.setting, training_))
-      return setting_name(one.setting, training_);
+      return candidate_name(one, training_);
     const Candidate& above = all_[table_.rows.back().candidate.value()];
     Sharding uncompressed = one.sharding();
     uncompressed.compressor = "none";
     if (above.shards() && above.sharding() == uncompressed)
       return "the same with " + one.sharding().compressor;
     return all_[content_.shown[0]].shards() ? switches_text(switches_of(one.fsdp(), training_))
-                                            : setting_name(one.setting, training_);
+                                            : candidate_name(one, training_);
   }
 
   void add_row(std::size_t index) {

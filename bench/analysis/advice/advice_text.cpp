@@ -42,7 +42,7 @@ double advised_saving(const json& setting) {
              : saving(advised->at("step_ns"), baseline->at("step_ns"));
 }
 
-std::string setting_text(const json& setting) {
+std::string setting_text(const json& setting, AdviceLength length = AdviceLength::kFull) {
   AdviceTable table{setting.at("header").get<std::vector<std::string>>()};
   for (const json& row : setting.at("rows"))
     table.rows.push_back({std::nullopt, row.at("cells").get<std::vector<std::string>>()});
@@ -53,7 +53,12 @@ std::string setting_text(const json& setting) {
   std::string text =
       paragraph({predicted ? "Simulated:" : "Measured:", setting.at("title").get<std::string>()}) +
       paragraph({setting.at("assumptions").get<std::string>()}) + "\n" + advice_table_text(table) +
-      "\n" + paragraph(sentences) + paragraph({setting.at("action").get<std::string>()});
+      "\n";
+  if (length == AdviceLength::kBrief) {
+    text.clear();
+    sentences.insert(sentences.begin(), "Advice:");
+  }
+  text += paragraph(sentences) + paragraph({setting.at("action").get<std::string>()});
   std::istringstream code(setting.at("code").get<std::string>());
   if (!code.str().empty()) text += "\n";
   for (std::string line; std::getline(code, line);)
@@ -72,7 +77,8 @@ std::string settings_table(const json& settings) {
       row[1] = advised->at("label").get<std::string>() +
                (advised->at("lossy") == true ? " (lossy)" : "");
       const auto strategies = advised->value("strategies", std::vector<std::string>());
-      if (setting.at("outcome") == "buckets" && !strategies.empty())
+      if (setting.at("outcome") == "buckets" && !strategies.empty() &&
+          advised->at("predicted") == true)
         row[1] += " from " + strategy_names(strategies);
       row[2] = step_text(advised->at("step_ns"), advised->at("predicted"));
       row[3] = percent_text(advised_saving(setting));
@@ -85,9 +91,10 @@ std::string settings_table(const json& settings) {
 
 }  // namespace
 
-std::string advice_text(const json& advice) {
+std::string advice_text(const json& advice, AdviceLength length) {
   if (advice.is_null()) return "";
   const json& settings = advice.at("settings");
+  if (settings.size() == 1) return setting_text(settings[0], length);
   std::string text;
   if (settings.size() <= kMaxFullSettings) {
     for (const json& setting : settings) text += setting_text(setting);

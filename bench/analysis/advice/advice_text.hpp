@@ -13,9 +13,13 @@ namespace mergewise {
 /// The stem of the file with the lists of caps, next to the result.
 inline constexpr const char* kCapsFile = "bucket_caps";
 
+/// Brief advice on a single job has no title and no table, since it follows those of its run.
+enum class AdviceLength { kFull, kBrief };
+
 /// Returns lines that fit the terminal, apart from the code. A few settings appear in full. Of more
 /// there is a table, and the one with the largest gain. Returns "" if there is no setting.
-[[nodiscard]] std::string advice_text(const nlohmann::json& advice);
+[[nodiscard]] std::string advice_text(const nlohmann::json& advice,
+                                      AdviceLength length = AdviceLength::kFull);
 
 /// Writes the advised and the best lossless lists that are too long to print. Returns a
 /// line that names the file, or "" if there is no such list. Throws BackendError.

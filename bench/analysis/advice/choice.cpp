@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/advice/choice.hpp"
 
+#include "bench/analysis/advice/strategy_names.hpp"
+#include "bench/loaders/planning.hpp"
 #include "bench/stats/comparison.hpp"
 
 #include <algorithm>
@@ -33,6 +35,12 @@ struct Chooser {
     return complexity_of(all[one].setting, training);
   }
 
+  // No change of the buckets is safer than none, and `robust` is the safest change.
+  [[nodiscard]] int tie_rank(std::size_t one) const {
+    if (!all[one].shards() && !changes_buckets(all[one].ddp(), training)) return 0;
+    return all[one].named_after == kRobustStrategy ? 1 : 2;
+  }
+
   [[nodiscard]] bool beats(std::size_t one, std::size_t other) const {
     if (evidence.measurably_faster) return evidence.measurably_faster(all[one], all[other]);
     return all[other].step_ns > (1 + kMinDifference) * all[one].step_ns;
@@ -62,7 +70,7 @@ struct Chooser {
       return false;
     if (other == baseline || !changes_buckets(all[other].ddp(), training))
       return all[one].predicted;
-    return all[one].ddp().caps.size() > 1 && all[other].ddp().caps.size() <= 1;
+    return tie_rank(one) > 1 && all[one].ddp().caps.size() > 1 && all[other].ddp().caps.size() <= 1;
   }
 
   // Drops each index for which `loses(index, other)` holds with any other.
@@ -94,10 +102,11 @@ struct Chooser {
       const Candidate& one = all[i];
       const double memory =
           one.shards() && one.peak ? one.peak->needed() : one.added_bytes.value_or(0);
-      return std::tuple(i != baseline, one.lossy(), complexity(i), memory, one.step_ns, i);
+      return std::tuple(i != baseline, one.lossy(), tie_rank(i), complexity(i), memory, one.step_ns,
+                        i);
     });
     const std::size_t first = kind[0];
-    if (first == baseline) return baseline;
+    if (first == baseline || all[first].named_after == kRobustStrategy) return first;
     std::erase_if(kind, [&](std::size_t i) {
       return all[i].compressor() != all[first].compressor() || complexity(i) != complexity(first) ||
              all[i].step_ns > (1 + kPriceOfFewerBuckets) * all[first].step_ns;
@@ -127,6 +136,15 @@ struct Chooser {
 };
 
 }  // namespace
+
+std::string candidate_name(const Candidate& one, const Training& training) {
+  if (one.named_after.empty()) return setting_name(one.setting, training);
+  std::string name = strategy_name(one.named_after);
+  std::erase(name, '`');
+  DdpSetting compressed = training.current;
+  compressed.compressor = one.compressor();
+  return one.lossy() ? setting_name(compressed, training) + " with " + name : name;
+}
 
 Choice choose(std::span<const Candidate> candidates, std::optional<std::size_t> baseline,
               const Training& training, const Evidence& evidence) {

@@ -43,6 +43,10 @@ struct Candidate {
   std::optional<Nanoseconds> compute_ns{};
   std::map<Collective, Traffic> traffic{};  ///< only if it shards
 
+  /// Only if it was measured: the strategy by which the run's table and conclusion call its
+  /// buckets. It is "" for the user's own buckets and for those of `ddp`.
+  std::string named_after{};
+
   [[nodiscard]] bool shards() const { return std::holds_alternative<FsdpSetting>(setting); }
   /// These three throw std::bad_variant_access for a setting of the other type.
   [[nodiscard]] const DdpSetting& ddp() const { return std::get<DdpSetting>(setting); }
@@ -52,6 +56,9 @@ struct Candidate {
   [[nodiscard]] Loss loss() const { return loss_of(setting); }
   [[nodiscard]] bool lossy() const { return loss() != Loss::kNone; }
 };
+
+/// Returns setting_name(), or a name such as "int8 with MG-WFBP" if it has `named_after`.
+[[nodiscard]] std::string candidate_name(const Candidate& one, const Training& training);
 
 /// What counts as a difference between two candidates.
 struct Evidence {
@@ -71,9 +78,10 @@ struct Choice {
   std::vector<std::size_t> lossy;
 };
 
-/// The best setting of a compressor is the simplest one that no other with it beats. Of lossless,
-/// 16 bits and int8, the safest is advised that is within kMinLossyGain of the fastest. Only what
-/// the framework can set counts. `baseline` is what the user has, if its time is known.
+/// The best setting of a compressor is the simplest one that no other with it beats. A tie between
+/// measured changes of the buckets goes to `robust`. Of lossless, 16 bits and int8, the safest is
+/// advised that is within kMinLossyGain of the fastest. Only what the framework can set counts.
+/// `baseline` is what the user has, if its time is known.
 [[nodiscard]] Choice choose(std::span<const Candidate> candidates,
                             std::optional<std::size_t> baseline, const Training& training,
                             const Evidence& evidence = {});

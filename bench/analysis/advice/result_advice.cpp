@@ -127,7 +127,10 @@ void add_measured_candidates(Question& question, const Result& result) {
     link_case(*same, i, record);
   }
   for (Candidate& one : all) {
-    const std::size_t typical = typical_case(result.cases, one.cases);
+    const std::size_t typical = named_case(result.cases, one.cases);
+    const std::string& strategy = result.cases[typical].strategy;
+    if (changes_buckets(one.ddp(), question.training) && strategy != kDdpBaseline)
+      one.named_after = strategy;
     std::swap(one.cases.front(), *std::ranges::find(one.cases, typical));
     one.step_ns = result.cases[typical].summary.value().median;
     one.predicted = false;
@@ -166,6 +169,8 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
   const CaseRecord& record =
       result.cases[question.candidates[question.baseline.value_or(0)].cases[0]];
   describe_model(question, record, profile_of_case(result, record));
+  // Layers that only wait train nothing.
+  if (!has_real_compute(result)) question.samples_per_step = 0;
   if (record.link)
     question.title += fmt::format(", emulated link of {:.6g} Gbit/s", record.link->gbps);
   const std::vector<const CaseRecord*> missing = missing_cases(question, result.cases);
@@ -252,6 +257,25 @@ DdpSetting current_setting(std::span<const Options> ddp_options, const Framework
     if (std::ranges::any_of(ddp_options, is_usual, ddp_setting)) return {{}, find_unused};
   }
   return ddp_options.empty() ? DdpSetting() : ddp_setting(ddp_options.front());
+}
+
+bool is_default_ddp(const CaseRecord& record) {
+  if (record.strategy != kDdpBaseline) return false;
+  const DdpSetting setting = ddp_setting(record.options);
+  return setting.caps.empty() && !setting.find_unused;
+}
+
+std::size_t named_case(std::span<const CaseRecord> cases, const std::vector<std::size_t>& of_plan) {
+  std::size_t named = typical_case(cases, of_plan);
+  for (const std::size_t i : of_plan) {
+    // Neither name is worth a worse measurement.
+    if (cases[i].summary.value().count < kMinSamplesForInterval ||
+        trust_json(cases[i]).at("causes").size() > trust_json(cases[named]).at("causes").size())
+      continue;
+    if (is_default_ddp(cases[i])) return i;
+    if (cases[i].strategy == kRobustStrategy) named = i;
+  }
+  return named;
 }
 
 double samples_per_step(const CaseRecord& record, const Training& training) {

@@ -134,22 +134,30 @@ nlohmann::json diagnosis_of(const CaseRecord& record, const CompressorChoices& c
   const CaseExposure exposed = exposure_of(record, simulated, choices.profile, choices.own.model);
   const Exposure& exposure = exposed.exposure;
   const Remedies remedies = remedies_for(record, exposed, choices);
-  const auto buckets = exposed_buckets(exposure);
+  auto buckets = exposed_buckets(exposure);
   nlohmann::json groups = nlohmann::json::array();
   for (const auto& [index, bucket] : buckets) {
     groups.push_back({{"group", index},
-                      {"exposed_ns", bucket.exposed_ns},
+                      {"exposed_ns", bucket.communication()},
+                      {"stalled_ns", bucket.exposed_ns},
                       {"cause", name_of(bucket.largest())}});
   }
   std::string text = "Nothing is exposed.";
   if (exposure.exposed_ns > 0) {
-    text = fmt::format(
-        "{} exposed{}. Main cause: {}.", time_and_share(exposure.exposed_ns, exposed.step_ns),
-        which_buckets(buckets, record.plan.ends().size()), words_for(exposure.largest()));
+    std::erase_if(buckets, [](const auto& bucket) { return bucket.second.communication() <= 0; });
+    const Nanoseconds other = exposure.exposed_ns - exposure.communication();
+    text = fmt::format("{} exposed{}{}. Main cause: {}.",
+                       time_and_share(exposure.communication(), exposed.step_ns),
+                       which_buckets(buckets, record.plan.ends().size()),
+                       other > exposure.communication() / 10
+                           ? ", and " + human_time(other) + " of other stalls"
+                           : "",
+                       words_for(exposure.largest()));
   }
   return {{"measured", exposed.measured},
           {"step_ns", exposed.step_ns},
-          {"exposed_ns", exposure.exposed_ns},
+          {"exposed_ns", exposure.communication()},
+          {"stalled_ns", exposure.exposed_ns},
           {"causes_ns", causes_json(exposure)},
           {"groups", std::move(groups)},
           {"marks", marks_json(exposure)},

@@ -86,12 +86,12 @@ std::string causes_table(const std::vector<NamedCase>& set) {
   const auto milliseconds = [](const nlohmann::json& ns) {
     return fixed(ns.get<double>() / 1e6, 2);
   };
-  std::vector<std::string> header{"strategy", "step", "exposed"};
+  std::vector<std::string> header{"strategy", "step", "exposed", "stalled"};
   std::vector<std::vector<std::string>> rows;
   rows.reserve(set.size());
   for (const NamedCase& one : set) {
-    rows.push_back(
-        {one.label, milliseconds(one.at("step_ns")), milliseconds(one.at("exposed_ns"))});
+    rows.push_back({one.label, milliseconds(one.at("step_ns")), milliseconds(one.at("exposed_ns")),
+                    milliseconds(one.at("stalled_ns"))});
   }
   for (const Cause cause : kCauses) {
     const auto occurs = [&](const NamedCase& one) {
@@ -130,10 +130,11 @@ std::string diagnosis_tables(std::span<const CaseRecord> cases) {
   std::string text;
   for (const auto& set : diagnosed_sets(cases)) {
     const bool measured = set.front().at("measured");
-    text += fmt::format("{}{}, in ms. The causes add up to the exposed time.\n{}\n{}:\n",
-                        setting_line(*set.front().record),
-                        measured ? "One measured step of rank 0" : "One simulated step",
-                        causes_table(set), kDiagnosisHeading);
+    text += fmt::format(
+        "{}{}, in ms. The causes add up to the stalled time, in which no layer runs.\n{}\n{}:\n",
+        setting_line(*set.front().record),
+        measured ? "One measured step of rank 0" : "One simulated step", causes_table(set),
+        kDiagnosisHeading);
     std::vector<std::string> advice;
     advice.reserve(set.size());
     for (const NamedCase& one : set) advice.push_back(one.remedy());

@@ -78,6 +78,11 @@ struct Exposure {
   [[nodiscard]] Nanoseconds of(Cause cause) const {
     return by_cause[static_cast<std::size_t>(cause)];
   }
+  /// Returns the part in which a collective runs while the compute stream is idle.
+  [[nodiscard]] Nanoseconds communication() const {
+    return of(Cause::kLateRank) + of(Cause::kEarlierBuckets) + of(Cause::kOtherCollectives) +
+           of(Cause::kLastTransfer) + of(Cause::kNextForward);
+  }
   /// Returns the part of a tail that is neither a late rank nor the last transfer.
   [[nodiscard]] Nanoseconds line_busy() const {
     return of(Cause::kEarlierBuckets) + of(Cause::kOtherCollectives) + of(Cause::kNotStarted);

@@ -2,6 +2,7 @@
 #include "bench/analysis/ranking/conclusion.hpp"
 
 #include "bench/analysis/advice/bucket_caps.hpp"
+#include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/ranking/sweep_table.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/result/case_labels.hpp"
@@ -11,6 +12,7 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <tuple>
 
 namespace mergewise {
 namespace {
@@ -23,15 +25,6 @@ CaseNumbers twins_of(RunCases cases, const JobConclusion& job, std::size_t one) 
   CaseNumbers twins = job.cases;
   std::erase_if(twins, [&](std::size_t i) { return !ran_same_plan(cases[i], cases[one]); });
   return twins;
-}
-
-// Communication that runs during compression delays nothing either.
-Nanoseconds overlapped_time(const Breakdown& breakdown) {
-  Nanoseconds time = breakdown.busy_ns;
-  for (const auto& [label, ns] : breakdown.labels_ns) {
-    if (label == "transfer" || label == "wait") time -= ns;
-  }
-  return time;
 }
 
 // The verdict rests on all cases of the two plans, and the figures on the two that are named.
@@ -51,8 +44,7 @@ StepGain gain_between(RunCases cases, const JobConclusion& job, std::size_t of,
   // is the compute unless it is simulated and compresses nothing.
   const Nanoseconds noise = saved - (before->iteration_ns - after->iteration_ns);
   const bool steady_compute = !cases[of].tax_ns && cases[of].compressor == "none";
-  const Nanoseconds overlap =
-      overlapped_time(*after) - overlapped_time(*before) + (steady_compute ? noise : 0);
+  const Nanoseconds overlap = after->hidden_ns - before->hidden_ns + (steady_compute ? noise : 0);
   gain.parts = GainParts{communication, overlap, saved - communication - overlap, std::abs(noise)};
   return gain;
 }
@@ -62,8 +54,7 @@ std::optional<std::size_t> ddp_case(RunCases cases, const JobConclusion& job) {
   std::optional<std::size_t> first;
   for (const std::size_t i : job.cases) {
     if (cases[i].strategy != kDdpBaseline) continue;
-    const DdpSetting setting = ddp_setting(cases[i].options);
-    if (setting.caps.empty() && !setting.find_unused) return i;
+    if (is_default_ddp(cases[i])) return i;
     if (!first) first = i;
   }
   return first;
@@ -114,8 +105,15 @@ void find_winners(RunCases cases, const std::vector<std::string>& labels,
         found.winners.push_back(i);
       if (!job.over_ddp) continue;
       const StepGain gain = gain_between(cases, job, i, job, job.over_ddp->over);
+      // The advice on a single job follows, and must have the same name and figure.
+      const auto interest = [&](const StepGain& one) {
+        const bool named =
+            found.jobs.size() == 1 && one.of == named_case(cases, twins_of(cases, job, one.of));
+        return std::tuple(named, named && cases[one.of].strategy == kRobustStrategy,
+                          one.saved_share);
+      };
       if (gain.ordering == Ordering::kFaster &&
-          gain.saved_share > found.largest_gain.value_or(StepGain{}).saved_share)
+          (!found.largest_gain || interest(gain) > interest(*found.largest_gain)))
         found.largest_gain = gain;
     }
   }
@@ -149,7 +147,11 @@ std::vector<std::string> strategy_labels(RunCases cases) {
     const RunCases rest = cases.subspan(labels.size());
     const auto end = std::ranges::find_if(
         rest, [&](const CaseRecord& other) { return !same_set(other, rest[0]); });
-    for (std::string& label : labels_of({rest.begin(), end})) labels.push_back(std::move(label));
+    for (const std::string& label : labels_of({rest.begin(), end}))
+      labels.push_back(is_default_ddp(cases[labels.size()]) &&
+                               !cases[labels.size()].options.is_word("unit", "layer")
+                           ? kDdpBaseline
+                           : label);
   }
   return labels;
 }

@@ -66,7 +66,7 @@ struct CompressorConclusion {
 [[nodiscard]] std::vector<CompressorConclusion> conclude_run(std::span<const CaseRecord> cases);
 
 /// Returns what tells each case's strategy from the others of its job and compressor, as
-/// labels_of() does.
+/// labels_of() does. DDP's default is always plain `ddp`.
 [[nodiscard]] std::vector<std::string> strategy_labels(std::span<const CaseRecord> cases);
 
 }  // namespace mergewise

@@ -6,6 +6,7 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
+#include "bench/measure/result/case_labels.hpp"
 #include "bench/measure/result/trust.hpp"
 
 #include <fmt/format.h>
@@ -158,7 +159,7 @@ class ConclusionWriter {
     } else if (distrusted(gain.of) || distrusted(gain.over)) {
       remarks.emplace_back("unsure");
     }
-    return fmt::format("{:+.1f} %{}{}", -100 * gain.saved_share, on_job(gain.of),
+    return fmt::format("{}{}{}", change_text(-gain.saved_share), on_job(gain.of),
                        remarks.empty() ? "" : " (" + join(remarks) + ")");
   }
 
@@ -219,9 +220,9 @@ std::string conclusion_text(std::span<const CaseRecord> cases) {
          {writer.winner_sentence(found), writer.compression_sentence(found)}) {
       if (!sentence.empty()) text += fit_to_terminal(sentence + "\n");
     }
-    text += "\n";
+    if (writer.has_several_jobs()) text += "\n";
   }
-  return text;
+  return text.empty() || writer.has_several_jobs() ? text : text + "\n";
 }
 
 }  // namespace mergewise

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/ranking/ranking.hpp"
 
+#include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/ranking/conclusion.hpp"
 #include "bench/analysis/ranking/sweep_table.hpp"
 #include "bench/analysis/ranking/verdict_text.hpp"
@@ -14,19 +15,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <limits>
 
 namespace mergewise {
 namespace {
 
-std::string milliseconds(Nanoseconds time) { return fmt::format("{:.1f}", time / 1e6); }
-
-std::string signed_percent(double part) { return fmt::format("{:+.1f} %", part * 100); }
-
-template <typename T, typename F>
-std::string or_dash(const std::optional<T>& value, F format) {
-  return value ? format(*value) : std::string("-");
-}
+std::string milliseconds(Nanoseconds time) { return fixed(time / 1e6, 1); }
 
 std::string share(Nanoseconds part, Nanoseconds whole) {
   return whole > 0 ? fmt::format("{:.0f} %", part / whole * 100) : std::string("-");
@@ -53,7 +48,7 @@ void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
     remarks.push_back(record.account->objection);
   }
   if (record.launches) {
-    remarks.push_back(signed_percent(record.launches->graph_ns / record.launches->pieces_ns - 1) +
+    remarks.push_back(change_text(record.launches->graph_ns / record.launches->pieces_ns - 1) +
                       " time by graphs");
   }
 }
@@ -86,60 +81,89 @@ std::vector<std::string> common_remarks(const std::vector<CaseRecord>& cases) {
   return common;
 }
 
-// The remarks in `said` stand below the table.
-std::vector<std::string> row_of(const CaseRecord& record, const std::vector<std::string>& said) {
-  const auto hidden = [](const Breakdown& breakdown) {
-    return share(breakdown.hidden_ns, breakdown.busy_ns);
-  };
-  std::vector<std::string> row{record.strategy, fmt::format("{}", record.plan.ends().size())};
-  if (!record.summary) {
-    row.insert(row.end(), {"-", "-", "-", "-", "-", "-",
-                           fmt::format("{}: {}", name_of(record.status), record.reason)});
-    return row;
+// A column of figures. Only cases with a summary are asked for a cell.
+struct TimeColumn {
+  const char* header;
+  std::function<std::string(const CaseRecord&, Nanoseconds step)> cell;
+};
+
+std::vector<TimeColumn> time_columns(const std::vector<CaseRecord>& job) {
+  std::vector<TimeColumn> columns{{"step [95 %]", [](const CaseRecord& one, Nanoseconds) {
+                                     return median_text(*one.summary);
+                                   }}};
+  if (sends_nothing(job[0].flags)) return columns;
+  const CaseRecord* ddp = nullptr;
+  for (const CaseRecord& one : job) {
+    if (is_timed(one) && is_default_ddp(one) && (ddp == nullptr || one.compressor == "none"))
+      ddp = &one;
   }
-  const Summary& summary = *record.summary;
-  row.push_back(median_text(summary));
-  row.push_back(or_dash(record.compute_alone_ns,
-                        [&](Nanoseconds alone) { return milliseconds(summary.median - alone); }));
-  row.push_back(or_dash(record.breakdown, hidden));
-  row.push_back(or_dash(record.predicted_ns, milliseconds));
-  row.push_back(or_dash(record.predicted_ns, [&](Nanoseconds predicted) {
-    return signed_percent(predicted / summary.median - 1);
-  }));
-  const auto gap = [&](Nanoseconds optimal) {
-    const bool comparable = record.predicted_ns && optimal > 0;
-    return comparable ? signed_percent(*record.predicted_ns / optimal - 1) : std::string("-");
-  };
-  row.push_back(or_dash(record.optimal_ns, gap));
-  std::vector<std::string> remarks = remarks_of(record);
-  for (const std::string& one : said) std::erase(remarks, one);
-  row.push_back(join(remarks));
-  return row;
+  if (ddp != nullptr) {
+    columns.push_back({"vs DDP", [ddp](const CaseRecord& one, Nanoseconds step) {
+                         return &one == ddp ? "baseline"
+                                            : change_text(step / ddp->summary->median - 1);
+                       }});
+  }
+  columns.push_back({"cost of comm.", [](const CaseRecord& one, Nanoseconds step) {
+                       return one.compute_alone_ns ? milliseconds(step - *one.compute_alone_ns)
+                                                   : "-";
+                     }});
+  columns.push_back({"hidden", [](const CaseRecord& one, Nanoseconds) {
+                       return one.breakdown
+                                  ? share(one.breakdown->hidden_ns, one.breakdown->busy_ns)
+                                  : "-";
+                     }});
+  columns.push_back({"predicted", [](const CaseRecord& one, Nanoseconds) {
+                       return one.predicted_ns ? milliseconds(*one.predicted_ns) : "-";
+                     }});
+  columns.push_back({"pred. error", [](const CaseRecord& one, Nanoseconds step) {
+                       return one.predicted_ns ? change_text(*one.predicted_ns / step - 1) : "-";
+                     }});
+  // With rows for both, this column would give the gain of `optimal` over DDP a second figure.
+  if (ddp == nullptr || std::ranges::count(job, "optimal", &CaseRecord::strategy) == 0) {
+    columns.push_back({"over optimum", [](const CaseRecord& one, Nanoseconds) {
+                         return one.predicted_ns && one.optimal_ns > 0
+                                    ? change_text(*one.predicted_ns / *one.optimal_ns - 1)
+                                    : "-";
+                       }});
+  }
+  return columns;
 }
 
 double order_key(const CaseRecord& record) {
   return record.summary ? record.summary->median : std::numeric_limits<double>::infinity();
 }
 
-std::string time_table(std::vector<CaseRecord> set, std::vector<std::string> said) {
-  std::erase_if(set, is_swept);
-  std::stable_sort(set.begin(), set.end(), [](const CaseRecord& a, const CaseRecord& b) {
-    return !sends_nothing(a.flags) && order_key(a) < order_key(b);
-  });
-  std::vector<std::vector<std::string>> rows;
-  std::vector<std::string> own = common_remarks(set);
+bool has_one_compressor(const std::vector<CaseRecord>& job) {
+  return job.front().compressor == job.back().compressor;
+}
+
+// The remarks in `said` stand below all tables.
+std::string time_table(std::vector<CaseRecord> job, std::vector<std::string> said) {
+  std::erase_if(job, is_swept);
+  if (job.empty()) return "";
+  std::vector<std::string> own = common_remarks(job);
   for (const std::string& one : said) std::erase(own, one);
   said.insert(said.end(), own.begin(), own.end());
-  const std::string below = own.empty() ? "" : "All of these cases: " + join(own) + "\n";
-  for (const CaseRecord& record : set) rows.push_back(row_of(record, said));
-  if (!set.empty() && sends_nothing(set[0].flags)) {
-    for (std::vector<std::string>& row : rows) row.erase(row.begin() + 3, row.end() - 1);
-    return format_table({"strategy", "buckets", "step [95 %]", "remarks"}, rows) + below;
+  const std::vector<TimeColumn> columns = time_columns(job);
+  std::vector<std::vector<std::string>> rows;
+  for (const CaseRecord& record : job) {
+    std::vector<std::string>& row = rows.emplace_back(1, record.strategy);
+    if (!has_one_compressor(job)) row.push_back(record.compressor);
+    row.push_back(std::to_string(record.plan.ends().size()));
+    for (const TimeColumn& column : columns)
+      row.push_back(record.summary ? column.cell(record, record.summary->median) : "-");
+    std::vector<std::string> remarks = remarks_of(record);
+    for (const std::string& one : said) std::erase(remarks, one);
+    row.push_back(record.summary ? join(remarks)
+                                 : fmt::format("{}: {}", name_of(record.status), record.reason));
   }
-  return format_table({"strategy", "buckets", "step [95 %]", "cost of comm.", "hidden", "predicted",
-                       "pred. error", "over optimum", "remarks"},
-                      rows) +
-         below;
+  std::vector<std::string> header{"strategy"};
+  if (!has_one_compressor(job)) header.emplace_back("compressor");
+  header.emplace_back("buckets");
+  for (const TimeColumn& column : columns) header.emplace_back(column.header);
+  header.emplace_back("remarks");
+  return format_table(header, rows, has_one_compressor(job) ? 1 : 2) +
+         (own.empty() ? "" : "All of these cases: " + join(own) + "\n");
 }
 
 std::string eager_note(const CaseRecord& record) {
@@ -170,31 +194,49 @@ std::string verification_table(const std::vector<CaseRecord>& set) {
   return format_table({"strategy", "sums"}, rows, 2);
 }
 
+// Returns a job's table, with the notes on its sets below. The cases' strategies are their labels.
+std::string job_text(std::vector<CaseRecord> job, const std::vector<std::string>& said) {
+  const auto untimed = why_untimed(job[0].flags);
+  std::string title = workload_label(job[0]) + ", " + counted(job[0].ranks, "rank");
+  if (has_one_compressor(job)) {
+    title += ", compressor " + job[0].compressor;
+    if (!job[0].topology.empty()) title += ", " + job[0].topology + " exchange";
+  }
+  std::vector<std::string> notes{set_notes(job[0])};
+  for (auto begin = job.begin(); begin != job.end();) {
+    const auto end = std::find_if(begin, job.end(),
+                                  [&](const CaseRecord& one) { return !same_set(one, *begin); });
+    if (!has_one_compressor(job) && !begin->topology.empty())
+      notes.push_back(
+          fmt::format("{} used the {} exchange.\n", begin->compressor, begin->topology));
+    for (const Finding& finding : begin->findings) {
+      const std::string warning = warning_lines({finding});
+      if (std::ranges::count(notes, warning) == 0) notes.push_back(warning);
+    }
+    if (!untimed) notes.push_back(sweep_tables({begin, end}));
+    if (!untimed && !sends_nothing(begin->flags))
+      std::ranges::stable_sort(begin, end, {}, order_key);
+    begin = end;
+  }
+  return fmt::format("{} ({})\n{}{}", title, untimed.value_or("times in ms"),
+                     untimed ? verification_table(job) : time_table(job, said), join(notes, ""));
+}
+
 }  // namespace
 
 std::string ranking(const std::vector<CaseRecord>& cases) {
   std::string text;
   const std::vector<PlanComparison> comparisons = compare_plans(cases);
   const std::vector<std::string> common = common_remarks(cases);
-  std::size_t begin = 0;
-  while (begin < cases.size()) {
-    std::size_t end = begin + 1;
-    while (end < cases.size() && same_set(cases[begin], cases[end])) ++end;
-    std::vector<CaseRecord> set(cases.begin() + static_cast<std::ptrdiff_t>(begin),
-                                cases.begin() + static_cast<std::ptrdiff_t>(end));
-    const std::vector<std::string> labels = labels_of(set);
-    for (std::size_t i = 0; i < set.size(); ++i) set[i].strategy = labels[i];
-    const auto untimed = why_untimed(set[0].flags);
-    const std::string title = fmt::format(
-        "{}, {}, compressor {}", workload_label(set[0]), counted(set[0].ranks, "rank"),
-        set[0].compressor + (set[0].topology.empty() ? "" : ", " + set[0].topology + " exchange"));
-    text +=
-        fmt::format("{}{} ({})\n{}{}\n", table_doubts(cases, comparisons, begin, end), title,
-                    untimed.value_or("times in ms"),
-                    untimed ? verification_table(set) : time_table(set, common) + sweep_tables(set),
-                    set_notes(set[0]));
-    if (!set[0].findings.empty()) text += warning_lines(set[0].findings) + "\n";
-    begin = end;
+  const std::vector<std::string> labels = strategy_labels(cases);
+  for (std::size_t begin = 0, end = 0; begin < cases.size(); begin = end) {
+    // The tables of a sweep or of a verification have no column for the compressor.
+    const bool by_set = why_untimed(cases[begin].flags) || !cases[begin].sweep.empty();
+    std::vector<CaseRecord> job;
+    for (; end < cases.size() && (by_set ? same_set : same_job)(cases[begin], cases[end]); ++end)
+      job.emplace_back(cases[end]).strategy = labels[end];
+    if (begin > 0) text += "\n";
+    text += table_doubts(cases, comparisons, begin, end) + job_text(std::move(job), common);
   }
   if (!common.empty()) text += "All cases: " + join(common) + "\n";
   return fit_to_terminal(text + plan_doubts(cases));

@@ -9,7 +9,7 @@
 
 namespace mergewise {
 
-/// Returns one table for each combination of workload, rank count and compressor. The fastest case
+/// Returns one table for each workload and rank count. Of each compressor, the fastest case
 /// comes first, and cases without times come last, with their reason. A warning precedes a table
 /// whose times cannot be trusted. A remark on all cases, or on all of a table, is made once.
 [[nodiscard]] std::string ranking(const std::vector<CaseRecord>& cases);

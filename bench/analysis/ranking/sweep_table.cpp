@@ -66,6 +66,8 @@ std::string sweep_table(const SweptRecords& records) {
     if (std::count(record->flags.begin(), record->flags.end(), "unstable") > 0) {
       remarks += record->sweep + ": warm-up never settled\n";
     }
+    if (std::ranges::count(record->flags, "drift") > 0)
+      remarks += record->sweep + ": its time drifted\n";
     if (!record->not_used.empty()) remarks += record->sweep + ": " + record->not_used + "\n";
   }
   return fmt::format(

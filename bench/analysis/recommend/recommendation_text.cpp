@@ -125,7 +125,7 @@ std::string meaning_of(const std::string& flag) {
        "more threads ran than there are CPU cores, so ranks waited for each other"},
       {"link_emulated", "collectives were throttled to an emulated link"},
       {"few_samples", "a plan was measured over fewer than 10 iterations: raise --budget"},
-      {"unstable", "a plan's iteration time was not yet stable when its measurement began"},
+      {"drift", "a plan's iteration time rose or fell while it was measured"},
       {"machine_bound", "this machine, not the emulated link, determined the iteration time"},
       {"one_host", "all ranks ran on this host, so nothing went over a network"}};
   return kMeanings.at(flag);

@@ -94,7 +94,8 @@ std::vector<Bytes> dense_calibration_sizes(Bytes largest) {
 
 MeasuredCosts calibrate_collective(ControlPlane& control, Device* device,
                                    Communicator* communicator, Collective collective,
-                                   const CalibrationSettings& settings) {
+                                   CalibrationSettings settings) {
+  settings.aligns_ranks = true;
   if (settings.sizes.empty()) return {};
   if (communicator == nullptr) return detail::Calibrator(control, settings).run();
   if (collective == Collective::kAllToAll) {

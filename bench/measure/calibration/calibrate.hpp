@@ -46,6 +46,9 @@ struct CalibrationSettings {
   Nanoseconds budget_ns = 0;
   std::uint64_t seed = 1;
   Compute* load = nullptr;  ///< the compute to overlap with; required for kBesideCompute
+  /// The operation is a collective, so the smallest size runs untimed before each measurement. The
+  /// functions that time collectives set this.
+  bool aligns_ranks = false;
   std::function<bool()> stop_requested;
   /// If set, every rank calls this before each measurement. Round -1 is the initial trial of the
   /// sizes, in ascending order.
@@ -81,7 +84,7 @@ struct MeasuredCosts {
 /// communicator pass null pointers.
 [[nodiscard]] MeasuredCosts calibrate_collective(ControlPlane& control, Device* device,
                                                  Communicator* communicator, Collective collective,
-                                                 const CalibrationSettings& settings);
+                                                 CalibrationSettings settings);
 
 /// Times back-to-back copies on the compute stream, like those that fill a fusion buffer. The rules
 /// of calibrate_collective() apply.

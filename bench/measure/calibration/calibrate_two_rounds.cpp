@@ -123,6 +123,7 @@ CompressorCosts calibrate_two_rounds(ControlPlane& control, Device* device,
   };
   if (topology.hierarchical()) {
     costs.decompress = measure(&RoundsLoad::decompress, StreamRole::kCompute, 0.2);
+    settings.aligns_ranks = true;
     costs.rounds = measure(&RoundsLoad::rounds, StreamRole::kCommunication, 0.8);
   } else {
     costs.compress = measure(&RoundsLoad::compress, StreamRole::kCompute, 1.0 / 3);

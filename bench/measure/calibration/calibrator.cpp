@@ -69,6 +69,7 @@ void Calibrator::try_sizes() {
     observe(bytes, settings_.variants.front(), -1);
     // This warm-up opens lazy connections and touches the memory.
     const Nanoseconds first = measure(bytes, CostVariant::kBackToBack, 1);
+    warm_ = true;
     for (std::size_t variant = 0; variant < trials_.size() && !stopped_; ++variant) {
       if (!is_active(trials_[variant])) continue;
       // Where the first size alone takes the whole budget, not every variant is tried.
@@ -167,6 +168,9 @@ std::vector<double> Calibrator::time_locally(Bytes bytes, CostVariant variant, i
     control_.barrier();
     if (stream_ == nullptr) continue;
     const int count = isolated ? 1 : repetitions;
+    // The ranks leave a barrier at different times. An untimed collective absorbs that skew, which
+    // would otherwise count as latency.
+    if (settings_.aligns_ranks && warm_) operation_(settings_.sizes.front());
     stream_->record(*begin_);
     for (int i = 0; i < count; ++i) operation_(bytes);
     stream_->record(*end_);

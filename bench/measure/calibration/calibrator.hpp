@@ -80,6 +80,7 @@ class Calibrator {
   std::vector<Cell> cells_;
   std::vector<Trials> trials_;  // by variant
   Nanoseconds last_wall_ = 0;   // the latest measurement's wall time
+  bool warm_ = false;           // The very first operation has run, whose time is not used.
   bool stopped_ = false;
   bool out_of_time_ = false;
 };

@@ -38,6 +38,10 @@ struct ProbedPlan {
 OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
                         const TimeModel& model) {
   OverlapSample sample;
+  for (const StampedSpan& span : iteration.spans) {
+    if (span.activity == Activity::kForward || span.activity == Activity::kBackward)
+      sample.passes_ns += static_cast<double>(span.end - span.begin);
+  }
   std::vector<StampedSpan> compute = iteration.spans;
   std::erase_if(compute, [](const StampedSpan& span) {
     return span.lane != Lane::kCompute || span.activity == Activity::kForward;
@@ -73,11 +77,12 @@ OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& mod
     for (const OverlapSample& sample : from_bytes<OverlapSample>(bytes)) {
       sum.lost_ns += sample.lost_ns;
       sum.overlapped_ns += sample.overlapped_ns;
+      sum.passes_ns += sample.passes_ns;
       count += 1;
     }
   }
   return {sum.lost_ns / count, sum.overlapped_ns / count,
-          static_cast<double>(probe.plan.groups.size() - 1)};
+          static_cast<double>(probe.plan.groups.size() - 1), sum.passes_ns / count};
 }
 
 double fitted_slowdown(std::span<const OverlapSample> samples, Nanoseconds overhead) {
@@ -144,8 +149,12 @@ std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeMod
   for (ProbedPlan& probe : probes) {
     for (std::size_t i = 0; i < single.size(); ++i) probe.samples[i].lost_ns -= single[i].lost_ns;
   }
-  return fit_overlap_costs(real_compute ? probes[2].samples : std::vector<OverlapSample>(),
-                           probes[1].samples);
+  OverlapCosts costs = fit_overlap_costs(
+      real_compute ? probes[2].samples : std::vector<OverlapSample>(), probes[1].samples);
+  std::vector<double> passes;
+  for (const OverlapSample& sample : single) passes.push_back(sample.passes_ns);
+  costs.passes_ns = median(passes);
+  return costs;
 }
 
 }  // namespace mergewise

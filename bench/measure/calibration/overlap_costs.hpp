@@ -12,10 +12,12 @@
 
 namespace mergewise {
 
-/// The profile's members of the same names.
+/// The first two are the profile's members of the same names.
 struct OverlapCosts {
   double slowdown = 0;
   Nanoseconds bucket_overhead_ns = 0;
+  /// The median time of all forward and backward passes in a step without overlap, or 0.
+  Nanoseconds passes_ns = 0;
 };
 
 /// How one iteration differs from one with a single bucket, which overlaps with nothing.
@@ -25,7 +27,8 @@ struct OverlapSample {
   /// The collectives' overlapped part, in their calibrated time. Compute may slow them down too,
   /// and the fitted slowdown then accounts for both.
   Nanoseconds overlapped_ns = 0;
-  double buckets = 0;  ///< further ones
+  double buckets = 0;         ///< further ones
+  Nanoseconds passes_ns = 0;  ///< The time of its own forward and backward passes.
 };
 
 /// Fits the slowdown to the samples of a plan with `few` buckets, and the overhead to those with

@@ -14,16 +14,20 @@ namespace {
 constexpr int kRounds = 7;
 constexpr int kMaxRepetitions = 50;
 
-CalibrationSettings quick_settings(Bytes largest, Nanoseconds time_ns) {
+CalibrationSettings quick_settings(const QuickCalibration& quick, Bytes largest,
+                                   Nanoseconds time_ns) {
   CalibrationSettings settings;
+  if (quick.beside_compute) settings.variants.push_back(CostVariant::kBesideCompute);
+  settings.load = quick.load;
   settings.sizes = calibration_sizes(largest);
   settings.time_per_point_ns = 100e6;
   // All sizes and rounds together aim at a tenth of the time. On a link that is too slow for that,
   // they take at most a third.
   if (time_ns > 0) {
-    settings.time_per_point_ns =
-        std::min(settings.time_per_point_ns,
-                 time_ns / 10 / static_cast<double>(settings.sizes.size()) / settings.rounds);
+    settings.time_per_point_ns = std::min(
+        settings.time_per_point_ns,
+        time_ns / 10 / static_cast<double>(settings.sizes.size() * settings.variants.size()) /
+            settings.rounds);
     settings.budget_ns = time_ns / 3;
   }
   return settings;
@@ -99,9 +103,9 @@ MeasuredCosts RankGroupCalibrator::measure_copies(Bytes largest, Nanoseconds tim
 CalibrationSettings RankGroupCalibrator::settings(const std::string& what, Bytes largest,
                                                   Nanoseconds time_ns) const {
   const auto* thorough = std::get_if<ThoroughCalibration>(&setting_);
-  CalibrationSettings chosen = thorough != nullptr
-                                   ? thorough_settings(*thorough, what, largest, time_ns, seed_)
-                                   : quick_settings(largest, time_ns);
+  CalibrationSettings chosen =
+      thorough != nullptr ? thorough_settings(*thorough, what, largest, time_ns, seed_)
+                          : quick_settings(std::get<QuickCalibration>(setting_), largest, time_ns);
   chosen.dtype = group_.grad_dtype;
   chosen.stop_requested = stop_requested_;
   return chosen;

@@ -17,7 +17,10 @@ namespace mergewise {
 
 /// Measures a few sizes back to back. It aims at a tenth of the given time, and leaves the rest for
 /// the benchmark.
-struct QuickCalibration {};
+struct QuickCalibration {
+  bool beside_compute = false;  ///< Collectives are also timed beside `load`, and plans use that.
+  Compute* load = nullptr;      ///< not owned; null on ranks outside the group
+};
 
 /// Measures many sizes, including misaligned ones, in more rounds. It may use all of the given
 /// time.

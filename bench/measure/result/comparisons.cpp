@@ -28,6 +28,14 @@ CaseIndices with_intervals(std::span<const CaseRecord> cases, const CaseIndices&
   return kept.empty() ? indices : kept;
 }
 
+// The cases of one job are interleaved only if they have the same compressor.
+Ratio case_ratio(const CaseRecord& over, const CaseRecord& under) {
+  const auto times = [](const CaseRecord& one) {
+    return MeasuredTimes{*one.summary, split_rounds(one.samples_ns, one.block, one.rounds)};
+  };
+  return time_ratio(times(over), times(under), over.block, over.compressor == under.compressor);
+}
+
 std::string pair_text(const CaseRecord& one, const CaseRecord& other) {
   const std::array pair{one, other};
   std::vector<std::string> labels = labels_of(pair);
@@ -56,13 +64,11 @@ PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices
                             const CaseIndices& others) {
   const CaseIndices over = with_intervals(cases, ones);
   const CaseIndices under = with_intervals(cases, others);
-  const std::size_t block = cases[over.front()].block;
-  Ratio ratio = median_ratio(*cases[typical_case(cases, over)].summary,
-                             *cases[typical_case(cases, under)].summary, block);
+  Ratio ratio = case_ratio(cases[typical_case(cases, over)], cases[typical_case(cases, under)]);
   std::size_t samples = std::numeric_limits<std::size_t>::max();
   for (const std::size_t i : over) {
     for (const std::size_t j : under) {
-      const Interval interval = median_ratio(*cases[i].summary, *cases[j].summary, block).interval;
+      const Interval interval = case_ratio(cases[i], cases[j]).interval;
       ratio.interval.low = std::min(ratio.interval.low, interval.low);
       ratio.interval.high = std::max(ratio.interval.high, interval.high);
       samples = std::min({samples, cases[i].summary->count, cases[j].summary->count});
@@ -72,7 +78,7 @@ PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices
 }
 
 PlanComparison compare_cases(const CaseRecord& one, const CaseRecord& other) {
-  const Ratio ratio = median_ratio(*one.summary, *other.summary, one.block);
+  const Ratio ratio = case_ratio(one, other);
   return {{}, {}, ratio, ordering_of(ratio, std::min(one.summary->count, other.summary->count))};
 }
 

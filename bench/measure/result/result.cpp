@@ -99,11 +99,13 @@ json account_json(const std::optional<Account>& account) {
 
 json link_json(const std::optional<LinkRecord>& link) {
   if (!link) return nullptr;
-  return {{"a_us", number(link->a_us)},
-          {"gbps", number(link->gbps)},
-          {"ranks", link->ranks},
-          {"collectives", link->collectives},
-          {"overran", link->overran}};
+  json out{{"a_us", number(link->a_us)},
+           {"gbps", number(link->gbps)},
+           {"ranks", link->ranks},
+           {"collectives", link->collectives},
+           {"overran", link->overran}};
+  if (link->overrun_ns) out["overrun_ns"] = number(*link->overrun_ns);
+  return out;
 }
 
 json error_json(const std::optional<CompressionError>& error) {
@@ -239,6 +241,12 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
            {"spans", spans_json(record.spans)},
            {"predicted_spans", predicted_json(record.predicted)},
            {"flags", record.flags}};
+  if (!record.rounds.empty()) out["rounds"] = record.rounds;
+  if (const Timeline& predicted = record.predicted; predicted.iteration_ns > 0) {
+    out["predicted_parts"] = {{"busy_ns", number(predicted.comm_busy_ns)},
+                              {"exposed_ns", number(predicted.exposed_ns)},
+                              {"slowdown_ns", number(predicted.slowdown_ns)}};
+  }
   if (!record.hosts.empty()) out["hosts"] = record.hosts;
   if (!record.compression_modelled_on.empty()) {
     out["compression_modelled_on"] = record.compression_modelled_on;
@@ -291,6 +299,11 @@ void add_verdicts(json& out, const std::vector<CaseRecord>& cases) {
 }
 
 }  // namespace
+
+bool has_real_compute(const Result& result) {
+  return !result.simulated && result.config->is_object() &&
+         result.config->value("/compute/mode"_json_pointer, json()) == "gemm";
+}
 
 json to_json(const PeakMemory& memory) {
   return {{"needed_bytes", memory.needed()},
@@ -379,6 +392,7 @@ json to_json(const Result& result) {
     cases.push_back(case_json(record, result.profiles));
   }
   json out{{"schema", kResultSchema},
+           {"method", kResultMethod},
            {"name", result.name},
            {"started", result.started},
            {"seed", result.seed},

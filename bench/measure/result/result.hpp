@@ -30,6 +30,9 @@ namespace mergewise {
 
 inline constexpr const char* kResultSchema = "mergewise/result/1";
 
+/// Counts the releases that changed what a run plans or executes for the same config. Comparisons
+/// need it to tell such a change from a regression.
+inline constexpr int kResultMethod = 2;
 /// In an NCCL sweep, this labels the cases that use the config's own `nccl` settings.
 inline constexpr const char* kUnswept = "unchanged";
 
@@ -43,6 +46,8 @@ struct LinkRecord {
   int ranks = 1;  ///< The ranks on the link. One GPU may emulate several.
   std::int64_t collectives = 0;
   std::int64_t overran = 0;
+  /// At most this much of the median step is due to collectives that ended late.
+  std::optional<Nanoseconds> overrun_ns{};
 };
 
 /// The measurements and fits behind one cost model of a profile.
@@ -150,6 +155,7 @@ struct CaseRecord {
   std::string plan_hash;                  ///< 16 hex digits
   std::string profile;                    ///< key of Result::profiles
   std::vector<Nanoseconds> samples_ns;    ///< per iteration the maximum over ranks
+  std::vector<std::size_t> rounds{};      ///< the number of samples in each; empty if unknown
   std::vector<Nanoseconds> warmup_ns;
   std::optional<Summary> summary;
   std::size_t block = 1;  ///< The samples in a block of the summary's bootstrap. It is not written.
@@ -206,6 +212,9 @@ struct Result {
   JsonMember conclusion;  ///< which strategies won the finished case sets; null in a simulation
   JsonMember advice;      ///< which setting to train with; null until the run has ended
 };
+
+/// Returns whether the layers ran as real GEMMs, instead of waiting for their times.
+[[nodiscard]] bool has_real_compute(const Result& result);
 
 /// These convert to JSON. NaN and infinity become null.
 [[nodiscard]] nlohmann::json to_json(const Calibration& calibration);

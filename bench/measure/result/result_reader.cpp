@@ -70,6 +70,7 @@ Account account_from(const json& object) {
 
 void read_measurements(CaseRecord& record, const json& document) {
   record.samples_ns = document.at("samples_ns").get<std::vector<Nanoseconds>>();
+  record.rounds = document.value("rounds", std::vector<std::size_t>());
   record.predicted_ns = optional_number(document, "predicted_ns");
   record.optimal_ns = optional_number(document, "optimal_ns");
   record.compute_alone_ns = optional_number(document, "compute_alone_ns");
@@ -88,6 +89,13 @@ void read_measurements(CaseRecord& record, const json& document) {
                                        number_or_nan(part["labels_ns"], label.key().c_str()));
     breakdown.busy_ns = number_or_nan(part, "busy_ns");
     breakdown.hidden_ns = number_or_nan(part, "hidden_ns");
+    // Method 1 counted communication during compression as exposed. The labels never did.
+    if (const json& labels = part["labels_ns"]; labels.value("pack", json()) > 0) {
+      const Nanoseconds hidden =
+          breakdown.busy_ns - number_or_nan(labels, "transfer") - number_or_nan(labels, "wait");
+      if (hidden > breakdown.hidden_ns + 1) breakdown.hidden_ns = hidden;
+    }
+    breakdown.exposed_ns = breakdown.busy_ns - breakdown.hidden_ns;
   }
   if (const json& part = document.at("launches"); !part.is_null())
     record.launches =

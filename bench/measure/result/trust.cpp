@@ -48,7 +48,7 @@ TimedCases timed_cases(std::span<const CaseRecord> cases) {
 
 nlohmann::json level_and_causes(const TimedCases& cases) {
   std::vector<std::string> causes;
-  for (const char* flag : {"few_samples", "machine_bound", "unstable"}) {
+  for (const char* flag : {"drift", "few_samples", "machine_bound", "unstable"}) {
     if (!with_flag(cases, flag).empty()) causes.emplace_back(flag);
   }
   return {{"level", causes.empty() ? "trusted" : "distrusted"}, {"causes", causes}};
@@ -98,6 +98,8 @@ std::string distrust_text(std::span<const CaseRecord> cases) {
   const TimedCases unstable = with_flag(timed, "unstable");
   if (!few.empty()) add_cause(few, "got only " + sample_count_text(few));
   if (!bound.empty()) add_cause(bound, "measured this machine instead of the emulated link");
+  if (const TimedCases drifted = with_flag(timed, "drift"); !drifted.empty())
+    add_cause(drifted, "drifted during the measurement");
   if (!unstable.empty()) add_cause(unstable, "did not settle during warm-up");
   if (causes.empty()) return "";
   return fmt::format("Do not trust these times: {}, so {}.", join_with_and(causes),

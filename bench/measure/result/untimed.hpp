@@ -23,7 +23,7 @@ inline constexpr const char* kSharedGpuFlag = "shared_gpu";
   return std::nullopt;
 }
 
-/// The flag of a single rank without an emulated link. Its times are real, but rank no strategy.
+/// The flag of a single rank that emulates no peers. Its times are real, but rank no strategy.
 inline constexpr const char* kOneRankFlag = "one_rank";
 inline constexpr const char* kOneRankText =
     "one rank sends nothing, so there is no verdict on the strategies: start more ranks, or let "

@@ -22,10 +22,8 @@ bool same_plan(const MergePlan& a, const MergePlan& b) {
 
 }  // namespace
 
-std::string title_of(const CaseSet& set) {
-  return set.compressor.id == "none"
-             ? set.workload
-             : fmt::format("{} with {}", set.workload, label_of(set.compressor));
+std::string title_of(const std::string& workload, const ChoiceConfig& compressor) {
+  return compressor.id == "none" ? workload : workload + " with " + label_of(compressor);
 }
 
 void compress_set(CaseSet& set, const ChoiceConfig& compressor, const CompressorCost& cost,
@@ -94,12 +92,17 @@ void plan_strategies(CaseSet& set, const std::vector<ChoiceConfig>& strategies,
 void keep_best(CaseSet& set, std::size_t max_count) {
   const std::vector<PlannedStrategy>& all = set.strategies;
   const auto iteration = [&](std::size_t i) { return all[i].planned.timeline.iteration_ns; };
-  // same_as[i] is the first strategy with the same plan as i. Only those first ones are ranked.
+  const auto robust = std::ranges::find(all, kRobustStrategy, &PlannedStrategy::strategy);
+  // same_as[i] is the strategy under whose name the plan of i is ranked. That is the first with
+  // this plan, or `robust` unless the first is a baseline.
   std::vector<std::size_t> same_as;
   std::vector<std::size_t> ranked;
   for (std::size_t i = 0; i < all.size(); ++i) {
     std::size_t first = 0;
     while (!same_plan(all[first].planned.plan, all[i].planned.plan)) ++first;
+    if (robust != all.end() && all[first].strategy != kPerTensorBaseline &&
+        same_plan(robust->planned.plan, all[i].planned.plan) && all[first].strategy != kDdpBaseline)
+      first = static_cast<std::size_t>(robust - all.begin());
     same_as.push_back(first);
     if (first == i) ranked.push_back(i);
   }
@@ -110,7 +113,8 @@ void keep_best(CaseSet& set, std::size_t max_count) {
     kept[ranked[place]] = place < max_count || all[ranked[place]].strategy == kPerTensorBaseline;
   }
   for (std::size_t i = 0; i < all.size(); ++i) {
-    if (all[i].strategy == kDdpBaseline) kept[same_as[i]] = true;
+    const std::string& id = all[i].strategy;
+    if (id == kDdpBaseline || id == "optimal" || id == kRobustStrategy) kept[same_as[i]] = true;
   }
   const auto usable = std::find_if(ranked.begin(), ranked.end(), [&](std::size_t i) {
     return suits_training(all[i].planned.plan, set.compressor.id != "none");

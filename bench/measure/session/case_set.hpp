@@ -99,7 +99,10 @@ struct CaseSet {
 };
 
 /// Returns the names of the workload and the compressor, for progress messages.
-[[nodiscard]] std::string title_of(const CaseSet& set);
+[[nodiscard]] std::string title_of(const std::string& workload, const ChoiceConfig& compressor);
+[[nodiscard]] inline std::string title_of(const CaseSet& set) {
+  return title_of(set.workload, set.compressor);
+}
 
 /// Sets the compressor and its cost in the set and its profile. Call it before planning.
 void compress_set(CaseSet& set, const ChoiceConfig& compressor, const CompressorCost& cost,
@@ -116,7 +119,7 @@ void plan_strategies(CaseSet& set, const std::vector<ChoiceConfig>& strategies,
                      const Searcher& search = {});
 
 /// Keeps the `max_count` distinct plans with the shortest predicted iterations. It also keeps the
-/// best plan that a training job can use, and the plans of the DDP and per-tensor baselines. Among
+/// best plan that a training job can use, and those of `ddp`, `wfbp`, `optimal` and `robust`. Among
 /// strategies with equal plans or predictions, the first one wins. The others go to `left_out`,
 /// with the reason.
 void keep_best(CaseSet& set, std::size_t max_count);

@@ -9,6 +9,7 @@
 #include "bench/measure/cluster_check/stragglers.hpp"
 #include "bench/measure/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
+#include "bench/stats/drift.hpp"
 #include "bench/strategies/registry.hpp"
 #include "kernels/compress/host_compressor.hpp"
 
@@ -21,7 +22,7 @@ namespace mergewise {
 namespace {
 
 constexpr std::size_t kFewSamples = 10;
-// With a larger prediction error, the emulated link was not the bottleneck.
+// If overruns cost more of the step, the machine set the pace instead of the emulated link.
 constexpr double kMachineBound = 0.05;
 // The modeled layer times are often off by a quarter, so a smaller factor says nothing.
 constexpr double kEagerFactor = 1.5;
@@ -54,8 +55,15 @@ std::optional<Nanoseconds> compute_slowdown(const CaseSet& set, const CaseRecord
   return std::nullopt;
 }
 
-void set_flags(CaseRecord& record, const CaseSet& set, const BenchmarkCaseResult& measured,
-               bool cut_short) {
+// Overruns cannot have cost more than all communication did.
+std::optional<Nanoseconds> overrun_cost(const CaseRecord& record,
+                                        const BenchmarkCaseResult& measured) {
+  if (!record.summary || measured.overruns_ns.empty()) return std::nullopt;
+  return std::min(median(measured.overruns_ns),
+                  std::max(record.summary->median - record.compute_alone_ns.value_or(0), 0.0));
+}
+
+void set_flags(CaseRecord& record, const CaseSet& set, bool cut_short) {
   record.flags = set.flags;
   if (!record.clocks.throttled_by().empty()) record.flags.emplace_back("throttled");
   if (cut_short) record.flags.emplace_back("search_cut_short");
@@ -64,15 +72,15 @@ void set_flags(CaseRecord& record, const CaseSet& set, const BenchmarkCaseResult
         std::minmax(*record.predicted_ns, record.other_plan->predicted_ns);
     if (longer >= shorter * (1 + kMinDifference)) record.flags.emplace_back("plan_sensitive");
   }
-  if (measured.unstable && !measured.warmup_ns.empty()) record.flags.emplace_back("unstable");
+  if (drifts(split_rounds(record.samples_ns, record.block, record.rounds)))
+    record.flags.emplace_back("drift");
   if (record.compute && record.compute_alone_ns && !why_untimed(set.flags) &&
       *record.compute_alone_ns * kEagerFactor < record.compute->eager_ns) {
     record.flags.emplace_back(kFasterThanEagerFlag);
   }
   if (!record.summary) return;
   if (record.summary->count < kFewSamples) record.flags.emplace_back("few_samples");
-  if (set.link && record.predicted_ns &&
-      std::abs(*record.predicted_ns / record.summary->median - 1) > kMachineBound) {
+  if (record.link && record.link->overrun_ns > kMachineBound * record.summary->median) {
     record.flags.emplace_back("machine_bound");
   }
 }
@@ -197,6 +205,7 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const BenchmarkRes
   set_status(record, measured, benchmark);
   record.warmup_ns = measured.warmup_ns;
   record.samples_ns = measured.samples_ns;
+  record.rounds = measured.rounds;
   record.stopped = measured.stopped;
   record.block = block;
   if (!measured.samples_ns.empty()) record.summary = summarize(measured.samples_ns, block, seed);
@@ -211,13 +220,14 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const BenchmarkRes
   if (set.timed && record.account) record.account->tax_ns.reset();
   record.tax_ns = compute_slowdown(set, record);
   if (set.link) {
-    record.link = LinkRecord{set.link->a_us, set.link->gbps, costed_ranks(set),
-                             measured.link.collectives, measured.link.overran};
+    record.link = LinkRecord{set.link->a_us,        set.link->gbps,
+                             costed_ranks(set),     measured.link.collectives,
+                             measured.link.overran, overrun_cost(record, measured)};
   }
   std::copy_if(measured.spans.begin(), measured.spans.end(), std::back_inserter(record.spans),
                [](const MeasuredSpan& span) { return span.rank == 0; });
   if (!set.clocks.empty()) record.clocks = set.clocks[index];
-  set_flags(record, set, measured, strategy.cut_short);
+  set_flags(record, set, strategy.cut_short);
   return record;
 }
 

@@ -49,9 +49,9 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   } else {
     const std::string details = placement_summary(result.cases) +
                                 costs_text(config, workloads, result, options.local_launch);
-    fmt::print("{}\n{}{}\n{}{}{}", fit_to_terminal(device_line(result)), ranking(result.cases),
-               fit_to_terminal(details), conclusion_text(result.cases), advice_text(*result.advice),
-               writer.files_text());
+    fmt::print("{}\n{}\n{}{}{}{}", fit_to_terminal(device_line(result)), ranking(result.cases),
+               conclusion_text(result.cases), advice_text(*result.advice, AdviceLength::kBrief),
+               fit_to_terminal(details), writer.files_text());
   }
   writer.check_saved();
   const bool skipped =

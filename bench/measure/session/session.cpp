@@ -165,7 +165,7 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   if (link_) set.flags.emplace_back("link_emulated");
   // An emulated link always has one host, and its own flag says that no network was measured.
   if (!link_ && ranks > 1 && control_.chosen_share_a_host()) set.flags.emplace_back("one_host");
-  if (group.ranks == 1 && !link_) set.flags.emplace_back(kOneRankFlag);
+  if (group.ranks == 1) set.flags.emplace_back(kOneRankFlag);
   if (oversubscribed()) set.flags.emplace_back("oversubscribed");
   return set;
 }
@@ -218,7 +218,8 @@ Replay Session::make_replay(const LoadedWorkload& loaded, const ChoiceConfig& co
 bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfig& compressor) {
   Workload workload = loaded.workload;
   const RankGroup& group = groups_.at(ranks);
-  announce(fmt::format("{}, {}: preparing", workload.name, counted(ranks, "rank")));
+  announce(fmt::format("{}, {}: preparing", title_of(workload.name, compressor),
+                       counted(ranks, "rank")));
   const auto compute = takes_part(ranks) ? make_compute(backend_, workload, timed_) : nullptr;
   const auto replay_over = [&](Communicator* communicator, const RunConfig::Nccl& nccl) {
     return communicator == nullptr ? Replay{}
@@ -226,6 +227,7 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
   };
   const Replay replay = replay_over(group.communicator(), gpu_options(config_).nccl);
   Replayer* const replayer = replay.replayer.get();
+  const Workload* const just_timed = timed_ || layer_times_ ? nullptr : &workload;
   if (!timed_) {
     if (replayer != nullptr)
       replayer->set_phase(range_of(config_, workload, ranks) + ", layer times");
@@ -246,7 +248,7 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
   }
   if (!loaded.has_copy_costs() && !add_packing(set.profile, ranks, loaded.total_bytes()))
     return false;
-  if (!loaded.costs.all_reduce && !add_overlap_costs(set, replayer)) return false;
+  if (!loaded.costs.all_reduce && !add_overlap_costs(set, replayer, just_timed)) return false;
   const bool by_model = shortlist_ > 0 || config_.search == "model";
   const auto& strategies = strategies_of(config_, loaded, compressor);
   preparation_ns_ = static_cast<double>(now() - set_began_);
@@ -308,9 +310,10 @@ Searcher Session::searcher(const CaseSet& set, Replayer* replayer,
     settings.stop_requested = stop_requested;
     settings.observe = [&](const Probe& probe) {
       if (why_untimed(set.flags)) return;
-      progress_.show(
-          settings.label + ": searching",
-          fmt::format("{} buckets {}", probe.ends.size(), human_time(probe.iteration_ns)), 0);
+      progress_.show(fmt::format("{}, {}: searching", title_of(set), counted(set.ranks, "rank")),
+                     fmt::format("{}: {} buckets {}", strategy.id(), probe.ends.size(),
+                                 human_time(probe.iteration_ns)),
+                     0);
     };
     PairedEvaluator paired(
         control_, replayer,
@@ -347,6 +350,7 @@ BenchmarkSettings Session::benchmark_settings(const RankGroup& group, std::size_
   }
   settings.stop_requested = stop_requested;
   settings.graphs = config_.graphs;
+  settings.real_compute = !timed_;
   settings.interleave_compute_alone = !sweep_.empty();
   if (config_.activity) {
     settings.watch_activity = [this](Stream& compute, Stream& communication) {
@@ -364,14 +368,8 @@ void Session::observe(const CaseSet& set, const BenchmarkProgress& progress,
   if (writer_ == nullptr) return;
   writer_->update_partial(make_records(set, so_far, block(), config_.seed));
   writer_->check_disk(config_.deadline_ns);
-  const std::string strategy = set.strategies[progress.case_index].label();
-  // While measuring, the strategy changes with every block: on a terminal only the running medians
-  // show that.
   const std::string where =
-      progress.phase == "measuring"
-          ? fmt::format("{}, {}: measuring", title_of(set), counted(set.ranks, "rank"))
-          : fmt::format("{} / {}, {}: {}", title_of(set), strategy, counted(set.ranks, "rank"),
-                        progress.phase);
+      fmt::format("{}, {}: {}", title_of(set), counted(set.ranks, "rank"), progress.phase);
   const bool known =
       progress.time_left_ns < 1e17;  // without a budget nothing bounds the first estimates
   progress_.show(where, running_medians(set, so_far), known ? progress.time_left_ns : 0);

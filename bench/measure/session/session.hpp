@@ -79,9 +79,13 @@ class Session {
   [[nodiscard]] bool measure_set(CaseSet& set, Replayer* replayer);
   void measure_errors(CaseSet& set) const;
   [[nodiscard]] bool add_packing(Profile& profile, int ranks, Bytes largest);
-  [[nodiscard]] bool add_overlap_costs(CaseSet& set, Replayer* replayer);
+  // If the layers were timed for this set, `just_timed` is its workload, and their sum is refined.
+  [[nodiscard]] bool add_overlap_costs(CaseSet& set, Replayer* replayer,
+                                       const Workload* just_timed);
+  void scale_layer_times(Profile& profile, Workload workload, Nanoseconds pass_ns);
   void add_to_result(const CaseSet& set, const std::vector<Calibration>& calibrations);
-  [[nodiscard]] RankGroupCalibrator calibrator(RankGroup& group) const;
+  [[nodiscard]] RankGroupCalibrator calibrator(RankGroup& group,
+                                               QuickCalibration setting = {}) const;
   [[nodiscard]] Nanoseconds calibration_share(std::size_t parts) const;
   [[nodiscard]] Searcher searcher(const CaseSet& set, Replayer* replayer,
                                   const std::vector<ChoiceConfig>& strategies);

@@ -13,6 +13,7 @@
 #include "bench/measure/session/stop_signals.hpp"
 #include "bench/measure/session/workload_compute.hpp"
 #include "bench/runtime/replay/exchange.hpp"
+#include "kernels/compute/background_load.hpp"
 
 #include <fmt/format.h>
 
@@ -114,12 +115,19 @@ void Session::reject_budget(const std::string& what, int ranks) const {
 
 bool Session::calibrate_collectives(RankGroup& group, Bytes largest,
                                     const std::vector<Collective>& wanted, std::size_t parts) {
+  std::unique_ptr<Compute> load;
+  if (!timed_ && !wanted.empty() && group.communicator() != nullptr) {
+    LoadSize size = config_.device == "cpu" ? LoadSize::kCpu : LoadSize::kGpu;
+    if (why_untimed(group.connection.flags)) size = LoadSize::kTiny;
+    const BackgroundLoad work = background_load(size);
+    load = backend_.make_real_compute(work.layers, work.backward_layers);
+  }
   for (const Collective collective : wanted) {
     const std::string name = name_of(collective);
     announce(fmt::format("calibrating {} on {}", name, counted(group.ranks, "rank")));
     const Bytes max_bytes = largest_sent(collective, group.ranks, largest);
-    const MeasuredCosts measured =
-        calibrator(group).measure(collective, max_bytes, calibration_share(parts));
+    const MeasuredCosts measured = calibrator(group, {!timed_, load.get()})
+                                       .measure(collective, max_bytes, calibration_share(parts));
     if (measured.stopped) return false;
     if (std::all_of(measured.variants.begin(), measured.variants.end(),
                     [](const MeasuredVariant& variant) { return variant.points.empty(); })) {
@@ -143,8 +151,8 @@ bool Session::calibrate_compressors(RankGroup& group, Bytes largest, std::size_t
   return true;
 }
 
-RankGroupCalibrator Session::calibrator(RankGroup& group) const {
-  return {group, control_, backend_, config_.seed, QuickCalibration{}, stop_requested};
+RankGroupCalibrator Session::calibrator(RankGroup& group, QuickCalibration setting) const {
+  return {group, control_, backend_, config_.seed, setting, stop_requested};
 }
 
 // The budget is shared by all groups of ranks, and by the parts that each of them calibrates.
@@ -168,7 +176,7 @@ bool Session::add_packing(Profile& profile, int ranks, Bytes largest) {
   return true;
 }
 
-bool Session::add_overlap_costs(CaseSet& set, Replayer* replayer) {
+bool Session::add_overlap_costs(CaseSet& set, Replayer* replayer, const Workload* just_timed) {
   const RankGroup& group = groups_.at(set.ranks);
   if (from_rank0(control_, int{group.ranks == 1 || why_untimed(set.flags)}) != 0) return true;
   const std::pair key{set.ranks, label_of(set.compressor)};
@@ -176,7 +184,8 @@ bool Session::add_overlap_costs(CaseSet& set, Replayer* replayer) {
     set.profile.bucket_overhead_ns = known->second;
     return true;
   }
-  announce(fmt::format("calibrating the cost of overlap on {}", counted(group.ranks, "rank")));
+  announce(fmt::format("{}, {}: calibrating the cost of overlap", title_of(set),
+                       counted(group.ranks, "rank")));
   Profile profile = set.profile;
   profile.bucket_overhead_ns = 0;
   std::unique_ptr<Compute> compute;
@@ -206,7 +215,26 @@ bool Session::add_overlap_costs(CaseSet& set, Replayer* replayer) {
   set.profile.slowdown = costs.slowdown;
   set.profile.bucket_overhead_ns = costs.bucket_overhead_ns;
   if (timed_) bucket_overheads_[key] = costs.bucket_overhead_ns;
+  if (just_timed != nullptr && costs.passes_ns > 0)
+    scale_layer_times(set.profile, *just_timed, costs.passes_ns / config_.accumulation);
   return !ranks.interrupted();
+}
+
+// The layers were timed in a few successive passes, which one disturbance can cover. `pass_ns`
+// comes from passes that are spread over a longer time.
+void Session::scale_layer_times(Profile& profile, Workload workload, Nanoseconds pass_ns) {
+  Nanoseconds before = profile.forward_ns;
+  for (const ProfileTensor& tensor : profile.tensors) before += tensor.backward_ns;
+  if (before <= 0) return;
+  const double factor = pass_ns / before;
+  Replayer::LayerTimes& times = layer_times_.value();
+  times.forward_ns *= factor;
+  for (Nanoseconds& time : times.forward_steps_ns) time *= factor;
+  for (Nanoseconds& time : times.backward_ns) time *= factor;
+  use_measured_times(workload, times);
+  Profile scaled = times_of(workload);
+  profile.forward_ns = scaled.forward_ns;
+  profile.tensors = std::move(scaled.tensors);
 }
 
 }  // namespace mergewise

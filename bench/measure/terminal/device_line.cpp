@@ -4,6 +4,7 @@
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/comparisons.hpp"
 #include "bench/measure/result/trust.hpp"
+#include "bench/measure/result/untimed.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -18,6 +19,28 @@ std::string gpu_library(const std::string& communicator) {
   if (communicator.empty()) return "NCCL";
   if (communicator.starts_with("NCCL")) return communicator.substr(0, communicator.find(','));
   return "none, a kernel emulates NCCL";
+}
+
+std::string link_phrase(const std::vector<CaseRecord>& cases) {
+  const auto all_have = [&](std::initializer_list<const char*> flags) {
+    return std::ranges::all_of(cases, [&](const CaseRecord& record) {
+      return std::ranges::find_first_of(record.flags, flags) != record.flags.end();
+    });
+  };
+  if (all_have({kOneRankFlag})) return "none, since one rank sends nothing";
+  for (const CaseRecord& record : cases) {
+    if (!record.link) continue;
+    return fmt::format("emulated ({:.6g} Gbit/s, {} of latency)", record.link->gbps,
+                       human_time(record.link->a_us * 1e3));
+  }
+  return all_have({kOneRankFlag, "one_host"}) ? "real, within one host" : "real, between hosts";
+}
+
+std::string conditions_line(const Result& result) {
+  if (std::ranges::none_of(result.cases, is_timed)) return "";
+  return fmt::format("Compute: {}. Link: {}.\n",
+                     has_real_compute(result) ? "real GEMMs" : "simulated (the layers only wait)",
+                     link_phrase(result.cases));
 }
 
 }  // namespace
@@ -46,7 +69,7 @@ std::string device_line(const Result& result) {
   } else if (!low_power_text(result.cases, compare_plans(result.cases)).empty()) {
     line.insert(line.size() - 1, ". Too noisy to rank all plans.");
   }
-  return line;
+  return line + conditions_line(result);
 }
 
 }  // namespace mergewise

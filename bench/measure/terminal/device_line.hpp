@@ -15,7 +15,8 @@ namespace mergewise {
 /// "" before the ranks are connected.
 [[nodiscard]] std::string device_line(const nlohmann::json& environment,
                                       const std::string& communicator);
-/// Also says if the result distrusts its times, or is too noisy to rank its plans.
+/// Also says if the result distrusts its times, or is too noisy to rank its plans. A second line
+/// says whether its compute and its link were real.
 [[nodiscard]] std::string device_line(const Result& result);
 
 }  // namespace mergewise

@@ -33,7 +33,7 @@ void Progress::show(const std::string& where, const std::string& detail, Nanosec
     print_to_stderr(fmt::format("\r\x1b[K{}", line));
     open_line_ = true;
   } else if (where != last_where_) {
-    print_to_stderr(fmt::format("{}{}{}{}\n", where, left, detail.empty() ? "" : "  ", detail));
+    print_to_stderr(where + left + "\n");
   }
   std::fflush(stderr);
   last_where_ = where;

@@ -13,8 +13,8 @@ class Progress {
  public:
   /// Prints nothing unless `enabled`, which callers set on rank 0.
   explicit Progress(bool enabled);
-  /// `where` names the case and the phase. `detail` may change after every block of iterations, as
-  /// running medians do.
+  /// `where` names the job and the phase. `detail` may change after every block of iterations, as
+  /// running medians do, so only a terminal shows it.
   void show(const std::string& where, const std::string& detail, Nanoseconds time_left);
   /// Ends the progress line, so that other output starts on a new one.
   void end_line();

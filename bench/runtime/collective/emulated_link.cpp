@@ -84,7 +84,8 @@ class HostEmulatedLink : public EmulatedLink {
   }
 
   [[nodiscard]] LinkCounts counts() const override {
-    return {collectives_.load(std::memory_order_relaxed), overran_.load(std::memory_order_relaxed)};
+    return {collectives_.load(std::memory_order_relaxed), overran_.load(std::memory_order_relaxed),
+            overrun_ns_.load(), backlog_ns_.load()};
   }
 
  private:
@@ -94,7 +95,11 @@ class HostEmulatedLink : public EmulatedLink {
 
   std::int64_t arrive(Stream& stream) {
     const std::int64_t sequence = next_++;
-    as_host(stream).enqueue([this, sequence] { arrivals_.arrive(sequence, now()); });
+    as_host(stream).enqueue([this, sequence] {
+      const Stamp arrival = now();
+      backlog_ns_ = std::max<Stamp>(backlog_ns_ - (arrival - idle_since_), 0);
+      arrivals_.arrive(sequence, arrival);
+    });
     return sequence;
   }
 
@@ -110,8 +115,13 @@ class HostEmulatedLink : public EmulatedLink {
     const Stamp end = arrivals_.last_arrival(sequence) + std::llround(modeled);
     collectives_.fetch_add(1, std::memory_order_relaxed);
     // Nothing is modeled for a single rank, so there is nothing to overrun.
-    if (modeled > 0 && now() > end) overran_.fetch_add(1, std::memory_order_relaxed);
-    if (modeled > 0) sleep_until(end);
+    if (modeled <= 0) return;
+    if (now() > end) overran_.fetch_add(1, std::memory_order_relaxed);
+    sleep_until(end);
+    // Waking up late delays the step just as a slow transfer does.
+    idle_since_ = now();
+    overrun_ns_ += idle_since_ - end;
+    backlog_ns_ += idle_since_ - end;
   }
 
   Communicator& inner_;
@@ -120,6 +130,9 @@ class HostEmulatedLink : public EmulatedLink {
   std::int64_t next_ = 0;
   std::atomic<std::int64_t> collectives_{0};
   std::atomic<std::int64_t> overran_{0};
+  std::atomic<Stamp> overrun_ns_{0};
+  std::atomic<Stamp> backlog_ns_{0};
+  std::atomic<Stamp> idle_since_{0};
 };
 
 }  // namespace

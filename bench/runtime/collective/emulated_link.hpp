@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 namespace mergewise {
 
@@ -32,6 +33,10 @@ struct LinkModel {
 struct LinkCounts {
   std::int64_t collectives = 0;
   std::int64_t overran = 0;  ///< really took longer than the model: these were not held
+  Stamp overrun_ns = 0;      ///< the total time by which collectives ended late
+  /// How much of that has delayed the latest collective, if it is known. A link catches up while it
+  /// is idle.
+  std::optional<Stamp> backlog_ns{};
 };
 
 /// A communicator whose collectives end at the later of two times: when the real one is done, and

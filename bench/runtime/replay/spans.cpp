@@ -105,7 +105,8 @@ void add_breakdown(Breakdown& sum, const std::vector<MeasuredSpan>& spans, doubl
   }
   for (std::size_t i = 0; i < labels.size(); ++i) sum.labels_ns[i].second += labels[i].second;
   const double busy = length(communication);
-  const double exposed = length(difference(communication, compute));
+  const double exposed = length(
+      difference(communication, stretches_of(spans, {"forward", "backward", "pack", "unpack"})));
   sum.iteration_ns += length_ns;
   sum.busy_ns += busy;
   sum.exposed_ns += exposed;

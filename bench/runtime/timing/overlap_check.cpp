@@ -21,6 +21,7 @@ constexpr double kLaunchGapNs = 5e3;
 struct Work {
   std::vector<TimeRange> compute;
   std::vector<TimeRange> communication;
+  std::vector<TimeRange> packing;  ///< with compression
 };
 
 TimeRange stretch(Stamp origin, Stamp begin, Stamp end) {
@@ -49,7 +50,8 @@ Overlap mean_overlap(const std::vector<IterationStamps>& iterations, const WorkO
     const Work work = work_of(iterations[i]);
     add(sum,
         {static_cast<double>(iterations[i].end - iterations[i].begin), length(work.compute),
-         length(work.communication), length(difference(work.communication, work.compute))},
+         length(work.communication),
+         length(difference(difference(work.communication, work.compute), work.packing))},
         static_cast<double>(iterations.size() - first));
   }
   return sum;
@@ -109,9 +111,11 @@ Overlap overlap_by_events(const std::vector<IterationStamps>& iterations) {
     for (const StampedSpan& span : iteration.spans) {
       const TimeRange when = stretch(iteration.begin, span.begin, span.end);
       if (span.lane == Lane::kCommunication) work.communication.push_back(when);
-      if (span.lane == Lane::kCompute && is_compute(span.activity)) work.compute.push_back(when);
+      if (span.lane == Lane::kCompute)
+        (is_compute(span.activity) ? work.compute : work.packing).push_back(when);
     }
-    return Work{union_of(std::move(work.compute)), union_of(std::move(work.communication))};
+    return Work{union_of(std::move(work.compute)), union_of(std::move(work.communication)),
+                union_of(std::move(work.packing))};
   });
 }
 
@@ -125,12 +129,13 @@ Overlap overlap_by_device(const std::vector<IterationStamps>& iterations,
                                      std::min(span.end, iteration.end));
       if (span.role == StreamRole::kCommunication) {
         work.communication.push_back(when);
-      } else if (!is_packing(span, iteration)) {
-        work.compute.push_back(when);
+      } else {
+        (is_packing(span, iteration) ? work.packing : work.compute).push_back(when);
       }
     }
     return Work{without_gaps(union_of(std::move(work.compute))),
-                union_of(std::move(work.communication))};
+                union_of(std::move(work.communication)),
+                without_gaps(union_of(std::move(work.packing)))};
   });
 }
 

@@ -24,6 +24,8 @@ constexpr int kSpanIterations = 4;
 constexpr Nanoseconds kLongIteration = 100e6;
 // Each round runs half a block with the graph and half a block without it.
 constexpr int kLaunchRounds = 2;
+// This stands for compute alone among the indices of the cases.
+constexpr auto kComputeAlone = static_cast<std::size_t>(-1);
 
 class PlanBenchmark {
  public:
@@ -131,6 +133,7 @@ class PlanBenchmark {
   }
 
   void turn_to_compute_alone() {
+    ranks_.control().set_phase(fmt::format("{}, compute alone", settings_.title));
     ranks_.use(common_);
     if (common_ != nullptr) common_->set_phase(settings_.range + ", compute alone");
   }
@@ -194,7 +197,6 @@ class PlanBenchmark {
   }
 
   void measure_compute_alone() {
-    ranks_.control().set_phase(fmt::format("{}, compute alone", settings_.title));
     turn_to_compute_alone();
     const Nanoseconds first = ranks_.run_block(alone_, 1).front();
     if (settings_.graphs && ranks_.replayer() != nullptr) ranks_.replayer()->capture(alone_);
@@ -215,7 +217,7 @@ class PlanBenchmark {
     if (!result.verified) return;
     // Its own events and messages were never used, which only a short iteration would notice.
     const BenchmarkCaseResult* const twin = twin_of(i);
-    if (twin != nullptr && twin->verified && !twin->unstable && estimates_[i] >= kLongIteration)
+    if (twin != nullptr && twin->verified && twin->settled && estimates_[i] >= kLongIteration)
       return;
     turn_to(i, "warming up", "warm-up");
     // Verifying long iterations and timing their compute have warmed the device, like a first
@@ -237,7 +239,7 @@ class PlanBenchmark {
       verdict = judge_warmup(rule, medians);
       report(i, "warming up", time_left());
     }
-    result.unstable = verdict != Warmup::kStable;
+    result.settled = verdict == Warmup::kStable;
   }
 
   // Runs rounds of blocks in random order until every case has met its stopping rule.
@@ -247,20 +249,56 @@ class PlanBenchmark {
       if (result_.cases[i].verified) active.push_back(i);
     }
     while (!active.empty() && !ranks_.interrupted()) {
-      shuffle(active, random_);
-      for (const std::size_t i : active) {
+      std::vector<std::size_t> turns = active;
+      if (settings_.real_compute) turns.push_back(kComputeAlone);
+      shuffle(turns, random_);
+      for (const std::size_t i : turns) {
         if (ranks_.interrupted()) break;
-        if (affordable(i)) {
+        if (i == kComputeAlone) {
+          interleave_compute_alone();
+        } else if (affordable(i)) {
           measure_block(i);
         } else {
           end_for_budget(i);
         }
       }
+      if (settings_.real_compute) keep_together(active);
       std::erase_if(active, [&](std::size_t i) { return !result_.cases[i].stopped.empty(); });
-      // The shuffled order must not depend on what earlier rounds left behind.
-      std::sort(active.begin(), active.end());
     }
     for (const std::size_t i : active) result_.cases[i].stopped = "signal";
+  }
+
+  void keep_together(const std::vector<std::size_t>& active) {
+    const auto is_open = [&](std::size_t i) { return result_.cases[i].stopped.empty(); };
+    if (std::ranges::none_of(active, is_open)) return;
+    for (const std::size_t i : active) {
+      BenchmarkCaseResult& result = result_.cases[i];
+      if (result.stopped == name_of(Stop::kTarget) &&
+          std::ssize(result.samples_ns) < settings_.stopping.max_iterations)
+        result.stopped.clear();
+    }
+  }
+
+  // The block before the warm-up counts only if the budget has no time for one of these.
+  void interleave_compute_alone() {
+    std::vector<Nanoseconds>& samples = result_.compute_alone_ns;
+    if (samples.empty()) return;
+    const Nanoseconds estimate = median(samples);
+    const int iterations = std::min(ranks_.block_of(estimate), settings_.stopping.max_iterations);
+    if (ranks_.remaining() < estimate * iterations + reserve()) return;
+    if (!std::exchange(alone_interleaved_, true)) samples.clear();
+    turn_to_compute_alone();
+    const auto block = ranks_.run_block(alone_, iterations);
+    samples.insert(samples.end(), block.begin(), block.end());
+  }
+
+  // What the link has caught up by its last collective was hidden, unless layers waited for it.
+  [[nodiscard]] Nanoseconds overrun_of(std::size_t i, const LinkCounts& before,
+                                       const LinkCounts& after, std::size_t iterations) const {
+    const Nanoseconds each =
+        static_cast<double>(after.overrun_ns - before.overrun_ns) / static_cast<double>(iterations);
+    if (!after.backlog_ns || plans_[i].reaches_forward()) return each;
+    return std::min(each, static_cast<double>(*after.backlog_ns));
   }
 
   void measure_block(std::size_t i) {
@@ -276,6 +314,8 @@ class PlanBenchmark {
     result.link.collectives += after.collectives - before.collectives;
     result.link.overran += after.overran - before.overran;
     result.samples_ns.insert(result.samples_ns.end(), block.begin(), block.end());
+    result.rounds.push_back(block.size());
+    result.overruns_ns.push_back(overrun_of(i, before, after, block.size()));
     result_.order.push_back(i);
     estimates_[i] = median(result.samples_ns);
     const Stop stop = judge_stop(settings_.stopping, result.samples_ns,
@@ -403,6 +443,7 @@ class PlanBenchmark {
   std::vector<Nanoseconds> estimates_;  // iteration time by case; 0 for a case that is not run
   std::vector<PreparedPlan> plans_;
   PreparedPlan alone_;
+  bool alone_interleaved_ = false;
   std::optional<Observation> alone_observed_;
   BenchmarkResult result_;
 };

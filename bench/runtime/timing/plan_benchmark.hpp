@@ -50,6 +50,9 @@ struct BenchmarkSettings {
   std::function<LinkCounts()> link_counts;  ///< of this rank's emulated link; empty without one
   bool graphs = false;           ///< iterations are launched as graphs, where the device has them
   WatchActivity watch_activity;  ///< empty if device activity is not recorded
+  /// The speed of real compute varies. Compute alone then runs in every round, and no case stops at
+  /// its target before the others do, so that all medians cover the same time.
+  bool real_compute = false;
   /// Measures compute alone again before each span pass, so that the two can be compared.
   bool interleave_compute_alone = false;
   std::string range;  ///< the workload's name in profilers: "resnet50, batch 32"
@@ -66,9 +69,12 @@ struct BenchmarkCaseResult {
   Nanoseconds estimate_ns = 0;         ///< of an iteration; 0 if none has run
   std::vector<Nanoseconds> warmup_ns;  ///< per iteration the maximum over ranks
   std::vector<Nanoseconds> samples_ns;
-  bool unstable = false;  ///< warm-up never settled
-  std::string stopped;    ///< "target", "max", "budget", "signal"
-  LinkCounts link;        ///< of rank 0, over the measured blocks
+  std::vector<std::size_t> rounds;  ///< the number of samples in each
+  /// For each round, a bound on what rank 0's emulated link added to a step by ending late.
+  std::vector<Nanoseconds> overruns_ns;
+  bool settled = false;  ///< Two successive blocks of its warm-up agreed.
+  std::string stopped;   ///< "target", "max", "budget", "signal"
+  LinkCounts link;       ///< of rank 0, over the measured blocks
   /// With a compressor, the totals since verification, summed over the ranks.
   std::optional<MessageTotals> messages;
   std::optional<LaunchTimes> launches;  ///< only with graphs

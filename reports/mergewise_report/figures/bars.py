@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bars of an iteration's median: compute alone, tax, what communication still costs."""
+"""Bars of an iteration's median: compute alone, its slowdown, packing, and exposed communication."""
 
 from mergewise_report import metrics
 from mergewise_report.figures import canvas, footer
@@ -17,9 +17,16 @@ _LEGEND = (
         "compute slowed by emulated communication (synthetic)",
         lambda split: split.tax_ns and split.synthetic,
     ),
-    ("exposed", "exposed communication", lambda split: split.known and split.exposed_ns),
-    ("other", "not split: compute alone was not measured", lambda split: not split.known),
+    ("pack", "compression, copies and updates", lambda split: _is_visible(split.packing_ns, split)),
+    ("exposed", "exposed communication", lambda split: split.exposed_ns),
+    ("other", "other: idle, recomputed or noise", lambda split: split.known and _is_visible(split.other_ns, split)),
+    ("other", "cost of communication, which no timeline splits", lambda split: not split.known and split.compute_ns),
+    ("other", "not split: compute alone was not measured", lambda split: not split.known and not split.compute_ns),
 )
+
+
+def _is_visible(time_ns, split):
+    return time_ns > 0.005 * (split.compute_ns + split.exposed_ns)
 
 
 def drawable(rows):
@@ -87,8 +94,8 @@ def _bar(ax, row, middle, thick, unit):
     case = row.case
     split = metrics.parts(case, row.simulated)
     begin, limit = 0.0, ax.get_xlim()[1]
-    colours = ("compute", "tax", "exposed" if split.known else "other")
-    for value, colour in zip((split.compute_ns, split.tax_ns, split.exposed_ns), colours):
+    values = (split.compute_ns, split.tax_ns, split.packing_ns, split.exposed_ns, split.other_ns)
+    for value, colour in zip(values, ("compute", "tax", "pack", "exposed", "other")):
         if value > 0 and begin / unit[1] < limit:
             end = min(limit, (begin + value) / unit[1])
             box = (begin / unit[1], end, middle - thick / 2, middle + thick / 2)

@@ -75,7 +75,7 @@ def legend(rows):
     found = activities((spans_of(r.case) + r.case.predicted_spans, min(end_of(r.case), axis_end(rows))) for r in rows)
     marks = [mark for row in rows for mark in marks_of(row.case)]
     causes = cause_marks.visible(marks, _VISIBLE * axis_end(rows))
-    return found + [(cause.colour, f"exposed: {cause.words}") for cause in causes]
+    return found + [(cause.colour, f"stalled: {cause.words}") for cause in causes]
 
 
 def activities(steps: Iterable[tuple[Iterable[Span], float]]) -> list[tuple[str, str]]:
@@ -127,7 +127,7 @@ def _strategy(ax, case, y, bands, unit, pixel):
         if 0 < end <= ax.get_xlim()[1] * 1.0001:
             canvas.strokes(ax, [(end, y - 2 * thick - 4, end, y - 2)], "ink", 1.2)
         if case.diagnosis and spans_in is bands[0][0]:
-            canvas.beside(ax, y + cause_marks.HEIGHT / 2, "exposed", colour="muted", size=10.5, offset=7)
+            canvas.beside(ax, y + cause_marks.HEIGHT / 2, "stalled", colour="muted", size=10.5, offset=7)
             cause_marks.draw(ax, marks_of(case), y, unit, pixel)
             y += cause_marks.HEIGHT + 2
         y += 2

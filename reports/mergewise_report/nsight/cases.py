@@ -117,7 +117,7 @@ def _duration(pieces: list[Piece]) -> int:
 def _measure(rank: int, iterations: list[list[Piece]]) -> RankCase:
     pieces = [one for iteration in iterations for one in iteration]
     sending = _union(one[:2] for one in pieces if one.activity == "collective")
-    computing = _union((one[:2] for one in pieces if one.activity in ("forward", "backward")), _LAUNCH_GAP_NS)
+    computing = _union((one[:2] for one in pieces if one.activity != "collective"), _LAUNCH_GAP_NS)
     hidden = _length(sending) + _length(computing) - _length(_union(sending + computing))
     # The last collectives of `dear` run during the next iteration, and must not count twice.
     steps = _union((min(iteration).start, max(one.end for one in iteration)) for iteration in iterations)

@@ -9,7 +9,7 @@ from statistics import median
 
 import numpy as np
 
-from mergewise_track import causes, modeled_times
+from mergewise_track import causes, release_changes
 from mergewise_track.cases import (
     TOO_SHORT,
     Fields,
@@ -74,14 +74,14 @@ class Line:
         kept = {entry: value for entry, value in zip(self.entries, self.values, strict=True) if entry not in slow}
         return replace(self, entries=list(kept), values=list(kept.values()))
 
-    def since_new_layer_times(self) -> tuple["Line", str]:
-        """Drops the entries before a release last changed the modeled layer times, and describes that change."""
-        if any(details.modeled for details in self.details.values()):
+    def since_changed_work(self) -> tuple["Line", release_changes.Change | None]:
+        """Drops the entries before a release last changed the case's work, and describes that change."""
+        if any(details.modeled or details.planner > 1 for details in self.details.values()):
             runs = [(self.details.get(entry, NO_DETAILS), self.software[entry]) for entry in self.entries]
             for at in reversed(range(1, len(runs))):
-                if change := modeled_times.change_between(*runs[at - 1], *runs[at]):
+                if change := release_changes.change_between(*runs[at - 1], *runs[at]):
                     return replace(self, entries=self.entries[at:], values=self.values[at:]), change
-        return self, ""
+        return self, None
 
     def window(self, begin: int, end: int) -> list[Details]:
         """Returns the details of the values from index `begin` up to `end`, or of the last few if they are many."""
@@ -203,16 +203,17 @@ class _Check:
         if plan := causes.plan_change([old], [new]):
             row.changed = [*row.changed, printable(f"plan of {line.name}: {plan}")]
         row.low_power |= not row.fails and line.values[-1] <= line.resolution
-        return self.with_layer_times(line, row)
+        return self.with_changed_work(line, row)
 
-    def with_layer_times(self, line: Line, row: Row) -> Row:
-        """Says so if a release changed the modeled layer times after the baseline."""
-        current, change = line.since_new_layer_times()
+    def with_changed_work(self, line: Line, row: Row) -> Row:
+        """Says so if a release changed the case's work after the baseline."""
+        current, change = line.since_changed_work()
         if not change or current.entries[0] <= self.baseline_of(line):
             return row
-        own = f"at {self.labels[current.entries[0]]}, {change}: earlier entries are not compared"
+        own = f"at {self.labels[current.entries[0]]}, {change.text}: earlier entries are not compared"
         verdict = row.verdict if len(current.entries) >= changepoints.MIN_ENTRIES else "not comparable"
-        return replace(row, verdict=verdict, advice="; ".join(filter(None, [own, row.advice])))
+        return replace(row, verdict=verdict, advice="; ".join(filter(None, [own, row.advice])),
+                       due=row.due and (change.due or verdict != "not comparable"))
 
     def young(self, line: Line) -> Row:
         advice = f"it has {len(line.entries)} of the {changepoints.MIN_ENTRIES} entries needed to estimate its noise"
@@ -254,7 +255,7 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
     judge = _Check(history, lines)
     rows, testable = [], []
     for line in lines:
-        current, _ = line.since_new_layer_times()
+        current, _ = line.since_changed_work()
         if line.entries[-1:] != [judge.newest]:
             rows.append(judge.absent(line))
         elif from_zero := judge.from_zero(line):
@@ -263,7 +264,7 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
             rows.append(judge.with_details(line, judge.moved(line) or judge.young(current)))
         else:
             testable.append(line)
-    recent = [line.since_new_layer_times()[0] for line in testable]
+    recent = [line.since_changed_work()[0] for line in testable]
     all_nodes = slow_nodes.slow_nodes([line.hosts_and_values() for line in recent], threshold)
     for line, current, nodes in zip(testable, recent, all_nodes, strict=True):
         line.bad_nodes = current.bad_nodes = nodes

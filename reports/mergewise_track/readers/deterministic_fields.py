@@ -12,6 +12,7 @@ from msgspec import Struct
 from mergewise_track.cases import Fields, nonempty_fields
 from mergewise_track.readers import files, mergewise_json
 from mergewise_track.readers.content import Content
+from mergewise_track.readers.mergewise_details import Profile
 
 FACTS = "mergewise/facts/1"
 
@@ -27,6 +28,7 @@ class DeterministicFields(Struct, omit_defaults=True):
     tensors: list[str] = []
     sending: str = ""  # The collective, or a digest of when and how each message is sent.
     numbers: dict[str, float] = {}  # Keyed by the name in messages. The name of a time ends in "time".
+    planner: int = 1  # The latest method that changed how this case gets its plan.
 
 
 class Plan(Struct):
@@ -55,13 +57,13 @@ class Case(mergewise_json.Case):
     predicted_ns: float | None = None
     optimal_ns: float | None = None
     compression: Compression | None = None
-    probes: list[Any] = []
 
 
 class Result(Struct):
     cases: list[Case]
     simulated: bool
     config: mergewise_json.Config
+    method: int = 1
     profiles: dict[str, dict[str, Any]] = {}
     calibrations: list[dict[str, Any]] = []
 
@@ -93,10 +95,12 @@ def _of_result(result: Result) -> list[DeterministicFields]:
     names = {key: [tensor.name for tensor in msgspec.convert(profile.get("tensors", []), list[Tensor])]
              for key, profile in result.profiles.items()}
     calibrated = {str(calibration.get("profile")) for calibration in result.calibrations}
+    tables = {key for key, profile in result.profiles.items() if msgspec.convert(profile, Profile).has_table()}
     found = []
     for case, fields in zip(result.cases, mergewise_json.fields_of(list(result.cases), result.config), strict=True):
         facts = _of_plan(fields, case.plan) if case.plan else DeterministicFields(fields)
         facts.tensors = names.get(case.profile or "", [])
+        facts.planner = mergewise_json.planner_of(case, result.method, case.profile in tables)
         sent = case.compression.planned_bytes if case.compression else None
         facts.numbers |= _numbers({"predicted time": case.predicted_ns, "optimal time": case.optimal_ns,
                                    "number of compressed bytes": sent})

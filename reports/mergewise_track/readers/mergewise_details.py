@@ -30,6 +30,9 @@ class Cost(Struct):
     lines: list["Cost"] = []
     variants: dict[str, "Cost"] = {}
 
+    def is_table(self) -> bool:
+        return bool(self.points) or any(variant.is_table() for variant in self.variants.values())
+
     def time_of(self, size: float) -> float:
         for variant in ("beside_compute", "back_to_back", "isolated"):  # The planners prefer them in this order.
             if variant in self.variants:
@@ -60,6 +63,9 @@ class Profile(Struct):
     pack: Cost | None = None
     unpack: Cost | None = None
     compressors: dict[str, Compressor] = {}
+
+    def has_table(self) -> bool:
+        return any(cost and cost.is_table() for cost in (self.all_reduce, self.all_gather, self.all_to_all))
 
 
 def plan_text(plan: Plan) -> str:

@@ -20,6 +20,7 @@ from mergewise_track.readers.mergewise_details import Plan, Profile, costs_of, p
 
 RESULT = "mergewise/result/1"
 CALIBRATION = "mergewise/calibration/1"
+_PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
 
 
 class Environment(Struct):
@@ -76,6 +77,7 @@ class Case(Struct):
     flags: list[str] = []
     samples_ns: list[float] = []
     summary: Summary | None = None
+    probes: list[Any] = []
 
 
 class Compute(Struct):
@@ -110,6 +112,7 @@ class Result(Struct):
     schema: str
     cases: list[TimedCase]
     simulated: bool = False
+    method: int = 1
     started: str = ""
     environment: Environment = msgspec.field(default_factory=Environment)
     config: Config = msgspec.field(default_factory=Config)
@@ -246,15 +249,27 @@ def _distrust(case: TimedCase) -> list[str]:
     return [] if case.trust.level == "trusted" else case.trust.causes or [case.trust.level]
 
 
+def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = False) -> int:
+    """Returns the latest method, up to the result's own, that changed how this case gets its plan."""
+    changed = (case.strategy in ("mg_wfbp", "omgs") and has_table and case.options.get("costs") != "table"
+               or case.strategy == "mergecomp" and bool(case.probes)
+               or case.strategy in _PLANNED_BY_COSTS and beside_compute)
+    return min(method, 2) if changed else 1
+
+
 def _details(case: TimedCase, result: Result) -> Details:
     workload, profile, plan = case.workload, result.profiles.get(case.profile or ""), case.plan
     costs = costs_of(profile, plan, case.compressor, workload.bytes or 0) if profile and plan else {}
+    calibrated = any(one.profile == case.profile for one in result.calibrations)
     return Details(
+        # Any calibration can give a table, so the planner must not depend on the form that this one gave.
+        planner=planner_of(case, result.method, calibrated or bool(profile and profile.has_table()),
+                           calibrated and result.config.compute.get("mode") == "gemm"),
         plans={plan_text(plan): 1} if plan else {},
         layers=amounts({"forward": workload.forward_ns, "backward": workload.backward_ns, GRADIENTS: workload.bytes}),
         costs=costs,
         modeled=workload.times == "modelled" and result.config.compute.get("mode") != "gemm",
-        pinned=bool(costs) and all(one.profile != case.profile for one in result.calibrations),
+        pinned=bool(costs) and not calibrated,
         compute_ns=amounts({"compute": case.compute_alone_ns}).get("compute"),
         distrust=tuple(sorted(_distrust(case))),
         margin=margin_between(case.summary.low_ns, case.summary.high_ns) if case.summary else None)

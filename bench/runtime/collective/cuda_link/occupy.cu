@@ -59,7 +59,10 @@ __global__ void MERGEWISE_WHOLE_SM occupy_kernel(std::uint64_t* words, std::uint
   __syncthreads();
   if (grid_thread() == 0) {
     ++counts->ended;
-    if (global_timer() > end) ++counts->overran;
+    if (const std::uint64_t done = global_timer(); done > end) {
+      ++counts->overran;
+      counts->overrun_ns += done - end;
+    }
   }
   if (threadIdx.x == 0) wait_until(end);
   // A warp that exits would free its registers.

@@ -14,7 +14,8 @@ namespace mergewise {
 /// without the host.
 struct OccupationCounts {
   std::uint64_t ended = 0;
-  std::uint64_t overran = 0;  ///< those of them that took longer than they should
+  std::uint64_t overran = 0;     ///< those of them that took longer than they should
+  std::uint64_t overrun_ns = 0;  ///< by how much, in total
 };
 
 /// The load that a collective puts on its GPU.

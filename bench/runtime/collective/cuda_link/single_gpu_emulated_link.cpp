@@ -76,7 +76,8 @@ class SingleGpuLink : public EmulatedLink {
   [[nodiscard]] LinkCounts counts() const override {
     OccupationCounts counts;
     device_.download(counts_->data(), reinterpret_cast<std::byte*>(&counts), sizeof counts);
-    return {static_cast<std::int64_t>(counts.ended), static_cast<std::int64_t>(counts.overran)};
+    return {static_cast<std::int64_t>(counts.ended), static_cast<std::int64_t>(counts.overran),
+            static_cast<Stamp>(counts.overrun_ns)};
   }
 
  private:

@@ -191,6 +191,15 @@ TEST_F(MeasuredAdvice, RarelyFollowsNoiseAndFindsAPlantedGain) {
   EXPECT_GE(changes(94), 95);
 }
 
+TEST_F(MeasuredAdvice, ATieGoesToRobustButNoLossDoes) {
+  add({1, 4}, 100, 0).strategy = "ddp";
+  add({4}, 90, 0).strategy = "optimal";
+  add({1, 2, 4}, 90.5, 0).strategy = "robust";
+  EXPECT_THAT(advice().headline, HasSubstr("`robust` saves 9.5 %"));
+  add({2, 4}, 85, 0).strategy = "mg_wfbp";
+  EXPECT_THAT(advice().headline, HasSubstr("MG-WFBP saves 15.0 %"));
+}
+
 TEST_F(MeasuredAdvice, ANoisySimpleSettingDoesNotDisplaceAProvenOne) {
   add({1, 4}, 100, 0);
   add({4}, 95, 0.9);

@@ -65,7 +65,7 @@ TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
   EXPECT_GT(found.saved->interval.high, 0.08);
   EXPECT_EQ(found.measured[0].strategy, "ddp");
   EXPECT_THAT(recommendation_text(found, kFiles),
-              AllOf(HasSubstr("merge as ddp: 2 buckets, saves 8.0 % (7."),
+              AllOf(HasSubstr("merge as ddp: 2 buckets, saves 8.0 % (8.0 to 8.1 %)"),
                     HasSubstr("(92.0 ms instead of 100.0 ms)"), HasSubstr("Runner-up: single"),
                     HasSubstr("the difference is significant"), HasSubstr("out/plan.json"),
                     HasSubstr("--strategy ddp --export horovod")));
@@ -271,8 +271,14 @@ TEST(KeepBest, KeepsTheBestDistinctPlansAndSendingAlone) {
   // single, ddp and mg_wfbp make one bucket; wfbp is the worst and stays.
   CaseSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"ddp", {}}, {"optimal", {}}});
   keep_best(set, 1);
-  EXPECT_THAT(names_of(set.strategies), ElementsAre("wfbp", "single"));
+  EXPECT_THAT(names_of(set.strategies), ElementsAre("wfbp", "single", "optimal"));
   EXPECT_EQ(set.strategies.size() + set.left_out.size(), 4U);
+}
+
+TEST(KeepBest, MeasuresThePlanOfRobustUnderItsName) {
+  CaseSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"optimal", {}}, {"robust", {}}});
+  keep_best(set, 1);
+  EXPECT_THAT(names_of(set.strategies), ElementsAre("wfbp", "optimal", "robust"));
 }
 
 TEST(KeepBest, KeepsDdpHoweverSlow) {
@@ -291,7 +297,9 @@ TEST(KeepBest, OfOnePlanTheSimplerStrategyCounts) {
 }
 
 TEST(KeepBest, WhatIsLeftOutIsRecordedAsSkippedAndFailsNothing) {
-  CaseSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"optimal", {}}});
+  CaseSet set = planned(
+      3e6,
+      {{"wfbp", {}}, {"single", {}}, {"xla", Options({{"threshold_count", std::int64_t{3}}})}});
   keep_best(set, 1);
   BenchmarkResult contest;
   contest.cases.resize(set.strategies.size());

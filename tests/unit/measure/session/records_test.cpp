@@ -105,22 +105,28 @@ TEST(Records, AnInterruptedContestIsPartialAndKeepsItsSamples) {
   EXPECT_EQ(record.samples_ns.size(), 20U);
 }
 
-TEST(Records, MachineBoundNeedsALinkAndMoreThanFivePercent) {
+TEST(Records, MachineBoundNeedsOverrunsThatCostFivePercentWhateverWasPredicted) {
   CaseSet set = two_strategies();
-  EXPECT_THAT(make_records(set, measured(set, 6e6), 5, 1)[0].flags, Not(Contains("machine_bound")));
   set.link = LinkModel{1000, 1};
-  EXPECT_THAT(make_records(set, measured(set, 6e6), 5, 1)[0].flags, Contains("machine_bound"));
-  EXPECT_THAT(make_records(set, measured(set, 4.1e6), 5, 1)[0].flags,
-              Not(Contains("machine_bound")));
+  const auto flags = [&](Nanoseconds step, std::vector<Nanoseconds> overruns) {
+    BenchmarkResult benchmark = measured(set, step);
+    benchmark.cases[0].overruns_ns = std::move(overruns);
+    return make_records(set, benchmark, 5, 1)[0].flags;
+  };
+  EXPECT_THAT(flags(6e6, {0.29e6}), Not(Contains("machine_bound")));
+  EXPECT_THAT(flags(4e6, {0.21e6}), Contains("machine_bound")) << "although 4 ms were predicted";
+  EXPECT_THAT(flags(4e6, {0, 9e6, 0}), Not(Contains("machine_bound"))) << "the median is unharmed";
+  EXPECT_THAT(flags(3.1e6, {1e6}), Not(Contains("machine_bound"))) << "compute hid them";
 }
 
-TEST(Records, FewSamplesAndAnUnsettledWarmUpAreFlagged) {
+TEST(Records, FewSamplesAndADriftAreFlagged) {
   const CaseSet set = two_strategies();
   BenchmarkResult benchmark = measured(set, 4e6, 9);
-  benchmark.cases[0].unstable = true;
+  double factor = 1;
+  for (Nanoseconds& sample : benchmark.cases[0].samples_ns) sample *= factor += 0.01;
   const auto flags = make_records(set, benchmark, 5, 1)[0].flags;
   EXPECT_THAT(flags, Contains("few_samples"));
-  EXPECT_THAT(flags, Contains("unstable"));
+  EXPECT_THAT(flags, Contains("drift"));
   EXPECT_THAT(make_records(set, measured(set, 4e6), 5, 1)[0].flags, testing::IsEmpty());
 }
 

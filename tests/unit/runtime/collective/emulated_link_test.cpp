@@ -185,6 +185,13 @@ TEST(EmulatedLink, CountsThoseThatTookLongerThanTheModel) {
     stream->synchronize();
     EXPECT_EQ(link->counts().collectives, 5);
     EXPECT_EQ(link->counts().overran, 5);
+    // A link that idles for as long as it was late has caught up.
+    const Stamp late = link->counts().overrun_ns;
+    EXPECT_GT(late, 0);
+    sleep_until(now() + late);
+    link->all_reduce(&value, 1, *stream);
+    stream->synchronize();
+    EXPECT_EQ(link->counts().backlog_ns, link->counts().overrun_ns - late);
   });
 }
 

@@ -39,8 +39,8 @@ TEST(OverlapByEvents, IsCommunicationBesideWorkAndWithout) {
   EXPECT_EQ(overlap.iteration_ns, 200e3);
   EXPECT_EQ(overlap.compute_ns, 100e3);
   EXPECT_EQ(overlap.busy_ns, 100e3);
-  EXPECT_EQ(overlap.exposed_ns, 60e3);
-  EXPECT_EQ(overlap.hidden_ns(), 40e3);
+  EXPECT_EQ(overlap.exposed_ns, 40e3) << "packing hides 20 us";
+  EXPECT_EQ(overlap.hidden_ns(), 60e3);
 }
 
 TEST(OverlapByEvents, LeavesOutTheFirstOfSeveralIterations) {
@@ -49,14 +49,14 @@ TEST(OverlapByEvents, LeavesOutTheFirstOfSeveralIterations) {
   EXPECT_EQ(overlap_by_events({cold, iteration_from(kUs)}).iteration_ns, 200e3);
 }
 
-TEST(OverlapByDevice, CountsPackingAsNoWorkAndShortGapsAsSome) {
+TEST(OverlapByDevice, PackingHidesButIsNoPassAndShortGapsAreWork) {
   const Overlap overlap = overlap_by_device(
       {iteration_from(0)},
       {ran(StreamRole::kCompute, 1, 50), ran(StreamRole::kCompute, 55, 99),
        ran(StreamRole::kCompute, 99, 119), ran(StreamRole::kCommunication, 62, 160)});
   EXPECT_EQ(overlap.compute_ns, 98e3);
   EXPECT_EQ(overlap.busy_ns, 98e3);
-  EXPECT_EQ(overlap.exposed_ns, 61e3);
+  EXPECT_EQ(overlap.exposed_ns, 41e3);
 }
 
 TEST(OverlapByDevice, KnowsALongGapAndWhatIsOfAnotherIteration) {

@@ -53,6 +53,14 @@ TEST(PlanBenchmark, EveryoneIsVerifiedWarmedUpMeasuredAndSpanned) {
   EXPECT_FALSE(result.interrupted);
 }
 
+TEST(PlanBenchmark, RealComputeRunsAloneInEveryRound) {
+  BenchmarkRig benchmark;
+  benchmark.settings.real_compute = true;
+  const BenchmarkResult result = benchmark.run();
+  EXPECT_EQ(result.cases[0].rounds, std::vector<std::size_t>(6, 2));
+  EXPECT_EQ(result.compute_alone_ns.size(), 12U);
+}
+
 TEST(PlanBenchmark, ACaseWithAnEarlierPlanSharesItsTimelineButNotItsSamples) {
   BenchmarkRig benchmark;
   benchmark.cases[2].same_plan_as = 0;

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Detects that two releases of Mergewise gave one model different layer times, for which `run` then waited."""
+"""Detects that two releases of Mergewise gave one case different work, which is no regression."""
 
 import math
+from typing import NamedTuple
 
 from mergewise_track.cases import Fields, value_text
 from mergewise_track.causes import GRADIENTS
@@ -11,8 +12,22 @@ _PASSES = ("forward", "backward")
 _ROUNDING = 1e-4  # Details keep six digits.
 
 
-def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> str:
-    """Describes such a change. Returns "" if there is none, or if the user chose another GPU, mode or model."""
+class Change(NamedTuple):
+    text: str
+    due: bool = True  # It is false if the other cases still show every change of the machine.
+
+
+PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
+
+
+def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> Change | None:
+    if layers := _layer_times(old, old_software, new, new_software):
+        return Change(layers)
+    return PLANNER_CHANGED if old.planner != new.planner and old.plans.keys() != new.plans.keys() else None
+
+
+def _layer_times(old: Details, old_software: Fields, new: Details, new_software: Fields) -> str:
+    """Returns "" if the modeled times are the same, or if the user chose another GPU, mode or model."""
     # The histories of earlier releases do not say whether the times were modeled, so one side suffices.
     if not (old.modeled or new.modeled) or old.layers == new.layers:
         return ""

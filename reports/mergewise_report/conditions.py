@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Says in one line whether the compute and the link of a run were real, simulated or emulated."""
+
+from mergewise_report import metrics
+from mergewise_report.results import Result
+
+
+def has_real_compute(result: Result) -> bool:
+    compute = result.config.get("compute")
+    return isinstance(compute, dict) and compute.get("mode") == "gemm"
+
+
+def line(result: Result) -> str:
+    """Returns "" for a simulation, and for a run without times."""
+    cases = [case for case in result.cases if metrics.is_timed(case)]
+    if result.simulated or not cases:
+        return ""
+    sending = [case for case in cases if case.ranks != 1 or metrics.stands_for_several(case)]
+    if not sending:
+        link = "none, since one rank sends nothing"
+    elif any(case.link or "link_emulated" in case.flags for case in sending):
+        link = "emulated"
+    else:
+        link = "real, within one host" if all("one_host" in case.flags for case in sending) else "real"
+    return f"Compute: {'real GEMMs' if has_real_compute(result) else 'simulated (the layers only wait)'}. Link: {link}."

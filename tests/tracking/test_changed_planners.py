@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A release that changes a strategy's rule causes no regression and no missing case, and hides no real loss."""
+
+import json
+import random
+import subprocess
+from pathlib import Path
+
+import pytest
+
+OLD = Path(__file__).resolve().parents[1] / "golden/b025aeb5/table.json"
+
+
+@pytest.fixture
+def results():
+    """Returns the stored result of b025aeb5, and this build's result of the same config as if on that machine."""
+    subprocess.run(["mergewise", "run", OLD.with_suffix(".yaml"), "-o", "now"], check=True, timeout=120)
+    old, new = (json.loads(file.read_text()) for file in (OLD, Path("now/result.json")))
+    new["environment"] = old["environment"] | {"mergewise": new["environment"]["mergewise"]}
+    return old, new
+
+
+def runs(name, result, count, slower=()):
+    Path(name).mkdir()
+    draw = random.Random(name)
+    files = [Path(name, f"{index}.json") for index in range(count)]
+    for file in files:
+        for case in result["cases"]:
+            case["samples_ns"] = [(1.3e7 if case["strategy"] in slower else 1e7) * draw.gauss(1, 0.002)]
+        file.write_text(json.dumps(result))
+    return files
+
+
+def outcome(done):
+    return done.code, [verdict for _, verdict in sorted(done.verdicts.items())]
+
+
+def test_compare_excuses_only_the_changed_plans(mergewise, results):
+    old, new = results
+    assert [case["options"] for case in old["cases"]] == [case["options"] for case in new["cases"]]
+    runs("old", old, 4), runs("new", new, 4, ("mg_wfbp", "omgs")), runs("slow", new, 4, ("ddp",))
+    for exact in ("", "--exact"):
+        assert outcome(mergewise(f"compare old new --json {exact}")) == (0, ["same", *["not comparable"] * 2])
+    assert mergewise("compare old slow").code == 1
+    assert outcome(mergewise("compare slow new --json")) == (1, ["faster", "slower", "slower"])
+
+
+def test_a_history_starts_again_for_the_changed_plans(mergewise, results):
+    old, new = results
+    for file in runs("old", old, 9) + runs("new", new, 3, ("mg_wfbp", "omgs")):
+        assert mergewise("history add", file, "--label", file.parent.name + file.stem).code == 0
+    mergewise("history baseline old0")
+    assert outcome(mergewise("history check --json")) == (0, ["same", *["not comparable"] * 2])
