@@ -38,6 +38,9 @@ namespace detail {
 /// iteration time.
 [[nodiscard]] std::vector<std::size_t> optimal_ends_general(const TimeModel& model,
                                                             std::size_t sample_size = 256);
+/// Runs only the first rounds of that search, which take O(L^2) time for L tensors. The plan is
+/// usually optimal, but that is not proven.
+[[nodiscard]] std::vector<std::size_t> nearly_optimal_ends(const TimeModel& model);
 }  // namespace detail
 
 }  // namespace mergewise

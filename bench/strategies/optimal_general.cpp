@@ -300,9 +300,8 @@ void Search::take(const Point& point) {
   std::reverse(ends.begin(), ends.end());
 }
 
-}  // namespace
-
-std::vector<std::size_t> optimal_ends_general(const TimeModel& model, std::size_t sample_size) {
+std::vector<std::size_t> search_ends(const TimeModel& model, std::size_t sample_size,
+                                     std::size_t width) {
   Candidates candidates = all_buckets(useful_boundaries(model));
   const std::size_t last = candidates.boundaries.back();
   if (last == 0) return {model.tensor_count()};
@@ -318,12 +317,23 @@ std::vector<std::size_t> optimal_ends_general(const TimeModel& model, std::size_
     search(sample_near(progress.best.ends, candidates.boundaries, sample_size));
     candidates = narrowed(model, std::move(candidates), progress.best);
   }
-  Search(model, std::move(candidates), progress).run(kAnyWidth);
+  Search(model, std::move(candidates), progress).run(width);
   std::vector<std::size_t> ends = std::move(progress.best.ends);
   // No plan is found only if all times overflow to infinity.
   if (ends.empty()) ends.push_back(last);
   if (last < model.tensor_count()) ends.push_back(model.tensor_count());
   return ends;
+}
+
+}  // namespace
+
+std::vector<std::size_t> optimal_ends_general(const TimeModel& model, std::size_t sample_size) {
+  return search_ends(model, sample_size, kAnyWidth);
+}
+
+std::vector<std::size_t> nearly_optimal_ends(const TimeModel& model) {
+  constexpr std::size_t kWidth = 8;
+  return search_ends(model, model.tensor_count(), kWidth);
 }
 
 }  // namespace mergewise::detail

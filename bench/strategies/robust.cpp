@@ -84,8 +84,11 @@ class RobustSearch {
     double regret;
   };
 
+  // With noisy tables, the proof of a scenario's optimum can exceed the limit of `optimal`.
   [[nodiscard]] Boundaries optimum_of(const TimeModel& model) const {
-    Boundaries ends = Optimal().plan(model.merged(searched_), {}).ends();
+    const TimeModel coarse = model.merged(searched_);
+    Boundaries ends = coarse.only_transfers() ? Optimal().plan(coarse, {}).ends()
+                                              : detail::nearly_optimal_ends(coarse);
     for (std::size_t& end : ends) end = searched_[end - 1];
     return ends;
   }

@@ -148,6 +148,30 @@ TEST(Robust, IsPredictedWithinOnePercentOfTheOptimum) {
   }
 }
 
+// These costs were measured at 100 Mbit/s. The optimum of one scenario is too hard to prove.
+TEST(Robust, NeedsNoProofOfAScenariosOptimum) {
+  Profile profile = model_on_link("inception_v3", 1, 1e5);
+  const auto table = [](const std::vector<Nanoseconds>& times) {
+    MeasuredCost cost;
+    for (const Nanoseconds time : times)
+      cost.points.emplace_back(Bytes{1024} << (2 * cost.points.size()), time);
+    return cost;
+  };
+  profile.ranks = 2;
+  profile.bucket_overhead_ns = 3851;
+  profile.compressor = "topk";
+  profile.density = 0.01;
+  profile.all_gather = CollectiveCost{
+      table({138724, 343293, 1377285, 5489305, 21822174, 87599197, 351049630}), {}, {}};
+  profile.compressors["topk"] = {
+      .compress =
+          table({16005, 18489, 47383, 115544, 115544, 262412, 921905, 4651159, 18146610, 58730882}),
+      .decompress =
+          table({813, 1319, 1991, 6151, 21763, 51901, 218504, 633002, 2378669, 10439655})};
+  const TimeModel model(profile);
+  EXPECT_LE(loss_against(model, ends_by("robust", model), ends_by("optimal", model)), 0.01);
+}
+
 TEST(Robust, LosesLittleWhereTheOptimumLosesMuch) {
   std::map<std::string, double> worst;
   for (const char* name : kFourModels) {
