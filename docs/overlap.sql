@@ -4,8 +4,8 @@
 --   sqlite3 -header -column run.sqlite < docs/overlap.sql
 -- A row is a case. Its times are means over the measured iterations of all ranks, so the warm-up is left out. It needs
 -- a run on GPUs with --nvtx groups (or layers) and without CUDA graphs. Work belongs to the range in which its thread
--- launched it, whatever it is called. As with `activity: true`, only the forward and backward passes are compute, and
--- not compression or packing. `mergewise diagnose run.sqlite` prints the same figures.
+-- launched it, whatever it is called. Compression, copies and updates hide communication, as the forward and backward
+-- passes do. `mergewise diagnose run.sqlite` prints the same figures.
 
 -- An export lacks the tables that would be empty. SQLite takes these only then.
 ATTACH ':memory:' AS absent;
@@ -46,7 +46,7 @@ CREATE INDEX temp.launched_by_call ON launched (thread, call);
 WITH work AS (
   SELECT of_case, launched.*, name GLOB 'collective, *' AS sends
   FROM measured CROSS JOIN launched
-  WHERE (name GLOB 'collective, *' OR name GLOB 'forward of *' OR name GLOB 'backward of *' OR name GLOB 'backward, group *')
+  WHERE (name GLOB '*, group [0-9]* of *' OR name GLOB 'forward of *' OR name GLOB 'backward of *')
     AND launched.thread = measured.thread AND call BETWEEN measured.start AND measured.end
 ), with_gaps AS (
   SELECT *, start - MAX(end) OVER (PARTITION BY of_case, process, sends ORDER BY start

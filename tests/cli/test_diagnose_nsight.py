@@ -117,10 +117,10 @@ def test_each_case_of_a_run_has_its_overlap(diagnose: Diagnose, tmp_path: Path) 
     jsonschema.validate(found, SCHEMA)
     rows = [(case["name"], case["iterations"], *(case[f"{key}_ns"] / 1e3 for key in ("busy", "hidden", "exposed")))
             for case in found["cases"]]
-    assert rows == [("tiny, batch 2, ddp, none", 2, 110, 30, 80), ("tiny, batch 2, <single>, none", 2, 110, 0, 110)]
+    assert rows == [("tiny, batch 2, ddp, none", 2, 110, 40, 70), ("tiny, batch 2, <single>, none", 2, 110, 10, 100)]
     assert overlap_query(file) == rows
     apart = [export_of_run(tmp_path / f"{rank}.sqlite", range(rank, rank + 1)) for rank in (0, 1)]
-    assert "ddp, none 2 2 0.380 0.110 0.030 0.080 27.3" in diagnose.text(apart)
+    assert "ddp, none 2 2 0.380 0.110 0.040 0.070 36.4" in diagnose.text(apart)
     assert "rank 0 is given twice" in diagnose.refusal([file, apart[0]])
     sql(apart[0], "INSERT INTO ANALYSIS_DETAILS SELECT MAX(end) FROM NVTX_EVENTS")
     assert [case["iterations"] for case in diagnose(apart[:1])["cases"]] == [2, 1]
@@ -171,7 +171,7 @@ def test_a_report_is_exported_or_the_command_is_printed(diagnose: Diagnose, tmp_
     for nsys, said in [("", "not on PATH"), ("sys.exit('too new')", "too new")]:
         done = run_with(nsys)
         assert done.returncode == 2 and said in done.stderr and f"/my run.sqlite' '{report}'`" in done.stderr
-    assert "27.3" in run_with(f"shutil.copy({str(export)!r}, sys.argv[sys.argv.index('--output') + 1])").stdout
+    assert "36.4" in run_with(f"shutil.copy({str(export)!r}, sys.argv[sys.argv.index('--output') + 1])").stdout
     assert list(scratch.iterdir()) == []
 
 

@@ -9,7 +9,7 @@ from mergewise_report.document import Node
 from mergewise_report.spans import Span
 
 DEFINITIONS = ("The times are means over the measured iterations of the recorded ranks. Communication is busy while a "
-               "collective runs or waits for a rank. It is hidden during the forward and backward passes, and "
+               "collective runs or waits for a rank. It is hidden during layers, compression and copies, and "
                "otherwise exposed. The profiler slows a run down, so rank the strategies by a run without it.")
 
 
