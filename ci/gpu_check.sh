@@ -212,13 +212,7 @@ done
 
 verify graphs "$count" 'graphs: true'
 nccl=$(grep -shoE 'NCCL [0-9]+\.[0-9]+\.[0-9]+' "$scratch"/nccl_*/result.json | head -n 1)
-registers=true
-printf '%s\n' 'NCCL 2.28' "${nccl:-NCCL 2.28}" | sort --version-sort --check=quiet || registers=false
-if $registers; then
-  verify registered "$count" 'nccl: {register_buffers: true}'
-else
-  leave_out "nccl registered" "needs NCCL 2.28 or later"
-fi
+verify registered "$count" 'nccl: {register_buffers: true}'
 registered=$(grep -shoE '[0-9]+ of [0-9]+ buffers registered' "$scratch/nccl_registered/result.json" | head -n 1)
 
 sizes=.
@@ -232,7 +226,7 @@ replay resnet50 resnet50 64 'wfbp, single, ddp, mg_wfbp, optimal'
 replay bert_base bert_base 32 'wfbp, single, ddp, mg_wfbp, optimal'
 replay graphs resnet50 64 'wfbp, optimal' 'graphs: true'
 if [ "$count" -gt 1 ]; then
-  if $registers; then replay registered resnet50 64 optimal 'nccl: {register_buffers: true}'; fi
+  replay registered resnet50 64 optimal 'nccl: {register_buffers: true}'
   # Tests both ways to handle sizes that are not divisible by the number of ranks.
   for way in grouped padded; do replay "shards_$way" resnet50 64 dear "nccl: {uneven_shards: $way}"; done
 fi

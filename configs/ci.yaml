@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # A run of about a minute for regression tests: its costs are pinned, so every run measures the same plans.
 #   mergewise run ci                     two local ranks
-#   srun -K -N2 mergewise run ci         the network between two hosts
+#   srun -K -N2 --cpus-per-task=2 mergewise run ci         the network between two hosts
 #   mergewise run ci --device cuda       the GPUs that are there
 name: ci
 

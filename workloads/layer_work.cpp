@@ -111,6 +111,8 @@ std::vector<LayerWork> layer_work(const Model& model, std::int64_t batch) {
     work.input_gradient = !layer.first;
     work.weight_gradient = !layer.frozen;
     work.convolution = layer.convolution;
+    work.transposed = layer.transposed;
+    work.axes = layer.axes;
     if (work.convolution) work.convolution->batch *= samples;
     work.input_elements = samples * layer.inputs;
     work.output_elements = samples * layer.outputs();

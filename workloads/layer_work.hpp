@@ -28,8 +28,10 @@ struct LayerWork {
   std::int64_t parameters = 0;       ///< elements of the tensors it uses, its own and shared ones
   Bytes forward_bytes = 0;           ///< memory traffic of activations and parameters, fp32
   Bytes backward_bytes = 0;
-  std::optional<Convolution> convolution{};    ///< for the whole batch
-  bool weight_gradient = true;                 ///< false for a frozen layer
+  std::optional<Convolution> convolution{};  ///< for the whole batch
+  bool transposed = false;      ///< The layer computes the input gradient of `convolution`.
+  std::int64_t axes = 2;        ///< of a convolution's window
+  bool weight_gradient = true;  ///< false for a frozen layer
   [[nodiscard]] double forward_flops() const;  ///< two for each multiply-accumulate
   [[nodiscard]] double backward_flops() const;
 };

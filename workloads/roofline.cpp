@@ -10,7 +10,7 @@ namespace {
 
 /// Fast convolution algorithms exist for 3x3 and 5x5 windows with stride 1.
 bool is_square_convolution(const Model& model, const Layer& layer) {
-  if (layer.convolution) {
+  if (layer.convolution && !layer.transposed) {
     const auto [height, width] = layer.convolution->kernel;
     return layer.stride == 1 && height == width && (height == 3 || height == 5);
   }

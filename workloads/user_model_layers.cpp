@@ -45,6 +45,16 @@ void check_convolution(const Node& node, const Convolution& shape, std::int64_t 
   const Gemm& gemm = layer.gemms.front();
   const std::int64_t pixels = shape.output(0) * shape.output(1);
   const auto size = layer.output.rbegin();
+  if (layer.transposed) {
+    if (shape.outputs() == layer.inputs / images && pixels == gemm.m / images &&
+        gemm.n == shape.window() && gemm.k * gemm.count == shape.out_channels &&
+        gemm.count == shape.groups)
+      return;
+    node.fail(
+        fmt::format("the transposed convolution does not give the inputs, the output and the "
+                    "product of layer '{}': correct it, or leave it out",
+                    layer.name));
+  }
   if (shape.output(0) == size[1] && shape.output(1) == size[0] &&
       shape.inputs() == layer.inputs / images && pixels == gemm.m / images &&
       gemm.n * gemm.count == shape.out_channels && gemm.k == shape.window() &&
@@ -58,7 +68,7 @@ void check_convolution(const Node& node, const Convolution& shape, std::int64_t 
 }
 
 Convolution read_convolution(const Node& node, const Layer& layer) {
-  node.allow_keys({"input", "kernel", "stride", "padding", "dilation", "groups"});
+  node.allow_keys({"input", "kernel", "stride", "padding", "dilation", "groups", "transposed"});
   // A sample may have several images, as a video has.
   const bool has_images = layer.output.size() == 4 && layer.output[0] > 0;
   if (layer.kind != LayerKind::kConv || (layer.output.size() != 3 && !has_images) ||
@@ -79,6 +89,18 @@ Convolution read_convolution(const Node& node, const Layer& layer) {
   if (const auto dilation = node.find("dilation")) shape.dilation = pair_from(*dilation, 1);
   if (const auto groups = node.find("groups")) shape.groups = groups->as_integer(1, kMaxSide);
   const std::int64_t images = has_images ? layer.output[0] : 1;
+  if (layer.transposed) {
+    const auto side = layer.output.rbegin();
+    if (std::max({side[0], side[1], side[2]}) > kMaxSide ||
+        std::min({side[0], side[1], side[2]}) < 1)
+      node.fail(
+          fmt::format("expected an output with 1 to {} channels, rows and columns", kMaxSide));
+    std::swap(shape.in_channels, shape.out_channels);
+    shape.image = {side[1], side[0]};
+    if (shape.output(0) != size(1) || shape.output(1) != size(2))
+      input.fail(fmt::format("expected {} x {} pixels, which give the layer's output",
+                             shape.output(0), shape.output(1)));
+  }
   check_convolution(node, shape, images, layer);
   shape.batch = images;
   return shape;
@@ -125,6 +147,7 @@ class LayerReader {
                      "activations",
                      "products",
                      "convolution",
+                     "axes",
                      "first",
                      "macs",
                      "parameter_bytes",
@@ -156,9 +179,12 @@ class LayerReader {
     if (const auto products = node.find("products")) {
       read_products(*products, layer);
     }
+    if (const auto axes = node.find("axes")) layer.axes = axes->as_integer(2, 3);
     if (const auto convolution = node.find("convolution")) {
+      if (const auto transposed = convolution->find("transposed"))
+        layer.transposed = transposed->as_bool();
       layer.convolution = read_convolution(*convolution, layer);
-      layer.stride = std::ranges::max(layer.convolution->stride);
+      if (!layer.transposed) layer.stride = std::ranges::max(layer.convolution->stride);
     }
     read_training_keys(node, layer);
     if (!layer.has_backward() && !layer.tensors.empty())

@@ -54,12 +54,14 @@ std::string product_text(const Gemm& gemm) {
   return text + "}";
 }
 
-std::string convolution_text(const Convolution& shape) {
+std::string convolution_text(const Convolution& shape, bool transposed) {
+  const auto image = transposed ? Convolution::Pair{shape.output(0), shape.output(1)} : shape.image;
   return fmt::format(
-      "{{input: [{}, {}], kernel: [{}], stride: [{}], padding: [{}], dilation: [{}], groups: {}}}",
-      shape.in_channels, fmt::join(shape.image, ", "), fmt::join(shape.kernel, ", "),
-      fmt::join(shape.stride, ", "), fmt::join(shape.padding, ", "),
-      fmt::join(shape.dilation, ", "), shape.groups);
+      "{{input: [{}, {}], kernel: [{}], stride: [{}], padding: [{}], dilation: [{}], groups: "
+      "{}{}}}",
+      transposed ? shape.out_channels : shape.in_channels, fmt::join(image, ", "),
+      fmt::join(shape.kernel, ", "), fmt::join(shape.stride, ", "), fmt::join(shape.padding, ", "),
+      fmt::join(shape.dilation, ", "), shape.groups, transposed ? ", transposed: true" : "");
 }
 
 std::string layer_line(const Model& model, const Layer& layer) {
@@ -76,7 +78,9 @@ std::string layer_line(const Model& model, const Layer& layer) {
     }
     text += ", products: [" + products + "]";
   }
-  if (layer.convolution) text += ", convolution: " + convolution_text(*layer.convolution);
+  if (layer.convolution)
+    text += ", convolution: " + convolution_text(*layer.convolution, layer.transposed);
+  if (layer.axes > 2) text += fmt::format(", axes: {}", layer.axes);
   if (layer.weights) text += fmt::format(", weights: {}", *layer.weights);
   if (!layer.batched) text += ", batched: false";
   if (layer.frozen) text += ", frozen: true";

@@ -134,8 +134,9 @@ ConfigFingerprint fingerprint_of(const CalibrateArguments& arguments,
   return fingerprint;
 }
 
-// The layer times and the overlapped costs must come from the GEMMs that `run` executes by default.
-std::vector<std::string> choose_gemm_precision(CalibrationRequest& request, int ranks) {
+// The layer times and the overlapped costs must come from the GEMMs that `run cluster` executes.
+std::vector<std::string> choose_gemm_precision(CalibrationRequest& request,
+                                               const ModelOptions& model, int ranks) {
   const bool overlaps = std::find(request.variants.begin(), request.variants.end(),
                                   CostVariant::kBesideCompute) != request.variants.end();
   if (!request.measure_layers && !overlaps) return {};
@@ -143,7 +144,8 @@ std::vector<std::string> choose_gemm_precision(CalibrationRequest& request, int 
   config.device = request.device;
   config.ranks = {ranks};
   config.compute.mode = "gemm";
-  std::vector<std::string> notes = choose_precision(config);
+  std::vector<std::string> notes =
+      compute_as_in_training(config, model.accelerator.empty() ? model.arithmetic : "");
   request.compute = config.compute;
   return notes;
 }
@@ -169,7 +171,7 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
   note_unused_gpus(arguments.device, identity);
   const int ranks = arguments.rank.ranks.value_or(kDefaultRanks);
   const auto precision_notes =
-      choose_gemm_precision(request, is_alone(identity) ? ranks : identity.size);
+      choose_gemm_precision(request, arguments.model, is_alone(identity) ? ranks : identity.size);
   if (should_log) print_notes(precision_notes);
   if (is_alone(identity) && ranks > 1) return launch_local_ranks(ranks);
   const bool local = become_rank();
@@ -187,6 +189,7 @@ void add_measuring_options(CLI::App& command, CalibrateArguments& arguments) {
       ->capture_default_str();
   add_device_option(command, arguments.device,
                     "Device to measure on, see `mergewise list devices`");
+  add_measured_arithmetic_option(command, arguments.model);
   add_link_option(command, arguments.link);
   command
       .add_option("--buffers", arguments.buffers,

@@ -62,6 +62,11 @@ CLI::Option* add_arithmetic_option(CLI::App& command, std::string& arithmetic) {
       ->check(CLI::IsMember({"fp32", "tf32", "bf16", "fp16"}));
 }
 
+void add_measured_arithmetic_option(CLI::App& command, ModelOptions& arguments) {
+  add_arithmetic_option(command, arguments.arithmetic)
+      ->description("Arithmetic of the layers (default on GPUs: bf16, or fp16 where they lack it)");
+}
+
 void add_model_options(CLI::App& command, ModelOptions& arguments, const std::string& model_help,
                        const std::string& accelerator_help) {
   auto* model = command.add_option("--model", arguments.model, model_help);
@@ -80,6 +85,7 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, const std::st
 std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
   WorkloadConfig workload;
   workload.lora = arguments.lora;
+  if (!arguments.accelerator.empty()) workload.arithmetic = arguments.arithmetic;
   const std::string path = names_a_file(arguments.model) ? arguments.model : arguments.file;
   if (const auto shapes = shapes_file(path)) {
     workload.model = std::filesystem::absolute(path).string();

@@ -28,6 +28,8 @@ struct ModelOptions {
   std::string accelerator;
   std::optional<DType> grad_dtype;
   std::int64_t lora = 0;
+  std::string
+      arithmetic;  ///< of modeled layer times with `accelerator`, and otherwise of real GEMMs
 };
 
 void add_grad_dtype_option(CLI::App& command, std::optional<DType>& dtype);
@@ -36,6 +38,8 @@ void add_memory_options(CLI::App& command, MemoryConfig& memory);
 CLI::Option* add_lora_option(CLI::App& command, std::int64_t& rank);
 /// Adds `--arithmetic`.
 CLI::Option* add_arithmetic_option(CLI::App& command, std::string& arithmetic);
+
+void add_measured_arithmetic_option(CLI::App& command, ModelOptions& arguments);
 
 /// Adds all six options. `model_help` and `accelerator_help` are the help texts of `--model` and
 /// `--accelerator`.

@@ -187,7 +187,7 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   RunConfig config = config_of(arguments, ranks, network.timeout_ns);
   const std::vector<LoadedWorkload> workloads{load_recommend_model(config, arguments)};
   check_backend(config);
-  const auto precision_notes = choose_precision(config);
+  const auto precision_notes = compute_as_in_training(config, arguments.model.arithmetic);
   if (should_log) print_notes(precision_notes);
   check_outputs_are_not_inputs(arguments.out,
                                {"result.json", "trace.json", "plan.json", "profile.json"}, {},
@@ -225,6 +225,7 @@ void add_recommend_command(CLI::App& app, Action& action) {
   add_device_option(
       *command, arguments->device,
       "Device to measure on: cpu with Gloo, or cuda with NCCL and one GPU for each rank");
+  add_measured_arithmetic_option(*command, arguments->model);
   add_link_option(*command, arguments->link);
   add_compressor_option(*command, arguments->compressors, "Compressor that all plans use");
   command->add_option("--budget", arguments->budget, "Time limit, e.g. 60s or 10m")

@@ -11,7 +11,7 @@
 #SBATCH --ntasks-per-node=4
 #SBATCH --gpus-per-node=4
 #SBATCH --cpus-per-task=4
-#SBATCH --time=15
+#SBATCH --time=30
 #SBATCH --output=mergewise-%j.log
 set -euo pipefail
 
@@ -20,7 +20,7 @@ options=(--device "${DEVICE:-cuda}" "${@:2}")
 out=out/${SLURM_JOB_ID:?submit this script with sbatch}
 # The first failure ends all ranks. --wait=0 lets rank 0 write the report after the others have exited. Some versions of
 # srun do not inherit --cpus-per-task.
-launch=(srun --kill-on-bad-exit --wait=0 --cpus-per-task="${SLURM_CPUS_PER_TASK:-1}")
+launch=(srun --kill-on-bad-exit --wait=0 --cpus-per-task="${SLURM_CPUS_PER_TASK:-2}")
 
 mkdir -p "$out"
 mergewise version | tee "$out/version.txt"

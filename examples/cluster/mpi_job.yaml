@@ -16,7 +16,7 @@ spec:
           containers:
             - name: mpi
               image: registry.example.com/mergewise
-              command: [mpirun, --allow-run-as-root, -n, "4", mergewise, run, cluster, --rendezvous, "file:meet"]
+              command: [mpirun, --allow-run-as-root, -n, "4", --bind-to, none, mergewise, run, cluster, --rendezvous, "file:meet"]
               workingDir: /bench
               volumeMounts: [{name: bench, mountPath: /bench}]
           volumes: [{name: bench, persistentVolumeClaim: {claimName: bench}}]
@@ -27,7 +27,7 @@ spec:
           containers:
             - name: mpi
               image: registry.example.com/mergewise
-              resources: {limits: {nvidia.com/gpu: "1"}}
+              resources: {requests: {cpu: "2"}, limits: {nvidia.com/gpu: "1"}}
               workingDir: /bench
               volumeMounts: [{name: bench, mountPath: /bench}]
           volumes: [{name: bench, persistentVolumeClaim: {claimName: bench}}]

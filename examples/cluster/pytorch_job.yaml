@@ -16,7 +16,7 @@ spec:
               image: registry.example.com/mergewise
               # Pods may start minutes apart while their hosts fetch the image.
               command: [mergewise, run, cluster, --timeout, 10m]
-              resources: {limits: {nvidia.com/gpu: "1"}}
+              resources: {requests: {cpu: "2"}, limits: {nvidia.com/gpu: "1"}}
               workingDir: /bench
               volumeMounts: [{name: bench, mountPath: /bench}]
           volumes: [{name: bench, persistentVolumeClaim: {claimName: bench}}]

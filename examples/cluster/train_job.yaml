@@ -10,7 +10,7 @@ spec:
     image: registry.example.com/mergewise
     numNodes: 2
     numProcPerNode: 2
-    resourcesPerNode: {limits: {nvidia.com/gpu: 2}}
+    resourcesPerNode: {requests: {cpu: 4}, limits: {nvidia.com/gpu: 2}}
     command: [torchrun, --no-python, mergewise, run, cluster, --out, /bench/out]
   runtimePatches:
     - manager: example.com/mergewise

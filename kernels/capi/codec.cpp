@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kernels/capi/codec.hpp"
 
+#include "bench/core/alignment.hpp"
+
 #include <algorithm>
 
 namespace mergewise::capi {
@@ -48,12 +50,9 @@ Codec::Codec(const CompressorSpec& spec, std::uint32_t ranks,
 
 MwFormat Codec::format(std::uint32_t iteration) const {
   const Compressor& compressor = backend_->compressor();
-  return {trailer_at(iteration) + trailer_bytes(),
-          scratch_bytes_,
-          shared_scratch_bytes_,
-          layout_.size(),
-          compressor.state_floats(),
-          number_of(compressor.summed_as())};
+  return {message_bytes(iteration),  scratch_bytes_,
+          shared_scratch_bytes_,     layout_.size(),
+          compressor.state_floats(), number_of(compressor.summed_as())};
 }
 
 void Codec::compress(const MwCall& call) {
@@ -87,7 +86,7 @@ void Codec::decompress(const MwCall& call) {
   const Compressor& compressor = backend_->compressor();
   const CompressStep step{call.iteration, 0, ranks_};
   const std::uint64_t trailer = trailer_at(call.iteration);
-  const std::uint64_t stride = trailer + trailer_bytes();
+  const std::uint64_t stride = message_bytes(call.iteration);
   const std::uint64_t messages = compressor.summed_as() ? 1 : ranks_;
   const std::uint64_t sizes_of_part = compressor.has_variable_size() ? ranks_ : 0;
   auto* const overall = at_byte<CompressStats>(call.scratch, stats_at_);
@@ -121,7 +120,9 @@ std::uint64_t Codec::trailer_at(std::uint32_t iteration) const {
   return bytes;
 }
 
-std::uint64_t Codec::trailer_bytes() const { return kWordBytes * (1 + varying_parts()); }
+std::uint64_t Codec::message_bytes(std::uint32_t iteration) const {
+  return padded(trailer_at(iteration) + kWordBytes * (1 + varying_parts()), kCollectiveAlignment);
+}
 
 void Codec::bind_workspace(const MwCall& call, const Part& part, std::span<std::byte> scratch) {
   backend_->set_workspace(

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Encodes the tensors of a bucket as one message for the C interface, and decodes the ranks'
 // messages. A part is the whole bucket or one tensor. The message has the compressor's output for
-// each part, padded to 8 bytes, and then a trailer.
+// each part, padded to 8 bytes, and then a trailer. The whole is padded to 16 bytes.
 #pragma once
 
 #include "kernels/capi/device_backend.hpp"
@@ -36,7 +36,7 @@ class Codec {
   [[nodiscard]] std::uint64_t part_bytes(const Part& part, std::uint32_t iteration) const;
   [[nodiscard]] std::uint64_t varying_parts() const;
   [[nodiscard]] std::uint64_t trailer_at(std::uint32_t iteration) const;
-  [[nodiscard]] std::uint64_t trailer_bytes() const;
+  [[nodiscard]] std::uint64_t message_bytes(std::uint32_t iteration) const;
   void bind_workspace(const MwCall& call, const Part& part, std::span<std::byte> scratch = {});
 
   std::unique_ptr<DeviceBackend> backend_;

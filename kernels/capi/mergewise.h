@@ -14,7 +14,7 @@ extern "C" {
 struct MwCodec;
 
 struct MwFormat {
-  uint64_t message_bytes;  ///< for the requested iteration; a multiple of 8
+  uint64_t message_bytes;  ///< for the requested iteration; a multiple of 16
   uint64_t scratch_bytes;
   uint64_t shared_scratch_bytes;
   uint64_t layout_bytes;  ///< of mw_layout()

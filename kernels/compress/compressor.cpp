@@ -50,7 +50,7 @@ void Compressor::decompress(const BucketLayout& bucket, const CompressStep& step
   const std::uint64_t full = message_bytes(bucket);
   if (stride == 0) stride = full;
   const std::uint64_t last = message_bytes_in(bucket, step.iteration);
-  MERGEWISE_CHECK(stride == full || (stride >= last && parts() == 1), "messages that overlap");
+  MERGEWISE_CHECK(stride >= (parts() == 1 ? last : full), "messages that overlap");
   MERGEWISE_CHECK(received.size() >= stride * (summed_as() ? 0 : step.ranks - 1) + last,
                   "a message is missing");
   MERGEWISE_CHECK(bytes.size() == (has_variable_size() ? step.ranks : 0),

@@ -68,7 +68,8 @@ class Compressor {
   /// `received` is the sum, or the messages in rank order, message_bytes() apart. If messages have
   /// several parts, it has all ranks' first parts and then their second parts. `bytes` has each
   /// rank's message size if sizes vary, and is otherwise empty. A non-zero `stride` overrides the
-  /// distance between messages of one part.
+  /// distance between messages. Two parts are then each half of it, and the second was sent from
+  /// the last multiple of kCollectiveAlignment in the message at or before its start.
   void decompress(const BucketLayout& bucket, const CompressStep& step,
                   std::span<const std::byte> received, std::span<const std::uint64_t> bytes,
                   std::span<float> mean, std::uint64_t stride = 0) const;

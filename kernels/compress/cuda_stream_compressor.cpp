@@ -32,7 +32,7 @@ class CudaStreamCompressor final : public StreamCompressor {
   void decompress(MessageBuffers& bucket, const CompressStep& step, Stream& stream) override {
     work_on(stream, [&](Compressor& compressor) {
       compressor.decompress(bucket.layout, step, bucket.received, bucket.received_bytes,
-                            bucket.mean);
+                            bucket.mean, bucket.stride);
       if (bucket.halves) {
         enqueue_narrowing(bucket.halves->dtype, bucket.mean, bucket.halves->mean, queue_);
       }

@@ -35,7 +35,7 @@ class HostStreamCompressor final : public StreamCompressor {
       // The collective failed, and the communication stream reports the error.
       if (!bucket.arrived) return;
       compressor_->decompress(bucket.layout, step, bucket.received, bucket.received_bytes,
-                              bucket.mean);
+                              bucket.mean, bucket.stride);
       if (bucket.halves) narrow(bucket.halves->dtype, bucket.mean, bucket.halves->mean);
     });
   }

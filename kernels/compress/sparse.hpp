@@ -3,6 +3,7 @@
 // elements within the bucket, followed by their values.
 #pragma once
 
+#include "bench/core/alignment.hpp"
 #include "kernels/compress/arguments.hpp"
 #include "kernels/primitives/sparse_entries.hpp"
 
@@ -46,9 +47,10 @@ struct FullMessages {
     // The cast is safe, because the entries are only read.
     auto* const bytes = const_cast<std::byte*>(messages);
     const std::uint64_t indices = index_bytes(n) * entries;
-    const std::uint64_t values = sizeof(float) * entries;
     if (parts == 1) return entries_at(bytes + rank * stride, n, entries);
-    return {bytes + rank * indices, bytes + ranks * indices + rank * values, index_bytes(n)};
+    const std::uint64_t part = stride / 2;
+    const std::uint64_t lead = part == indices ? 0 : indices % kCollectiveAlignment;
+    return {bytes + rank * part, bytes + (ranks + rank) * part + lead, index_bytes(n)};
   }
 };
 

@@ -36,6 +36,9 @@ struct MessageBuffers {
   /// gradient into it, and decompress() rounds the mean from it.
   std::optional<HalfBuffers> halves{};
 
+  std::uint64_t stride =
+      0;  ///< of padded messages in `received`, as Compressor::decompress() takes it
+
   /// Sets `gradient`, `mean` and `halves` for elements of type `dtype`. 16-bit types need one float
   /// per element in `wide`, which all buckets of one stream may share.
   void place(DType dtype, const std::byte* from, std::byte* to, std::byte* wide) {

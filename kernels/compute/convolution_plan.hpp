@@ -2,6 +2,7 @@
 // Places the tensors of a convolution in the input and output buffers that all layers share.
 #pragma once
 
+#include "bench/core/dtype.hpp"
 #include "kernels/compute/gemm_plan.hpp"
 
 #include <cstdint>
@@ -21,7 +22,12 @@ struct ConvolutionPlan {
   Bytes workspace;  ///< the most that an algorithm may use
 };
 
-/// Plans the layers as GEMMs for a GPU. With `cudnn`, its buffers also suffice for cuDNN.
-[[nodiscard]] GemmPlan make_gpu_plan(const std::vector<LayerWork>& layers, bool cudnn);
+inline constexpr Bytes kCublasWorkspace = Bytes{32} << 20;  ///< NVIDIA's advice for Hopper
+
+/// Plans the layers as GEMMs for a GPU. With `cudnn`, its buffers also suffice for cuDNN. Their
+/// sizes count floats, each of which holds two elements if `stored` has 16 bits.
+[[nodiscard]] GemmPlan make_gpu_plan(const std::vector<LayerWork>& layers, bool cudnn,
+                                     DType stored = DType::kFloat32,
+                                     std::int64_t min_rows = kMinGpuRows);
 
 }  // namespace mergewise

@@ -28,11 +28,16 @@ struct SweepPart {
   std::int64_t read = 0;
   std::int64_t written = 0;
   std::int64_t floats = 0;
+  std::int64_t done = 0;  ///< the floats of all earlier parts
 };
 
-/// Returns the longest contiguous part that begins after `done` < sweep.floats floats.
-MERGEWISE_HD inline SweepPart sweep_part(const MemorySweep& sweep, std::int64_t done) {
-  SweepPart part{done % sweep.read_period, done % sweep.written_period, sweep.floats - done};
+/// Returns the longest contiguous part after `last`, or the first one. After the end it is empty.
+/// It does not divide, because a GPU needs about a hundred instructions for that.
+MERGEWISE_HD inline SweepPart next_part(const MemorySweep& sweep, const SweepPart& last = {}) {
+  const std::int64_t done = last.done + last.floats;
+  SweepPart part{last.read + last.floats, last.written + last.floats, sweep.floats - done, done};
+  if (part.read == sweep.read_period) part.read = 0;
+  if (part.written == sweep.written_period) part.written = 0;
   const std::int64_t to_read = sweep.read_period - part.read;
   const std::int64_t to_write = sweep.written_period - part.written;
   if (part.floats > to_read) part.floats = to_read;

@@ -13,7 +13,8 @@ void run_gemm(const GemmCall& gemm, const float* inputs, float* outputs) {
   const auto order = [](const Operand& operand) {
     return operand.transposed ? CblasTrans : CblasNoTrans;
   };
-  for (std::int64_t i = 0; i < gemm.count; ++i) {
+  for (std::int64_t done = 0; done < gemm.count; ++done) {
+    const std::int64_t i = done % gemm.stored();
     for (std::int64_t row = 0; row < gemm.m; row += gemm.block_rows) {
       const BlasCall call = gemm.block(row);
       openblas().sgemm(CblasRowMajor, order(call.a), order(call.b), call.rows, call.columns,
@@ -43,12 +44,10 @@ void scatter_add(const TableLookup& lookup, const float* rows, float* table) {
 
 // Not a plain copy: the compiler would call memcpy, whose streaming stores move fewer bytes.
 void sweep_memory(const MemorySweep& sweep, const float* inputs, float* outputs) {
-  for (std::int64_t done = 0; done < sweep.floats;) {
-    const SweepPart part = sweep_part(sweep, done);
+  for (SweepPart part = next_part(sweep); part.floats > 0; part = next_part(sweep, part)) {
     const float* from = inputs + part.read;
     float* to = outputs + part.written;
     for (std::int64_t i = 0; i < part.floats; ++i) to[i] = 0.5F * from[i];
-    done += part.floats;
   }
 }
 

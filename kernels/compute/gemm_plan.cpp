@@ -29,7 +29,7 @@ std::int64_t aligned(std::int64_t place) {
   return (place + kAlignment - 1) / kAlignment * kAlignment;
 }
 
-// The end offset of each operand, over all `count` GEMMs.
+// The end offset of each operand, over all stored GEMMs.
 struct Ends {
   std::int64_t x = 0;
   std::int64_t w = 0;
@@ -37,8 +37,9 @@ struct Ends {
 };
 
 Ends ends_of(const GemmCall& call) {
-  return {floats(call.x_floats(), call.count), call.w_begin + floats(call.w_floats(), call.count),
-          call.y_begin + floats(call.y_floats(), call.count)};
+  return {floats(call.x_floats(), call.stored()),
+          call.w_begin + floats(call.w_floats(), call.stored()),
+          call.y_begin + floats(call.y_floats(), call.stored())};
 }
 
 GemmCall make_gemm_call(const LayerWork& work, const Gemm& gemm, std::int64_t min_rows) {
@@ -56,6 +57,12 @@ GemmCall make_gemm_call(const LayerWork& work, const Gemm& gemm, std::int64_t mi
   call.count = gemm.count;
   const std::int64_t stored_rows = work.input_elements / gemm.count / gemm.k;
   call.block_rows = static_cast<int>(std::min(gemm.m, std::max(stored_rows, min_rows)));
+  if (work.kind == LayerKind::kAttention) {
+    // A fused attention never stores the scores of all heads. This many fill any GPU.
+    constexpr std::int64_t kStoredScores = std::int64_t{1} << 26;
+    call.reused = std::clamp<std::int64_t>(
+        kStoredScores / std::max(call.x_floats(), call.y_floats()), 1, call.count);
+  }
   return call;
 }
 

@@ -55,6 +55,10 @@ struct GemmCall {
   /// The matrix that the role writes is in the outputs, and the other two are in the inputs.
   std::int64_t w_begin = 0;
   std::int64_t y_begin = 0;
+  /// If this is positive, only that many GEMMs of the batch have matrices, which the others reuse.
+  std::int64_t reused = 0;
+
+  [[nodiscard]] std::int64_t stored() const { return reused > 0 ? reused : count; }
   [[nodiscard]] double flops() const;  ///< 2 m n k count
   /// Returns the call for the block that begins at `row`, a multiple of block_rows below m.
   [[nodiscard]] BlasCall block(std::int64_t row) const;

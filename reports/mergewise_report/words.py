@@ -14,6 +14,7 @@ FLAGS = {
     "throttled": "GPU throttled",
     "faster_than_eager": "computes far faster than eager PyTorch",
     "oversubscribed": "more threads than CPUs",
+    "host_bound": "GPU waited for its host",
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",
     "drift": "time drifted",
@@ -359,6 +360,11 @@ def _flag_banners(result):
         "oversubscribed": (
             "More threads than CPUs",
             "The ranks competed for CPUs. Times are longer and noisier than with a CPU for each thread.",
+        ),
+        "host_bound": (
+            "The GPU waited for its host",
+            "Enqueueing a step took about as long as the step, so the host set the pace. That wait hides no "
+            "communication. Use a larger batch or CUDA graphs, and give each rank two CPUs.",
         ),
         "machine_bound": (
             "Machine-bound",

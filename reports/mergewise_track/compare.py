@@ -63,11 +63,15 @@ def _pairs(
     base: list[Measurement], new: list[Measurement]
 ) -> Iterator[tuple[str, list[Measurement], list[Measurement]]]:
     olds, news = by_case(base), by_case(new)
-    # An unpaired case is paired with one that differs only in ranks, to report it as not comparable, not missing.
+    # An unpaired case is paired with one that differs only in ranks, or in a batch that a release changed.
+    # It is then reported as not comparable, not missing.
     spare: dict[str, list[str]] = {}
-    for name in news:
+    old_names = set(map(without_ranks, olds))
+    for name, measurements in news.items():
         if name not in olds:
-            spare.setdefault(without_ranks(name), []).append(name)
+            own = without_ranks(name)
+            earlier = None if own in old_names else release_changes.earlier_name(own, measurements[0].details)
+            spare.setdefault(earlier or own, []).append(name)
     for name, measurements in olds.items():
         others = [name] if name in news else spare.get(without_ranks(name))
         yield name, measurements, news.pop(others.pop(0)) if others else []
@@ -86,6 +90,8 @@ def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
 
 
 def _releases_differ(old: list[Measurement], new: list[Measurement]) -> release_changes.Change | None:
+    if new[0].details.earlier_batch and old[0].fields.get("batch") != new[0].fields.get("batch"):
+        return release_changes.BATCH_CHANGED
     runs = [(one.details, one.software) for one in old + new if one.value]
     return next(filter(None, (release_changes.change_between(*one, *other) for one, other in pairwise(runs))), None)
 

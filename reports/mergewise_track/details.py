@@ -26,6 +26,8 @@ class Details(Struct, frozen=True, omit_defaults=True):
     resolution: Amount = 0  # Values below this cannot be told apart.
     modeled: bool = False  # The run waited for layer times that its release of Mergewise estimated.
     planner: int = 1  # The latest method of `run` that changed how this case gets its plan.
+    work: int = 1  # The latest method that changed what a GPU executes for this case.
+    earlier_batch: int = 0  # The batch that the same shipped config had in earlier releases, if that was another.
 
 
 NO_DETAILS = Details()
@@ -59,4 +61,5 @@ def pooled(runs: Sequence[Details]) -> Details:
                    any(run.pinned for run in runs), median(computes) if computes else None,
                    tuple(sorted({flag for run in runs for flag in run.distrust})),
                    resolution=max(run.resolution for run in runs), modeled=all(run.modeled for run in runs),
-                   planner=max(run.planner for run in runs))
+                   planner=max(run.planner for run in runs), work=max(run.work for run in runs),
+                   earlier_batch=max(run.earlier_batch for run in runs))

@@ -2,6 +2,7 @@
 """Detects that two releases of Mergewise gave one case different work, which is no regression."""
 
 import math
+import re
 from typing import NamedTuple
 
 from mergewise_track.cases import Fields, value_text
@@ -18,9 +19,18 @@ class Change(NamedTuple):
 
 
 PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
+WORK_CHANGED = Change("a release of Mergewise changed the work on the GPU")
+BATCH_CHANGED = Change("a release of Mergewise raised its batch in the config `cluster`")
+
+
+def earlier_name(name: str, details: Details) -> str | None:
+    """Returns the name that a case had before a release changed its batch."""
+    return re.sub(r", batch \d+", f", batch {details.earlier_batch}", name) if details.earlier_batch else None
 
 
 def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> Change | None:
+    if old.work != new.work:
+        return WORK_CHANGED
     if layers := _layer_times(old, old_software, new, new_software):
         return Change(layers)
     return PLANNER_CHANGED if old.planner != new.planner and old.plans.keys() != new.plans.keys() else None

@@ -44,7 +44,11 @@ class WatchedGloo : public Communicator {
   [[nodiscard]] int size() const override { return gloo_->size(); }
   void all_reduce(std::byte*, std::size_t, DType, Stream&) override { FAIL(); }
   void reduce_scatter(std::byte*, std::size_t, DType, Stream&) override { FAIL(); }
-  void all_gather(const std::byte*, std::size_t, std::byte*, Stream&) override { FAIL(); }
+  // Only the verification calls this, for the digests of its reference.
+  void all_gather(const std::byte* mine, std::size_t bytes, std::byte* all,
+                  Stream& stream) override {
+    gloo_->all_gather(mine, bytes, all, stream);
+  }
   void all_gather_counted(const std::byte*, const std::uint64_t*, std::size_t, std::byte*,
                           std::uint64_t*, Stream&) override {
     FAIL();

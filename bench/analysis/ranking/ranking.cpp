@@ -176,6 +176,18 @@ std::string eager_note(const CaseRecord& record) {
       human_time(record.compute_alone_ns.value_or(0)), human_time(record.compute->eager_ns));
 }
 
+std::string host_note(const std::vector<CaseRecord>& job) {
+  const auto bound = std::ranges::find_if(job, [](const CaseRecord& record) {
+    return std::ranges::count(record.flags, kHostBoundFlag) > 0;
+  });
+  if (bound == job.end() || !bound->enqueue_ns || why_untimed(bound->flags)) return "";
+  return fmt::format(
+      "Note: in the cases marked {}, the GPU waited for its host, which needs {} to enqueue a step "
+      "of {}. "
+      "Use a larger batch or `graphs: true`, and give each rank two CPUs.\n",
+      kHostBoundFlag, human_time(*bound->enqueue_ns), bound->strategy);
+}
+
 std::string set_notes(const CaseRecord& record) {
   return (record.compute ? compute_text(*record.compute) + "\n" : "") + eager_note(record) +
          (sends_nothing(record.flags) ? fmt::format("Note: {}.\n", kOneRankText) : "");
@@ -202,7 +214,7 @@ std::string job_text(std::vector<CaseRecord> job, const std::vector<std::string>
     title += ", compressor " + job[0].compressor;
     if (!job[0].topology.empty()) title += ", " + job[0].topology + " exchange";
   }
-  std::vector<std::string> notes{set_notes(job[0])};
+  std::vector<std::string> notes{set_notes(job[0]), host_note(job)};
   for (auto begin = job.begin(); begin != job.end();) {
     const auto end = std::find_if(begin, job.end(),
                                   [&](const CaseRecord& one) { return !same_set(one, *begin); });

@@ -15,8 +15,8 @@ namespace mergewise {
 namespace {
 
 // These result flags mean that a real cluster would show other numbers.
-constexpr const char* kDistrusted[] = {"oversubscribed", "link_emulated", "few_samples", "drift",
-                                       "machine_bound"};
+constexpr const char* kDistrusted[] = {"oversubscribed", "link_emulated", "few_samples",
+                                       "drift",          "machine_bound", "host_bound"};
 
 // Returns the fraction by which `slow` takes longer than `fast`, or nothing if either has too few
 // samples.

@@ -127,6 +127,7 @@ std::string meaning_of(const std::string& flag) {
       {"few_samples", "a plan was measured over fewer than 10 iterations: raise --budget"},
       {"drift", "a plan's iteration time rose or fell while it was measured"},
       {"machine_bound", "this machine, not the emulated link, determined the iteration time"},
+      {"host_bound", "a plan's GPU waited for the host to launch its work: use a larger batch"},
       {"one_host", "all ranks ran on this host, so nothing went over a network"}};
   return kMeanings.at(flag);
 }

@@ -44,6 +44,8 @@ class PlacedRanks : public ControlPlane {
   /// Returns how many chosen ranks share this rank's CPUs and memory, whatever their host names
   /// are.
   [[nodiscard]] int chosen_on_this_machine() const;
+  /// Identifies this rank's machine, whose containers share its CPUs and memory.
+  [[nodiscard]] const std::string& machine() const { return machines_[all_.rank()]; }
 
   [[nodiscard]] int rank() const override { return rank_; }
   [[nodiscard]] int size() const override { return all_.size(); }

@@ -91,6 +91,9 @@ std::optional<std::string> note_without_srun(const std::vector<std::string>& wor
   // waits.
   const bool in_step = inside_srun(environment);
   std::string line = in_step ? "srun --overlap" : "srun";
+  // A step cannot get more CPUs than its job has, and some versions of srun do not inherit them.
+  if (const auto cpus = environment("SLURM_CPUS_PER_TASK"))
+    line += " --cpus-per-task=" + shell_word(*cpus);
   for (std::size_t i = 0; i < words.size(); ++i) {
     // These options start local ranks, and are rejected under a launcher.
     const std::string option = words[i].substr(0, words[i].find('='));

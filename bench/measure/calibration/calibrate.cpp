@@ -26,9 +26,13 @@ Bytes bytes_for_each(Collective collective, const Communicator& communicator) {
 detail::Operation operation_of(Collective collective, Communicator& communicator, std::byte* data,
                                DType dtype, Stream& stream) {
   return [collective, &communicator, data, dtype, &stream](Bytes bytes) {
-    const auto count =
-        static_cast<std::size_t>(bytes / size_of(dtype) * bytes_for_each(collective, communicator));
-    enqueue(collective, communicator, data + detail::bytes_off(bytes, dtype), count, dtype, stream);
+    auto count = static_cast<std::size_t>(bytes / size_of(dtype));
+    if (collective == Collective::kAllGather) {
+      count = padded_to(count, communicator.aligned_elements(dtype)) *
+              static_cast<std::size_t>(communicator.shards());
+    }
+    const Bytes offset = communicator.alignment() > 1 ? 0 : detail::bytes_off(bytes, dtype);
+    enqueue(collective, communicator, data + offset, count, dtype, stream);
   };
 }
 
@@ -39,12 +43,13 @@ MeasuredCosts calibrate_all_to_all(ControlPlane& control, Device& device,
   const int ranks = communicator.size();
   std::map<Bytes, std::vector<PeerBytes>> peers;
   for (const Bytes bytes : settings.sizes) {
-    const std::size_t each = shard_of(static_cast<std::size_t>(bytes), 0, ranks).count;
+    const std::size_t each =
+        full_shard(static_cast<std::size_t>(bytes), ranks, communicator.alignment());
     for (std::size_t peer = 0; peer < static_cast<std::size_t>(ranks); ++peer) {
       peers[bytes].push_back({{peer * each, each}, {peer * each, each}});
     }
   }
-  const Bytes room = peers.rbegin()->first + ranks;
+  const Bytes room = peers.rbegin()->first + ranks * static_cast<Bytes>(communicator.alignment());
   // The replay's messages lie in ordinary buffers too, and not in the communicator's.
   const auto from = device.allocate(room);
   const auto to = device.allocate(room);
@@ -98,12 +103,15 @@ MeasuredCosts calibrate_collective(ControlPlane& control, Device* device,
   settings.aligns_ranks = true;
   if (settings.sizes.empty()) return {};
   if (communicator == nullptr) return detail::Calibrator(control, settings).run();
+  settings.prepare = [communicator](std::size_t operations) { communicator->reserve(operations); };
   if (collective == Collective::kAllToAll) {
     return calibrate_all_to_all(control, *device, *communicator, settings);
   }
   const Bytes largest = *std::max_element(settings.sizes.begin(), settings.sizes.end());
-  const auto buffer = communicator->allocate(
-      *device, largest * bytes_for_each(collective, *communicator) + kElement);
+  const auto buffer =
+      communicator->allocate(*device, (largest + static_cast<Bytes>(communicator->alignment())) *
+                                              bytes_for_each(collective, *communicator) +
+                                          kElement);
   const auto stream = device->create_stream(StreamRole::kCommunication);
   const auto operation =
       operation_of(collective, *communicator, buffer->data(), settings.dtype, *stream);

@@ -49,6 +49,8 @@ struct CalibrationSettings {
   /// The operation is a collective, so the smallest size runs untimed before each measurement. The
   /// functions that time collectives set this.
   bool aligns_ranks = false;
+  /// Is called before a measurement, with a bound on its operations. It may be empty.
+  std::function<void(std::size_t)> prepare{};
   std::function<bool()> stop_requested;
   /// If set, every rank calls this before each measurement. Round -1 is the initial trial of the
   /// sizes, in ascending order.

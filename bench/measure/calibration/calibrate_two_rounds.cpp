@@ -21,7 +21,10 @@ class RoundsLoad {
  public:
   RoundsLoad(Device& device, Communicator& communicator, BlockCompressor& compressor,
              const Topology& topology, const CalibrationSettings& settings)
-      : device_(device), stages_(stages_of(topology)), dtype_(settings.dtype) {
+      : device_(device),
+        stages_(stages_of(topology)),
+        dtype_(settings.dtype),
+        aligned_(communicator.alignment() > 1) {
     const Topology flat = flat_topology(communicator.size());
     std::size_t message = 0;
     std::size_t slices = 0;
@@ -73,7 +76,7 @@ class RoundsLoad {
   };
 
   [[nodiscard]] RoundBuffers buffers(Bytes bytes) const {
-    const Bytes off = detail::bytes_off(bytes, dtype_);
+    const Bytes off = aligned_ ? 0 : detail::bytes_off(bytes, dtype_);
     return {gradient_->data() + off, mean_->data() + off, output_->data(), shares_->data(),
             slices_->data()};
   }
@@ -94,6 +97,7 @@ class RoundsLoad {
   Device& device_;
   std::span<const Stage> stages_;
   DType dtype_;
+  bool aligned_;  // as the replay's buckets are on this communicator
   std::uint32_t step_ = 0;
   std::map<Bytes, Bucket> buckets_;
   std::unique_ptr<Buffer> gradient_;

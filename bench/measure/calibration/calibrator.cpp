@@ -164,6 +164,7 @@ void Calibrator::measure_round(int round) {
 std::vector<double> Calibrator::time_locally(Bytes bytes, CostVariant variant, int repetitions) {
   const bool isolated = variant == CostVariant::kIsolated;
   std::vector<double> times;
+  if (settings_.prepare) settings_.prepare(2 * static_cast<std::size_t>(repetitions));
   for (int part = 0; part < (isolated ? repetitions : 1); ++part) {
     control_.barrier();
     if (stream_ == nullptr) continue;

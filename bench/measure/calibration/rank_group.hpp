@@ -22,6 +22,7 @@ struct RankGroup {
   std::vector<Calibration> calibrations;              ///< one for each operation and variant
   DType grad_dtype = DType::kFloat32;                 ///< the dtype of all calibrations
   HostList hosts{};
+  bool oversubscribed = false;  ///< Some ranks have fewer CPUs than they need.
   LinkSurvey neighbours{};
   std::vector<std::string> places{""};  ///< by running rank; equal for the ranks of one host
 

@@ -3,6 +3,7 @@
 
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
+#include "bench/measure/cluster_check/cpu_need.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/cpu_info.hpp"
 
@@ -145,61 +146,45 @@ void add_difference(std::vector<Finding>& findings, const UniformProperty& prope
                       property.remedy});
 }
 
-// Finds the sets of ranks on one machine that have fewer cores than ranks. The result maps the
-// cores to the ranks.
-std::map<std::vector<int>, std::vector<int>> oversubscribed_ranks(const std::vector<int>& machine,
-                                                                  const std::vector<json>& ranks) {
-  std::map<int, std::vector<int>> allowed;
-  std::set<std::vector<int>> masks;
-  std::set<int> all;
-  for (const int rank : machine) {
-    allowed[rank] = ranks[static_cast<std::size_t>(rank)].at("processors").get<std::vector<int>>();
-    if (allowed[rank].empty()) return {};  // The kernel did not say.
-    masks.insert(allowed[rank]);
-    all.insert(allowed[rank].begin(), allowed[rank].end());
-  }
-  if (all.size() < machine.size()) return {{{all.begin(), all.end()}, machine}};
-  std::map<std::vector<int>, std::vector<int>> by_cores;
-  for (const std::vector<int>& mask : masks) {
-    std::vector<int> within;
-    for (const auto& [rank, own] : allowed) {
-      if (std::includes(mask.begin(), mask.end(), own.begin(), own.end())) within.push_back(rank);
-    }
-    if (within.size() > mask.size()) by_cores[mask] = within;
-  }
-  return by_cores;
-}
-
-// Containers on one machine share its cores, whatever their host names are. A launcher binds ranks
-// in the same way on every machine, so one finding covers all of them.
-void add_shared_cores(std::vector<Finding>& findings, const std::vector<json>& ranks,
-                      const HostList& hosts) {
-  std::map<std::string, std::vector<int>> machines;
+std::vector<RankCpus> cpus_of(const std::vector<json>& ranks, const HostList& hosts) {
+  std::vector<RankCpus> cpus;
   for (std::size_t rank = 0; rank < ranks.size(); ++rank) {
     const std::string boot = fact_text(ranks[rank], "/boot_id");
-    machines[boot.empty() ? hosts.name_of_rank(rank) : boot].push_back(static_cast<int>(rank));
+    cpus.push_back({boot.empty() ? hosts.name_of_rank(rank) : boot, hosts.name_of_rank(rank),
+                    ranks[rank].at("processors"),
+                    fact(ranks[rank], "/environment/processor/allowed")});
   }
-  std::map<std::vector<int>, std::vector<int>> processors_of;
+  return cpus;
+}
+
+// A launcher binds ranks in the same way on every machine, so one finding covers all of them. It
+// fails the check only if ranks are bound to less than one core each.
+void add_shared_cores(std::vector<Finding>& findings, const std::vector<json>& ranks,
+                      const HostList& hosts) {
+  const int each = cpus_per_rank(!fact(ranks.front(), "/environment/gpu/name").is_null());
+  const std::vector<RankCpus> cpus = cpus_of(ranks, hosts);
+  std::vector<CpuShortage> shortages = cpu_shortages(cpus, 1);
+  const bool must_fix = std::ranges::any_of(
+      shortages, [](const CpuShortage& one) { return one.ranks.size() > one.allowed.size(); });
+  if (!must_fix) shortages = cpu_shortages(cpus, each);
+  // A rank with one core of its own has another finding.
+  std::erase_if(shortages, [](const CpuShortage& one) { return one.ranks.size() == 1; });
+  if (shortages.empty()) return;
   std::set<int> affected;
-  for (const auto& [id, machine] : machines) {
-    for (const auto& [cpus, sharing] : oversubscribed_ranks(machine, ranks)) {
-      processors_of[sharing] = cpus;
-      affected.insert(sharing.begin(), sharing.end());
-    }
-  }
-  if (affected.empty()) return;
-  const auto& [sharing, cpus] = *processors_of.begin();
-  std::string text = fmt::format(
-      "{} on {} share {} ({})", format_ranks(sharing), join_names(hosts_of(sharing, hosts)),
-      counted(static_cast<std::int64_t>(cpus.size()), "core"), format_ranges(cpus));
+  for (const CpuShortage& one : shortages) affected.insert(one.ranks.begin(), one.ranks.end());
+  const auto& [sharing, allowed, usable] = shortages.front();
+  std::string text = fmt::format("{} on {} share {} ({})", format_ranks(sharing),
+                                 join_names(hosts_of(sharing, hosts)), counted(usable, "core"),
+                                 usable < std::ssize(allowed) ? "a quota" : format_ranges(allowed));
   if (affected.size() > sharing.size()) {
     text +=
         fmt::format(", and {} more ranks have too few as well", affected.size() - sharing.size());
   }
-  findings.push_back({"shared_processors", true,
+  findings.push_back({"shared_processors", must_fix,
                       hosts_of({affected.begin(), affected.end()}, hosts), text,
-                      "start fewer ranks there, or give each its own, for example by srun "
-                      "--cpus-per-task or mpirun --bind-to none"});
+                      fmt::format("start fewer ranks there, or give each {} of its own, for "
+                                  "example by srun --cpus-per-task={} or mpirun --bind-to none",
+                                  counted(each, "core"), each)});
 }
 
 void add_single_cores(std::vector<Finding>& findings, const std::vector<json>& ranks,
@@ -210,7 +195,7 @@ void add_single_cores(std::vector<Finding>& findings, const std::vector<json>& r
                       fmt::format("on {} a rank may use only one core, so compute and "
                                   "communication cannot overlap",
                                   join_names(hosts_of(bound, hosts))),
-                      "give each rank two or more, for example by srun --cpus-per-task or mpirun "
+                      "give each rank two or more, for example by srun --cpus-per-task=2 or mpirun "
                       "--bind-to none"});
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/cluster_check/pair_probe.hpp"
 
+#include "bench/core/alignment.hpp"
+
 #include <algorithm>
 #include <array>
 #include <limits>
@@ -21,7 +23,7 @@ class PairTimer {
   PairTimer(Device& device, Communicator& pair)
       : device_(device),
         pair_(pair),
-        slots_(device.allocate(4 * sizeof(std::uint64_t))),
+        slots_(device.allocate(3 * kCollectiveAlignment)),
         stream_(device.create_stream(StreamRole::kCommunication)) {}
 
   Nanoseconds ping() {
@@ -43,15 +45,15 @@ class PairTimer {
 
  private:
   // Slot 0 is this rank's contribution, and slots 1 and 2 receive those of both ranks.
-  std::uint64_t* number(int index) {
-    return reinterpret_cast<std::uint64_t*>(slots_->data()) + index;
+  std::uint64_t* number(std::size_t index) {
+    return reinterpret_cast<std::uint64_t*>(slots_->data() + index * kCollectiveAlignment);
   }
   std::byte* gathered() { return reinterpret_cast<std::byte*>(number(1)); }
   void put_number(std::int64_t value) {
     device_.upload(reinterpret_cast<const std::byte*>(&value), slots_->data(), sizeof value);
   }
   void exchange_numbers() {
-    pair_.all_gather(slots_->data(), sizeof(std::uint64_t), gathered(), *stream_);
+    pair_.all_gather(slots_->data(), kCollectiveAlignment, gathered(), *stream_);
     stream_->synchronize();
   }
 
@@ -60,9 +62,9 @@ class PairTimer {
   Nanoseconds agreed(Stamp mine) {
     put_number(mine);
     exchange_numbers();
-    std::array<Stamp, 2> both{};
+    std::array<std::array<Stamp, kCollectiveAlignment / sizeof(Stamp)>, 2> both{};
     device_.download(gathered(), reinterpret_cast<std::byte*>(both.data()), sizeof both);
-    return static_cast<Nanoseconds>(std::max<Stamp>(std::min(both[0], both[1]), 1));
+    return static_cast<Nanoseconds>(std::max<Stamp>(std::min(both[0][0], both[1][0]), 1));
   }
 
   Device& device_;

@@ -200,6 +200,7 @@ void add_times(json& out, const CaseRecord& record) {
   out["prediction_error"] = number(predicted / median - 1);
   out["compute_alone_ns"] = number(alone);
   out["communication_cost_ns"] = number(median - alone);
+  if (record.enqueue_ns) out["enqueue_ns"] = number(*record.enqueue_ns);
   out["tax_ns"] = number(record.tax_ns.value_or(kUnknown));
 }
 

@@ -32,7 +32,7 @@ inline constexpr const char* kResultSchema = "mergewise/result/1";
 
 /// Counts the releases that changed what a run plans or executes for the same config. Comparisons
 /// need it to tell such a change from a regression.
-inline constexpr int kResultMethod = 2;
+inline constexpr int kResultMethod = 3;
 /// In an NCCL sweep, this labels the cases that use the config's own `nccl` settings.
 inline constexpr const char* kUnswept = "unchanged";
 
@@ -167,6 +167,8 @@ struct CaseRecord {
   std::optional<Nanoseconds> compute_alone_ns;  ///< measured without communication
   /// The compute slowdown from overlap. It is null with simulated compute.
   std::optional<Nanoseconds> tax_ns;
+  /// On GPUs, the longest time that a rank's host thread needs to enqueue a step.
+  std::optional<Nanoseconds> enqueue_ns;
   std::optional<Breakdown> breakdown;
   std::optional<LaunchTimes> launches;  ///< only with CUDA graphs
   std::optional<Account> account;       ///< only with CUPTI's records

@@ -74,6 +74,7 @@ void read_measurements(CaseRecord& record, const json& document) {
   record.predicted_ns = optional_number(document, "predicted_ns");
   record.optimal_ns = optional_number(document, "optimal_ns");
   record.compute_alone_ns = optional_number(document, "compute_alone_ns");
+  if (document.contains("enqueue_ns")) record.enqueue_ns = optional_number(document, "enqueue_ns");
   record.tax_ns = optional_number(document, "tax_ns");
   if (const json& part = document.at("summary"); !part.is_null())
     record.summary = summary_from(part);

@@ -247,6 +247,7 @@ Outcome Steps::sums(int ranks) const {
   // NCCL hangs unless the GPU has room for the thread blocks of all ranks.
   const bool shared = gpus() == 1 && ranks > 1;
   if (shared) config["nccl"] = {{"max_ctas", 2}};
+  if (gpus() > 1) config["nccl_sweep"] = json::array({{{"register_buffers", true}}});
   if (machine_.emulated) config["strategies"] = {"single"};
   Outcome outcome = run_config(config, false);
   if (outcome.verdict != Verdict::kPassed) return outcome;

@@ -8,9 +8,8 @@
 #include "bench/measure/result/json_values.hpp"
 #include "bench/measure/session/budget.hpp"
 #include "bench/measure/session/case_set.hpp"
+#include "bench/measure/session/memory_need.hpp"
 #include "bench/measure/session/sweep.hpp"
-#include "bench/measure/session/workload_compute.hpp"
-#include "kernels/compute/convolution_plan.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -43,11 +42,13 @@ struct DryRun {
   std::optional<std::size_t> fitting_cases;
 };
 
+double assumed_gbps(const RunConfig& config) { return config.device == "cuda" ? 100 : 10; }
+
 // Whether a strategy can be planned depends on which costs exist, and not on their values. So
 // nominal costs can stand in for those that a run calibrates.
 CaseSet plan_without_calibrating(const RunConfig& config, const LoadedWorkload& loaded, int ranks,
                                  const ChoiceConfig& compressor) {
-  const RunConfig::Link link = config.link.value_or(RunConfig::Link{50, 10});
+  const RunConfig::Link link = config.link.value_or(RunConfig::Link{50, assumed_gbps(config)});
   const int costed = link.ranks > 0 ? link.ranks : ranks;
   const auto nominal = [&](Collective collective) {
     return CollectiveCost{
@@ -73,20 +74,24 @@ DryGroup dry_group(const RunConfig& config, const LoadedWorkload& loaded, int ra
   for (const PlannedStrategy& planned : set.strategies)
     group.strategies.push_back(planned.strategy);
   for (const SkippedStrategy& left : set.left_out) group.skipped.push_back(left.strategy.strategy);
-  const auto settings =
-      1 + std::count_if(config.nccl_sweep.begin(), config.nccl_sweep.end(),
-                        [&](const auto& nccl) { return can_be_swept(config, nccl, ranks); });
+  const std::int64_t settings = swept_settings(config, ranks);
   group.cases = group.strategies.size() * static_cast<std::size_t>(settings);
   for (const PlannedStrategy& planned : set.strategies)
     group.need_ns +=
         static_cast<double>(settings) * case_need(config, planned.planned.timeline.iteration_ns);
-  group.memory = settings * gradient_memory(config, loaded, {compressor}, ranks);
-  if (config.compute.mode == "gemm") {
-    const std::vector<LayerWork>& layers = loaded.workload.layers;
-    const bool cudnn = config.compute.convolutions == "cudnn";
-    group.memory +=
-        (config.device == "cuda" ? make_gpu_plan(layers, cudnn) : make_gemm_plan(layers)).memory();
+  Bytes bucket = 0;
+  const TimeModel model(set.profile);
+  for (const PlannedStrategy& planned : set.strategies) {
+    for (const Group& one : planned.planned.plan.groups)
+      bucket = std::max(bucket, model.bytes(one.begin, one.end));
   }
+  // With real GEMMs, compute alone takes its turns like a case.
+  if (config.compute.mode == "gemm")
+    group.need_ns += case_need(
+        config, config.accumulation * (loaded.workload.forward_ns + loaded.workload.backward_ns()));
+  const GradientMemory gradients = gradient_memory(config, loaded, compressor, ranks, bucket);
+  group.memory =
+      std::max(gradients.calibration, gradients.replay + layer_memory(config, loaded.workload));
   return group;
 }
 
@@ -150,7 +155,8 @@ std::string fitting_text(const RunConfig& config, const DryRun& run) {
       counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(*run.needed_ns),
       config.compute.mode == "gemm" ? "the layer times of " + config.compute.accelerator + " and "
                                     : "",
-      config.link ? "the emulated link" : "10 Gbit/s unless the costs are pinned");
+      config.link ? "the emulated link"
+                  : fmt::format("{} Gbit/s unless the costs are pinned", assumed_gbps(config)));
   return run.fitting_cases == run.cases ? text : text + ": raise --budget, or go on with --resume";
 }
 

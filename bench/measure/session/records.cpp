@@ -24,6 +24,9 @@ namespace {
 constexpr std::size_t kFewSamples = 10;
 // If overruns cost more of the step, the machine set the pace instead of the emulated link.
 constexpr double kMachineBound = 0.05;
+// A host that needs this share of the step to enqueue it cannot stay ahead of the GPU, because
+// launches are spread unevenly over a step.
+constexpr double kHostBound = 0.8;
 // The modeled layer times are often off by a quarter, so a smaller factor says nothing.
 constexpr double kEagerFactor = 1.5;
 
@@ -80,6 +83,8 @@ void set_flags(CaseRecord& record, const CaseSet& set, bool cut_short) {
   }
   if (!record.summary) return;
   if (record.summary->count < kFewSamples) record.flags.emplace_back("few_samples");
+  if (record.enqueue_ns > kHostBound * record.summary->median)
+    record.flags.emplace_back(kHostBoundFlag);
   if (record.link && record.link->overrun_ns > kMachineBound * record.summary->median) {
     record.flags.emplace_back("machine_bound");
   }
@@ -216,6 +221,7 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const BenchmarkRes
     count(*record.compression, set.spec, *measured.messages);
   record.breakdown = measured.breakdown;
   record.launches = measured.launches;
+  record.enqueue_ns = measured.enqueue_ns;
   record.account = measured.account;
   if (set.timed && record.account) record.account->tax_ns.reset();
   record.tax_ns = compute_slowdown(set, record);

@@ -9,11 +9,13 @@
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/measure/calibration/compression_error.hpp"
+#include "bench/measure/cluster_check/cpu_need.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/result/environment.hpp"
 #include "bench/measure/result/resume.hpp"
 #include "bench/measure/result/untimed.hpp"
 #include "bench/measure/session/measured_evaluator.hpp"
+#include "bench/measure/session/memory_need.hpp"
 #include "bench/measure/session/plan_sensitivity.hpp"
 #include "bench/measure/session/records.hpp"
 #include "bench/measure/session/stop_signals.hpp"
@@ -105,10 +107,12 @@ void Session::check_memory() {
     if (!takes_part(ranks)) continue;
     for (const LoadedWorkload& loaded : workloads_) {
       try {
-        backend_.check_memory(
-            timed_ ? no_work : loaded.workload.layers,
-            gradient_memory(config_, loaded, compressors_of(config_, loaded), ranks),
-            control_.chosen_on_this_machine());
+        for (const ChoiceConfig& compressor : compressors_of(config_, loaded)) {
+          const GradientMemory memory = gradient_memory(config_, loaded, compressor, ranks);
+          const int sharing = control_.chosen_on_this_machine();
+          backend_.check_memory(timed_ ? no_work : loaded.workload.layers, memory.replay, sharing);
+          backend_.check_memory(no_work, memory.calibration, sharing);
+        }
       } catch (const BackendError& error) {
         throw BackendError(fmt::format("workload '{}': {}", loaded.workload.name, error.what()));
       }
@@ -166,14 +170,19 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   // An emulated link always has one host, and its own flag says that no network was measured.
   if (!link_ && ranks > 1 && control_.chosen_share_a_host()) set.flags.emplace_back("one_host");
   if (group.ranks == 1) set.flags.emplace_back(kOneRankFlag);
-  if (oversubscribed()) set.flags.emplace_back("oversubscribed");
+  if (group.oversubscribed) set.flags.emplace_back("oversubscribed");
   return set;
 }
 
-// Communication occupies a core while it runs, and so do real GEMMs. Simulated compute does not.
-bool Session::oversubscribed() const {
-  const int threads_per_rank = 1 + (timed_ ? 0 : backend_.compute_threads());
-  return control_.chosen_on_this_machine() * threads_per_rank > usable_cpu_count();
+bool Session::oversubscribed(const HostList& hosts, int ranks) {
+  const auto all =
+      all_gather_json(control_, {control_.machine(), cpu_affinity(), usable_cpu_count()});
+  std::vector<RankCpus> cpus;
+  for (std::size_t rank = 0; rank < static_cast<std::size_t>(ranks); ++rank)
+    cpus.push_back({all[rank][0], hosts.name_of_rank(rank), all[rank][1], all[rank][2]});
+  return !cpu_shortages(cpus, cpus_per_rank(config_.device == "cuda",
+                                            timed_ ? 0 : backend_.compute_threads()))
+              .empty();
 }
 
 void Session::add_to_result(const CaseSet& set, const std::vector<Calibration>& calibrations) {
@@ -351,6 +360,7 @@ BenchmarkSettings Session::benchmark_settings(const RankGroup& group, std::size_
   settings.stop_requested = stop_requested;
   settings.graphs = config_.graphs;
   settings.real_compute = !timed_;
+  settings.watches_host = config_.device == "cuda";
   settings.interleave_compute_alone = !sweep_.empty();
   if (config_.activity) {
     settings.watch_activity = [this](Stream& compute, Stream& communication) {

@@ -91,7 +91,7 @@ class Session {
                                   const std::vector<ChoiceConfig>& strategies);
   [[nodiscard]] BenchmarkSettings benchmark_settings(const RankGroup& group,
                                                      std::size_t cases) const;
-  [[nodiscard]] bool oversubscribed() const;
+  [[nodiscard]] bool oversubscribed(const HostList& hosts, int ranks);
   [[nodiscard]] bool takes_part(int ranks) const { return control_.rank() < ranks; }
   [[nodiscard]] std::size_t block() const;
   // The current set may use the first, and should take the second.

@@ -34,6 +34,7 @@ bool Session::prepare_group(int ranks) {
   sweep_.clear();
   group.connection = connect(gpu_options(config_).nccl);
   group.hosts = list_hosts(control_, ranks);
+  group.oversubscribed = oversubscribed(group.hosts, ranks);
   group.places = control_.chosen_places();
   group.neighbours = survey_neighbours(control_, backend_, network_, group.hosts, group.connection,
                                        calibration_share(1), stop_requested);
@@ -117,9 +118,7 @@ bool Session::calibrate_collectives(RankGroup& group, Bytes largest,
                                     const std::vector<Collective>& wanted, std::size_t parts) {
   std::unique_ptr<Compute> load;
   if (!timed_ && !wanted.empty() && group.communicator() != nullptr) {
-    LoadSize size = config_.device == "cpu" ? LoadSize::kCpu : LoadSize::kGpu;
-    if (why_untimed(group.connection.flags)) size = LoadSize::kTiny;
-    const BackgroundLoad work = background_load(size);
+    const BackgroundLoad work = load_for(config_.device, group.connection);
     load = backend_.make_real_compute(work.layers, work.backward_layers);
   }
   for (const Collective collective : wanted) {

@@ -57,4 +57,10 @@ std::vector<Replay> add_swept_cases(
   return replays;
 }
 
+std::int64_t swept_settings(const RunConfig& config, int ranks) {
+  return 1 + std::ranges::count_if(config.nccl_sweep, [&](const auto& nccl) {
+           return can_be_swept(config, nccl, ranks);
+         });
+}
+
 }  // namespace mergewise

@@ -48,4 +48,7 @@ struct Replay {
     CaseSet& set, const std::vector<SweptConnection>& sweep,
     const std::function<Replay(Communicator*, const RunConfig::Nccl&)>& replay_over);
 
+/// Returns how many settings of NCCL are measured, with the unchanged one.
+[[nodiscard]] std::int64_t swept_settings(const RunConfig& config, int ranks);
+
 }  // namespace mergewise

@@ -2,6 +2,7 @@
 #include "bench/measure/session/workload_compute.hpp"
 
 #include "bench/loaders/workload_profile.hpp"
+#include "bench/measure/result/untimed.hpp"
 #include "bench/plan/time_model.hpp"
 
 #include <algorithm>
@@ -33,25 +34,6 @@ std::vector<std::size_t> tensor_steps(const Workload& workload) {
   std::vector<std::size_t> steps;
   for (const std::size_t end : times.layer_ends()) steps.resize(end, count - end);
   return steps;
-}
-
-// Three floats for each element hold its mean, and its state or the shares of int8 and int4. Two
-// more hold the messages of other compressors, unless those of all ranks are gathered and need
-// more.
-Bytes compression_memory(const RunConfig& config, const LoadedWorkload& loaded,
-                         const ChoiceConfig& compressor, int ranks) {
-  const WireFormat wire(compressor_spec(compressor.id, compressor.options),
-                        size_of(config.grad_dtype));
-  if (wire.dense()) return 0;
-  const Bytes floats = loaded.total_bytes() / wire.element_bytes() * size_of(DType::kFloat32);
-  if (wire.collective() != Collective::kAllGather) return (wire.spec().bits != 0 ? 3 : 5) * floats;
-  Bytes message = 0;
-  for (const WorkloadTensor& tensor : loaded.workload.tensors) {
-    message += wire.wire_bytes(tensor.bytes, 1, tensor.shape.size() == 1 ? tensor.bytes : 0);
-  }
-  // The buffers have a sixteenth of slack. The verification gathers again, in the CPU's memory.
-  const Bytes each = message + message / 16 + (config.device == "cpu" ? message : 0);
-  return 3 * floats + std::max(2 * floats, each * (ranks + 1));
 }
 
 }  // namespace
@@ -89,16 +71,6 @@ void use_measured_times(Workload& workload, const Replayer::LayerTimes& times) {
   }
 }
 
-// Copying needs the fusion buffer and two calibration buffers.
-Bytes gradient_memory(const RunConfig& config, const LoadedWorkload& loaded,
-                      const std::vector<ChoiceConfig>& compressors, int ranks) {
-  Bytes compression = 0;
-  for (const ChoiceConfig& compressor : compressors) {
-    compression = std::max(compression, compression_memory(config, loaded, compressor, ranks));
-  }
-  return (config.buffers == "copy" ? 4 : 1) * loaded.total_bytes() + compression;
-}
-
 Workload overhead_probe(DType grad_dtype) {
   constexpr std::int64_t kSide = 64;
   Workload probe;
@@ -110,6 +82,11 @@ Workload overhead_probe(DType grad_dtype) {
         {name, name, {kSide, kSide}, kSide * kSide * size_of(grad_dtype), 0, 1e6});
   }
   return probe;
+}
+
+BackgroundLoad load_for(const std::string& device, const Connection& connection) {
+  if (why_untimed(connection.flags)) return background_load(LoadSize::kTiny);
+  return background_load(device == "cpu" ? LoadSize::kCpu : LoadSize::kGpu);
 }
 
 }  // namespace mergewise

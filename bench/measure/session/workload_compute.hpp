@@ -6,6 +6,7 @@
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/runtime/replay/replayer.hpp"
+#include "kernels/compute/background_load.hpp"
 #include "kernels/compute/compute.hpp"
 #include "workloads/workload.hpp"
 
@@ -23,13 +24,11 @@ namespace mergewise {
 /// Replaces the workload's modeled layer times with measured ones.
 void use_measured_times(Workload& workload, const Replayer::LayerTimes& times);
 
-/// Returns the memory that each of `ranks` ranks needs for the workload's gradients and their
-/// buffers, with the most demanding of these compressors.
-[[nodiscard]] Bytes gradient_memory(const RunConfig& config, const LoadedWorkload& loaded,
-                                    const std::vector<ChoiceConfig>& compressors, int ranks);
-
 /// Returns a model of a few small tensors. Simulated compute cannot be slowed down, so this shows
 /// the overhead of a bucket as well as a real model would, in less time.
 [[nodiscard]] Workload overhead_probe(DType grad_dtype);
+
+/// Returns the compute beside which collectives are calibrated.
+[[nodiscard]] BackgroundLoad load_for(const std::string& device, const Connection& connection);
 
 }  // namespace mergewise

@@ -32,6 +32,8 @@ std::string calibrate_line(const RunConfig& config, const WorkloadConfig& worklo
   if (local)
     line += fmt::format(" --ranks {}", *std::max_element(config.ranks.begin(), config.ranks.end()));
   if (config.device != "cpu") line += " --device " + config.device;
+  if (config.device != "cpu" && config.compute.mode == "gemm")
+    line += " --arithmetic " + config.compute.precision;
   if (config.link) line += fmt::format(" --link {},{}", config.link->a_us, config.link->gbps);
   if (loaded.converted_from) line += fmt::format(" --grad-dtype {}", name_of(config.grad_dtype));
   if (config.buffers == "copy") line += " --buffers copy";

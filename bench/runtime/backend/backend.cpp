@@ -30,6 +30,12 @@ int gpus_used(const RunConfig& config) {
 
 constexpr const char* kNcclFix = "leave it out, or install a later NCCL (docs/install.md)";
 
+std::string why_no_tf32(const RunConfig& config) {
+  const char* const allowed = std::getenv("NVIDIA_TF32_OVERRIDE");
+  if (allowed != nullptr && std::string_view(allowed) == "0") return "NVIDIA_TF32_OVERRIDE is 0";
+  return load_gpu_module().unsupported_precision("tf32", gpus_used(config));
+}
+
 }  // namespace
 
 GpuOptions gpu_options(const RunConfig& config) {
@@ -81,9 +87,7 @@ void check_backend(const RunConfig& config) {
 
 std::vector<std::string> choose_precision(RunConfig& config) {
   if (config.device != "cuda" || config.compute.mode != "gemm") return {};
-  std::string why_not = load_gpu_module().unsupported_precision("tf32", gpus_used(config));
-  const char* const allowed = std::getenv("NVIDIA_TF32_OVERRIDE");
-  if (allowed != nullptr && std::string_view(allowed) == "0") why_not = "NVIDIA_TF32_OVERRIDE is 0";
+  const std::string why_not = why_no_tf32(config);
   config.compute.precision = why_not.empty() ? "tf32" : "fp32";
   if (why_not.empty())
     return {"the GEMMs run in TF32; a run config's 'compute.precision' chooses another"};
@@ -120,6 +124,29 @@ std::vector<std::string> drop_unsupported_settings(RunConfig& config) {
   if (kept.empty()) reject_unsupported(config, "nccl_sweep", why, kNcclFix);
   config.nccl_sweep = std::move(kept);
   return notes;
+}
+
+std::vector<std::string> compute_as_in_training(RunConfig& config, const std::string& arithmetic) {
+  const bool real = config.compute.mode == "gemm";
+  if (config.device != "cuda") {
+    if (!real || arithmetic.empty() || arithmetic == "fp32") return {};
+    throw InputError(
+        fmt::format("--arithmetic {}: CPUs run their GEMMs in fp32; add --device cuda, or --gpu "
+                    "for modeled layer times",
+                    arithmetic));
+  }
+  config.compute.priority = "equal";
+  const std::string priority = "compute and communication have equal priority, as in PyTorch";
+  if (!real) return {priority};
+  config.compute.precision = arithmetic.empty() ? "mixed" : arithmetic;
+  if (arithmetic.empty())
+    return {resolve_mixed_precision(config).front() +
+                "; --arithmetic chooses another precision for the GEMMs",
+            priority};
+  std::string why_not = load_gpu_module().unsupported_precision(arithmetic, gpus_used(config));
+  if (arithmetic == "tf32") why_not = why_no_tf32(config);
+  if (why_not.empty()) return {priority};
+  throw UnsupportedError(fmt::format("--arithmetic {}: {}; use fp16 or fp32", arithmetic, why_not));
 }
 
 }  // namespace mergewise

@@ -125,6 +125,12 @@ void check_backend(const RunConfig& config);
 /// Call it for a config that names no precision. Returns a note that says which, or none if the
 /// config runs no such GEMMs.
 [[nodiscard]] std::vector<std::string> choose_precision(RunConfig& config);
+
+/// Gives GPUs the precision and the priority of the config `cluster`, as a training in PyTorch has
+/// them. `arithmetic` replaces the precision unless it is empty. Returns notes that say so. Throws
+/// InputError or UnsupportedError if real GEMMs cannot run in `arithmetic` on the device.
+[[nodiscard]] std::vector<std::string> compute_as_in_training(RunConfig& config,
+                                                              const std::string& arithmetic);
 /// Replaces the precision "mixed" with bf16 if this host's GPUs have it, with fp16 on other GPUs,
 /// and with fp32 on CPUs. Returns a note that says which, or none for any other precision.
 [[nodiscard]] std::vector<std::string> resolve_mixed_precision(RunConfig& config);

@@ -172,7 +172,7 @@ class GpuBackend final : public Backend {
   // Ranks share no GPU, and each says so itself when its own is full.
   void check_memory(const std::vector<LayerWork>& layers, Bytes gradients,
                     int /*ranks*/) const override {
-    check_cuda_memory(*device_, layers, gradients, cudnn_ != nullptr);
+    check_cuda_memory(*device_, layers, gradients, cudnn_ != nullptr, stored_as(precision_));
   }
   [[nodiscard]] int compute_threads() const override { return 0; }
   [[nodiscard]] std::unique_ptr<Compute> make_simulated_compute(

@@ -21,11 +21,22 @@ struct Shard {
   std::size_t begin = 0;
   std::size_t count = 0;
 };
-/// Returns a rank's shard. Each rank gets ceil(count / size) elements in rank order, so the last
-/// ranks may get fewer or none.
-[[nodiscard]] constexpr Shard shard_of(std::size_t count, int rank, int size) {
-  const std::size_t whole =
-      (count + static_cast<std::size_t>(size) - 1) / static_cast<std::size_t>(size);
+/// Returns the first multiple of `unit` that is not below `count`.
+[[nodiscard]] constexpr std::size_t padded_to(std::size_t count, std::size_t unit) {
+  return (count + unit - 1) / unit * unit;
+}
+
+/// Returns the elements of a full shard: ceil(count / size), rounded up to a multiple of `unit`.
+[[nodiscard]] constexpr std::size_t full_shard(std::size_t count, int size, std::size_t unit) {
+  const auto ranks = static_cast<std::size_t>(size);
+  return padded_to(count, ranks * unit) / ranks;
+}
+
+/// Returns a rank's shard. The ranks get full shards in rank order, so the last ranks may get fewer
+/// elements or none. A communicator's `unit` is its aligned_elements().
+[[nodiscard]] constexpr Shard shard_of(std::size_t count, int rank, int size,
+                                       std::size_t unit = 1) {
+  const std::size_t whole = full_shard(count, size, unit);
   const std::size_t begin = std::min(count, whole * static_cast<std::size_t>(rank));
   return {begin, std::min(whole, count - begin)};
 }
@@ -50,6 +61,12 @@ class Communicator {
   /// Returns the number of shards in a reduce-scatter or all-gather. It equals size(), except when
   /// a single GPU emulates several ranks.
   [[nodiscard]] virtual int shards() const { return size(); }
+  /// Collectives reach their full speed only if addresses, and each rank's part of an all-gather,
+  /// are multiples of this many bytes. Their results are right in any case.
+  [[nodiscard]] virtual std::size_t alignment() const { return 1; }
+  [[nodiscard]] std::size_t aligned_elements(DType dtype) const {
+    return std::max<std::size_t>(alignment() / static_cast<std::size_t>(size_of(dtype)), 1);
+  }
   /// Returns whether some ranks share a GPU. Sums are then correct, but times are meaningless.
   [[nodiscard]] virtual bool shares_gpu() const { return false; }
   /// Returns "KEY not used because ..." if a requested option has had no effect so far, otherwise
@@ -106,6 +123,9 @@ class Communicator {
   /// meanwhile.
   virtual void group_begin() {}
   virtual void group_end() {}
+  /// Creates what this many collectives need, so that a timed stretch does not pay for that.
+  virtual void reserve(std::size_t /*collectives*/) {}
+
   /// Call this after each launch of a graph that has collectives on this stream. It applies the
   /// communicator's timeout to them too.
   virtual void watch_graph(Stream& /*stream*/) {}

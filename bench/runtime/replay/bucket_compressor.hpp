@@ -30,6 +30,7 @@ struct Compression {
 struct BucketMessage {
   MessageBuffers buffers;       ///< set by BucketCompressor::begin_block()
   std::size_t offset = 0;       ///< of the bucket's first element among all gradients
+  std::size_t place = 0;        ///< of that element in the padded buffers of gradients and means
   std::size_t bytes = 0;        ///< of a message, at most
   std::size_t message_at = 0;   ///< offset in the message buffer
   std::size_t received_at = 0;  ///< offset in the receive buffer
@@ -38,7 +39,7 @@ struct BucketMessage {
 /// One bucket of int8 or int4.
 struct BucketRounds {
   TwoRounds rounds;
-  std::size_t offset = 0;      ///< of the bucket's first element among all gradients
+  std::size_t place = 0;  ///< of its first element in the padded buffers of gradients and means
   std::size_t message_at = 0;  ///< offset in the message buffer
   RoundBuffers buffers{};      ///< set by BucketCompressor::begin_block()
 };
@@ -62,8 +63,10 @@ class BucketCompressor {
   /// Returns the parts of a bucket's transfer, in their order.
   [[nodiscard]] virtual std::span<const Stage> stages() const = 0;
 
-  /// Allocates room for the plan's messages. The streams must be idle.
-  [[nodiscard]] virtual std::unique_ptr<PlanMessages> prepare(const MergePlan& plan) = 0;
+  /// Allocates room for the plan's messages. The streams must be idle. `places` has the element at
+  /// which each tensor begins in the buffers of begin_block().
+  [[nodiscard]] virtual std::unique_ptr<PlanMessages> prepare(
+      const MergePlan& plan, std::span<const std::size_t> places) = 0;
 
   /// Prepares a block of iterations while the streams are idle. `gradients` is the input and
   /// `means` the output. Both are flat buffers in ready order, and may be the same. It allocates

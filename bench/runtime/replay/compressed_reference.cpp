@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/replay/compressed_reference.hpp"
 
+#include "bench/core/compressor_table.hpp"
 #include "bench/core/error.hpp"
 #include "bench/runtime/device/host/host_memory.hpp"
 #include "bench/runtime/replay/gradients.hpp"
@@ -19,6 +20,12 @@ namespace {
 // Bits of a half's mantissa, the hidden one included.
 int precision_of(DType dtype) { return dtype == DType::kFloat16 ? 11 : 8; }
 
+bool is_sparsifier(const CompressorSpec& spec) {
+  return std::ranges::any_of(compressor_row(spec.id).options, [](const OptionSpec& option) {
+    return option.name == std::string_view("density");
+  });
+}
+
 // The old values are not kept.
 void make_room(std::vector<float>& values, std::size_t count) {
   if (count <= values.capacity()) return;
@@ -30,12 +37,13 @@ void make_room(std::vector<float>& values, std::size_t count) {
 }  // namespace
 
 CompressedReference::CompressedReference(const CompressorSpec& spec, std::uint32_t iteration,
-                                         int rank, int ranks, DType dtype)
+                                         int rank, int ranks, DType dtype, Gather gather)
     : compressor_(make_host_compressor(spec)),
       iteration_(iteration),
       rank_(rank),
       ranks_(ranks),
-      dtype_(dtype) {}
+      dtype_(dtype),
+      gather_(std::move(gather)) {}
 
 CompressedReference::Expected CompressedReference::of(
     const BucketLayout& layout, std::size_t begin,
@@ -44,11 +52,14 @@ CompressedReference::Expected CompressedReference::of(
   const auto ranks = static_cast<std::size_t>(ranks_);
   make_room(gradient_, elements);
   gradient_.resize(elements);
-  message_.resize(compressor_->message_bytes(layout));
-  received_.assign(received_size(*compressor_, message_.size(), ranks_), std::byte{0});
+  message_bytes_ = compressor_->message_bytes(layout);
+  message_.resize((message_bytes_ / sizeof(std::uint64_t) + 2) * sizeof(std::uint64_t));
+  received_.assign(received_size(*compressor_, message_bytes_, ranks_), std::byte{0});
   received_bytes_.assign(compressor_->has_variable_size() ? ranks : 0, 0);
   scratch_.resize(compressor_->scratch_bytes(layout) / sizeof(std::uint64_t) + 1);
+  const bool gathers = gather_ && ranks_ > 1 && is_sparsifier(compressor_->spec());
   for (int rank = 0; rank < ranks_; ++rank) {
+    if (gathers && rank != rank_) continue;
     std::size_t offset = 0;
     for (std::size_t i = 0; i < tensor_elements.size(); ++i) {
       fill_small_gradient(std::span(gradient_).subspan(offset, tensor_elements[i]), rank,
@@ -56,7 +67,14 @@ CompressedReference::Expected CompressedReference::of(
       offset += tensor_elements[i];
     }
     MERGEWISE_CHECK(offset == elements, "the layout is that of the tensors");
-    take_message(layout, rank);
+    make_message(layout, rank);
+    if (!gathers) receive(message_, rank);
+  }
+  if (gathers) {
+    gather_(message_, gathered_);
+    for (std::size_t rank = 0; rank < ranks; ++rank)
+      receive(std::span(gathered_).subspan(rank * message_.size(), message_.size()),
+              static_cast<int>(rank));
   }
   const CompressStep step{iteration_, static_cast<std::uint16_t>(rank_),
                           static_cast<std::uint32_t>(ranks_)};
@@ -66,8 +84,7 @@ CompressedReference::Expected CompressedReference::of(
   return {mean, own_state_, tolerance()};
 }
 
-// Compresses the gradient, and puts the message where the collective would.
-void CompressedReference::take_message(const BucketLayout& layout, int rank) {
+void CompressedReference::make_message(const BucketLayout& layout, int rank) {
   const CompressStep step{iteration_, static_cast<std::uint16_t>(rank),
                           static_cast<std::uint32_t>(ranks_)};
   make_room(state_, compressor_->state_floats() * gradient_.size());
@@ -76,9 +93,17 @@ void CompressedReference::take_message(const BucketLayout& layout, int rank) {
   compressor_->compress(layout, step, gradient_, state_, message_,
                         std::as_writable_bytes(std::span(scratch_)), facts);
   if (rank == rank_) std::swap(own_state_, state_);
-  if (compressor_->has_variable_size())
-    received_bytes_[static_cast<std::size_t>(rank)] = facts.bytes;
-  receive_message(*compressor_, message_, rank, received_);
+  std::memcpy(std::span(message_).last(sizeof facts.bytes).data(), &facts.bytes,
+              sizeof facts.bytes);
+}
+
+// Puts the message where the collective would.
+void CompressedReference::receive(std::span<const std::byte> message, int rank) {
+  if (compressor_->has_variable_size()) {
+    std::uint64_t& used = received_bytes_[static_cast<std::size_t>(rank)];
+    std::memcpy(&used, message.last(sizeof used).data(), sizeof used);
+  }
+  receive_message(*compressor_, message.first(message_bytes_), rank, received_);
 }
 
 float CompressedReference::tolerance() const {

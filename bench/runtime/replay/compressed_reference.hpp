@@ -7,20 +7,26 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <vector>
 
 namespace mergewise {
 
-/// Compresses a bucket's small test gradients for every rank, starting from zero error-feedback
-/// state, and decompresses the messages. It runs on the calling thread, so every rank does the work
-/// of all P ranks. It holds one rank's gradient and all messages of one bucket at a time.
+/// Compresses a bucket's small test gradients on the calling thread, starting from zero
+/// error-feedback state, and decompresses the messages of all ranks. It holds one rank's gradient
+/// and all messages of one bucket at a time.
 class CompressedReference {
  public:
+  /// Fills `all` with the bytes of all ranks in rank order, or throws VerificationError.
+  using Gather = std::function<void(std::span<const std::byte> mine, std::vector<std::byte>& all)>;
+
   /// Creates its own CPU compressor from `spec`. Means are rounded to `dtype`, the gradients' type.
+  /// With `gather`, a rank makes only its own sparse message, and all ranks must make the same
+  /// calls. Messages with a value for every element are too large to gather, so it makes them all.
   CompressedReference(const CompressorSpec& spec, std::uint32_t iteration, int rank, int ranks,
-                      DType dtype);
+                      DType dtype, Gather gather = {});
 
   struct Expected {
     std::span<const float> mean;
@@ -36,7 +42,8 @@ class CompressedReference {
                             const std::vector<std::size_t>& tensor_elements);
 
  private:
-  void take_message(const BucketLayout& layout, int rank);
+  void make_message(const BucketLayout& layout, int rank);
+  void receive(std::span<const std::byte> message, int rank);
   [[nodiscard]] float tolerance() const;
 
   std::unique_ptr<Compressor> compressor_;
@@ -44,10 +51,13 @@ class CompressedReference {
   int rank_;
   int ranks_;
   DType dtype_;
+  Gather gather_;
   std::vector<float> gradient_;  // of one rank after the other, and at last their mean
   std::vector<float> state_;
   std::vector<float> own_state_;
-  std::vector<std::byte> message_;
+  std::vector<std::byte> message_;  // padded to 8 bytes, and followed by its used size
+  std::size_t message_bytes_ = 0;
+  std::vector<std::byte> gathered_;
   std::vector<std::byte> received_;
   std::vector<std::uint64_t> received_bytes_;
   // The elements have 8 bytes for the sake of alignment.

@@ -41,7 +41,8 @@ std::span<const Stage> MessageCompressor::stages() const {
   return kOne;
 }
 
-std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan) {
+std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan,
+                                                         std::span<const std::size_t> places) {
   auto result = std::make_unique<PlanMessages>();
   const auto ranks = static_cast<std::size_t>(communicator_.size());
   std::size_t messages = 0;
@@ -60,14 +61,19 @@ std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan) 
                      first + static_cast<std::ptrdiff_t>(bucket.end));
     }
     const BucketLayout layout(static_cast<std::uint32_t>(bucket.begin), elements, vectors);
-    BucketMessage message{{layout}, offsets_[bucket.begin]};
+    BucketMessage message{{layout}, offsets_[bucket.begin], places[bucket.begin]};
     message.bytes = layout.elements() == 0 ? 0 : format().message_bytes(layout);
     MERGEWISE_CHECK(message.bytes % static_cast<std::size_t>(format().parts()) == 0,
                     "the parts of a message are equal");
     message.message_at = messages;
     message.received_at = received;
-    messages += aligned(message.bytes);
-    if (!format().summed_as()) received += aligned(ranks * message.bytes);
+    if (!format().summed_as()) {
+      const auto parts = static_cast<std::size_t>(format().parts());
+      const std::size_t last_part = message.bytes - part_begin(message, parts - 1);
+      message.buffers.stride = parts * padded_to(last_part, communicator_.alignment());
+    }
+    messages += aligned(std::max<std::size_t>(message.bytes, message.buffers.stride));
+    received += aligned(ranks * message.buffers.stride);
     scratch = std::max<std::size_t>(scratch, format().scratch_bytes(layout));
     largest = std::max<std::size_t>(largest, layout.elements());
     result->buckets.push_back(std::move(message));
@@ -90,14 +96,14 @@ void MessageCompressor::begin_block(PlanMessages& plan, int iterations, const st
     BucketMessage& bucket = plan.buckets[i];
     MessageBuffers& buffers = bucket.buffers;
     const std::size_t elements = buffers.layout.elements();
-    const Bytes offset = static_cast<Bytes>(bucket.offset) * size_of(dtype_);
+    const Bytes offset = static_cast<Bytes>(bucket.place) * size_of(dtype_);
     buffers.place(dtype_, gradients + offset, means + offset, wide_ ? wide_->data() : nullptr);
     buffers.state = state().subspan(bucket.offset * floats, elements * floats);
     buffers.message = part_of(*messages_, bucket.message_at, bucket.bytes);
     buffers.scratch = part_of(*scratch_, 0, static_cast<std::size_t>(scratch_->size()));
     buffers.received = format().summed_as()
                            ? buffers.message
-                           : part_of(*received_, bucket.received_at, ranks * bucket.bytes);
+                           : part_of(*received_, bucket.received_at, ranks * buffers.stride);
     if (format().has_variable_size()) {
       buffers.received_bytes = {
           reinterpret_cast<std::uint64_t*>(received_bytes_->data()) + i * ranks, ranks};
@@ -106,6 +112,12 @@ void MessageCompressor::begin_block(PlanMessages& plan, int iterations, const st
   counted_.resize(static_cast<std::size_t>(iterations) * plan.buckets.size());
   grow(device_, stats_, counted_.size() * sizeof(CompressStats));
   block_began_ = iteration();
+}
+
+// A second part is sent with the last bytes of the first, so that it begins at an aligned address.
+std::size_t MessageCompressor::part_begin(const BucketMessage& message, std::size_t part) const {
+  const std::size_t begin = part * message.bytes / static_cast<std::size_t>(format().parts());
+  return begin - begin % communicator_.alignment();
 }
 
 CompressStep MessageCompressor::step() const {
@@ -136,13 +148,13 @@ void MessageCompressor::communicate(PlanMessages& plan, std::size_t bucket, Stag
     communicator_.all_reduce(buffers.message.data(), count, *type, communication);
   } else if (format().has_variable_size()) {
     communicator_.all_gather_counted(buffers.message.data(), &stats_of(plan, bucket).bytes,
-                                     own.bytes, buffers.received.data(),
+                                     buffers.stride, buffers.received.data(),
                                      buffers.received_bytes.data(), communication);
   } else {
     const auto parts = static_cast<std::size_t>(format().parts());
-    const std::size_t bytes = own.bytes / parts;
+    const std::size_t bytes = buffers.stride / parts;
     for (std::size_t part = 0; part < parts; ++part) {
-      communicator_.all_gather(buffers.message.data() + part * bytes, bytes,
+      communicator_.all_gather(buffers.message.data() + part_begin(own, part), bytes,
                                buffers.received.data() + part * (buffers.received.size() / parts),
                                communication);
     }

@@ -27,7 +27,8 @@ class MessageCompressor final : public BucketCompressor {
     return format().summed_as() ? Collective::kAllReduce : Collective::kAllGather;
   }
   [[nodiscard]] std::span<const Stage> stages() const override;
-  [[nodiscard]] std::unique_ptr<PlanMessages> prepare(const MergePlan& plan) override;
+  [[nodiscard]] std::unique_ptr<PlanMessages> prepare(const MergePlan& plan,
+                                                      std::span<const std::size_t> places) override;
   void begin_block(PlanMessages& plan, int iterations, const std::byte* gradients,
                    std::byte* means) override;
   void compress(PlanMessages& plan, std::size_t bucket, Stream& compute) override;
@@ -39,6 +40,7 @@ class MessageCompressor final : public BucketCompressor {
 
  private:
   [[nodiscard]] const Compressor& format() const { return compression_.compressor->format(); }
+  [[nodiscard]] std::size_t part_begin(const BucketMessage& message, std::size_t part) const;
   [[nodiscard]] CompressStep step() const;
   [[nodiscard]] CompressStats& stats_of(const PlanMessages& plan, std::size_t bucket);
 

@@ -68,7 +68,7 @@ Replayer::Replayer(Device& device, Communicator& communicator, Compute& compute,
   for (const std::size_t step : iteration_.forward_step) {
     MERGEWISE_CHECK(step < compute.forward_steps(), "a tensor is used by a step that is not there");
   }
-  const Bytes bytes = bytes_of(offsets_.back());
+  const Bytes bytes = bytes_of(padded_elements());
   gradient_buffer_ = communicator.allocate(device, bytes);
   if (buffers_ == Buffers::kCopy) fusion_buffer_ = communicator.allocate(device, bytes);
   if (compression_.blocks != nullptr) {
@@ -97,11 +97,29 @@ std::span<float> Replayer::compressor_state() {
   return compressor_ ? compressor_->state() : std::span<float>();
 }
 
+// Every tensor may begin a bucket.
+std::size_t Replayer::padded_elements() const {
+  return elements() + (offsets_.size() - 1) * (communicator_.aligned_elements(dtype_) - 1);
+}
+
+std::vector<std::size_t> Replayer::places_for(const MergePlan& plan) const {
+  std::vector<bool> begins_message(offsets_.size(), buffers_ == Buffers::kApart && !compressor_);
+  for (const Group& bucket : plan.groups) begins_message[bucket.begin] = true;
+  std::vector<std::size_t> places;
+  for (std::size_t tensor = 0, place = 0; tensor + 1 < offsets_.size(); ++tensor) {
+    if (begins_message[tensor]) place = padded_to(place, communicator_.aligned_elements(dtype_));
+    places.push_back(place);
+    place += offsets_[tensor + 1] - offsets_[tensor];
+  }
+  return places;
+}
+
 PreparedPlan Replayer::prepare(const MergePlan& plan) const {
   const std::size_t tensors = offsets_.size() - 1;
   check(plan, tensors);
   check_replayable(plan, compressor_.get());
-  PreparedPlan prepared{plan.strategy, {}, backward_buckets_of(plan), false, tensors};
+  PreparedPlan prepared{plan.strategy, {},      backward_buckets_of(plan),
+                        false,         tensors, places_for(plan)};
   for (const Group& bucket : plan.groups) {
     if (std::holds_alternative<NotBefore>(bucket.release)) prepared.holds = true;
     prepared.buckets.push_back(
@@ -114,7 +132,7 @@ PreparedPlan Replayer::prepare(const MergePlan& plan) const {
     auto& before = prepared.buckets[i - 1].forward_step;
     before = std::min(before, prepared.buckets[i].forward_step);
   }
-  if (compressor_) prepared.messages = compressor_->prepare(plan);
+  if (compressor_) prepared.messages = compressor_->prepare(plan, prepared.places);
   return prepared;
 }
 
@@ -127,13 +145,15 @@ std::size_t Replayer::forward_step_of(const Group& bucket) const {
 }
 
 PreparedPlan Replayer::prepare_compute_alone() const {
-  return {"compute alone", {}, 0, false, offsets_.size() - 1};
+  return {"compute alone", {}, 0, false, offsets_.size() - 1, places_for({})};
 }
 
-void Replayer::copy_tensors(const PreparedPlan::PreparedBucket& bucket, Buffer& from, Buffer& to) {
-  for (std::size_t tensor = bucket.planned.begin; tensor < bucket.planned.end; ++tensor) {
-    const Bytes offset = bytes_of(offsets_[tensor]);
-    const Bytes size = bytes_of(offsets_[tensor + 1]) - offset;
+void Replayer::copy_tensors(const PreparedPlan& plan, std::size_t bucket, Buffer& from,
+                            Buffer& to) {
+  const Group& planned = plan.buckets[bucket].planned;
+  for (std::size_t tensor = planned.begin; tensor < planned.end; ++tensor) {
+    const Bytes offset = bytes_of(plan.places[tensor]);
+    const Bytes size = bytes_of(offsets_[tensor + 1] - offsets_[tensor]);
     if (size > 0) device_.copy(*compute_stream_, from.data() + offset, to.data() + offset, size);
   }
 }
@@ -149,6 +169,7 @@ void Replayer::enqueue_backward(const Pass& pass, std::size_t tensor) {
   const Range range =
       ranges_.open(*compute_stream_, {RangeKind::kLayer, pass.plan.strategy, tensor, bytes});
   compute_.backward(*compute_stream_, tensor);
+  drain(pass);
 }
 
 void Replayer::open(const Pass& pass, Lane lane) {
@@ -165,9 +186,19 @@ void Replayer::close(const Pass& pass, Activity activity, std::size_t index) {
   }
 }
 
+void Replayer::enqueue_forward(const Pass& pass, std::size_t begin, std::size_t end) {
+  // Simulated compute launches once for a whole range, so the pieces are not single layers.
+  constexpr std::size_t kStepsPerDrain = 16;
+  if (pass.drained_ns == nullptr) return compute_.forward(*compute_stream_, begin, end);
+  for (std::size_t step = begin; step < end; step += kStepsPerDrain) {
+    compute_.forward(*compute_stream_, step, std::min(step + kStepsPerDrain, end));
+    drain(pass);
+  }
+}
+
 void Replayer::enqueue_forward(const Pass& pass) {
   const Range range = ranges_.open(*compute_stream_, {RangeKind::kForward, pass.plan.strategy});
-  compute_.forward(*compute_stream_, 0, compute_.forward_steps());
+  enqueue_forward(pass, 0, compute_.forward_steps());
   close(pass, Activity::kForward, 0);
 }
 
@@ -194,7 +225,7 @@ void Replayer::enqueue_communicating_backward(const Pass& pass) {
       }
     }
     close(pass, Activity::kBackward, i);
-    if (buffers_ == Buffers::kCopy) copy_tensors(bucket, *gradient_buffer_, *fusion_buffer_);
+    if (buffers_ == Buffers::kCopy) copy_tensors(pass.plan, i, *gradient_buffer_, *fusion_buffer_);
     if (compressor_) {
       const Range range = open_range(compute, pass, RangeKind::kCompress, i);
       compressor_->compress(*pass.plan.messages, i, compute);
@@ -229,16 +260,19 @@ void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
   } else if (buffers_ == Buffers::kApart) {
     communicator_.group_begin();
     for (std::size_t tensor = bucket.planned.begin; tensor < bucket.planned.end; ++tensor) {
-      enqueue(bucket.planned.collective, communicator_, gradients() + bytes_of(offsets_[tensor]),
+      enqueue(bucket.planned.collective, communicator_,
+              gradients() + bytes_of(pass.plan.places[tensor]),
               offsets_[tensor + 1] - offsets_[tensor], dtype_, communication);
     }
     communicator_.group_end();
   } else {
-    enqueue(bucket.planned.collective, communicator_, send_buffer() + bytes_of(bucket.offset),
-            bucket.count, dtype_, communication);
+    enqueue(bucket.planned.collective, communicator_,
+            send_buffer() + bytes_of(pass.plan.places[bucket.planned.begin]), bucket.count, dtype_,
+            communication);
   }
   close(pass, Activity::kTransfer, index);
   communication.record(*bucket.done);
+  if (pass.spans != nullptr) pass.spans->resume_compute();
 }
 
 // Enqueues a compressed bucket's transfer. If it has several stages, each gets a range and a span.
@@ -259,6 +293,7 @@ void Replayer::enqueue_stages(const Pass& pass, std::size_t index) {
 // here.
 void Replayer::enqueue_arrival(const Pass& pass, std::size_t index) {
   PreparedPlan::PreparedBucket& bucket = pass.plan.buckets[index];
+  drain(pass);
   compute_stream_->wait(*bucket.done);
   const Range update = open_range(*compute_stream_, pass, RangeKind::kUpdate, index);
   if (buffers_ != Buffers::kCopy && !compressor_) return;
@@ -268,7 +303,8 @@ void Replayer::enqueue_arrival(const Pass& pass, std::size_t index) {
     compressor_->decompress(*pass.plan.messages, index, *compute_stream_);
   }
   if (buffers_ == Buffers::kCopy) {
-    copy_tensors(bucket, *fusion_buffer_, compressor_ ? *mean_buffer_ : *gradient_buffer_);
+    copy_tensors(pass.plan, index, *fusion_buffer_,
+                 compressor_ ? *mean_buffer_ : *gradient_buffer_);
   }
   close(pass, Activity::kUnpack, index);
 }
@@ -288,7 +324,7 @@ void Replayer::enqueue_waiting_forward(const Pass& pass) {
     open(pass, Lane::kCompute);
     const Range range = ranges_.open(*compute_stream_, {RangeKind::kForward, pass.plan.strategy});
     const std::size_t end = next < buckets.size() ? buckets[next].forward_step : steps;
-    compute_.forward(*compute_stream_, step, end);
+    enqueue_forward(pass, step, end);
     close(pass, Activity::kForward, next == pass.plan.backward_buckets ? 0 : next - 1);
     step = end;
   }
@@ -302,7 +338,7 @@ void Replayer::enqueue_iteration(const Pass& pass) {
   open(pass, Lane::kCompute);
   for (int batch = 1; batch < iteration_.accumulation; ++batch) {
     const Pass silent{pass.plan, pass.backward_start,
-                      batch <= kMaxShownMicroBatches ? pass.spans : nullptr};
+                      batch <= kMaxShownMicroBatches ? pass.spans : nullptr, pass.drained_ns};
     if (reaches_forward) enqueue_backward(silent);
     enqueue_forward(silent);
     if (!reaches_forward) enqueue_backward(silent);

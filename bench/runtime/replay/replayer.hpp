@@ -55,7 +55,7 @@ struct Iteration {
 struct PreparedPlan {
   struct PreparedBucket {
     Group planned;
-    std::size_t offset = 0;         ///< in elements of the flat buffer
+    std::size_t offset = 0;         ///< the elements of all earlier tensors, without padding
     std::size_t count = 0;          ///< elements
     std::size_t forward_step = 0;   ///< the forward step that waits for its all-gather
     std::unique_ptr<Event> ready;   ///< to be sent
@@ -69,6 +69,9 @@ struct PreparedPlan {
   std::size_t backward_buckets = 0;
   bool holds = false;  ///< Some buckets wait for a fixed delay after the backward pass starts.
   std::size_t tensor_count = 0;
+  /// The element at which each tensor begins in the flat buffers. Every bucket is aligned for the
+  /// communicator, like DDP's, which are allocations of their own.
+  std::vector<std::size_t> places{};
   std::unique_ptr<PlanMessages> messages{};  ///< where gradients are compressed
   /// The iteration that Replayer::capture() recorded, which run() launches if it is set. It refers
   /// to the members above and to the replayer.
@@ -123,8 +126,13 @@ class Replayer {
   /// not allocate if `stamps` has the capacity and a block this long ran before.
   void run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps);
   /// Runs iterations and records timestamps around every stage of every bucket. This adds overhead,
-  /// so it is never used for the reported iteration times.
-  [[nodiscard]] std::vector<IterationStamps> run_with_spans(PreparedPlan& plan, int iterations);
+  /// so it is never used for the reported iteration times. With `watches_host`, the spans show
+  /// where the device waited for the calling thread.
+  [[nodiscard]] std::vector<IterationStamps> run_with_spans(PreparedPlan& plan, int iterations,
+                                                            bool watches_host = false);
+  /// Runs one iteration, and returns how long the calling thread took to enqueue it. It lets the
+  /// streams drain every few layers, outside that time, so a full launch queue adds nothing.
+  [[nodiscard]] Nanoseconds time_enqueueing(PreparedPlan& plan);
   /// The times of compute alone, measured with an event after each forward step and each tensor.
   struct LayerTimes {
     Nanoseconds forward_ns = 0;                 ///< of the pass
@@ -164,13 +172,15 @@ class Replayer {
   struct Pass {
     PreparedPlan& plan;
     Event& backward_start;
-    SpanRecorder* spans;  // null but in the span pass
+    SpanRecorder* spans;          // null but in the span pass
+    Stamp* drained_ns = nullptr;  // null but in time_enqueueing()
   };
   void begin_block(PreparedPlan& plan, int iterations);
   void launch(PreparedPlan& plan);
   void end_block(PreparedPlan& plan);
   void enqueue_iteration(const Pass& pass);
   void enqueue_forward(const Pass& pass);
+  void enqueue_forward(const Pass& pass, std::size_t begin, std::size_t end);
   void enqueue_backward(const Pass& pass);
   void enqueue_backward(const Pass& pass, std::size_t tensor);
   void enqueue_communicating_backward(const Pass& pass);
@@ -179,11 +189,17 @@ class Replayer {
   void enqueue_stages(const Pass& pass, std::size_t index);
   void enqueue_arrival(const Pass& pass, std::size_t index);
   void synchronize();
+  void drain(const Pass& pass);
+  [[nodiscard]] std::vector<std::size_t> places_for(const MergePlan& plan) const;
+  [[nodiscard]] std::size_t padded_elements() const;
+  [[nodiscard]] std::size_t stages() const {
+    return compressor_ ? compressor_->stages().size() : 1;
+  }
   [[nodiscard]] Range open_range(Stream& stream, const Pass& pass, RangeKind kind,
                                  std::size_t bucket);
   void open(const Pass& pass, Lane lane);
   void close(const Pass& pass, Activity activity, std::size_t index);
-  void copy_tensors(const PreparedPlan::PreparedBucket& bucket, Buffer& from, Buffer& to);
+  void copy_tensors(const PreparedPlan& plan, std::size_t bucket, Buffer& from, Buffer& to);
   [[nodiscard]] std::size_t forward_step_of(const Group& bucket) const;
   void clear_outputs();
   void reset_gradients();

@@ -2,8 +2,10 @@
 // Implements the Replayer's blocks, which are runs of iterations without host synchronization
 // between them, and collects their timestamps.
 #include "bench/core/error.hpp"
+#include "bench/plan/timeline_limits.hpp"
 #include "bench/runtime/replay/replayer.hpp"
 
+#include <algorithm>
 #include <exception>
 
 namespace mergewise {
@@ -19,6 +21,9 @@ void Replayer::begin_block(PreparedPlan& plan, int iterations) {
     compressor_->begin_block(*plan.messages, iterations, send_buffer(),
                              copies ? send_buffer() : results());
   }
+  // A message may have two parts, each with its own collective.
+  communicator_.reserve(static_cast<std::size_t>(iterations) * plan.buckets.size() *
+                        (stages() + (compressor_ ? 1 : 0)));
   device_.anchor_clock();
   if (plan.reaches_forward()) {
     compute_.resume(*compute_stream_);
@@ -78,11 +83,16 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
   for (std::size_t i = 0; i < count; ++i) stamps.push_back(ends_[i]->stamp());
 }
 
-std::vector<IterationStamps> Replayer::run_with_spans(PreparedPlan& plan, int iterations) {
+std::vector<IterationStamps> Replayer::run_with_spans(PreparedPlan& plan, int iterations,
+                                                      bool watches_host) {
+  // A bucket needs two events each for its layers, its transfer and its unpacking.
+  const std::size_t events =
+      plan.buckets.size() * (6 + stages()) +
+      2 * static_cast<std::size_t>(std::min(iteration_.accumulation, kMaxShownMicroBatches) + 3);
+  std::vector<SpanRecorder> spans;
+  for (int i = 0; i < iterations; ++i) spans.emplace_back(device_, events, watches_host);
   const BlockRange block = ranges_.open_block();
   begin_block(plan, iterations);
-  std::vector<SpanRecorder> spans;
-  for (int i = 0; i < iterations; ++i) spans.emplace_back(device_);
   for (std::size_t i = 0; i < spans.size(); ++i) {
     enqueue_iteration({plan, *backward_starts_[i], &spans[i]});
     compute_stream_->record(*ends_[i]);
@@ -96,6 +106,29 @@ std::vector<IterationStamps> Replayer::run_with_spans(PreparedPlan& plan, int it
     begin = end;
   }
   return result;
+}
+
+void Replayer::drain(const Pass& pass) {
+  if (pass.drained_ns == nullptr) return;
+  const Stamp begin = now();
+  synchronize();
+  *pass.drained_ns += now() - begin;
+}
+
+Nanoseconds Replayer::time_enqueueing(PreparedPlan& plan) {
+  const BlockRange block = ranges_.open_block();
+  begin_block(plan, 1);
+  synchronize();
+  Stamp drained = 0;
+  const Stamp begin = now();
+  if (plan.graph) {
+    launch(plan);
+  } else {
+    enqueue_iteration({plan, *backward_starts_[0], nullptr, &drained});
+  }
+  const Stamp end = now();
+  end_block(plan);
+  return static_cast<Nanoseconds>(end - begin - drained);
 }
 
 std::vector<Replayer::LayerTimes> Replayer::run_layers(int iterations) {

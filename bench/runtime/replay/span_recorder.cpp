@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/replay/span_recorder.hpp"
 
+#include <algorithm>
+
 namespace mergewise {
 
+SpanRecorder::SpanRecorder(Device& device, std::size_t events, bool watches_host)
+    : watches_host_(watches_host), events_(events) {
+  for (auto& event : events_) event = device.create_event();
+  marked_.reserve(events);
+}
+
 Event* SpanRecorder::mark(Stream& stream) {
-  events_.push_back(device_.create_event());
-  stream.record(*events_.back());
-  return events_.back().get();
+  Event* const event = events_.at(used_++).get();
+  stream.record(*event);
+  return event;
 }
 
 void SpanRecorder::open(Lane lane, Stream& stream) {
@@ -17,7 +25,7 @@ void SpanRecorder::close(Lane lane, Stream& stream, Activity activity, std::size
   Event*& last = last_[static_cast<std::size_t>(lane)];
   const Event* begin = last;
   last = mark(stream);
-  marked_.push_back({lane, activity, index, begin, last});
+  marked_.push_back({lane, activity, index, begin, last, Stage::kWhole, resumed_, now()});
 }
 
 void SpanRecorder::close_stage(Stream& communication, Stage stage, std::size_t index) {
@@ -29,6 +37,8 @@ void SpanRecorder::close_stage(Stream& communication, Stage stage, std::size_t i
 }
 
 std::vector<StampedSpan> SpanRecorder::spans() const {
+  // An idle GPU reaches an event within this many nanoseconds, the error of its clock included.
+  constexpr Stamp kLaunchLatency = 20'000;
   std::vector<StampedSpan> spans;
   spans.reserve(marked_.size());
   for (const Lane lane : {Lane::kCompute, Lane::kCommunication}) {
@@ -36,6 +46,10 @@ std::vector<StampedSpan> SpanRecorder::spans() const {
       if (span.lane != lane) continue;
       spans.push_back({span.lane, span.activity, span.index, span.begin->stamp(), span.end->stamp(),
                        span.stage});
+      if (!watches_host_ || lane != Lane::kCompute) continue;
+      StampedSpan& compute = spans.back();
+      compute.begin = std::max(compute.begin, std::min(span.first_enqueued, compute.end));
+      compute.paced_by_host = compute.end < span.last_enqueued + kLaunchLatency;
     }
   }
   return spans;

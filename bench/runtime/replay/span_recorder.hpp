@@ -23,6 +23,9 @@ struct StampedSpan {
   Stamp end = 0;
   /// The stages of a transfer are spans too. They precede the span of the whole, which covers them.
   Stage stage = Stage::kWhole;
+  /// The compute stream reached the span's end as soon as that was enqueued. It has therefore
+  /// waited for its host, for an unknown part of the span.
+  bool paced_by_host = false;
 };
 
 struct IterationStamps {
@@ -35,7 +38,8 @@ struct IterationStamps {
 /// Records the events of one iteration. Each Lane value must always be passed with the same stream.
 class SpanRecorder {
  public:
-  explicit SpanRecorder(Device& device) : device_(device) {}
+  /// Creates `events` events, so that the iteration creates none. Each call below takes one.
+  SpanRecorder(Device& device, std::size_t events, bool watches_host);
 
   /// Starts the stream's next span here.
   void open(Lane lane, Stream& stream);
@@ -43,6 +47,8 @@ class SpanRecorder {
   void close(Lane lane, Stream& stream, Activity activity, std::size_t index);
   /// Ends a stage of the transfer that is open on the communication stream, and starts the next.
   void close_stage(Stream& communication, Stage stage, std::size_t index);
+  /// Notes that the host has enqueued a collective. The open span of compute has no earlier work.
+  void resume_compute() { resumed_ = now(); }
   /// Returns the recorded spans. The streams must be idle.
   [[nodiscard]] std::vector<StampedSpan> spans() const;
 
@@ -54,11 +60,15 @@ class SpanRecorder {
     const Event* begin;
     const Event* end;
     Stage stage = Stage::kWhole;
+    Stamp first_enqueued = 0;  // These two are times of the host.
+    Stamp last_enqueued = 0;
   };
 
   [[nodiscard]] Event* mark(Stream& stream);
 
-  Device& device_;
+  bool watches_host_;
+  Stamp resumed_ = 0;
+  std::size_t used_ = 0;  // of the events
   std::vector<std::unique_ptr<Event>> events_;
   std::array<Event*, 2> last_{};  // by Lane
   std::vector<Marked> marked_;

@@ -20,6 +20,7 @@ struct Timed {
   double begin;
   double end;
   Stage stage;
+  bool paced_by_host;
 };
 
 struct TimedIteration {
@@ -35,8 +36,8 @@ TimedIteration on_common_clock(const RankStamps& rank, const IterationStamps& st
   const auto shift = [&](Stamp stamp) { return static_cast<double>(stamp - origin) - offset; };
   TimedIteration result{shift(stamps.begin), shift(stamps.end), {}};
   for (const StampedSpan& span : stamps.spans) {
-    result.spans.push_back(
-        {span.lane, span.activity, span.index, shift(span.begin), shift(span.end), span.stage});
+    result.spans.push_back({span.lane, span.activity, span.index, shift(span.begin),
+                            shift(span.end), span.stage, span.paced_by_host});
   }
   return result;
 }
@@ -65,9 +66,20 @@ std::vector<MeasuredSpan> spans_of(int rank, const TimedIteration& it,
       spans.push_back({rank, span.lane, activity, span.index, begin - it.begin, end - it.begin});
     }
   };
+  std::vector<TimeRange> transfers;
+  for (const Timed& span : it.spans) {
+    if (span.activity == Activity::kTransfer) transfers.emplace_back(span.begin, span.end);
+  }
+  transfers = union_of(std::move(transfers));
   for (std::size_t i = 0; i < it.spans.size(); ++i) {
     const Timed& span = it.spans[i];
     if (span.stage != Stage::kWhole) continue;
+    if (span.paced_by_host) {
+      // The device may have been idle during any transfer, so this span hides none.
+      for (const auto& [begin, end] : difference({{span.begin, span.end}}, transfers))
+        add(span, name_of(span.activity), begin, end);
+      continue;
+    }
     if (span.activity != Activity::kTransfer) {
       add(span, name_of(span.activity), span.begin, span.end);
       continue;
@@ -131,7 +143,7 @@ std::vector<double> last_arrivals(const std::vector<TimedIteration>& of_ranks) {
   return arrivals;
 }
 
-constexpr std::size_t kSpanNumbers = 6;
+constexpr std::size_t kSpanNumbers = 7;
 
 }  // namespace
 
@@ -149,9 +161,10 @@ std::string encode(const RankStamps& stamps) {
   for (const IterationStamps& it : stamps.iterations) {
     values.insert(values.end(), {it.begin, it.end, static_cast<Stamp>(it.spans.size())});
     for (const StampedSpan& span : it.spans) {
-      values.insert(values.end(), {static_cast<Stamp>(span.lane), static_cast<Stamp>(span.activity),
-                                   static_cast<Stamp>(span.index), span.begin, span.end,
-                                   static_cast<Stamp>(span.stage)});
+      values.insert(values.end(),
+                    {static_cast<Stamp>(span.lane), static_cast<Stamp>(span.activity),
+                     static_cast<Stamp>(span.index), span.begin, span.end,
+                     static_cast<Stamp>(span.stage), static_cast<Stamp>(span.paced_by_host)});
     }
   }
   return to_bytes(clock) + to_bytes(values);
@@ -174,7 +187,7 @@ RankStamps decode(std::string_view bytes) {
     for (std::size_t i = 0; i < count; ++i, at += kSpanNumbers) {
       it.spans.push_back({static_cast<Lane>(values[at]), static_cast<Activity>(values[at + 1]),
                           static_cast<std::size_t>(values[at + 2]), values[at + 3], values[at + 4],
-                          static_cast<Stage>(values[at + 5])});
+                          static_cast<Stage>(values[at + 5]), values[at + 6] != 0});
     }
     result.iterations.push_back(std::move(it));
   }

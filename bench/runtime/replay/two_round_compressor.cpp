@@ -19,7 +19,8 @@ std::span<const Stage> TwoRoundCompressor::stages() const {
   return stages_of(compression_.topology);
 }
 
-std::unique_ptr<PlanMessages> TwoRoundCompressor::prepare(const MergePlan& plan) {
+std::unique_ptr<PlanMessages> TwoRoundCompressor::prepare(const MergePlan& plan,
+                                                          std::span<const std::size_t> places) {
   auto result = std::make_unique<PlanMessages>();
   std::size_t messages = 0;
   std::size_t shares = 0;
@@ -35,7 +36,7 @@ std::unique_ptr<PlanMessages> TwoRoundCompressor::prepare(const MergePlan& plan)
     slices = std::max(slices, rounds.slices_bytes());
     const std::size_t message_at = messages;
     messages += aligned(rounds.message_bytes());
-    result->in_rounds.push_back({std::move(rounds), offsets_[bucket.begin], message_at});
+    result->in_rounds.push_back({std::move(rounds), places[bucket.begin], message_at});
   }
   grow(device_, messages_, messages);
   grow(device_, shares_, shares);
@@ -46,7 +47,7 @@ std::unique_ptr<PlanMessages> TwoRoundCompressor::prepare(const MergePlan& plan)
 void TwoRoundCompressor::begin_block(PlanMessages& plan, int /*iterations*/,
                                      const std::byte* gradients, std::byte* means) {
   for (BucketRounds& bucket : plan.in_rounds) {
-    const Bytes offset = static_cast<Bytes>(bucket.offset) * size_of(dtype_);
+    const Bytes offset = static_cast<Bytes>(bucket.place) * size_of(dtype_);
     bucket.buffers = {gradients + offset, means + offset, messages_->data() + bucket.message_at,
                       shares_->data(), slices_->data()};
   }

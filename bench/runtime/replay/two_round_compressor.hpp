@@ -23,7 +23,8 @@ class TwoRoundCompressor final : public BucketCompressor {
   [[nodiscard]] const CompressorSpec& spec() const override { return compression_.blocks->spec(); }
   [[nodiscard]] Collective collective() const override { return Collective::kAllToAll; }
   [[nodiscard]] std::span<const Stage> stages() const override;
-  [[nodiscard]] std::unique_ptr<PlanMessages> prepare(const MergePlan& plan) override;
+  [[nodiscard]] std::unique_ptr<PlanMessages> prepare(const MergePlan& plan,
+                                                      std::span<const std::size_t> places) override;
   void begin_block(PlanMessages& plan, int iterations, const std::byte* gradients,
                    std::byte* means) override;
   void compress(PlanMessages& plan, std::size_t bucket, Stream& compute) override;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Implements Replayer::verify(), which checks that a plan reduces every gradient element correctly.
 #include "bench/core/error.hpp"
+#include "bench/runtime/replay/checked_gather.hpp"
 #include "bench/runtime/replay/compressed_reference.hpp"
 #include "bench/runtime/replay/gradients.hpp"
 #include "bench/runtime/replay/half_gradients.hpp"
@@ -11,6 +12,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstring>
+#include <exception>
 
 namespace mergewise {
 namespace {
@@ -25,32 +28,44 @@ std::optional<GradientMismatch> find_half_mismatch(std::span<const float> values
   return std::nullopt;
 }
 
-// Each rank has set its own word, and receives the others.
-void gather_words(Device& device, Communicator& communicator, Stream& stream,
-                  std::span<std::uint64_t> words) {
-  const std::span<std::byte> bytes = std::as_writable_bytes(words);
-  const auto buffer = device.allocate(std::ssize(bytes));
-  device.upload(bytes.data(), buffer->data(), buffer->size());
-  communicator.all_gather(buffer->data(), bytes.size() / sizeof(float), DType::kFloat32, stream);
-  stream.synchronize();
-  device.download(buffer->data(), bytes.data(), buffer->size());
+CompressedReference::Gather or_fail(CheckedGather& ranks, const PreparedPlan& plan, int rank) {
+  return [&ranks, &plan, rank](std::span<const std::byte> mine, std::vector<std::byte>& all) {
+    const std::optional<int> sender = ranks.gather(mine, all);
+    if (!sender) return;
+    throw VerificationError(fmt::format(
+        "strategy '{}' on rank {}: the bytes of rank {} do not match their checksum after an "
+        "all-gather: this collective loses gradients",
+        plan.strategy, rank, *sender));
+  };
+}
+
+// Calls `visit(first, count, place)` for each bucket's part of the elements from `begin` to `end`.
+template <typename Visit>
+void for_each_stretch(const PreparedPlan& plan, std::size_t begin, std::size_t end, Visit visit) {
+  while (begin < end) {
+    const auto bucket = std::ranges::find_if(
+        plan.buckets, [&](const auto& one) { return begin - one.offset < one.count; });
+    const std::size_t count = std::min(end, bucket->offset + bucket->count) - begin;
+    visit(begin, count, plan.places[bucket->planned.begin] + begin - bucket->offset);
+    begin += count;
+  }
 }
 
 }  // namespace
 
 void Replayer::clear_outputs() {
-  if (fusion_buffer_) floats_.clear(send_buffer(), elements());
+  if (fusion_buffer_) floats_.clear(send_buffer(), padded_elements());
   if (!compressor_) return;
-  floats_.clear(results(), elements());
+  floats_.clear(results(), padded_elements());
   state_io_.clear(compressor_state().data(), compressor_state().size());
 }
 
 void Replayer::reset_gradients() {
   clear_outputs();
-  if (!compressor_) return floats_.clear(gradients(), elements());
+  if (!compressor_) return floats_.clear(gradients(), padded_elements());
   // Each piece of each rank gets its own seed.
   const std::uint64_t seed = static_cast<std::uint64_t>(communicator_.rank()) << 40U;
-  floats_.fill(gradients(), elements(), [&](std::span<float> piece, std::size_t first) {
+  floats_.fill(gradients(), padded_elements(), [&](std::span<float> piece, std::size_t first) {
     fill_normal(piece, seed + first);
   });
 }
@@ -60,7 +75,8 @@ void Replayer::fill_known_gradients(const PreparedPlan& plan) {
   const HalfGradients halves(communicator_.size());
   const int rank = communicator_.rank();
   for (std::size_t tensor = 0; tensor < plan.tensor_count; ++tensor) {
-    floats_.fill(gradients() + bytes_of(offsets_[tensor]), offsets_[tensor + 1] - offsets_[tensor],
+    floats_.fill(gradients() + bytes_of(plan.places[tensor]),
+                 offsets_[tensor + 1] - offsets_[tensor],
                  [&](std::span<float> piece, std::size_t first) {
                    if (plan.messages || dtype_ == DType::kFloat32)
                      return known(piece, rank, tensor, first);
@@ -101,15 +117,18 @@ void Replayer::check_sums(const PreparedPlan& plan) {
             plan.strategy, communicator_.rank(), i, tensor, mismatch->element, mismatch->found,
             mismatch->expected));
       };
-      floats_.read(gradients() + bytes_of(offsets_[tensor]),
+      floats_.read(gradients() + bytes_of(plan.places[tensor]),
                    offsets_[tensor + 1] - offsets_[tensor], check);
     }
   }
 }
 
 void Replayer::check_means(const PreparedPlan& plan, std::uint32_t iteration) {
+  CheckedGather ranks(device_, communicator_, *communication_stream_);
   CompressedReference reference(compressor_->spec(), iteration, communicator_.rank(),
-                                communicator_.size(), dtype_);
+                                communicator_.size(), dtype_,
+                                or_fail(ranks, plan, communicator_.rank()));
+  std::exception_ptr failure;
   const std::size_t floats = compression_.compressor->format().state_floats();
   for (std::size_t i = 0; i < plan.buckets.size(); ++i) {
     const PreparedPlan::PreparedBucket& bucket = plan.buckets[i];
@@ -117,13 +136,20 @@ void Replayer::check_means(const PreparedPlan& plan, std::uint32_t iteration) {
     for (std::size_t tensor = bucket.planned.begin; tensor < bucket.planned.end; ++tensor) {
       tensor_elements.push_back(offsets_[tensor + 1] - offsets_[tensor]);
     }
-    const auto expected = reference.of(plan.messages->buckets[i].buffers.layout,
-                                       bucket.planned.begin, tensor_elements);
-    compare(plan, bucket.offset, "the mean", floats_, results() + bytes_of(bucket.offset),
-            expected.mean, expected.tolerance, 1);
-    compare(plan, bucket.offset, "the error-feedback state", state_io_,
-            compressor_state().data() + bucket.offset * floats, expected.state, 0, floats);
+    try {
+      const auto expected = reference.of(plan.messages->buckets[i].buffers.layout,
+                                         bucket.planned.begin, tensor_elements);
+      compare(plan, bucket.offset, "the mean", floats_,
+              results() + bytes_of(plan.places[bucket.planned.begin]), expected.mean,
+              expected.tolerance, 1);
+      compare(plan, bucket.offset, "the error-feedback state", state_io_,
+              compressor_state().data() + bucket.offset * floats, expected.state, 0, floats);
+    } catch (const VerificationError&) {
+      // The other ranks still need this rank's messages for the later buckets.
+      if (!failure) failure = std::current_exception();
+    }
   }
+  if (failure) std::rethrow_exception(failure);
 }
 
 // Each rank computes one part of the means, and the ranks exchange the digests of their parts. A
@@ -134,7 +160,11 @@ void Replayer::check_two_rounds(const PreparedPlan& plan, std::uint32_t iteratio
       offsets_);
   const auto compare_piece = [&](std::span<float> means, std::size_t first) {
     round_to(dtype_, means);
-    compare(plan, first, "the mean", floats_, results() + bytes_of(first), means, 0, 1);
+    for_each_stretch(plan, first, first + means.size(),
+                     [&](std::size_t at, std::size_t count, std::size_t place) {
+                       compare(plan, at, "the mean", floats_, results() + bytes_of(place),
+                               means.subspan(at - first, count), 0, 1);
+                     });
   };
   if (reference.parts() == 1) return reference.compute(0, compare_piece);
   std::vector<std::uint64_t> digests(reference.parts());
@@ -143,19 +173,25 @@ void Replayer::check_two_rounds(const PreparedPlan& plan, std::uint32_t iteratio
     round_to(dtype_, means);
     digests[own] = add_to_digest(digests[own], means);
   });
-  gather_words(device_, communicator_, *communication_stream_, digests);
+  CheckedGather ranks(device_, communicator_, *communication_stream_);
+  std::vector<std::byte> gathered;
+  or_fail(ranks, plan, communicator_.rank())(std::as_bytes(std::span(digests).subspan(own, 1)),
+                                             gathered);
+  std::memcpy(digests.data(), gathered.data(), gathered.size());
   for (std::size_t part = 0; part < digests.size(); ++part) {
     std::uint64_t found = 0;
-    floats_.read(results() + bytes_of(reference.begin(part)),
-                 reference.begin(part + 1) - reference.begin(part),
-                 [&](std::span<const float> piece, std::size_t /*first*/) {
-                   found = add_to_digest(found, piece);
-                 });
+    const auto add = [&](std::span<const float> piece, std::size_t /*first*/) {
+      found = add_to_digest(found, piece);
+    };
+    for_each_stretch(plan, reference.begin(part), reference.begin(part + 1),
+                     [&](std::size_t /*first*/, std::size_t count, std::size_t place) {
+                       floats_.read(results() + bytes_of(place), count, add);
+                     });
     if (found == digests[part]) continue;
     reference.compute(part, compare_piece);
     throw VerificationError(
         fmt::format("strategy '{}' on rank {}: rank {} expects other means of compressor '{}' than "
-                    "this rank: the all-gather or one of the two CPUs is faulty",
+                    "this rank: one of the two CPUs is faulty",
                     plan.strategy, own, part, compressor_->spec().id));
   }
 }

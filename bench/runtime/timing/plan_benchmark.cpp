@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <limits>
 #include <numeric>
 #include <optional>
 #include <utility>
@@ -55,6 +56,7 @@ class PlanBenchmark {
     measure();
     for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) {
       if (share_timeline(i)) continue;
+      time_enqueueing(i);
       compare_launches(i);
       repeat_compute_alone(i);
       record_spans(i);
@@ -92,6 +94,7 @@ class PlanBenchmark {
   [[nodiscard]] Nanoseconds closing_time(std::size_t i) const {
     return span_time(i) *
                ((settings_.watch_activity ? 2 : 1) + (settings_.interleave_compute_alone ? 1 : 0)) +
+           (settings_.watches_host ? 2 * estimates_[i] : 0) +
            (settings_.graphs ? 2 * kLaunchRounds * estimates_[i] * half_block(i) : 0);
   }
 
@@ -341,6 +344,24 @@ class PlanBenchmark {
     return total;
   }
 
+  // A disturbance only adds time. A rank's best attempt counts, and a short time needs no other.
+  void time_enqueueing(std::size_t i) {
+    BenchmarkCaseResult& result = result_.cases[i];
+    if (!settings_.watches_host || result.samples_ns.empty()) return;
+    turn_to(i, "timing the host", "enqueueing");
+    std::vector<double> best{std::numeric_limits<double>::infinity()};
+    const int attempts = std::min(3, static_cast<int>(result.samples_ns.size()));
+    for (int attempt = 0; attempt < attempts && ranks_.remaining() >= closing_time(i); ++attempt) {
+      Replayer* const replayer = ranks_.replayer();
+      best[0] = replayer == nullptr ? 0 : std::min(best[0], replayer->time_enqueueing(plans_[i]));
+      Nanoseconds longest = 0;
+      for (const std::string& bytes : ranks_.exchange(to_bytes(best)))
+        longest = std::max(longest, from_bytes<double>(bytes).at(0));
+      result.enqueue_ns = longest;
+      if (longest < estimates_[i] / 2) return;
+    }
+  }
+
   void compare_launches(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
     if (!settings_.graphs || result.samples_ns.empty()) return;
@@ -369,6 +390,7 @@ class PlanBenchmark {
     const BenchmarkCaseResult* const twin = twin_of(i);
     BenchmarkCaseResult& result = result_.cases[i];
     if (twin == nullptr || !twin->breakdown || result.samples_ns.empty()) return false;
+    result.enqueue_ns = twin->enqueue_ns;
     result.launches = twin->launches;
     result.breakdown = twin->breakdown;
     result.spans = twin->spans;
@@ -382,7 +404,8 @@ class PlanBenchmark {
     RankStamps mine{ranks_.control().rank(), ranks_.control().sample_clock(), {}, {}};
     ranks_.control().barrier();
     if (ranks_.replayer() != nullptr) {
-      mine.iterations = ranks_.replayer()->run_with_spans(plans_[i], span_iterations(i));
+      mine.iterations =
+          ranks_.replayer()->run_with_spans(plans_[i], span_iterations(i), settings_.watches_host);
     }
     mine.after = ranks_.control().sample_clock();
     std::vector<RankStamps> ranks;

@@ -53,6 +53,8 @@ struct BenchmarkSettings {
   /// The speed of real compute varies. Compute alone then runs in every round, and no case stops at
   /// its target before the others do, so that all medians cover the same time.
   bool real_compute = false;
+  /// Times the enqueueing of each plan, because a GPU may run faster than its host launches.
+  bool watches_host = false;
   /// Measures compute alone again before each span pass, so that the two can be compared.
   bool interleave_compute_alone = false;
   std::string range;  ///< the workload's name in profilers: "resnet50, batch 32"
@@ -77,11 +79,12 @@ struct BenchmarkCaseResult {
   LinkCounts link;       ///< of rank 0, over the measured blocks
   /// With a compressor, the totals since verification, summed over the ranks.
   std::optional<MessageTotals> messages;
-  std::optional<LaunchTimes> launches;  ///< only with graphs
-  std::optional<Breakdown> breakdown;   ///< of iterations launched without a graph
-  std::optional<Account> account;       ///< likewise
-  std::vector<MeasuredSpan> spans;      ///< of all ranks; known on rank 0 only
-  std::vector<RankStamps> stamps;       ///< that the spans were made of; likewise
+  std::optional<Nanoseconds> enqueue_ns;  ///< of a step, on the slowest host thread
+  std::optional<LaunchTimes> launches;    ///< only with graphs
+  std::optional<Breakdown> breakdown;     ///< of iterations launched without a graph
+  std::optional<Account> account;         ///< likewise
+  std::vector<MeasuredSpan> spans;        ///< of all ranks; known on rank 0 only
+  std::vector<RankStamps> stamps;         ///< that the spans were made of; likewise
 };
 
 struct BenchmarkResult {

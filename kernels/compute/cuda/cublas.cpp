@@ -2,6 +2,7 @@
 #include "kernels/compute/cuda/cublas.hpp"
 
 #include "bench/core/error.hpp"
+#include "kernels/compute/convolution_plan.hpp"
 
 #include <cublas_v2.h>
 #include <cuda_runtime_api.h>
@@ -42,7 +43,7 @@ void Cublas::Destroy::operator()(cublasContext* handle) const {
 }
 
 Cublas::Cublas(CudaDevice& device, GemmPrecision precision)
-    : device_(device), precision_(precision), workspace_(device.allocate(kWorkspace)) {
+    : device_(device), precision_(precision), workspace_(device.allocate(kCublasWorkspace)) {
   device.make_current();
   cublasHandle_t handle = nullptr;
   check(cublasCreate(&handle), "cublasCreate", device.gpu_rank());
@@ -55,8 +56,8 @@ void Cublas::use(Stream& stream) {
   if (stream_ == wanted) return;
   stream_ = nullptr;
   check(cublasSetStream(handle_.get(), wanted), "cublasSetStream", where());
-  check(cublasSetWorkspace(handle_.get(), workspace_->data(), kWorkspace), "cublasSetWorkspace",
-        where());
+  check(cublasSetWorkspace(handle_.get(), workspace_->data(), kCublasWorkspace),
+        "cublasSetWorkspace", where());
   stream_ = wanted;
 }
 

@@ -17,7 +17,6 @@ namespace mergewise {
 class Cublas {
  public:
   /// The size of the workspace, which keeps cuBLAS from allocating memory.
-  static constexpr Bytes kWorkspace = Bytes{32} << 20;  // NVIDIA's advice for Hopper
 
   Cublas(CudaDevice& device, GemmPrecision precision);
 

@@ -39,7 +39,7 @@ class Cudnn;
 /// Throws BackendError with the required size if the GPU's free memory cannot hold the buffers of
 /// these layers, of which there may be none, plus `gradients` bytes.
 void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients,
-                       bool cudnn = false);
+                       bool cudnn = false, DType stored = DType::kFloat32);
 
 /// Creates simulated compute on a GPU. A kernel of `blocks` (>= 1) small blocks occupies the stream
 /// for the given times, by the GPU's own clock. `forward_ns` is indexed by step and `backward_ns`

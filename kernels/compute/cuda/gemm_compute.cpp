@@ -61,14 +61,17 @@ class CudaGemmCompute final : public PlannedCompute {
   // return any error. An error that has broken the GPU also fails the GEMMs.
   std::string try_cudnn(const LayerWork& work, std::size_t index) {
     if (cudnn_ == nullptr) return "the config has 'convolutions: gemm'";
+    if (work.axes > 2) return "Mergewise does not give 3-D convolutions to cuDNN";
     if (!work.convolution) return "the model file lacks their geometry";
     const auto prepare = [&](GemmRole role) {
       return &cudnn_->prepare(*work.convolution, blas_.precision(), role, buffers());
     };
     try {
-      Operations forward{prepare(GemmRole::kForward)};
+      Operations forward{prepare(work.transposed ? GemmRole::kInputGradient : GemmRole::kForward)};
       Operations backward;
-      if (work.input_gradient) backward.push_back(prepare(GemmRole::kInputGradient));
+      if (work.input_gradient)
+        backward.push_back(
+            prepare(work.transposed ? GemmRole::kForward : GemmRole::kInputGradient));
       if (work.weight_gradient) backward.push_back(prepare(GemmRole::kWeightGradient));
       operations_[&plan().forward[index]] = std::move(forward);
       operations_[&plan().backward[index]] = std::move(backward);
@@ -120,9 +123,9 @@ std::string unsupported_by_gpu(const Gpu& gpu, GemmPrecision precision) {
 }
 
 void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients,
-                       bool cudnn) {
-  const Bytes workspace = layers.empty() ? 0 : Cublas::kWorkspace;
-  check_gemm_memory(make_gpu_plan(layers, cudnn), gradients, 1,
+                       bool cudnn, DType stored) {
+  const Bytes workspace = layers.empty() ? 0 : kCublasWorkspace;
+  check_gemm_memory(make_gpu_plan(layers, cudnn, stored), gradients, 1,
                     std::max<Bytes>(free_memory(device) - workspace, 0),
                     fmt::format("on GPU {}", device.gpu().number));
 }
@@ -132,9 +135,10 @@ std::unique_ptr<Compute> make_cuda_gemm_compute(
     std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision, Cudnn* cudnn) {
   if (const std::string why = unsupported_by_gpu(device.gpu(), precision); !why.empty())
     throw UnsupportedError(why + ": use fp32");
-  check_cuda_memory(device, layers, 0, cudnn != nullptr);
-  auto compute = std::make_unique<CudaGemmCompute>(device, make_gpu_plan(layers, cudnn != nullptr),
-                                                   std::move(backward_layers), precision);
+  check_cuda_memory(device, layers, 0, cudnn != nullptr, stored_as(precision));
+  auto compute = std::make_unique<CudaGemmCompute>(
+      device, make_gpu_plan(layers, cudnn != nullptr, stored_as(precision)),
+      std::move(backward_layers), precision);
   compute->prepare_convolutions(layers, cudnn);
   return compute;
 }

@@ -12,14 +12,15 @@ namespace {
 
 // Returns a sweep that moves half the bytes.
 MemorySweep halved(const MemorySweep& sweep) {
-  return {(sweep.floats + 1) / 2, (sweep.read_period + 1) / 2, (sweep.written_period + 1) / 2};
+  return {sweep.floats / 2, sweep.read_period / 2, sweep.written_period / 2};
 }
 
 void enqueue(Cublas& blas, Stream& stream, const GemmPass& pass, const std::byte* inputs,
              std::byte* outputs) {
   for (const GemmCall& gemm : pass.gemms) {
     for (std::int64_t row = 0; row < gemm.m; row += gemm.block_rows) {
-      blas.multiply(stream, gemm.block(row), gemm.count, inputs, outputs);
+      for (std::int64_t left = gemm.count; left > 0; left -= gemm.stored())
+        blas.multiply(stream, gemm.block(row), std::min(left, gemm.stored()), inputs, outputs);
     }
   }
   const auto* from = reinterpret_cast<const float*>(inputs);

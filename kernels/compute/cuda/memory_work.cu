@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/core/error.hpp"
 #include "kernels/compute/cuda/memory_work.hpp"
 #include "kernels/compute/gemm_elements.hpp"
 #include "kernels/cuda/launch.cuh"
 #include "kernels/primitives/bytes.hpp"
+#include "kernels/primitives/cuda/tiles.cuh"
 #include "kernels/primitives/half.hpp"
 
 #include <cstdint>
@@ -31,19 +33,34 @@ __global__ void add_rows(TableLookup lookup, const float* rows, float* table) {
   }
 }
 
-// Without __restrict__, a thread would have only one load in flight at a time.
+using cuda::AlignedFloat4;
+
+// To reach an H100's bandwidth, each SM must have about 20 KB in flight.
+constexpr int kLoadsInFlight = 4;
+
+__device__ void sweep_vectors(const float* from, float* to, std::uint64_t floats) {
+  const std::uint64_t stride = 4 * grid_threads();
+  for (std::uint64_t i = 4 * grid_thread(); i < floats; i += kLoadsInFlight * stride) {
+    AlignedFloat4 loaded[kLoadsInFlight] = {};
+    MERGEWISE_UNROLL
+    for (int j = 0; j < kLoadsInFlight; ++j) {
+      if (i + j * stride < floats) loaded[j] = aligned_load<AlignedFloat4>(from + i + j * stride);
+    }
+    MERGEWISE_UNROLL
+    for (int j = 0; j < kLoadsInFlight; ++j) {
+      const float* const four = loaded[j].values;
+      if (i + j * stride < floats)
+        store_four(to + i + j * stride, 0.5F * four[0], 0.5F * four[1], 0.5F * four[2],
+                   0.5F * four[3]);
+    }
+  }
+}
+
 __global__ void sweep_parts(MemorySweep sweep, const float* __restrict__ inputs,
                             float* __restrict__ outputs) {
-  const auto first = static_cast<std::int64_t>(grid_thread());
-  const auto threads = static_cast<std::int64_t>(grid_threads());
-  for (std::int64_t done = 0; done < sweep.floats;) {
-    const SweepPart part = sweep_part(sweep, done);
-    const float* const from = inputs + part.read;
-    float* const to = outputs + part.written;
-    MERGEWISE_UNROLL
-    for (std::int64_t i = first; i < part.floats; i += threads) to[i] = 0.5F * from[i];
-    done += part.floats;
-  }
+  for (SweepPart part = next_part(sweep); part.floats > 0; part = next_part(sweep, part))
+    sweep_vectors(inputs + part.read, outputs + part.written,
+                  static_cast<std::uint64_t>(part.floats));
 }
 
 __global__ void fill_floats(float* inputs, std::uint64_t count) {
@@ -75,7 +92,10 @@ void enqueue_lookup(const TableLookup& lookup, const float* inputs, float* outpu
 void enqueue_sweep(const MemorySweep& sweep, const float* inputs, float* outputs,
                    CUstream_st* stream) {
   if (sweep.floats == 0) return;
-  launch(Kernel{"sweep_parts", sweep_parts}, shape_for(static_cast<std::uint64_t>(sweep.floats)),
+  MERGEWISE_CHECK((sweep.floats | sweep.read_period | sweep.written_period) % 4 == 0,
+                  "a sweep consists of whole vectors");
+  const auto longest = static_cast<std::uint64_t>(next_part(sweep).floats);
+  launch(Kernel{"sweep_parts", sweep_parts}, shape_for((longest - 1) / 4 / kLoadsInFlight + 1),
          stream, sweep, inputs, outputs);
 }
 

@@ -28,6 +28,7 @@ class Layer:
     module: str = ""
     gemms: list[Gemm] = field(default_factory=list)
     convolution: dict[str, Any] | None = None
+    axes: int = 0  # of a convolution's window
     output: tuple[int, ...] = ()
     inputs: int = 0
     moved: int = 0  # the activations that it reads and writes
@@ -94,12 +95,17 @@ def matrix_product(left: torch.Tensor, right: torch.Tensor) -> Gemm:
 
 
 def convolution(args: Any, output: torch.Tensor) -> Layer:
-    image, weight, _, stride, padding, dilation, transposed, _, groups = args[:9]
+    image, weight, _, stride, padding, dilation, transposed, output_padding, groups = args[:9]
     channels, window = weight.shape[0] // groups, math.prod(weight.shape[1:])
     if transposed:
-        return Layer("conv", gemms=[Gemm(image.numel() // image.shape[1], window, channels, groups)])
-    layer = Layer("conv", gemms=[Gemm(output.numel() // output.shape[1], channels, window, groups)])
+        gemm = Gemm(image.numel() // image.shape[1], window, channels, groups)
+    else:
+        gemm = Gemm(output.numel() // output.shape[1], channels, window, groups)
     axes = weight.dim() - 2
+    layer = Layer("conv", gemms=[gemm], axes=axes)
+    # With that much padding, the layer is not the gradient of any convolution, and cuDNN cannot run it.
+    if transposed and any(extra >= step for extra, step in zip(output_padding, stride, strict=False)):
+        return layer
     if axes <= 2:
 
         def pair(sizes: Any, height: int = 1) -> list[int]:
@@ -113,7 +119,7 @@ def convolution(args: Any, output: torch.Tensor) -> Layer:
             "padding": pair(padding, 0),
             "dilation": pair(dilation),
             "groups": groups,
-        }
+        } | ({"transposed": True} if transposed else {})
     return layer
 
 

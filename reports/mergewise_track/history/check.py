@@ -76,7 +76,7 @@ class Line:
 
     def since_changed_work(self) -> tuple["Line", release_changes.Change | None]:
         """Drops the entries before a release last changed the case's work, and describes that change."""
-        if any(details.modeled or details.planner > 1 for details in self.details.values()):
+        if any(details.modeled or max(details.planner, details.work) > 1 for details in self.details.values()):
             runs = [(self.details.get(entry, NO_DETAILS), self.software[entry]) for entry in self.entries]
             for at in reversed(range(1, len(runs))):
                 if change := release_changes.change_between(*runs[at - 1], *runs[at]):
@@ -131,6 +131,8 @@ class _Check:
         self.by_name: dict[str, list[Line]] = {}
         for line in lines:
             self.by_name.setdefault(without_ranks(line.series.name), []).append(line)
+        self.replaced = {release_changes.earlier_name(line.series.name, line.details.get(self.newest, NO_DETAILS))
+                         for line in lines}
 
     def baseline_of(self, line: Line) -> int:
         return self.places.get(self.history.baseline_of(line.series.name) or "", 0)
@@ -151,6 +153,9 @@ class _Check:
                        due=expected or problem.startswith("failed"))
         if not expected or any(self._succeeds(other, line) for other in self.by_name[without_ranks(line.series.name)]):
             return None
+        if line.series.name in self.replaced:
+            return Row(line.name, "not comparable", f"{release_changes.BATCH_CHANGED.text}: move the baseline",
+                       unit=line.series.unit, base=line.values[-1], due=False)
         advice = (f"last measured at {self.labels[line.entries[-1]]}: measure it again, `history rename` it, or end it "
                   "with `history baseline --case`")
         return Row(line.name, "missing", advice, True, line.series.unit, base=line.values[-1])

@@ -20,6 +20,9 @@ from mergewise_track.readers.mergewise_details import Plan, Profile, costs_of, p
 
 RESULT = "mergewise/result/1"
 CALIBRATION = "mergewise/calibration/1"
+# The batches of the config `cluster`, before and since method 3.
+_CLUSTER_BATCHES = {"resnet50": (32, 256), "inception_v3": (32, 448), "densenet121": (32, 384), "bert_base": (16, 288),
+                    "gpt2": (4, 56)}
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
 
 
@@ -100,6 +103,7 @@ class Calibrated(Struct):
 
 
 class Config(Struct):
+    name: str = ""
     strategies: list[str | dict[str, dict[str, Any]]] = []
     strategies_by_compressor: dict[str, list[str | dict[str, dict[str, Any]]]] = {}
     compute: dict[str, Any] = {}
@@ -257,6 +261,17 @@ def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = 
     return min(method, 2) if changed else 1
 
 
+def _earlier_batch(case: TimedCase, result: Result) -> int:
+    old, new = _CLUSTER_BATCHES.get(case.workload.name.partition(" ")[0].rstrip(","), (0, 0))
+    return old if result.method >= 3 and result.config.name == "cluster" and case.workload.batch == new else 0
+
+
+def _work_of(case: TimedCase, result: Result) -> int:
+    """Method 3 brought a faster kernel for norms and activations, and aligned the compressed messages."""
+    changed = result.config.compute.get("mode") == "gemm" or case.compressor not in (None, "none")
+    return 3 if result.method >= 3 and result.environment.gpu and changed else 1
+
+
 def _details(case: TimedCase, result: Result) -> Details:
     workload, profile, plan = case.workload, result.profiles.get(case.profile or ""), case.plan
     costs = costs_of(profile, plan, case.compressor, workload.bytes or 0) if profile and plan else {}
@@ -265,6 +280,8 @@ def _details(case: TimedCase, result: Result) -> Details:
         # Any calibration can give a table, so the planner must not depend on the form that this one gave.
         planner=planner_of(case, result.method, calibrated or bool(profile and profile.has_table()),
                            calibrated and result.config.compute.get("mode") == "gemm"),
+        work=_work_of(case, result),
+        earlier_batch=_earlier_batch(case, result),
         plans={plan_text(plan): 1} if plan else {},
         layers=amounts({"forward": workload.forward_ns, "backward": workload.backward_ns, GRADIENTS: workload.bytes}),
         costs=costs,

@@ -92,7 +92,8 @@ TEST_P(CommunicatorContract, ScattersTheExactSumsOfEveryShardAtEverySize) {
       data[-1] = data[count] = -5;
       member.communicator.reduce_scatter(data, count, member.stream);
       member.stream.synchronize();
-      const Shard shard = shard_of(count, member.communicator.rank(), ranks);
+      const Shard shard = shard_of(count, member.communicator.rank(), ranks,
+                                   member.communicator.aligned_elements(DType::kFloat32));
       for (std::size_t i = shard.begin; i < shard.begin + shard.count; ++i) {
         ASSERT_EQ(data[i], sum(ranks, i, 0)) << "element " << i << " of " << count;
       }
@@ -107,7 +108,8 @@ TEST_P(CommunicatorContract, GathersEveryShardAtEverySize) {
     for (const std::size_t count : kSizes) {
       const auto buffer = member.floats(count + 2);
       float* data = data_of(*buffer) + 1;
-      const Shard shard = shard_of(count, member.communicator.rank(), member.communicator.size());
+      const Shard shard = shard_of(count, member.communicator.rank(), member.communicator.size(),
+                                   member.communicator.aligned_elements(DType::kFloat32));
       std::fill_n(data - 1, count + 2, -5.0F);
       for (std::size_t i = shard.begin; i < shard.begin + shard.count; ++i)
         data[i] = value(0, i, 7);

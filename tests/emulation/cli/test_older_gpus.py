@@ -60,15 +60,18 @@ def test_nccl_2_19_runs_what_it_has(machine: Any) -> None:
     assert (1, "ncclCommInitRankConfig with 2 to 4 CTAs by policy 0") in machine.calls(1)
 
 
-@pytest.mark.parametrize("keys", [{"nccl": {"register_buffers": True}}, {"nccl_sweep": [{"register_buffers": True}]}])
-def test_registered_buffers_need_nccl_2_28(machine: Any, keys: dict[str, Any]) -> None:
+POLICY = {"register_buffers": True, "cta_policy": "zero"}
+
+
+@pytest.mark.parametrize("keys", [{"nccl": POLICY}, {"nccl_sweep": [POLICY]}])
+def test_a_cta_policy_needs_nccl_2_28(machine: Any, keys: dict[str, Any]) -> None:
     (line,) = machine.run(ranks=[2], status=2, PTX_NCCL_VERSION="22705", **keys).splitlines()
-    assert "'register_buffers' needs NCCL 2.28 or later, but this is NCCL 2.27.5: leave it out" in line
+    assert "'cta_policy' needs NCCL 2.28 or later, but this is NCCL 2.27.5: leave it out" in line
 
 
 def test_a_sweep_keeps_the_settings_that_an_old_nccl_has(machine: Any) -> None:
-    said = machine.run(ranks=[2], nccl_sweep=[{"register_buffers": True}, {"max_ctas": 2}], **OLD_NCCL)
-    assert said.count("setting 1 of 'nccl_sweep' is left out, because 'register_buffers' needs NCCL 2.28") == 1
+    said = machine.run(ranks=[2], nccl_sweep=[POLICY, {"max_ctas": 2}], **OLD_NCCL)
+    assert said.count("setting 1 of 'nccl_sweep' is left out, because 'cta_policy' needs NCCL 2.28") == 1
     assert [case["sweep"] for case in machine.result()["cases"]] == ["unchanged", "max_ctas=2"]
 
 

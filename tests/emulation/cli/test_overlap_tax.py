@@ -52,7 +52,7 @@ def test_a_sweep_goes_with_several_numbers_of_ranks(machine, keys):
     ({"PTX_TROUBLE": "refused_buffers"}, "NCCL rejected the buffer: the fake's last error")])
 def test_a_registration_without_effect_says_why(machine, variables, reason):
     for keys in ({"nccl": {"register_buffers": True}}, {"nccl_sweep": [{"register_buffers": True}]}):
-        output = machine.run(ranks=[2], **keys, **variables)
+        output = machine.run(ranks=[2], NCCL_LOCAL_REGISTER="0", **keys, **variables)
         assert output.count(f"register_buffers not used because {reason}") == 1
 
 

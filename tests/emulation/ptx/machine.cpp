@@ -32,6 +32,7 @@ class Machine {
       fake_nccl::set_version(std::stoi(version));
     if (const char* trouble = std::getenv("PTX_TROUBLE")) make_trouble(trouble);
     if (const char* directory = std::getenv("PTX_CALLS")) log_calls(directory);
+    if (const char* directory = std::getenv("PTX_MEMORY")) log_peak(directory);
   }
 
  private:
@@ -61,6 +62,16 @@ class Machine {
     }
   }
 
+  void log_peak(const std::string& directory) const {
+    fake_cuda::state().observer = [file = directory + "/peak." + rank_,
+                                   peak = std::size_t{0}](const fake_cuda::Call& call) mutable {
+      if (call.name != "cudaMalloc") return;
+      const std::size_t used =
+          fake_cuda::state().used(call.gpu) + static_cast<std::size_t>(call.bytes);
+      if (used > peak) std::ofstream(file) << (peak = used);
+    };
+  }
+
   void log_calls(const std::string& directory) const {
     fake_cuda::state().observer =
         [file = directory + "/calls." + rank_,
@@ -72,6 +83,7 @@ class Machine {
 
   std::string rank_ = "0";
   std::optional<Trouble> trouble_;
+  Trouble strict_{Trouble::Kind::kStrictAlignment};
 };
 
 const Machine kMachine;

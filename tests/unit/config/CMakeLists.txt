@@ -8,5 +8,5 @@ mergewise_test(unit_config
 # With the real registries, so that a new strategy or model needs no change here.
 mergewise_test(unit_config_files
   SOURCES shipped_configs_test.cpp
-  DEPENDS mergewise::config mergewise::strategies mergewise::workloads
+  DEPENDS mergewise::config mergewise::kernels mergewise::loaders mergewise::strategies mergewise::workloads
   LABELS unit)

@@ -4,7 +4,9 @@
 #include "bench/config/simulate_config.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/wire.hpp"
+#include "bench/loaders/load_workloads.hpp"
 #include "bench/strategies/registry.hpp"
+#include "kernels/compute/convolution_plan.hpp"
 #include "tests/support/paths.hpp"
 #include "workloads/model.hpp"
 #include "workloads/workload.hpp"
@@ -72,6 +74,33 @@ TEST(ShippedConfigs, OfSimulationsLoadAndAreNamedAsTheirFiles) {
     SimulateConfig config;
     ASSERT_NO_THROW(config = load_simulate_config(file, words));
     EXPECT_EQ(config.name, file.stem().string());
+  }
+}
+
+// The prices are those of a launch and an event in an H100's profile, and a guess at a library's
+// own work. The worst case is WFBP with hierarchical int8: 9 launches, 4 of them NCCL's, for each
+// tensor.
+TEST(ShippedConfigs, AnH100NeedsTwiceAsLongForAStepOfClusterAsItsHost) {
+  constexpr double kLaunchUs = 3.5;
+  constexpr double kEventUs = 1.2;
+  constexpr double kLibraryUs = 8;
+  for (const WorkloadConfig& config :
+       load_run_config(kConfigs / "cluster.yaml", vocabulary()).workloads) {
+    const Workload workload = load_workload(config, "h100").workload;
+    const GemmPlan plan = make_gpu_plan(workload.layers, true, DType::kBfloat16);
+    double gpu_us = 0;
+    double host_us = static_cast<double>(workload.tensors.size()) *
+                     (9 * kLaunchUs + 4 * kLibraryUs + 8 * kEventUs);
+    for (const auto* passes : {&plan.forward, &plan.backward}) {
+      for (const GemmPass& pass : *passes) {
+        gpu_us += pass.flops() / 989e6 + 4 * static_cast<double>(pass.sweep.floats) / 3.35e6;
+        host_us += pass.gemms.empty()
+                       ? kLaunchUs
+                       : static_cast<double>(pass.gemms.size()) * (kLaunchUs + kLibraryUs);
+      }
+    }
+    RecordProperty(config.model, std::to_string(gpu_us) + " against " + std::to_string(host_us));
+    EXPECT_GE(gpu_us, 2 * host_us) << config.model;
   }
 }
 

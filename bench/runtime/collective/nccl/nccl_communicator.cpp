@@ -41,6 +41,9 @@ std::string nccl_name() {
   return fmt::format("NCCL {}.{}.{}", version / 10000, version / 100 % 100, version % 100);
 }
 
+// NCCL 2.27 has windows too, but does not show whether one took effect.
+bool has_windows() { return nccl_version() >= 22800; }
+
 bool may_share_gpus() {
   constexpr int kSince = 23000;
   const char* const enabled = std::getenv("NCCL_MULTI_RANK_GPU_ENABLE");
@@ -115,6 +118,7 @@ class NcclCommunicator : public Communicator {
   [[nodiscard]] std::string description() const override;
   [[nodiscard]] int rank() const override { return rank_; }
   [[nodiscard]] int size() const override { return ranks_; }
+  [[nodiscard]] std::size_t alignment() const override { return kCollectiveAlignment; }
   [[nodiscard]] bool shares_gpu() const override { return shares_gpu_; }
   [[nodiscard]] std::string not_used() const override { return not_used_; }
 
@@ -149,6 +153,7 @@ class NcclCommunicator : public Communicator {
   void all_to_all(const std::byte* from, std::byte* to, std::span<const PeerBytes> peers,
                   Stream& stream) override;
 
+  void reserve(std::size_t collectives) override { comm_.reserve(collectives); }
   void group_begin() override { grouping_ = true; }
   void group_end() override;
   void watch_graph(Stream& stream) override {
@@ -182,7 +187,8 @@ class NcclCommunicator : public Communicator {
   std::vector<NcclWatchdog::Call> group_;
   Stream* group_stream_ = nullptr;
   int allocated_ = 0;
-  int registered_ = 0;
+  int windows_ = 0;
+  int local_registrations_ = 0;
   std::string not_used_;
 };
 
@@ -193,7 +199,11 @@ std::string NcclCommunicator::description() const {
   if (options_.cta_policy == CtaPolicy::kEfficiency) text += ", as few CTAs as are efficient";
   if (options_.cta_policy == CtaPolicy::kZero) text += ", no CTAs where copy engines do";
   if (options_.register_buffers) {
-    text += fmt::format(", {} of {} buffers registered", registered_, allocated_);
+    std::vector<const char*> ways;
+    if (windows_ > 0) ways.push_back(" as windows");
+    if (local_registrations_ > 0) ways.push_back(" by ncclCommRegister");
+    text += fmt::format(", {} of {} buffers registered{}", windows_ + local_registrations_,
+                        allocated_, fmt::join(ways, " and"));
   }
   const bool padded = options_.uneven_shards == UnevenShards::kPadded;
   return text + (padded ? ", uneven shards padded" : ", uneven shards by a call for each rank");
@@ -216,8 +226,8 @@ void NcclCommunicator::reduce_scatter(std::byte* data, std::size_t count, DType 
   if (count == 0) return;
   const NcclTask task{"reduce-scatter", count, name_of(dtype)};
   const auto element = static_cast<std::size_t>(size_of(dtype));
-  const Shard own = shard_of(count, rank_, ranks_);
-  const std::size_t each = shard_of(count, 0, ranks_).count;
+  const Shard own = nccl_shard(count, dtype, rank_, ranks_);
+  const std::size_t each = ranks_ == 1 ? count : full_shard(count, ranks_, aligned_elements(dtype));
   if (std::byte* const blocks = blocks_of(data, count * element, each * element)) {
     std::byte* const mine = blocks + each * element * static_cast<std::size_t>(rank_);
     if (blocks != data) copy(data, blocks, count * element, stream);
@@ -236,8 +246,8 @@ void NcclCommunicator::all_gather(std::byte* data, std::size_t count, DType dtyp
   if (count == 0) return;
   const NcclTask task{"all-gather", count, name_of(dtype)};
   const auto element = static_cast<std::size_t>(size_of(dtype));
-  const Shard own = shard_of(count, rank_, ranks_);
-  const std::size_t each = shard_of(count, 0, ranks_).count;
+  const Shard own = nccl_shard(count, dtype, rank_, ranks_);
+  const std::size_t each = ranks_ == 1 ? count : full_shard(count, ranks_, aligned_elements(dtype));
   if (std::byte* const blocks = blocks_of(data, count * element, each * element)) {
     std::byte* const mine = blocks + each * element * static_cast<std::size_t>(rank_);
     if (blocks != data) copy(data + own.begin * element, mine, own.count * element, stream);
@@ -279,12 +289,20 @@ std::unique_ptr<Buffer> NcclCommunicator::allocate(Device& device, Bytes size) {
   // Collectives on symmetric memory know no such policy.
   const int flags =
       options_.cta_policy == CtaPolicy::kEfficiency ? NCCL_WIN_DEFAULT : NCCL_WIN_COLL_SYMMETRIC;
-  auto buffer = std::make_unique<RegisteredBuffer>(comm_, size, flags);
+  auto buffer = std::make_unique<RegisteredBuffer>(
+      comm_, size, has_windows() ? std::optional(flags) : std::nullopt);
   ++allocated_;
-  if (buffer->took_effect()) {
-    ++registered_;
+  if (buffer->registration() == Registration::kWindow) {
+    ++windows_;
+  } else if (buffer->registration() == Registration::kLocal) {
+    ++local_registrations_;
+    if (options_.cta_policy == CtaPolicy::kZero)
+      not_used_ = "cta_policy not used because " + buffer->why_no_window();
   } else {
-    not_used_ = "register_buffers not used because " + buffer->why_not();
+    not_used_ = fmt::format(
+        "register_buffers not used because {}, and ncclCommRegister gave no handle, as with "
+        "NCCL_LOCAL_REGISTER=0",
+        buffer->why_no_window());
   }
   return buffer;
 }
@@ -308,12 +326,8 @@ void NcclCommunicator::group_end() {
 }  // namespace
 
 std::string unsupported_by_nccl(const NcclOptions& options) {
-  // NCCL 2.27 has both, but does not show whether a registration took effect.
-  constexpr int kSince = 22800;
-  if (!options.register_buffers && options.cta_policy == CtaPolicy::kDefault) return "";
-  if (nccl_version() >= kSince) return "";
-  return fmt::format("'{}' needs NCCL 2.28 or later, but this is {}",
-                     options.register_buffers ? "register_buffers" : "cta_policy", nccl_name());
+  if (options.cta_policy == CtaPolicy::kDefault || has_windows()) return "";
+  return fmt::format("'cta_policy' needs NCCL 2.28 or later, but this is {}", nccl_name());
 }
 
 std::unique_ptr<Communicator> make_nccl_communicator(ControlPlane& control, int ranks,

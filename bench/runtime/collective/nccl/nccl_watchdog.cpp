@@ -82,6 +82,14 @@ void NcclWatchdog::enqueue(const NcclTask& task, Stream& stream, const Call& cal
   end(begin(task) ? call(comm_, as_cuda(stream)) : ncclSuccess, &stream);
 }
 
+void NcclWatchdog::reserve(std::size_t calls) {
+  device_.make_current();
+  const std::lock_guard lock(mutex_);
+  drop_ended();
+  while (idle_events_.size() < calls)
+    idle_events_.push_back(make_event(cudaEventDisableTiming, device_.gpu_rank()));
+}
+
 // False after a failure: nothing is called then.
 bool NcclWatchdog::begin(const NcclTask& task) {
   const std::lock_guard lock(mutex_);
@@ -144,10 +152,7 @@ void NcclWatchdog::watch() {
   if (!unused || !closes_in_time(&ncclCommAbort, comm)) options_.on_stuck(failure);
 }
 
-// Drops the calls that have ended, and checks for asynchronous errors and for the timeout.
-void NcclWatchdog::poll() {
-  // Without this, CUDA would also create a context on the first GPU.
-  (void)cudaSetDevice(device_.gpu_rank().gpu);
+void NcclWatchdog::drop_ended() {
   // Calls end in order, so a binary search suffices. That matters because enqueueing waits for this
   // lock.
   const auto running =
@@ -159,6 +164,13 @@ void NcclWatchdog::poll() {
     idle_events_.push_back(std::move(ended->end));
   }
   pending_.erase(pending_.begin(), running);
+}
+
+// Drops the calls that have ended, and checks for asynchronous errors and for the timeout.
+void NcclWatchdog::poll() {
+  // Without this, CUDA would also create a context on the first GPU.
+  if (!std::exchange(has_polled_, true)) (void)cudaSetDevice(device_.gpu_rank().gpu);
+  drop_ended();
   const NcclTask task = pending_.empty() ? connection() : pending_.front().task;
   ncclResult_t result = ncclSuccess;
   if (comm_ != nullptr) (void)ncclCommGetAsyncError(comm_, &result);

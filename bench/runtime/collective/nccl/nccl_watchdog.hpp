@@ -50,6 +50,8 @@ class NcclWatchdog {
   /// as it is detected. Work that is captured into a graph has no timeout.
   void enqueue(const NcclTask& task, Stream& stream, const Call& call);
 
+  /// Creates the events for this many calls of enqueue(). Throws BackendError.
+  void reserve(std::size_t calls);
   [[nodiscard]] GpuRank gpu_rank() const { return device_.gpu_rank(); }
 
  private:
@@ -65,6 +67,7 @@ class NcclWatchdog {
   void mark_end(Pending& pending, Stream& stream);
   void fail(const NcclTask& task, const std::string& reason);
   void watch();
+  void drop_ended();
   void poll();
   [[nodiscard]] bool closes_in_time(ncclResult_t (*last)(ncclComm_t), ncclComm_t comm) const;
   [[nodiscard]] NcclTask connection() const {
@@ -81,6 +84,7 @@ class NcclWatchdog {
   ncclComm_t comm_ = nullptr;
   bool calling_ = false;  // An NCCL call is running, so the communicator must not be freed.
   bool closing_ = false;
+  bool has_polled_ = false;
   std::string failure_;  // the first
   std::deque<Pending> pending_;
   Stamp since_ = 0;  // when the oldest pending call reached the front

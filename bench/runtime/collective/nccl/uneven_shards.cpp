@@ -11,8 +11,8 @@ namespace {
 
 // A rank with an empty shard would not synchronize with the others, so such short data use an
 // all-reduce instead.
-bool has_empty(std::size_t count, int ranks) {
-  return shard_of(count, ranks - 1, ranks).count == 0;
+bool has_empty(std::size_t count, DType dtype, int ranks) {
+  return nccl_shard(count, dtype, ranks - 1, ranks).count == 0;
 }
 
 template <typename Call>
@@ -21,7 +21,7 @@ ncclResult_t for_each_shard(std::byte* data, std::size_t count, DType dtype, int
   return grouped([&] {
     ncclResult_t result = ncclSuccess;
     for (int rank = 0; rank < ranks && result == ncclSuccess; ++rank) {
-      const Shard shard = shard_of(count, rank, ranks);
+      const Shard shard = nccl_shard(count, dtype, rank, ranks);
       result =
           call(data + shard.begin * static_cast<std::size_t>(size_of(dtype)), shard.count, rank);
     }
@@ -33,7 +33,7 @@ ncclResult_t for_each_shard(std::byte* data, std::size_t count, DType dtype, int
 
 ncclResult_t reduce_to_shards(std::byte* data, std::size_t count, DType dtype, int ranks,
                               ncclComm_t comm, cudaStream_t stream) {
-  if (has_empty(count, ranks)) {
+  if (has_empty(count, dtype, ranks)) {
     return ncclAllReduce(data, data, count, type_of(dtype), ncclSum, comm, stream);
   }
   return for_each_shard(
@@ -44,9 +44,9 @@ ncclResult_t reduce_to_shards(std::byte* data, std::size_t count, DType dtype, i
 
 ncclResult_t gather_shards(std::byte* data, std::size_t count, DType dtype, int rank, int ranks,
                            ncclComm_t comm, cudaStream_t stream) {
-  if (has_empty(count, ranks)) {
+  if (has_empty(count, dtype, ranks)) {
     // Each element's bits are added to the zeros of all ranks but one.
-    const Shard own = shard_of(count, rank, ranks);
+    const Shard own = nccl_shard(count, dtype, rank, ranks);
     const auto element = static_cast<std::size_t>(size_of(dtype));
     const std::size_t end = own.begin + own.count;
     const bool cleared =

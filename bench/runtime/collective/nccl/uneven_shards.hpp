@@ -3,7 +3,9 @@
 // support. Each makes one NCCL call per rank, and launches them as one NCCL group.
 #pragma once
 
+#include "bench/core/alignment.hpp"
 #include "bench/core/dtype.hpp"
+#include "bench/runtime/collective/communicator.hpp"
 
 #include <nccl.h>
 
@@ -20,7 +22,13 @@ ncclResult_t grouped(const Calls& calls) {
   return called != ncclSuccess ? called : ended;
 }
 
-/// These are the in-place reduce-scatter and all-gather, with the shards of shard_of(). `count`
+/// Returns a rank's shard, which begins at an aligned address if the data do.
+[[nodiscard]] inline Shard nccl_shard(std::size_t count, DType dtype, int rank, int ranks) {
+  return shard_of(count, rank, ranks,
+                  kCollectiveAlignment / static_cast<std::size_t>(size_of(dtype)));
+}
+
+/// These are the in-place reduce-scatter and all-gather, with the shards of nccl_shard(). `count`
 /// must be positive.
 ncclResult_t reduce_to_shards(std::byte* data, std::size_t count, DType dtype, int ranks,
                               ncclComm_t comm, cudaStream_t stream);

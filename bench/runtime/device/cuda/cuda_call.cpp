@@ -17,4 +17,11 @@ void check_call(cudaError_t error, const char* call, GpuRank where) {
   throw BackendError(message);
 }
 
+void select_gpu(GpuRank where, bool again) {
+  static thread_local int selected = -1;
+  if (selected == where.gpu && !again) return;
+  check_call(cudaSetDevice(where.gpu), "cudaSetDevice", where);
+  selected = where.gpu;
+}
+
 }  // namespace mergewise

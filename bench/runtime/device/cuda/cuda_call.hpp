@@ -20,6 +20,10 @@ namespace mergewise {
 /// error, which the next check of a kernel launch would otherwise report.
 void check_call(cudaError_t error, const char* call, GpuRank where);
 
+/// Makes the GPU the calling thread's current one, unless this function has done so last. NCCL,
+/// cuBLAS and cuDNN leave the current GPU as they found it. `again` skips that shortcut.
+void select_gpu(GpuRank where, bool again = false);
+
 /// Calls `launches`, which launches kernels, and adds the GPU and the rank to any BackendError that
 /// it throws.
 template <typename Launches>

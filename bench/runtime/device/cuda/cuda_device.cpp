@@ -66,9 +66,7 @@ class GpuDevice final : public CudaDevice {
   }
   [[nodiscard]] const Gpu& gpu() const override { return gpu_; }
   [[nodiscard]] GpuRank gpu_rank() const override { return where_; }
-  void make_current() const override {
-    check_call(cudaSetDevice(gpu_.number), "cudaSetDevice", where_);
-  }
+  void make_current() const override { select_gpu(where_); }
 
   [[nodiscard]] std::unique_ptr<Stream> create_stream(StreamRole role) override {
     make_current();
@@ -163,7 +161,7 @@ std::unique_ptr<CudaDevice> make_cuda_device(const CudaDeviceOptions& options) {
   const std::size_t turn = static_cast<std::size_t>(options.local_rank) % list.gpus.size();
   const Gpu& gpu = list.gpus[turn];
   if (!gpu.too_old.empty()) throw UnsupportedError(gpu.too_old);
-  check_call(cudaSetDevice(gpu.number), "cudaSetDevice", {gpu.number, options.rank});
+  select_gpu({gpu.number, options.rank}, /*again=*/true);
   return std::make_unique<GpuDevice>(gpu, options);
 }
 

@@ -19,7 +19,7 @@ CudaEvent::CudaEvent(EventUse use, const CudaClock& clock, GpuRank where)
 
 void CudaEvent::synchronize() {
   // A thread that has not chosen its GPU would open a context on the first one.
-  check_call(cudaSetDevice(where_.gpu), "cudaSetDevice", where_);
+  select_gpu(where_);
   check_call(cudaEventSynchronize(reached_.get()), "cudaEventSynchronize", where_);
 }
 

@@ -15,11 +15,11 @@ CudaStream::~CudaStream() {
   if (cudaStreamSynchronize(stream_.get()) != cudaSuccess) (void)cudaGetLastError();
 }
 
-// Kernels run on the current GPU, which is a per-thread setting, so every call sets it first.
+// Kernels run on the current GPU, which is a per-thread setting.
 template <typename Enqueue>
 void CudaStream::enqueue(Enqueue enqueue) {
   try {
-    check_call(cudaSetDevice(where_.gpu), "cudaSetDevice", where_);
+    select_gpu(where_);
     enqueue(stream_.get());
   } catch (const BackendError& error) {
     failure_->set(error.what());

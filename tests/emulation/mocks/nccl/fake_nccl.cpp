@@ -155,8 +155,29 @@ ncclResult_t launch(const char* name, ncclComm_t comm, cudaStream_t stream, Requ
         if (has(Trouble::Kind::kWrongSums) && requests[0].function == Function::kAllReduce) {
           requests[0].receive[type_of(requests[0].type).size - 1] ^= std::byte{0x40};
         }
+        if (has(Trouble::Kind::kWrongGathers) && requests.back().function == Function::kAllGather) {
+          const Request& gather = requests.back();
+          const std::size_t part = gather.count * type_of(gather.type).size;
+          std::copy_n(gather.receive, part, gather.receive + part);
+        }
         return has(Trouble::Kind::kFailingLaunches) ? cudaErrorUnknown : cudaSuccess;
       }));
+}
+
+// Grouped shards are exempt, and so is the single word that announces a message's size.
+bool is_aligned(const Request& request) {
+  const std::size_t bytes = request.count * type_of(request.type).size;
+  const bool has_parts =
+      request.function == Function::kAllGather || request.function == Function::kReduceScatter;
+  if (!has_parts && request.function != Function::kAllReduce) return true;
+  if (request.function == Function::kAllGather && bytes == 8 && group().depth > 0 &&
+      group().requests.empty())
+    return true;
+  const auto addresses = reinterpret_cast<std::uintptr_t>(request.send) |
+                         reinterpret_cast<std::uintptr_t>(request.receive);
+  // In place, the other ranks' addresses show the size of a part, and a lone rank has only one.
+  const bool checks_size = has_parts && request.send != request.receive;
+  return (addresses | (checks_size ? bytes : 0)) % 16 == 0;
 }
 
 ncclResult_t collective(const char* function, const char* root, ncclComm_t comm,
@@ -164,6 +185,11 @@ ncclResult_t collective(const char* function, const char* root, ncclComm_t comm,
   std::string name =
       fmt::format("{} of {} {}", function, request.count, type_of(request.type).name);
   if (*root != '\0') name += fmt::format(" {} {}", root, request.root);
+  if (const std::lock_guard lock(state().mutex);
+      has(Trouble::Kind::kStrictAlignment) && !is_aligned(request)) {
+    fmt::print(stderr, "The mock rejects a misaligned {}.\n", name);
+    return ncclInvalidArgument;
+  }
   if (group().depth == 0) return launch(name.c_str(), comm, stream, {request});
   const ncclResult_t result = result_of(note({.name = name}));
   if (result != ncclSuccess) group().result = result;
@@ -213,7 +239,7 @@ ncclResult_t leave(const char* name, ncclComm_t comm) {
 
 ncclResult_t ncclGetVersion(int* version) {
   *version = state().version;
-  return result_of(note({.name = "ncclGetVersion"}));
+  return ncclSuccess;  // The real one fails only for a null pointer.
 }
 const char* ncclGetErrorString(ncclResult_t result) {
   return result == ncclRemoteError ? "remote process exited" : "unhandled cuda error";
@@ -300,6 +326,16 @@ ncclResult_t ncclCommWindowRegister(ncclComm_t comm, void* memory, std::size_t s
 }
 ncclResult_t ncclCommWindowDeregister(ncclComm_t /*comm*/, ncclWindow_t /*window*/) {
   return result_of(note({.name = "ncclCommWindowDeregister"}));
+}
+
+ncclResult_t ncclCommRegister(ncclComm_t /*comm*/, void* memory, std::size_t /*size*/,
+                              void** handle) {
+  const char* const enabled = std::getenv("NCCL_LOCAL_REGISTER");
+  *handle = enabled != nullptr && std::strcmp(enabled, "0") == 0 ? nullptr : memory;
+  return result_of(note({.name = "ncclCommRegister"}));
+}
+ncclResult_t ncclCommDeregister(ncclComm_t /*comm*/, void* /*handle*/) {
+  return result_of(note({.name = "ncclCommDeregister"}));
 }
 
 ncclResult_t ncclGroupStart() {

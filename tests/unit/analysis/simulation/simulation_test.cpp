@@ -69,7 +69,7 @@ Simulation simulation(std::vector<std::string> strategies = {"wfbp", "single", "
 // 70 bandwidths more: beyond what is kept in full.
 Simulation large() {
   Simulation large = simulation();
-  for (int i = 1; i <= 70; ++i) {
+  for (int i = 1; i <= 80; ++i) {
     large.networks.push_back({with_bandwidth(links(), i + 0.5), i + 0.5});
   }
   return large;
@@ -281,8 +281,8 @@ TEST(Simulation, AWorkloadThatCannotBePlannedIsAnError) {
 TEST(SimulationTables, TheSummaryCountsWhoIsFastestAndWhereMergingLoses) {
   const std::string text = simulated_summary(simulate(large(), 1).cases);
   EXPECT_THAT(text, HasSubstr("nothing was run"));
-  EXPECT_THAT(text, HasSubstr("426 cases, 3 strategies on 142 combinations"));
-  EXPECT_THAT(text, ::testing::ContainsRegex("optimal +142 of 142 +\\+0.0 % +\\+0.0 % +0 of 142"));
+  EXPECT_THAT(text, HasSubstr("486 cases, 3 strategies on 162 combinations"));
+  EXPECT_THAT(text, ::testing::ContainsRegex("optimal +162 of 162 +\\+0.0 % +\\+0.0 % +0 of 162"));
 }
 
 TEST(SimulationTables, AWorkloadsRowIsLeftOutWhereItWouldRepeatItsOnlyCombination) {

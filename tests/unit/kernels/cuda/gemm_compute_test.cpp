@@ -55,9 +55,9 @@ TEST(CudaGemmCompute, AnIterationOnlyEnqueues) {
   gpus.forget_calls();
   iterate(*compute, *stream);
   EXPECT_THAT(names(gpus),
-              testing::ElementsAre("cudaSetDevice", "kernel gather_rows", "cublasGemmEx",
-                                   "kernel sweep_parts", "kernel sweep_parts", "cublasGemmEx",
-                                   "cublasGemmEx", "cudaMemsetAsync", "kernel add_rows"));
+              testing::ElementsAre("kernel gather_rows", "cublasGemmEx", "kernel sweep_parts",
+                                   "kernel sweep_parts", "cublasGemmEx", "cublasGemmEx",
+                                   "cudaMemsetAsync", "kernel add_rows"));
 }
 
 TEST(CudaGemmCompute, AnIterationCanBeCaptured) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kernels/compute/cuda/gemm_pass.hpp"
 
+#include "kernels/compute/convolution_plan.hpp"
 #include "kernels/compute/cuda/memory_work.hpp"
 #include "kernels/compute/gemm_buffers.hpp"
 #include "kernels/compute/gemm_pass.hpp"
@@ -56,19 +57,12 @@ std::vector<float> on_host(const GemmPlan& plan, const GemmPass& pass) {
   return {buffers.outputs(), buffers.outputs() + plan.output_floats};
 }
 
-// Where not, the last one to write a place is not the same.
-bool has_one_result(const MemorySweep& sweep) {
-  return sweep.floats <= sweep.written_period || sweep.read_period % sweep.written_period == 0 ||
-         sweep.written_period % sweep.read_period == 0;
-}
-
 void expect_the_hosts_results(const std::vector<LayerWork>& layers, std::int64_t min_rows) {
   Gpu gpu(GemmPrecision::kFp32);
   for (const LayerWork& layer : layers) {
     SCOPED_TRACE(layer.layer);
-    const GemmPlan plan = make_gemm_plan({layer}, min_rows);
+    const GemmPlan plan = make_gpu_plan({layer}, false, DType::kFloat32, min_rows);
     for (const GemmPass& pass : {plan.forward[0], plan.backward[0]}) {
-      if (!has_one_result(pass.sweep)) continue;
       EXPECT_EQ(gpu.run<float>(plan, pass), on_host(plan, pass));
     }
   }
@@ -92,6 +86,30 @@ TEST(CudaGemmPass, GivesWhatTheHostsGivesByBlocksOfRows) {
   expect_the_hosts_results({small_conv(), small_conv(3)}, 1);
 }
 
+TEST(CudaGemmPass, WrapsASweepAroundItsPeriods) {
+  GemmPlan plan;
+  plan.input_floats = plan.output_floats = 12'000;
+  GemmPass pass;
+  for (const MemorySweep sweep : {MemorySweep{11'996, 5'004, 11'996}, MemorySweep{100, 32, 16}}) {
+    pass.sweep = sweep;
+    EXPECT_EQ(Gpu(GemmPrecision::kFp32).run<float>(plan, pass), on_host(plan, pass));
+  }
+}
+
+TEST(CudaGemmPass, LongAttentionReusesItsScoresAcrossHeads) {
+  LayerWork attention;
+  attention.kind = LayerKind::kAttention;
+  attention.forward = {gemm(32768, 16384, 64, 32), gemm(32768, 64, 16384, 32)};
+  EXPECT_LT(make_gpu_plan({attention}, false, DType::kBfloat16).memory(), Bytes{3} << 30);
+  attention.forward = {gemm(4, 4, 2, 5)};
+  GemmPlan plan = make_gpu_plan({attention}, false);
+  plan.forward[0].gemms[0].reused = 2;
+  static_cast<void>(take_gemms());
+  EXPECT_EQ(Gpu(GemmPrecision::kFp32).run<float>(plan, plan.forward[0]),
+            on_host(plan, plan.forward[0]));
+  EXPECT_EQ(take_gemms().size(), 3U);
+}
+
 TEST(CudaGemmPass, RoundsResultsToBf16) {
   Gpu gpu(GemmPrecision::kBf16);
   const GemmPlan plan = make_gemm_plan({small_conv()}, 1000);
@@ -113,10 +131,10 @@ TEST(CudaGemmPass, RoundsResultsToFp16) {
 }
 
 TEST(CudaGemmPass, SweepsHalfTheBytesInBf16) {
-  const GemmPlan plan = make_gemm_plan({relu(800, 100)});
+  const GemmPlan plan = make_gpu_plan({relu(768, 96)}, false);
   const std::vector<float> swept = Gpu(GemmPrecision::kBf16).run<float>(plan, plan.forward[0]);
-  EXPECT_NE(swept[49], 0);
-  EXPECT_EQ(swept[50], 0);
+  EXPECT_NE(swept[47], 0);
+  EXPECT_EQ(swept[48], 0);
 }
 
 TEST(CudaGemmPass, TellsCublasThePrecision) {

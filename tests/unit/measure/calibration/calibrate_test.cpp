@@ -105,6 +105,19 @@ TEST(Calibrate, GivesAPointForEachSizeWithItsInterval) {
   EXPECT_FALSE(run.costs.stopped);
 }
 
+TEST(Calibrate, ASmallCollectiveAlignsTheRanksBeforeEachMeasurement) {
+  CalibrationSettings settings = quick({8, 400});
+  settings.variants = {CostVariant::kIsolated};
+  const std::vector<std::string> calls = FakeCalibration(settings).log.entries();
+  int aligned = 0;
+  for (std::size_t i = 1; i < calls.size(); ++i) {
+    if (calls[i] == "r100" && calls[i - 1] == "r2") ++aligned;
+  }
+  // The trial of a size, which no result uses, may run without one.
+  EXPECT_GE(aligned, std::ranges::count(calls, "r100") - 2);
+  EXPECT_GE(aligned, settings.rounds);
+}
+
 TEST(Calibrate, ASingleRoundHasNoInterval) {
   CalibrationSettings settings = quick({8});
   settings.rounds = 1;

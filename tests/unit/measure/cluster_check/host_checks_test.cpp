@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/cluster_check/host_checks.hpp"
 
+#include "bench/measure/cluster_check/cpu_need.hpp"
+
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
@@ -97,6 +99,21 @@ TEST_F(HostChecks, AFasterInterfaceIsOfferedOnlyIfEveryHostHasIt) {
   EXPECT_EQ(found(), "");
   set({4, 5}, "/interfaces/2", fast);
   EXPECT_THAT(host_findings(ranks_, hosts()).at(0).remedy, testing::EndsWith("--interface ib0"));
+}
+
+TEST_F(HostChecks, ARankOnAGpuNeedsTwoCores) {
+  set({0, 1, 2, 3, 4, 5}, "/environment/gpu/name", "H100");
+  EXPECT_EQ(found(), "");
+  set({1}, "/processors", {0, 1});
+  EXPECT_EQ(found(), "note: ranks 0-1 on n0 share 2 cores (0-1)\n");
+}
+
+TEST(CpuNeed, AQuotaIsSharedOnlyWithinItsContainer) {
+  const RankCpus pod{"machine", "a", {0, 1, 2, 3, 4, 5}, 2};
+  RankCpus other = pod;
+  EXPECT_EQ(cpu_shortages({pod, other}, cpus_per_rank(true)).size(), 1U);
+  other.host = "b";
+  EXPECT_EQ(cpu_shortages({pod, other}, cpus_per_rank(true)).size(), 0U);
 }
 
 TEST_F(HostChecks, RanksOfOneGpuAreNamed) {

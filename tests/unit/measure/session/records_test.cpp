@@ -105,6 +105,17 @@ TEST(Records, AnInterruptedContestIsPartialAndKeepsItsSamples) {
   EXPECT_EQ(record.samples_ns.size(), 20U);
 }
 
+TEST(Records, AHostThatNeedsMostOfTheStepIsFlaggedWithARemedy) {
+  const CaseSet set = two_strategies();
+  BenchmarkResult benchmark = measured(set, 4e6);
+  benchmark.cases[0].enqueue_ns = 3.9e6;
+  benchmark.cases[1].enqueue_ns = 2e6;
+  const auto records = make_records(set, benchmark, 5, 1);
+  EXPECT_THAT(records[0].flags, Contains("host_bound"));
+  EXPECT_THAT(records[1].flags, Not(Contains("host_bound")));
+  EXPECT_THAT(ranking(records), testing::HasSubstr("larger batch"));
+}
+
 TEST(Records, MachineBoundNeedsOverrunsThatCostFivePercentWhateverWasPredicted) {
   CaseSet set = two_strategies();
   set.link = LinkModel{1000, 1};

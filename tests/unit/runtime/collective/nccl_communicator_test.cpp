@@ -67,10 +67,10 @@ const NcclOptions kPadded{.uneven_shards = UnevenShards::kPadded};
 
 TEST(NcclCommunicator, CallsNcclOnceForShardsThatAreEqual) {
   const auto task = [](Communicator& communicator, float* data, Stream& stream) {
-    communicator.reduce_scatter(data, 6, stream);
-    communicator.all_gather(data, 6, stream);
+    communicator.reduce_scatter(data, 12, stream);
+    communicator.all_gather(data, 12, stream);
   };
-  const auto calls = ElementsAre("ncclReduceScatter of 2 fp32", "ncclAllGather of 2 fp32");
+  const auto calls = ElementsAre("ncclReduceScatter of 4 fp32", "ncclAllGather of 4 fp32");
   EXPECT_THAT(calls_of(3, {}, task), calls);
   EXPECT_THAT(calls_of(3, kPadded, task), calls);
 }
@@ -79,16 +79,16 @@ TEST(NcclCommunicator, CallsForEachRankAndItsShardWhereTheyDiffer) {
   EXPECT_THAT(
       calls_of(3, {},
                [](Communicator& communicator, float* data, Stream& stream) {
-                 communicator.reduce_scatter(data, 7, stream);
+                 communicator.reduce_scatter(data, 9, stream);
                }),
-      ElementsAre("ncclGroupStart", "ncclReduce of 3 fp32 to 0", "ncclReduce of 3 fp32 to 1",
+      ElementsAre("ncclGroupStart", "ncclReduce of 4 fp32 to 0", "ncclReduce of 4 fp32 to 1",
                   "ncclReduce of 1 fp32 to 2", "ncclGroupEnd"));
   EXPECT_THAT(calls_of(3, {},
                        [](Communicator& communicator, float* data, Stream& stream) {
-                         communicator.all_gather(data, 7, stream);
+                         communicator.all_gather(data, 9, stream);
                        }),
-              ElementsAre("ncclGroupStart", "ncclBroadcast of 3 fp32 from 0",
-                          "ncclBroadcast of 3 fp32 from 1", "ncclBroadcast of 1 fp32 from 2",
+              ElementsAre("ncclGroupStart", "ncclBroadcast of 4 fp32 from 0",
+                          "ncclBroadcast of 4 fp32 from 1", "ncclBroadcast of 1 fp32 from 2",
                           "ncclGroupEnd"));
 }
 
@@ -110,10 +110,10 @@ TEST(NcclCommunicator, SendsAndReceivesInOneGroupAndLeavesOutWhatIsEmpty) {
 TEST(NcclCommunicator, PadsShardsToTheLargestIfAsked) {
   EXPECT_THAT(calls_of(3, kPadded,
                        [](Communicator& communicator, float* data, Stream& stream) {
-                         communicator.reduce_scatter(data, 7, stream);
-                         communicator.all_gather(data, 7, stream);
+                         communicator.reduce_scatter(data, 9, stream);
+                         communicator.all_gather(data, 9, stream);
                        }),
-              testing::IsSupersetOf({"ncclReduceScatter of 3 fp32", "ncclAllGather of 3 fp32"}));
+              testing::IsSupersetOf({"ncclReduceScatter of 4 fp32", "ncclAllGather of 4 fp32"}));
 }
 
 TEST(NcclCommunicator, GathersWholeCapacitiesTogetherWithTheCounts) {
@@ -136,7 +136,7 @@ TEST(NcclCommunicator, LaunchesAGroupAsOne) {
                  std::fill_n(data, 8, 1.0F);
                  communicator.group_begin();
                  communicator.all_reduce(data, 5, stream);
-                 communicator.reduce_scatter(data + 5, 3, stream);
+                 communicator.reduce_scatter(data + 8, 5, stream);
                  EXPECT_EQ(data[0], 1);
                  communicator.group_end();
                  EXPECT_EQ(data[0], 2);
@@ -144,7 +144,7 @@ TEST(NcclCommunicator, LaunchesAGroupAsOne) {
                  communicator.group_end();
                }),
       ElementsAre("ncclGroupStart", "ncclAllReduce of 5 fp32", "ncclGroupStart",
-                  "ncclReduce of 2 fp32 to 0", "ncclReduce of 1 fp32 to 1", "ncclGroupEnd"));
+                  "ncclReduce of 4 fp32 to 0", "ncclReduce of 1 fp32 to 1", "ncclGroupEnd"));
 }
 
 TEST(NcclCommunicator, RefusesRanksThatShareAGpu) {
@@ -176,7 +176,7 @@ TEST(NcclCommunicator, SaysHowNcclWasSetUp) {
     const auto other = communicator->allocate(*device, 100);
     EXPECT_THAT(communicator->description(),
                 AllOf(HasSubstr("NCCL 2."), HasSubstr("at least 2 CTAs, at most 8 CTAs"),
-                      HasSubstr("1 of 2 buffers registered")));
+                      HasSubstr("2 of 2 buffers registered as windows and by ncclCommRegister")));
   });
 }
 

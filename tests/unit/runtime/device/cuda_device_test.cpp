@@ -157,7 +157,7 @@ TEST(CudaDevice, GoesOnThrowingWhatFailedAStream) {
   FakeGpus gpus(2);
   const auto device = make_cuda_device({.rank = 7, .local_rank = 1});
   const auto stream = device->create_stream(StreamRole::kCompute);
-  gpus.fail_call(2, cudaErrorLaunchFailure);
+  gpus.fail_call(1, cudaErrorLaunchFailure);
   const auto synchronize = [&] { stream->synchronize(); };
   const auto message = ThrowsMessage<BackendError>(AllOf(HasSubstr("cudaStreamSynchronize"),
                                                          HasSubstr("on GPU 1 of rank 7"),

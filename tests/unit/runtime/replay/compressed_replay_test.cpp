@@ -169,7 +169,7 @@ TEST_P(CompressedReplay, WhatArrivesGarbledIsFoundAndTheCompressorNamed) {
   for (const auto& ends : kPlans) {
     on_ranks(4, [&](SharedRankState& shared, int rank) {
       // Not the indices, where they travel first.
-      if (rank == 0) shared.garbles_every = GetParam().spec.messages;
+      if (rank == 0) shared.garbled_call = GetParam().spec.messages;
       const CompressedRig rig(shared, rank, GetParam().spec);
       auto plan = rig.prepare(ends);
       if (rank == 0) {

@@ -91,7 +91,7 @@ TEST(HalfGradients, AreVerifiedByAReplayAndWhatArrivesGarbledIsFound) {
       auto plan = replayer.prepare(plan_from_ends("test", {3, 4, 7}));
       EXPECT_NO_THROW(replayer.verify(plan));
       if (rank == 0) {
-        shared.garbles_every = 2;
+        shared.garbled_call = 2;
         EXPECT_THAT([&] { replayer.verify(plan); },
                     ThrowsMessage<VerificationError>(
                         HasSubstr("bucket 1, tensor 3 (in ready order), element 23")));

@@ -25,9 +25,9 @@ class SharedRankState {
   explicit SharedRankState(int ranks)
       : barrier_(ranks), data_(static_cast<std::size_t>(ranks)), bytes_(data_.size()) {}
 
-  /// A broken network: every so many collectives the end of what arrives from the last rank on
-  /// rank 0 is garbled; 0: never. Set by rank 0.
-  int garbles_every = 0;
+  /// Of this collective from now on, rank 0 receives the last rank's bytes garbled. Rank 0 sets
+  /// it.
+  int garbled_call = 0;
 
  private:
   friend class ThreadRank;
@@ -87,7 +87,7 @@ class ThreadRank : public Communicator {
   static constexpr std::byte kGarble{0x55};
 
   bool garbled() {
-    return rank_ == 0 && shared_.garbles_every > 0 && ++calls_ % shared_.garbles_every == 0;
+    return rank_ == 0 && shared_.garbled_call > 0 && ++calls_ == shared_.garbled_call;
   }
 
   void meet(const std::byte* data, std::uint64_t bytes) {

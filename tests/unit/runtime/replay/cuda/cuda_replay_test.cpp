@@ -8,6 +8,7 @@
 #include "kernels/compress/cuda_compressor.hpp"
 #include "tests/contract/strategies/profiles.hpp"
 #include "tests/emulation/mocks/cuda/fake_gpus.hpp"
+#include "tests/emulation/mocks/nccl/fake_nccl.hpp"
 #include "tests/unit/distributed/control/rank_threads.hpp"
 #include "tests/unit/runtime/replay/cuda/schedule.hpp"
 
@@ -127,6 +128,7 @@ class CudaReplay : public testing::TestWithParam<std::string> {
  private:
   fake_cuda::FakeGpus gpus_{3};
   fake_cuda::DeviceOnly device_only_;
+  fake_nccl::Trouble strict_{fake_nccl::Trouble::Kind::kStrictAlignment};
 };
 
 TEST_P(CudaReplay, OrdersTheStreamsAsThePlanSays) {
