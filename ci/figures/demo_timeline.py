@@ -6,7 +6,7 @@ from mergewise_report import units
 from mergewise_report.figures import canvas, timeline
 from mergewise_report.results import Case
 
-ROWS = {("single", "none"): "One all-reduce, no buckets",
+ROWS = {("single", "none"): "One all-reduce, no buckets", ("wfbp", "none"): "WFBP, an all-reduce for each tensor",
         ("ddp", "none"): "DDP's default buckets", ("mg_wfbp", "none"): "MG-WFBP's buckets",
         ("optimal", "none"): "Optimal buckets", ("mergecomp", "topk"): "MergeComp with top-k (lossy)"}
 LEGEND = (("forward", "forward"), ("compute", "backward"), ("transfer", "a bucket's transfer"),

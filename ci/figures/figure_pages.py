@@ -130,11 +130,11 @@ def _medians(result: Json) -> dict[str, float]:
 def _measured(result: Json) -> str:
     medians = _medians(result)
     rows = [[f"`{case['strategy']}`", str(len(case["plan"]["groups"])), _ms(medians[case["strategy"]]),
-             _relative(medians[case["strategy"]], medians["optimal"]), str(case["summary"]["count"]),
+             _relative(medians[case["strategy"]], medians["ddp"]), str(case["summary"]["count"]),
              units.percent(case["prediction_error"], signed=True),
              f"{case['link']['overran']} of {case['link']['collectives']}"]
             for case in sorted(_dense_cases(result), key=lambda case: medians[case["strategy"]])]
-    head = ["strategy", "buckets", "median iteration", "relative to `optimal`", "samples", "prediction error",
+    head = ["strategy", "buckets", "median iteration", "relative to `ddp`", "samples", "prediction error",
             "slower than the link"]
     batch = result["cases"][0]["workload"]["batch"]
     return wrapped(f"The run measured {_setup(result)}. The batch size is {batch}.") + "\n\n" + table(head, rows)
@@ -193,7 +193,8 @@ def _top_k(top_k: Json) -> str:
 
 def _measured_gap(result: Json) -> str:
     medians = _medians(result)
-    gaps = {strategy: _relative(time, medians["optimal"]) for strategy, time in medians.items()}
-    return wrapped(f"The demo runs {_setup(result)}. A step takes {_ms(medians['optimal'])} with the optimal buckets. "
-                   f"The gap to that time is {gaps['mg_wfbp']} for MG-WFBP, {gaps['ddp']} for DDP's default, and "
-                   f"{gaps['single']} for a single bucket.")
+    steps = {strategy: _relative(time, medians["ddp"]) for strategy, time in medians.items()}
+    return wrapped(f"The demo runs {_setup(result)}. Its compute is simulated. A step takes {_ms(medians['ddp'])} with "
+                   f"DDP's default buckets. That changes by {steps['optimal']} with the optimal buckets, "
+                   f"{steps['mg_wfbp']} with MG-WFBP, {steps['single']} with one bucket, and {steps['wfbp']} with "
+                   "WFBP, which sends each tensor alone.")

@@ -23,7 +23,7 @@ PROGRAM = ROOT / "build/release/bin/mergewise"
 MICRO = ROOT / "build/release/bin/micro_compressors"
 TORCH_PYTHON = os.environ.get("MERGEWISE_NEW_TORCH_PYTHON", str(ROOT / ".venv-torch/bin/python"))
 DEMO = "mergewise run demo\n"
-DISTURBED = {"few_samples", "machine_bound", "unstable"}
+DISTURBED = {"few_samples", "machine_bound", "drift", "unstable"}
 MOST_BUSY_CORES = 0.25  # before and after a step
 LEAST_CPU_SHARE = 0.9  # of the wall time of a benchmark with one thread
 

@@ -1,46 +1,120 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the strategies on the four models of the suite, and makes their table."""
+"""Measures the strategies on the four models between emulated hosts, and makes their tables and verdicts."""
 
 import json
+from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 
-from figure_runs import DISTURBED, PROGRAM, Json, output_of
+from cluster_runs import on_hosts
+from figure_runs import DISTURBED, PROGRAM, Json, RunRejected
 from markdown_text import table, wrapped
 from mergewise_report import units
 
-STRATEGIES = {"mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergecomp": "MergeComp", "optimal": "optimal"}
-COMPRESSORS = {"none": "", "topk": ", top-k"}
+# These are the configs of configs/ranking, with the rates of their links in Mbit/s.
+CONFIGS = {"dense": 4000, "dense_densenet": 1000, "real_gemms": 700, "topk": 100, "topk_densenet": 25}
+LAUNCHES = 3
+COLUMNS = {"wfbp": "WFBP", "single": "one bucket", "mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergecomp": "MergeComp",
+           "optimal": "`optimal`", "robust": "`robust`"}
+# Each paper claims to beat these baselines. With compression, WFBP compresses each tensor on its own.
+BASELINES = {"mg_wfbp": ("wfbp", "single"), "omgs": ("wfbp", "single"), "mergecomp": ("wfbp",)}
+PASSES = (0.7, 1.5)
+MIN_DIFFERENCE = 0.01
+_KEPT = ("workload", "strategy", "compressor", "summary", "flags", "prediction_error", "breakdown")
+
+
+@dataclass
+class Job:
+    name: str
+    mbps: int
+    launches: dict[str, list[Json]]  # Each strategy has its case of every launch.
+
+    def steps(self, strategy: str) -> list[float]:
+        return [case["summary"]["median_ns"] for case in self.launches[strategy]]
+
+    def changes(self, strategy: str, baseline: str = "ddp") -> list[float]:
+        """Each ratio is of two cases that were interleaved in one launch."""
+        return [one / other - 1 for one, other in zip(self.steps(strategy), self.steps(baseline), strict=True)]
+
+    def passes(self) -> float:
+        """Returns the measured transfer of a single bucket, in backward passes."""
+        return float(median(case["breakdown"]["labels_ns"]["transfer"] / case["workload"]["backward_ns"]
+                            for case in self.launches["single"]))
+
+    def cell(self, strategy: str, with_range: bool) -> str:
+        if strategy not in self.launches:
+            return ""
+        if strategy == "ddp":
+            values, form, unit = [step / 1e6 for step in self.steps(strategy)], ".0f", "ms"
+        else:
+            values, form, unit = [round(100 * one, 1) + 0.0 for one in self.changes(strategy)], "+.1f", "%"
+        disturbed = sum(bool(DISTURBED.intersection(case["flags"])) for case in self.launches[strategy])
+        return (f"{median(values):{form}} {unit}" + f" ({min(values):{form}} to {max(values):{form}})" * with_range
+                + " (disturbed)" * (2 * disturbed > len(values)))
 
 
 def measure(out: Path, record: Json) -> None:
-    output_of(PROGRAM, "run", "ci/figures/four_models.yaml", "--no-report", "--out", out / "four_models")
-    record["cases"] = json.loads((out / "four_models/result.json").read_text())["cases"]
+    record["launches"] = []
+    for launch in range(LAUNCHES):
+        for config, mbps in CONFIGS.items():
+            directory = out / f"four_models/{config}-{launch}"
+            on_hosts("ci/cluster.sh", 2, f"{mbps}mbit", "--", PROGRAM, "run", f"configs/ranking/{config}.yaml",
+                     "--interface", "eth0", "--no-report", "--out", directory)
+            cases = json.loads((directory / "result.json").read_text())["cases"]
+            if missing := [one for one in cases if not one["summary"]]:
+                raise RunRejected(f"{config} did not measure {missing[0]['strategy']}: {missing[0]['reason']}")
+            record["launches"].append({"mbps": mbps, "cases": [{key: one[key] for key in _KEPT} for one in cases]})
 
 
-def _cell(case: Json, baseline: Json) -> str:
-    step, default = (one["summary"]["median_ns"] for one in (case, baseline))
-    text = f"{step / 1e6:.0f} ms" if case is baseline else units.percent(step / default - 1, signed=True)
-    return f"{text} (disturbed)" if DISTURBED.intersection(case["flags"]) else str(text)
+def _jobs(record: Json) -> list[Job]:
+    jobs: dict[str, Job] = {}
+    for launch in record["launches"]:
+        for case in launch["cases"]:
+            workload = case["workload"]
+            name = (f"`{workload['name'].split()[0]}`, {workload['batch']}" + ", top-k" * (case["compressor"] != "none")
+                    + ", real GEMMs" * (workload["times"] == "measured"))
+            jobs.setdefault(name, Job(name, launch["mbps"], {})).launches.setdefault(case["strategy"], []).append(case)
+    for job in jobs.values():
+        if not PASSES[0] <= job.passes() <= PASSES[1]:
+            raise RunRejected(f"{job.name} sent for {job.passes():.2f} backward passes, expected {PASSES[0]} to "
+                              f"{PASSES[1]}: change its batch in configs/ranking")
+    return list(jobs.values())
+
+
+def _table(jobs: list[Job], with_range: bool) -> str:
+    return table(["job, batch", "Gbit/s", *["passes"] * with_range, "DDP's default", *COLUMNS.values()],
+                 ([job.name, f"{job.mbps / 1000:g}", *[f"{job.passes():.1f}"] * with_range,
+                   *(job.cell(one, with_range) for one in ("ddp", *COLUMNS))] for job in jobs))
+
+
+def _wins_and_losses(jobs: list[Job], strategy: str, baseline: str) -> tuple[int, int]:
+    """A difference counts if all launches agree on its sign, and its median is large enough."""
+    changes = [job.changes(strategy, baseline) for job in jobs]
+    return (sum(max(one) < 0 and median(one) <= -MIN_DIFFERENCE for one in changes),
+            sum(min(one) > 0 and median(one) >= MIN_DIFFERENCE for one in changes))
+
+
+def _claim(every_job: list[Job], strategy: str) -> str:
+    jobs = [job for job in every_job if strategy in job.launches]
+    scores = {one: _wins_and_losses(jobs, strategy, one) for one in (*BASELINES[strategy], "ddp")}
+    fewest = min(scores[one][0] for one in BASELINES[strategy])
+    verdict = "holds" if fewest == len(jobs) else "holds in part" if fewest else "does not hold"
+    said = [f"Against {'its baseline, ' + COLUMNS[one] if one in COLUMNS else 'DDP'}, it wins {wins} of {len(jobs)} "
+            f"jobs and loses {losses or 'none'}." for one, (wins, losses) in scores.items()]
+    return "- " + wrapped(f"**{COLUMNS[strategy]}'s claim {verdict} here.** {' '.join(said)}").replace("\n", "\n  ")
 
 
 def strategies(record: Json) -> str:
-    jobs: dict[str, Json] = {}
-    for case in sorted(record["cases"], key=lambda case: case["compressor"]):
-        name = f"`{case['workload']['name'].split()[0]}`{COMPRESSORS[case['compressor']]}"
-        jobs.setdefault(name, {})[case["strategy"]] = case
-    return table(["job", "DDP's default", *STRATEGIES.values()],
-                 ([name, *(_cell(cases[one], cases["ddp"]) for one in ("ddp", *STRATEGIES))]
-                  for name, cases in jobs.items()))
+    jobs = _jobs(record)
+    return "\n".join([_table(jobs, False), "", *(_claim(jobs, strategy) for strategy in BASELINES)])
 
 
 def with_errors(record: Json) -> str:
-    margins, errors = [], []
-    for compressor in COMPRESSORS:
-        cases = [case for case in record["cases"] if case["compressor"] == compressor]
-        margins.append(units.percent(max((one["high_ns"] - one["low_ns"]) / 2 / one["median_ns"]
-                                         for one in (case["summary"] for case in cases))))
-        errors.append(units.percent(median(abs(case["prediction_error"]) for case in cases)))
-    return f"{strategies(record)}\n\n" + wrapped(
-        f"The widest 95{units.NBSP}% interval is ±{margins[0]} without compression, and ±{margins[1]} with top-k. The "
-        f"median errors of the predictions are {errors[0]} and {errors[1]}.")
+    cases = [case for launch in record["launches"] for case in launch["cases"]]
+    errors = [abs(case["prediction_error"]) for case in cases]
+    worst = cases[errors.index(max(errors))]
+    return f"{_table(_jobs(record), True)}\n\n" + wrapped(
+        f"The median error of the predictions is {units.percent(median(errors))}. The largest is "
+        f"{units.percent(max(errors))}, for `{worst['strategy']}` on `{worst['workload']['name'].split()[0]}`. "
+        f"`run` distrusted {sum(bool(DISTURBED.intersection(case['flags'])) for case in cases)} of the {len(cases)} "
+        "cases.")

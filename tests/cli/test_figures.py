@@ -32,15 +32,18 @@ def number(cell):
 
 def test_the_readme_has_the_measured_figures():
     rows = {row["strategy"]: row for row in table("strategy")}
-    assert f"takes {rows['optimal']['median iteration']} with the optimal buckets" in README
-    assert set(rows) == {"optimal", "mg_wfbp", "ddp", "single"}
-    assert f" {rows['ddp']['relative to optimal']} for DDP's default" in README
+    assert f"takes {rows['ddp']['median iteration']} with DDP's default" in README
+    assert set(rows) == {"optimal", "mg_wfbp", "ddp", "single", "wfbp"}
+    assert f" {rows['optimal']['relative to ddp']} with the optimal buckets" in README
     assert re.search(r"The run measured (.*? latency)", " ".join(FIGURES.split()))[1] in README
     assert README.count("Machine: ") == 1
 
 
 def test_the_readme_has_the_four_models_and_the_accuracy():
-    assert len(table("job")) == 8 and all(" | ".join(row.values()) in README.replace("`", "") for row in table("job"))
+    assert len(table("job, batch")) == 9
+    for row in table("job, batch"):
+        assert 0.7 <= float(row.pop("passes")) <= 1.5
+        assert " ".join(re.sub(r"\(\S+ to \S+\)", "", " | ".join(row.values())).split()) in README.replace("`", "")
     alone, sharded, _, gain, _ = (row["median error"] for row in table("what simulate predicts"))
     assert f"by {alone} on one GPU, and by {sharded} under FSDP" in README and f"saves by {gain}" in README
 
@@ -93,8 +96,8 @@ def test_the_picture_is_todays(program, tmp_path):
 
 
 def test_the_tutorial_shows_the_same_run():
-    uncompressed = (ROOT / "docs/tutorial.md").read_text().partition("compressor none")[2].partition("\n\n")[0]
-    shown = dict(re.findall(r"^(\w+) +\d+ +([\d.]+) \[", uncompressed, re.MULTILINE))
+    uncompressed = (ROOT / "docs/tutorial.md").read_text().partition("(times in ms)")[2].partition("\n\n")[0]
+    shown = dict(re.findall(r"^(\w+) +none +\d+ +([\d.]+) \[", uncompressed, re.MULTILINE))
     for row in table("strategy"):
         digits = 0.11 if "." in row["median iteration"] else 0.51
         assert float(shown[row["strategy"]]) == pytest.approx(number(row["median iteration"]), abs=digits)
