@@ -26,6 +26,8 @@ for config in configs/simulate.yaml "$scratch/plans.yaml"; do
   "$mergewise" compare --exact "$golden" "$scratch/$name" --save "$current" || status=$?
   # A new model or strategy is not a difference, but nothing checks it until it is accepted.
   if [ "$status" -eq 0 ] && [ "$(wc -l <"$golden")" -ne "$(wc -l <"$current")" ]; then status=1; fi
+  # A new version of the performance model makes all cases incomparable, and is accepted like any change.
+  if [ "$status" -eq 3 ] && [ -s "$current" ]; then status=1; fi
   worst=$((status > worst ? status : worst))
 done
 if [ "$worst" -eq 1 ] && [ $# -eq 0 ]; then echo "exact: if this is meant, run ci/accept.sh and commit its files"; fi

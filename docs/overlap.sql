@@ -46,7 +46,8 @@ CREATE INDEX temp.launched_by_call ON launched (thread, call);
 WITH work AS (
   SELECT of_case, launched.*, name GLOB 'collective, *' AS sends
   FROM measured CROSS JOIN launched
-  WHERE (name GLOB '*, group [0-9]* of *' OR name GLOB 'forward of *' OR name GLOB 'backward of *')
+  WHERE (name GLOB 'forward of *' OR name GLOB 'backward of *'
+         OR SUBSTR(name, 1, INSTR(name, ', group ') - 1) IN ('collective', 'backward', 'compress', 'decompress', 'update'))
     AND launched.thread = measured.thread AND call BETWEEN measured.start AND measured.end
 ), with_gaps AS (
   SELECT *, start - MAX(end) OVER (PARTITION BY of_case, process, sends ORDER BY start

@@ -7,6 +7,8 @@
 #include "workloads/roofline.hpp"
 
 #include <algorithm>
+#include <cctype>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -238,7 +240,7 @@ Accelerator accelerator_from(const Inherited& root, const std::string& name,
   if (const auto gbps = root.find("node_gbps")) accelerator.node_gbps = gbps->as_number(1e-6, 1e9);
   if (const auto gbps = root.find("pcie_gbps")) accelerator.pcie_gbps = gbps->as_number(1e-6, 1e9);
   if (const auto link = root.find("node_link")) {
-    accelerator.node_link = one_of(*link, "node_link", {"nvlink", "pcie", "host"});
+    accelerator.node_link = one_of(*link, "node_link", node_link_names());
   }
   read_variants(root, base ? *base : Accelerator(), accelerator);
   return accelerator;
@@ -291,6 +293,22 @@ std::vector<std::pair<std::string, Node>> with_bases(std::filesystem::path file,
   }
 }
 
+/// "RTX 3090 Ti" has the words "rtx3090" and "ti".
+std::set<std::string> gpu_words(const std::string& name) {
+  std::set<std::string> words;
+  std::string word;
+  for (std::size_t i = 0; i <= name.size(); ++i) {
+    const auto letter = static_cast<unsigned char>(name[i]);
+    if (std::isalnum(letter) != 0) {
+      word += static_cast<char>(std::tolower(letter));
+    } else if (word != "rtx" || i == name.size() ||
+               std::isdigit(static_cast<unsigned char>(name[i + 1])) == 0) {
+      words.insert(std::exchange(word, ""));
+    }
+  }
+  return words;
+}
+
 /// "NVIDIA GeForce RTX 4090" and "rtx-4090" both become "4090".
 std::string bare_gpu_name(const std::string& name) {
   std::string bare = as_id(name);
@@ -317,16 +335,26 @@ std::vector<std::string> accelerator_ids(const std::filesystem::path& directory)
   return yaml_ids(directory, "accelerator");
 }
 
-std::string accelerator_id(const std::string& name, const std::filesystem::path& directory) {
-  if (name.empty() || names_a_file(name)) return name;
+GpuMatch match_gpu(const std::string& name, const std::filesystem::path& directory) {
+  if (name.empty() || names_a_file(name)) return {name};
   const std::vector<std::string> ids = accelerator_ids(directory);
   const std::string bare = bare_gpu_name(name);
-  if (const auto id = std::ranges::find(ids, bare, bare_gpu_name); id != ids.end()) return *id;
+  if (const auto id = std::ranges::find(ids, bare, bare_gpu_name); id != ids.end()) return {*id};
+  const std::set<std::string> words = gpu_words(name);
+  GpuMatch match{.id = name, .pcie = words.contains("pcie") || words.contains("nvl")};
   for (const std::string& id : ids) {
     const auto names = gpu_names_in(parse_file(directory / (id + ".yaml"), kConfigLimits));
-    if (std::ranges::count(names, bare, bare_gpu_name) > 0) return id;
+    if (std::ranges::count(names, bare, bare_gpu_name) > 0) return {id, false, match.pcie};
+    // A driver's name has no underscore, so one with it is a misspelled id.
+    if (name.find('_') == std::string::npos && std::ranges::includes(words, gpu_words(id)) &&
+        (!match.variant || id.size() > match.id.size()))
+      match = {id, true, match.pcie};
   }
-  return name;
+  return match;
+}
+
+std::string accelerator_id(const std::string& name, const std::filesystem::path& directory) {
+  return match_gpu(name, directory).id;
 }
 
 Accelerator load_accelerator(const std::string& id, const std::filesystem::path& directory) {

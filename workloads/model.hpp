@@ -79,6 +79,8 @@ struct Layer {
   /// In a language model, what was saved since the previous layer that has a value here.
   SavedTensors saved{};
   std::optional<Convolution> convolution{};  ///< for one sample; a model file may lack it
+  /// The kernels of an activation function that eager PyTorch composes of several operators.
+  std::int64_t eager_kernels = 1;
   bool transposed = false;  ///< The layer computes the input gradient of `convolution`.
   std::int64_t axes = 2;    ///< of a convolution's window; one axis counts as two
   /// A checkpoint repeats its block only until the last tensor is saved, so it may skip this layer.

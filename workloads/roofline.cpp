@@ -53,7 +53,8 @@ LayerTimes roofline(const Model& model, const std::vector<LayerWork>& works,
   LayerTimes times;
   for (std::size_t index = 0; index < works.size(); ++index) {
     const LayerWork& work = works[index];
-    const AchievedFractions achieved = achieved_by(model, model.layers[index], accelerator);
+    AchievedFractions achieved = achieved_by(model, model.layers[index], accelerator);
+    achieved.bandwidth /= static_cast<double>(model.layers[index].eager_kernels);
     times.forward.push_back(
         pass_time(work.forward_flops(), work.forward_bytes, achieved, accelerator));
     times.backward.push_back(

@@ -182,4 +182,13 @@ struct UserModel {
 /// The YAML that load_user_model() reads back into the same model and times.
 [[nodiscard]] std::string user_model_yaml(const UserModel& user_model);
 
+struct GpuMatch {
+  std::string id;        ///< the given name if no built-in GPU matches
+  bool variant = false;  ///< The name only contains the id, as "RTX 3090 Ti" does.
+  bool pcie = false;     ///< The name is that of a card without NVLink to all its peers.
+};
+
+/// Finds the built-in GPU for an id, or for a name as nvidia-smi prints it.
+[[nodiscard]] GpuMatch match_gpu(const std::string& name, const std::filesystem::path& directory);
+
 }  // namespace mergewise

@@ -6,9 +6,9 @@ mergewise_library(cli
     calibrate_command.cpp
     check_command.cpp
     commands.cpp
-    compressor_option.cpp
+    options/compressor_option.cpp
     describe_command.cpp
-    device_option.cpp
+    options/device_option.cpp
     diagnose_command.cpp
     help/catalog.cpp
     help/completion.cpp
@@ -17,16 +17,16 @@ mergewise_library(cli
     help/option_info.cpp
     import_command.cpp
     launches.cpp
-    link_option.cpp
+    options/link_option.cpp
     list_command.cpp
-    model_options.cpp
+    options/model_options.cpp
     plan_command.cpp
     plan_document.cpp
     python_commands.cpp
-    query_options.cpp
-    rank_options.cpp
+    options/query_options.cpp
+    options/rank_options.cpp
     recommend_command.cpp
-    report_option.cpp
+    options/report_option.cpp
     reproduce_command.cpp
     run_command.cpp
     selftest_command.cpp

@@ -2,11 +2,11 @@
 // `mergewise calibrate` measures the costs of collectives, copies, compressors and layers on these
 // ranks, and writes a profile that strategies can plan from.
 #include "bench/cli/commands.hpp"
-#include "bench/cli/compressor_option.hpp"
-#include "bench/cli/device_option.hpp"
-#include "bench/cli/link_option.hpp"
-#include "bench/cli/model_options.hpp"
-#include "bench/cli/rank_options.hpp"
+#include "bench/cli/options/compressor_option.hpp"
+#include "bench/cli/options/device_option.hpp"
+#include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/model_options.hpp"
+#include "bench/cli/options/rank_options.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
@@ -189,7 +189,6 @@ void add_measuring_options(CLI::App& command, CalibrateArguments& arguments) {
       ->capture_default_str();
   add_device_option(command, arguments.device,
                     "Device to measure on, see `mergewise list devices`");
-  add_measured_arithmetic_option(command, arguments.model);
   add_link_option(command, arguments.link);
   command
       .add_option("--buffers", arguments.buffers,
@@ -220,9 +219,7 @@ void add_calibrate_command(CLI::App& app, Action& action) {
                                      "Measure the cost of collectives, copies, compressors and a "
                                      "model's layers on these ranks, and write a profile");
   const auto arguments = std::make_shared<CalibrateArguments>();
-  add_model_options(*command, arguments->model, kModelHelp,
-                    "Use this GPU's modeled layer times instead of timing the model's GEMMs, see "
-                    "`mergewise list accelerators`");
+  add_model_options(*command, arguments->model);
   command
       ->add_option(
           "-o,--out,--output", arguments->out,

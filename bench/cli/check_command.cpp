@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise check` tests whether these ranks, hosts and links are fit for benchmarking.
 #include "bench/cli/commands.hpp"
-#include "bench/cli/device_option.hpp"
-#include "bench/cli/rank_options.hpp"
+#include "bench/cli/options/device_option.hpp"
+#include "bench/cli/options/rank_options.hpp"
 #include "bench/distributed/launch/launcher.hpp"
 #include "bench/measure/session/check_session.hpp"
 #include "bench/runtime/backend/backend.hpp"

@@ -139,13 +139,34 @@ bool needs_reserved_output(const CLI::App& command) {
   return command.count("--json") > 0 || (!format->empty() && format->as<std::string>() == "json");
 }
 
+// A comma separates the values of these flags, but nobody means 1 and 24 by "1,024". "8,016" stays
+// a list, because 8016 is not round.
+std::vector<std::string> without_thousands_separators(std::vector<std::string> words) {
+  for (std::size_t i = 1; i < words.size(); ++i) {
+    std::string& word = words[i];
+    const std::string flag = word.starts_with("--") ? word.substr(0, word.find('=')) : words[i - 1];
+    if (flag != "--ranks" && flag != "--nodes" && flag != "--network-gbps") continue;
+    for (auto at = word.find(",0", 1); at != std::string::npos; at = word.find(",0", at + 1)) {
+      constexpr const char* kDigits = "0123456789";
+      if (std::min(word.find_first_not_of(kDigits, at + 1), word.size()) != at + 4) continue;
+      std::string joined = word;
+      joined.erase(at, 1);
+      const auto whole =
+          std::strtoull(&joined[word.find_last_not_of(kDigits, at - 1) + 1], nullptr, 10);
+      if (whole % 256 == 0 || whole % 1000 == 0) word = joined;
+    }
+  }
+  return words;
+}
+
 // Parsing sets `action`, by the callback of the chosen command. Throws InputError for bad usage.
 void parse_words(CLI::App& app, const std::vector<std::string>& words, Action& action) {
   if (const std::string unknown = unknown_command(app, words); !unknown.empty()) {
     throw InputError(unknown);
   }
   try {
-    app.parse(std::vector(words.rbegin(), words.rend()));
+    const std::vector<std::string> plain = without_thousands_separators(words);
+    app.parse(std::vector(plain.rbegin(), plain.rend()));
     if (needs_reserved_output(chosen_command(app))) reserve_standard_output();
   } catch (const CLI::CallForHelp&) {
     action = print_action(help_text(chosen_command(app)));

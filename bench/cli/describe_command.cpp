@@ -3,7 +3,7 @@
 // a model file.
 #include "bench/analysis/describe/describe.hpp"
 #include "bench/cli/commands.hpp"
-#include "bench/cli/model_options.hpp"
+#include "bench/cli/options/model_options.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/file_kind.hpp"
 #include "bench/core/standard_output.hpp"
@@ -23,16 +23,12 @@
 namespace mergewise {
 namespace {
 
-struct DescribeArguments {
+struct DescribeArguments : ModelFlags {
   std::string model;
-  WorkloadConfig sizes;
-  std::int64_t batch = 0;  // 0 selects the default.
-  std::string accelerator = "v100";
-  std::string arithmetic;
+
   std::string format = "table";
   bool measure = false;
   bool all = false;
-  std::optional<DType> grad_dtype;
 };
 
 bool is_file(const std::string& model) {
@@ -45,9 +41,9 @@ bool is_file(const std::string& model) {
 
 UserModel load(const DescribeArguments& arguments) {
   if (is_file(arguments.model)) return load_user_model(arguments.model);
-  WorkloadConfig named = arguments.sizes;
-  named.model = arguments.model;
-  named.batch = arguments.batch;
+  const WorkloadConfig named{
+      arguments.model, arguments.batch, arguments.image_size, arguments.sequence_length, {}, {}, "",
+      arguments.lora};
   Model model = load_model(named);
   print_notes(accelerator_notes(arguments.accelerator));
   const std::int64_t usual = model.recorded ? model.recorded->batch : 1;
@@ -84,44 +80,28 @@ void add_describe_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
       "describe",
       "Show a model's layers, shapes, multiply-accumulates and times, or print it as a model file");
-  // Each model checks its own, tighter limits.
-  const CLI::Range positive(std::int64_t{1}, std::int64_t{1} << 40);
+
   const auto arguments = std::make_shared<DescribeArguments>();
   command->add_option("MODEL", arguments->model, kModelHelp)->required();
-  // A file has its own sizes and times, which these cannot change.
-  std::vector<CLI::Option*> builtin_only{
-      command
-          ->add_option("--image-size", arguments->sizes.image_size,
-                       "Height and width of the input image (default: the model's own)")
-          ->check(positive),
-      command
-          ->add_option("--sequence-length", arguments->sizes.sequence_length,
-                       "Tokens per input sequence (default: the model's own)")
-          ->check(positive),
-      command
-          ->add_option("--batch", arguments->batch,
-                       "Batch size per rank (default: 1, or the file's)")
-          ->check(positive),
-      command
-          ->add_option("--accelerator,--gpu", arguments->accelerator,
-                       "GPU whose layer times are modeled, see `mergewise list accelerators`")
-          ->capture_default_str(),
-      add_lora_option(*command, arguments->sizes.lora),
-      add_arithmetic_option(*command, arguments->arithmetic)};
+  arguments->accelerator = "v100";
+  add_model_flags(*command, *arguments,
+                  "GPU whose layer times are modeled, see `mergewise list gpus` (default: v100)");
   command
       ->add_option("--format", arguments->format,
                    "Output format; yaml is a model file that a config can use")
       ->check(CLI::IsMember({"table", "json", "yaml"}))
       ->capture_default_str();
   add_json_flag(*command, arguments->format);
-  add_grad_dtype_option(*command, arguments->grad_dtype);
   command->add_flag("--all", arguments->all,
                     "Show the layers of every repeated block, as in a pipe");
   command->add_flag("--measure", arguments->measure,
                     "Time each layer's GEMMs and memory passes on this machine, and compare them "
                     "with its GEMM and copy rates");
-  command->callback([&action, arguments, builtin_only] {
-    for (const CLI::Option* option : builtin_only) {
+  command->callback([&action, arguments, command] {
+    // A file has its own sizes and times, which these cannot change.
+    for (const char* flag :
+         {"--image-size", "--sequence-length", "--batch", "--gpu", "--lora", "--arithmetic"}) {
+      const CLI::Option* option = command->get_option(flag);
       if (is_file(arguments->model) && option->count() > 0) {
         throw CLI::ValidationError(
             option->get_name(), "applies to built-in models only; " + arguments->model +

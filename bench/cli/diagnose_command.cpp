@@ -7,7 +7,7 @@
 #include "bench/analysis/torch_trace/run/trace_files.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/help/diagnose_footer.hpp"
-#include "bench/cli/report_option.hpp"
+#include "bench/cli/options/report_option.hpp"
 #include "bench/loaders/data_directory.hpp"
 #include "bench/measure/result/output_checks.hpp"
 #include "bench/measure/result/report_page.hpp"

@@ -134,8 +134,15 @@ void print_entries(const std::vector<Entry>& all, const std::string& format) {
   fmt::print("{}", format_table({"kind", "id", heading}, rows, 3));
 }
 
-ExitCode list(const std::string& kind, const std::string& format) {
-  print_entries(entries(kind == "gpus" ? "accelerators" : kind), format);
+ExitCode list(const std::string& kind, const std::string& gpu, const std::string& format) {
+  std::vector<Entry> found = entries(kind == "gpus" || !gpu.empty() ? "accelerators" : kind);
+  if (!gpu.empty()) {
+    const GpuMatch match = match_gpu(gpu, accelerators_directory());
+    std::erase_if(found, [&](const Entry& entry) { return entry.id != match.id; });
+    for (Entry& entry : found)
+      entry.more.update({{"variant", match.variant}, {"pcie", match.pcie}});
+  }
+  print_entries(found, format);
   if (kind == "configs" && format != "json")
     fmt::print("\nTo change one, copy {}/ID.yaml\n", configs_directory().string());
   return ExitCode::kOk;
@@ -160,9 +167,12 @@ void add_list_command(CLI::App& app, Action& action) {
       ->check(CLI::IsMember({"all", "strategies", "models", "accelerators", "gpus", "clusters",
                              "compressors", "devices", "collectives", "configs"}))
       ->capture_default_str();
+  const auto gpu = std::make_shared<std::string>();
+  command->add_option("--gpu", *gpu, "List only the GPU that stands for this name of nvidia-smi");
   add_format_option(*command, *format);
-  command->callback(
-      [&action, kind, format] { action = [kind, format] { return list(*kind, *format); }; });
+  command->callback([&action, kind, gpu, format] {
+    action = [kind, gpu, format] { return list(*kind, *gpu, *format); };
+  });
 }
 
 }  // namespace mergewise

@@ -6,12 +6,13 @@
 #include "bench/analysis/framework_export/export_size.hpp"
 #include "bench/analysis/recommend/explanation.hpp"
 #include "bench/analysis/simulation/assumptions.hpp"
+#include "bench/analysis/simulation/measured_advice.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
 #include "bench/analysis/simulation/simulation_notes.hpp"
 #include "bench/cli/commands.hpp"
-#include "bench/cli/compressor_option.hpp"
+#include "bench/cli/options/compressor_option.hpp"
+#include "bench/cli/options/query_options.hpp"
 #include "bench/cli/plan_document.hpp"
-#include "bench/cli/query_options.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/table.hpp"
@@ -43,6 +44,7 @@ namespace {
 struct PlanArguments {
   std::string profile;
   SimulationQuery query;
+  GivenFlags flags;
   std::string strategy;
   std::vector<std::string> options;
   std::vector<std::string> compressor;
@@ -199,10 +201,11 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   config.strategies = {{as_id(arguments.strategy), options}};
   if (!arguments.compressor.empty()) config.compressors = named_compressor(arguments.compressor);
   config.own_compressors = false;
+  config.parallelism = implied_parallelism(config.strategies);
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
   Simulation simulation = load_simulation(config);
   simulation.advises = false;
-  simulation.query = query;
+  simulation.flags = arguments.flags;
   print_notes(simulation.notes);
   const Result result = simulate(simulation, 1);
   const CaseRecord& record = result.cases.front();
@@ -213,6 +216,7 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
              assumed.empty() ? "" : wrapped_line(assumed));
   const std::string doubt = doubt_of(simulation, simulation.workloads[0]);
   if (!doubt.empty()) fmt::print(stderr, "{}", wrapped_line(doubt));
+  if (const std::string text = implausible_text(simulation.fit); !text.empty()) print_notes({text});
   return result.profiles.at(record.profile);
 }
 
@@ -279,9 +283,11 @@ void add_plan_command(CLI::App& app, Action& action) {
   command->add_flag("--find-unused-parameters", arguments->find_unused,
                     "Plan for DDP with find_unused_parameters=True, which buckets the tensors in "
                     "reverse order of registration");
-  add_query_options(*command, arguments->query, "Options instead of --profile");
-  command->callback(
-      [&action, arguments] { action = [arguments] { return plan(with_strategy(*arguments)); }; });
+  add_query_options(*command, arguments->query);
+  command->callback([&action, arguments, command] {
+    arguments->flags = given_flags(*command);
+    action = [arguments] { return plan(with_strategy(*arguments)); };
+  });
 }
 
 }  // namespace mergewise

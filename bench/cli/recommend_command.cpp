@@ -6,13 +6,13 @@
 #include "bench/analysis/ranking/ranking.hpp"
 #include "bench/analysis/recommend/recommendation.hpp"
 #include "bench/cli/commands.hpp"
-#include "bench/cli/compressor_option.hpp"
-#include "bench/cli/device_option.hpp"
-#include "bench/cli/link_option.hpp"
-#include "bench/cli/model_options.hpp"
+#include "bench/cli/options/compressor_option.hpp"
+#include "bench/cli/options/device_option.hpp"
+#include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/model_options.hpp"
+#include "bench/cli/options/rank_options.hpp"
+#include "bench/cli/options/report_option.hpp"
 #include "bench/cli/plan_document.hpp"
-#include "bench/cli/rank_options.hpp"
-#include "bench/cli/report_option.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
@@ -54,32 +54,20 @@ struct RecommendArguments {
   bool report = true;
 };
 
-WorkloadConfig required_model(const ModelOptions& arguments) {
-  if (const auto model = workload_of(arguments)) return *model;
-  throw InputError(
-      "recommend needs a model: name it with --model (see `mergewise list models`), or give its "
-      "file with --file");
-}
-
 RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds timeout_ns) {
-  RunConfig config;
+  if (!workload_of(arguments.model)) {
+    throw InputError(
+        "recommend needs a model: name it with --model (see `mergewise list models`), or give its "
+        "file with --file");
+  }
+  RunConfig config = measuring_config(arguments.model, arguments.device, arguments.link);
   config.name = "recommend";
   config.source = "mergewise recommend";
-  config.workloads = {required_model(arguments.model)};
   for (const std::string& id : strategy_ids()) {
     if (make_strategy(id)->replayable()) config.strategies.push_back({id, {}});
   }
   config.ranks = {ranks};
-  config.device = arguments.device;
-  for (const DeviceRules& device : device_rules()) {
-    if (config.device == device.id) config.collective = device.collective;
-  }
-  if (!arguments.model.accelerator.empty()) {
-    config.compute.accelerator = arguments.model.accelerator;
-  }
-  if (const auto link = parse_link(arguments.link)) {
-    config.link = RunConfig::Link{link->a_us, link->gbps};
-  }
+
   // All strategies get the same number of iterations, and none stops early at a narrow confidence
   // interval. Their blocks are interleaved, so a machine that slows down affects all of them
   // equally.
@@ -91,7 +79,6 @@ RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds 
   return config;
 }
 
-// The model runs real GEMMs if it has layer shapes and --accelerator was not given.
 LoadedWorkload load_recommend_model(RunConfig& config, const RecommendArguments& arguments) {
   LoadedWorkload loaded = load_workload(config.workloads.front(), config.compute.accelerator,
                                         arguments.model.grad_dtype);
@@ -100,9 +87,7 @@ LoadedWorkload load_recommend_model(RunConfig& config, const RecommendArguments&
     config.compressors = compressors_for(
         config.grad_dtype, parse_compressors(arguments.compressors), false, "--compressor");
   }
-  if (arguments.model.accelerator.empty() && !loaded.workload.layers.empty()) {
-    config.compute.mode = "gemm";
-  }
+
   check_workload(config, loaded);
   return loaded;
 }
@@ -169,7 +154,6 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
 }
 
 ExitCode recommend_here(const RecommendArguments& arguments) {
-  check_link_suits_device(arguments.device, arguments.link);
   const NetworkOptions network =
       network_of(arguments.rank, RunConfig{}.deadline_ns, arguments.device);
   const RankIdentity identity = identity_of(arguments.rank);
@@ -219,13 +203,11 @@ void add_recommend_command(CLI::App& app, Action& action) {
       "measure the best three, `optimal` and `robust` against PyTorch DDP's default and one "
       "all-reduce per tensor");
   const auto arguments = std::make_shared<RecommendArguments>();
-  add_model_options(*command, arguments->model, kModelHelp,
-                    "Use this GPU's modeled layer times instead of running the model's GEMMs, see "
-                    "`mergewise list accelerators`");
+  add_model_options(*command, arguments->model);
+  add_accumulation_option(*command, arguments->model);
   add_device_option(
       *command, arguments->device,
       "Device to measure on: cpu with Gloo, or cuda with NCCL and one GPU for each rank");
-  add_measured_arithmetic_option(*command, arguments->model);
   add_link_option(*command, arguments->link);
   add_compressor_option(*command, arguments->compressors, "Compressor that all plans use");
   command->add_option("--budget", arguments->budget, "Time limit, e.g. 60s or 10m")

@@ -3,7 +3,7 @@
 // published values.
 #include "bench/analysis/papers/paper_config.hpp"
 #include "bench/cli/commands.hpp"
-#include "bench/cli/report_option.hpp"
+#include "bench/cli/options/report_option.hpp"
 #include "bench/config/node.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"

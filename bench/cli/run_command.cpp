@@ -2,12 +2,13 @@
 // `mergewise run CONFIG` benchmarks the cases of a config. It validates the input, and then either
 // starts local ranks or runs as one rank.
 #include "bench/cli/commands.hpp"
-#include "bench/cli/compressor_option.hpp"
-#include "bench/cli/device_option.hpp"
 #include "bench/cli/launches.hpp"
-#include "bench/cli/model_options.hpp"
-#include "bench/cli/rank_options.hpp"
-#include "bench/cli/report_option.hpp"
+#include "bench/cli/options/compressor_option.hpp"
+#include "bench/cli/options/device_option.hpp"
+#include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/model_options.hpp"
+#include "bench/cli/options/rank_options.hpp"
+#include "bench/cli/options/report_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/core/standard_output.hpp"
@@ -44,7 +45,9 @@ struct RunArguments {
   RankArguments rank;
   int launches = 1;
   std::string budget;
-  std::optional<DType> grad_dtype;
+  ModelOptions model;
+  std::vector<std::string> strategies;
+  std::string link;
   std::string device;
   std::string nvtx;
   std::string format = "table";
@@ -58,16 +61,74 @@ int max_ranks(const RunConfig& config) {
   return *std::max_element(config.ranks.begin(), config.ranks.end());
 }
 
-// Parses the config file and applies the command line's overrides.
-RunConfig config_with(const RunArguments& arguments, const Node& root,
-                      const std::filesystem::path& file) {
-  RunConfig config = run_config_from(root, file, vocabulary());
+// A config, and what its source leaves open.
+struct RunSource {
+  RunConfig config;
+  std::vector<std::string> notes{};
+  ExplicitSettings named{};
+  bool takes_all_ranks = true;
+  bool names_compute = true;
+  bool names_precision = true;
+};
+
+RunSource from_file(const RunArguments& arguments) {
+  if (workload_of(arguments.model) || !arguments.model.arithmetic.empty())
+    throw InputError("expected either CONFIG or the flags for a model: leave one out");
+  const FoundConfig found = find_config(arguments.config);
+  const Node root = parse_file(found.file, kConfigLimits);
+  const auto compute = root.find("compute");
+  RunSource source{run_config_from(root, found.file, vocabulary()),
+                   found.notes,
+                   {root.find("compressors").has_value(), false,
+                    root.find("grad_dtype").has_value(), names_all_strategies(root)},
+                   names_all_ranks(root),
+                   compute.has_value(),
+                   compute && compute->find("precision")};
+  std::ranges::move(ignored_key_notes(ConfigReader::kRun, root), std::back_inserter(source.notes));
+  if (const auto link = parse_link(arguments.link)) {
+    check_link_suits_device(arguments.device.empty() ? source.config.device : arguments.device,
+                            arguments.link);
+    source.config.link = {link->a_us, link->gbps};
+  }
+  return source;
+}
+
+RunSource from_flags(const RunArguments& arguments) {
+  if (!workload_of(arguments.model))
+    throw InputError(
+        "CONFIG is required, or else a model, as in --model resnet50 --batch 32 --ranks 2");
+  RunConfig config = measuring_config(
+      arguments.model, arguments.device.empty() ? "cpu" : arguments.device, arguments.link);
+  config.name = short_name_of(arguments.model.model + arguments.model.file);
+  config.source = "mergewise run";
+  config.strategies =
+      strategies_named({"wfbp", "single", "ddp", "mg_wfbp", "optimal", "robust"}, vocabulary());
+  config.iterations.max = 40;
+  config.budget_ns = parse_duration("15m");
+  if (config.device == "cuda" && config.compute.mode == "gemm")
+    config.compute.precision =
+        arguments.model.arithmetic.empty() ? "mixed" : arguments.model.arithmetic;
+  return {config};
+}
+
+// Applies the command line's overrides to the config file, or to the config of a model.
+RunSource source_of(const RunArguments& arguments) {
+  RunSource source = arguments.config.empty() ? from_flags(arguments) : from_file(arguments);
+  RunConfig& config = source.config;
+  source.named.compressors = source.named.compressors || !arguments.compressors.empty();
+  source.named.all_compressors = names_all(arguments.compressors);
+  source.named.grad_dtype = source.named.grad_dtype || arguments.model.grad_dtype;
+  if (!arguments.strategies.empty()) {
+    config.strategies = strategies_named(arguments.strategies, vocabulary());
+    config.strategies_by_compressor.clear();
+    source.named.all_strategies = names_all(arguments.strategies);
+  }
   if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
   if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
-  if (arguments.grad_dtype) config.grad_dtype = *arguments.grad_dtype;
+  if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;
   if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
   (void)range_level(config.nvtx);  // throws here, before any rank is started
-  return config;
+  return source;
 }
 
 // Returns the number of ranks of a run that takes all there are.
@@ -83,7 +144,8 @@ int all_ranks(const RunArguments& arguments, const RankIdentity& identity, bool 
 
 // Applies --device and `ranks: all`, and returns the notes about them.
 std::vector<std::string> choose_device(const RunArguments& arguments, const RankIdentity& identity,
-                                       const Node& root, RunConfig& config) {
+                                       RunSource& source) {
+  RunConfig& config = source.config;
   if (arguments.device == "cpu") {
     config.device = "cpu";
     config.collective = "gloo";
@@ -94,24 +156,24 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
       config.link && (counts_gpus ? all_ranks(arguments, identity, true)
                                   : arguments.rank.ranks.value_or(identity.size)) > 1;
   if (arguments.device != "cuda" || (config.device == "cuda" && !drops_link)) {
-    if (names_all_ranks(root))
+    if (source.takes_all_ranks)
       config.ranks = {all_ranks(arguments, identity, config.device == "cuda")};
     return {};
   }
   const int gpus = all_ranks(arguments, identity, true);
   // The default layer times are a V100's, and would be mistaken for those of the actual GPUs.
-  const bool real_gemms = !root.find("compute") &&
+  const bool real_gemms = !source.names_compute &&
                           std::none_of(config.workloads.begin(), config.workloads.end(),
                                        [](const WorkloadConfig& one) { return one.model.empty(); });
   return {move_to_gpus(config, gpus, real_gemms)};
 }
 
 // Adapts what the config leaves open to this host's GPUs and NCCL, and returns the notes about it.
-std::vector<std::string> fit_to_gpus(const Node& root, RunConfig& config) {
+std::vector<std::string> fit_to_gpus(const RunArguments& arguments, RunSource& source) {
+  RunConfig& config = source.config;
+  if (arguments.config.empty()) return compute_as_in_training(config, arguments.model.arithmetic);
   std::vector<std::string> notes = drop_unsupported_settings(config);
-  const auto compute = root.find("compute");
-  const auto choose =
-      compute && compute->find("precision") ? resolve_mixed_precision : choose_precision;
+  const auto choose = source.names_precision ? resolve_mixed_precision : choose_precision;
   for (std::string& note : choose(config)) notes.push_back(std::move(note));
   return notes;
 }
@@ -151,8 +213,9 @@ void check_device_of(const RunConfig& config, bool dry_run) {
 }
 
 // The result says so too, but a user who did not ask for one rank should not have to wait for it.
-void note_single_rank(const RunArguments& arguments, const Node& root, const RunConfig& config) {
-  const bool takes_all = names_all_ranks(root) || arguments.device == "cuda";
+void note_single_rank(const RunArguments& arguments, const RunSource& source) {
+  const RunConfig& config = source.config;
+  const bool takes_all = source.takes_all_ranks || arguments.device == "cuda";
   if (takes_all && max_ranks(config) == 1 && !config.link) print_notes({kOneRankText});
 }
 
@@ -164,12 +227,10 @@ ExitCode run(const RunArguments& arguments) {
   const RankIdentity identity = identity_of(arguments.rank);
   const auto local = local_launch();
   const bool should_log = identity.rank == 0 && !local;
-  const FoundConfig found = find_config(arguments.config);
-  if (should_log) print_notes(found.notes);
-  const Node root = parse_file(found.file, kConfigLimits);
-  RunConfig config = config_with(arguments, root, found.file);
-  if (should_log) print_notes(ignored_key_notes(ConfigReader::kRun, root));
-  const auto device_notes = choose_device(arguments, identity, root, config);
+  RunSource source = source_of(arguments);
+  RunConfig& config = source.config;
+  if (should_log) print_notes(source.notes);
+  const auto device_notes = choose_device(arguments, identity, source);
   if (should_log) print_notes(device_notes);
   RankArguments rank = arguments.rank;
   if (arguments.dry_run) rank.interface.clear();  // A login node has other interfaces.
@@ -181,16 +242,13 @@ ExitCode run(const RunArguments& arguments) {
   const bool alone = is_alone(identity);
   const int ranks = choose_ranks(arguments, identity, config);
   check_device_of(config, arguments.dry_run);
-  if (should_log) note_single_rank(arguments, root, config);
+  if (should_log) note_single_rank(arguments, source);
   if (!arguments.dry_run || config.device == "cpu") {
-    const auto gpu_notes = fit_to_gpus(root, config);
+    const auto gpu_notes = fit_to_gpus(arguments, source);
     if (should_log) print_notes(gpu_notes);
   }
   if (should_log) print_notes(accelerator_notes(config.compute.accelerator));
-  const ExplicitSettings overrides{
-      !arguments.compressors.empty() || root.find("compressors"), names_all(arguments.compressors),
-      arguments.grad_dtype || root.find("grad_dtype"), names_all_strategies(root)};
-  const auto workloads = load_workloads(config, overrides);
+  const auto workloads = load_workloads(config, source.named);
   check_device_rules(config);  // Profiles may have brought compressors.
   if (should_log) print_workload_notes(config, workloads);
   if (arguments.launches > 1 && !alone && !local) {
@@ -227,18 +285,20 @@ ExitCode run(const RunArguments& arguments) {
 
 void add_run_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
-      "run", "Benchmark the cases of a config on real ranks and write the result");
+      "run", "Benchmark a model or the cases of a config on real ranks, and write the result");
   const auto arguments = std::make_shared<RunArguments>();
-  command
-      ->add_option("CONFIG", arguments->config,
-                   "Run config (YAML), or one of `mergewise list configs`")
-      ->required();
+  command->add_option("CONFIG", arguments->config,
+                      "Run config (YAML), or one of `mergewise list configs`; --model replaces it");
   command->add_option(
       "-o,--out,--output", arguments->out,
       "Directory for result.json, trace.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
                         "Compressor to use instead of the config's (may be repeated)");
-  add_grad_dtype_option(*command, arguments->grad_dtype);
+  command
+      ->add_option("--strategy", arguments->strategies,
+                   "Strategies to use instead of the config's, or of the main ones")
+      ->delimiter(',');
+  add_link_option(*command, arguments->link);
   add_device_option(*command, arguments->device,
                     "Device to use instead of the config's; cuda (or gpu) moves a config for CPUs "
                     "to all GPUs, without its emulated link");
@@ -264,6 +324,8 @@ void add_run_command(CLI::App& app, Action& action) {
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
+  add_model_options(*command, arguments->model);
+  add_accumulation_option(*command, arguments->model);
   add_rank_options(*command, arguments->rank,
                    "Start this many local ranks (default: the config's largest number); if the "
                    "config lists several numbers, those are measured",

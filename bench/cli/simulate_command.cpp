@@ -6,9 +6,9 @@
 #include "bench/analysis/simulation/simulation.hpp"
 #include "bench/analysis/simulation/simulation_summary.hpp"
 #include "bench/cli/commands.hpp"
-#include "bench/cli/compressor_option.hpp"
-#include "bench/cli/query_options.hpp"
-#include "bench/cli/report_option.hpp"
+#include "bench/cli/options/compressor_option.hpp"
+#include "bench/cli/options/query_options.hpp"
+#include "bench/cli/options/report_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/shipped_configs.hpp"
@@ -30,6 +30,7 @@ namespace {
 struct SimulateArguments {
   std::string config;
   SimulationQuery query;
+  GivenFlags flags;
   std::vector<std::string> compressors;
   std::string out;
   std::string format = "table";
@@ -63,7 +64,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   }
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
   Simulation simulation = load_simulation(config, arguments.framework);
-  if (arguments.config.empty()) simulation.query = arguments.query;
+  if (arguments.config.empty()) simulation.flags = arguments.flags;
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_outputs_are_not_inputs(out, {"result.json"}, config.source, config.workloads);
@@ -122,13 +123,15 @@ void add_simulate_command(CLI::App& app, Action& action) {
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
-  const std::string heading =
-      "Options instead of CONFIG (--model, --cluster, --ranks, --nodes and --network-gbps take "
-      "lists)";
-  add_query_options(*command, arguments->query, heading);
+  add_query_options(*command, arguments->query);
+  command->footer(
+      "The flags for the job replace CONFIG.\n--model, --cluster, --ranks, --nodes and "
+      "--network-gbps take lists.");
+  const std::string heading = "Your present setting";
   command
       ->add_option("--strategy", arguments->query.strategies,
-                   "One or more of `mergewise list strategies` (default: all)")
+                   "One or more of `mergewise list strategies` (default: all); fsdp alone says "
+                   "that you shard")
       ->delimiter(',')
       ->group(heading);
   command
@@ -137,11 +140,13 @@ void add_simulate_command(CLI::App& app, Action& action) {
           [arguments](const auto& given) {
             arguments->query.ddp_options = parse_strategy_options(given);
           },
-          "Your present setting of DDP or FSDP, such as bucket_cap_mb=100 or checkpointing=true, "
+          "Your present setting of DDP or FSDP, such as bucket_cap_mb=100 or shard_ranks=8, "
           "for the advice to compare with")
       ->group(heading);
-  command->callback(
-      [&action, arguments] { action = [arguments] { return run_simulation(*arguments); }; });
+  command->callback([&action, arguments, command] {
+    arguments->flags = given_flags(*command);
+    action = [arguments] { return run_simulation(*arguments); };
+  });
 }
 
 }  // namespace mergewise

@@ -112,4 +112,11 @@ std::filesystem::path yaml_file(const std::string& id, const std::filesystem::pa
   return directory / (known + ".yaml");
 }
 
+std::string one_of(const std::string& word, std::string_view kind,
+                   const std::vector<std::string>& choices) {
+  std::string text = spelled_as(word, choices);
+  if (!contains(choices, text)) throw InputError(unknown_choice(kind, text, choices));
+  return text;
+}
+
 }  // namespace mergewise

@@ -19,6 +19,17 @@ namespace mergewise {
 [[nodiscard]] std::string one_of(const Node& node, std::string_view kind,
                                  const std::vector<std::string>& choices);
 
+/// Does the same for a word of the command line.
+[[nodiscard]] std::string one_of(const std::string& word, std::string_view kind,
+                                 const std::vector<std::string>& choices);
+
+/// These two return the kinds of links between nodes and inside a node, as flags and files name
+/// them.
+[[nodiscard]] inline std::vector<std::string> transport_names() { return {"tcp", "rdma"}; }
+[[nodiscard]] inline std::vector<std::string> node_link_names() {
+  return {"nvlink", "pcie", "host"};
+}
+
 /// Reads a map of options, validates it and converts the values to the types of `specs`. A number
 /// with a unit keeps its text, so that notes can quote it. Throws InputError with the location.
 /// `owner` names the options' owner in messages, such as "strategy 'ddp'".

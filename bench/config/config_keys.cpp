@@ -38,8 +38,9 @@ const Keys& own_keys(ConfigReader reader) {
                            "placement",
                            "strategies_by_compressor"};
   static const Keys kOfSimulate{
-      "accelerators", "clusters", "simulated_ranks", "bandwidths_gbps", "compressor_costs", "pack",
-      "unpack",       "update",   "hardware",        "memory",          "measured"};
+      "accelerators", "clusters",      "simulated_ranks", "bandwidths_gbps", "compressor_costs",
+      "pack",         "unpack",        "update",          "hardware",        "memory",
+      "measured",     "checkpointing", "parallelism"};
   return reader == ConfigReader::kRun ? kOfRun : kOfSimulate;
 }
 

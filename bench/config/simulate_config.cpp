@@ -29,6 +29,7 @@ void read_accelerators(const Node& root, const std::filesystem::path& directory,
   config.accelerators = detail::read_distinct(*node, "accelerator", [&](const Node& entry) {
     return detail::read_accelerator(entry, vocabulary, directory);
   });
+  for (const Node& name : node->as_list()) config.accelerator_names.push_back(name.text());
   if (count_models(config) > 0) return;
   if (config.accelerators.size() > 1) {
     node->fail(
@@ -50,24 +51,22 @@ HardwareConfig read_hardware(const Node& node) {
     hardware.network_latency_us = latency->as_number(0, 1e9);
   }
   if (const auto kind = node.find("transport"))
-    hardware.transport = one_of(*kind, "transport", {"tcp", "rdma"});
+    hardware.transport = one_of(*kind, "transport", transport_names());
   if (const auto kind = node.find("node_link"))
-    hardware.node_link = one_of(*kind, "node_link", {"nvlink", "pcie", "host"});
+    hardware.node_link = one_of(*kind, "node_link", node_link_names());
   return hardware;
 }
 
 MeasuredSteps read_measured_steps(const Node& node) {
-  node.allow_keys({"compute_ms", "step_ms"});
+  node.allow_keys({"compute_ms", "step_ms", "optimizer_ms"});
   MeasuredSteps measured;
   if (const auto time = node.find("compute_ms")) measured.compute_ms = time->as_number(1e-3, 1e9);
   if (const auto time = node.find("step_ms")) measured.step_ms = time->as_number(1e-3, 1e9);
-  if (measured.compute_ms && measured.step_ms && *measured.step_ms < *measured.compute_ms) {
-    node.fail(fmt::format(
-        "the step of {} ms (--step-ms) is shorter than its compute of {} ms (--compute-ms), "
-        "expected at least as long: measure both with the same batch and accumulation",
-        *measured.step_ms, *measured.compute_ms));
-  }
-  return measured;
+  if (const auto time = node.find("optimizer_ms")) measured.optimizer_ms = time->as_number(0, 1e9);
+  return detail::with_location(node, "", [&] {
+    check(measured);
+    return measured;
+  });
 }
 
 void read_clusters_and_ranks(const Node& root, const std::filesystem::path& directory,
@@ -121,26 +120,6 @@ void read_costs(const Node& root, const ConfigVocabulary& vocabulary, SimulateCo
   config.update = root.find("update");
 }
 
-void reject_too_many_cases(const Node& root, const SimulateConfig& config) {
-  const auto at_least_one = [](std::size_t count) {
-    return static_cast<double>(std::max<std::size_t>(count, 1));
-  };
-  // A model is a workload on each accelerator. Each list is far below 2^20 long, as the file is.
-  const std::size_t workloads =
-      config.workloads.size() + count_models(config) * (config.accelerators.size() - 1);
-  const double cases = static_cast<double>(workloads) * at_least_one(config.clusters.size()) *
-                       at_least_one(config.bandwidths_gbps.size()) *
-                       at_least_one(config.ranks.size()) *
-                       static_cast<double>(config.compressors.size()) *
-                       static_cast<double>(config.strategies.size());
-  if (cases > kMaxSimulatedCases) {
-    root.at("workloads")
-        .fail(fmt::format("workloads x accelerators x clusters x bandwidths x ranks x compressors "
-                          "x strategies make {} cases, expected at most {}; split the config",
-                          cases, kMaxSimulatedCases));
-  }
-}
-
 }  // namespace
 
 SimulateConfig load_simulate_config(const std::filesystem::path& file,
@@ -171,8 +150,16 @@ SimulateConfig simulate_config_from(const Node& root, const std::filesystem::pat
   }
   if (const auto node = root.find("memory")) config.memory = read_memory_config(*node);
   read_costs(root, vocabulary, config);
-  reject_too_many_cases(root, config);
-  return config;
+  if (const auto node = root.find("checkpointing")) config.checkpointing = node->as_bool();
+  config.parallelism = implied_parallelism(config.strategies);
+  if (const auto node = root.find("parallelism"))
+    config.parallelism = one_of(*node, "parallelism", {"ddp", "fsdp"}) == "ddp"
+                             ? DataParallelism::kDdp
+                             : DataParallelism::kFsdp;
+  return detail::with_location(root.at("workloads"), "", [&] {
+    check_case_count(config);
+    return config;
+  });
 }
 
 nlohmann::json to_json(const HardwareConfig& hardware) {
@@ -188,6 +175,7 @@ nlohmann::json to_json(const HardwareConfig& hardware) {
 nlohmann::json to_json(const MeasuredSteps& measured) {
   nlohmann::json object = nlohmann::json::object();
   if (measured.compute_ms) object["compute_ms"] = *measured.compute_ms;
+  if (measured.optimizer_ms) object["optimizer_ms"] = *measured.optimizer_ms;
   if (measured.step_ms) object["step_ms"] = *measured.step_ms;
   return object;
 }
@@ -199,7 +187,7 @@ nlohmann::json to_json(const SimulateConfig& config) {
       {"strategies", detail::json_list(config.strategies, detail::choice_json)},
       {"compressors", detail::json_list(config.compressors, detail::choice_json)},
   };
-  if (count_models(config) > 0 || (config.root && config.root->find("accelerators"))) {
+  if (count_models(config) > 0 || !config.accelerator_names.empty()) {
     object["accelerators"] = config.accelerators;
   }
   if (!config.clusters.empty()) object["clusters"] = config.clusters;
@@ -209,8 +197,54 @@ nlohmann::json to_json(const SimulateConfig& config) {
   if (!config.bandwidths_gbps.empty()) object["bandwidths_gbps"] = config.bandwidths_gbps;
   if (config.memory != MemoryConfig{}) object["memory"] = to_json(config.memory);
   if (config.grad_dtype) object["grad_dtype"] = *config.grad_dtype;
+  if (config.checkpointing) object["checkpointing"] = true;
+  if (config.parallelism != implied_parallelism(config.strategies))
+    object["parallelism"] = config.parallelism == DataParallelism::kDdp ? "ddp" : "fsdp";
   if (config.accumulation) object["accumulation"] = *config.accumulation;
   return object;
+}
+
+void check_case_count(const SimulateConfig& config) {
+  const auto at_least_one = [](std::size_t count) {
+    return static_cast<double>(std::max<std::size_t>(count, 1));
+  };
+  // A model is a workload on each accelerator. Each list is far below 2^20 long, as the file is.
+  const std::size_t workloads =
+      config.workloads.size() + count_models(config) * (config.accelerators.size() - 1);
+  const double cases = static_cast<double>(workloads) * at_least_one(config.clusters.size()) *
+                       at_least_one(config.bandwidths_gbps.size()) *
+                       at_least_one(config.ranks.size()) *
+                       static_cast<double>(config.compressors.size()) *
+                       static_cast<double>(config.strategies.size());
+  if (cases > kMaxSimulatedCases) {
+    throw InputError(
+        fmt::format("workloads x accelerators x clusters x bandwidths x ranks x compressors "
+                    "x strategies make {} cases, expected at most {}; split the config",
+                    cases, kMaxSimulatedCases));
+  }
+}
+
+void check(const MeasuredSteps& measured) {
+  if (measured.compute_ms && measured.step_ms && *measured.step_ms < *measured.compute_ms) {
+    throw InputError(fmt::format(
+        "the step of {} ms (--step-ms) is shorter than its compute of {} ms (--compute-ms), "
+        "expected at least as long: measure both with the same batch and accumulation",
+        *measured.step_ms, *measured.compute_ms));
+  }
+  const std::optional<double> whole = measured.compute_ms ? measured.compute_ms : measured.step_ms;
+  if (whole && measured.optimizer_ms >= whole) {
+    throw InputError(
+        fmt::format("the update of {} ms (--optimizer-ms) is no part of {} ms: measure the step "
+                    "and its compute with the optimizer",
+                    *measured.optimizer_ms, *whole));
+  }
+}
+
+DataParallelism implied_parallelism(const std::vector<ChoiceConfig>& strategies) {
+  const auto sharded = std::ranges::count(strategies, "fsdp", &ChoiceConfig::id);
+  const bool has_plain = std::ranges::count(strategies, ChoiceConfig{"fsdp", {}}) > 0;
+  return sharded > 0 && (sharded == std::ssize(strategies) || !has_plain) ? DataParallelism::kFsdp
+                                                                          : DataParallelism::kDdp;
 }
 
 }  // namespace mergewise

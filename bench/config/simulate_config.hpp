@@ -28,10 +28,14 @@ struct HardwareConfig {
 
 /// The user's own step times, of the first workload on the first cluster and number of ranks.
 struct MeasuredSteps {
-  std::optional<double> compute_ms;  ///< Without communication.
-  std::optional<double> step_ms;     ///< With the present setting, and without compression.
+  std::optional<double> compute_ms;      ///< Without communication.
+  std::optional<double> step_ms;         ///< With the present setting, and without compression.
+  std::optional<double> optimizer_ms{};  ///< The update on one rank. Both times above include it.
   friend bool operator==(const MeasuredSteps&, const MeasuredSteps&) = default;
 };
+
+/// How the user's job is distributed today. A job that does not fit under DDP uses FSDP anyway.
+enum class DataParallelism { kDdp, kFsdp };
 
 /// A validated simulation config. Every combination of the entries of its lists is one case.
 struct SimulateConfig {
@@ -72,10 +76,20 @@ struct SimulateConfig {
   std::optional<HardwareConfig> hardware{};
   MemoryConfig memory{};
   MeasuredSteps measured{};
+  bool checkpointing = false;  ///< Whether the job checkpoints the activations of its blocks.
+  DataParallelism parallelism = DataParallelism::kDdp;
+  /// The user's words for `accelerators`, such as "NVIDIA H100 PCIe". It is empty for the default.
+  std::vector<std::string> accelerator_names{};
 
   /// Returns whether the profiles' own collective costs are used.
   [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }
 };
+
+/// Returns kFsdp if `fsdp` is the only strategy, or if all of its entries have options.
+[[nodiscard]] DataParallelism implied_parallelism(const std::vector<ChoiceConfig>& strategies);
+/// These two throw InputError for times that contradict each other, and for too many cases.
+void check(const MeasuredSteps& measured);
+void check_case_count(const SimulateConfig& config);
 
 /// Reads and validates a simulation config. Throws InputError for the first problem, with a message
 /// that starts with "FILE:LINE:COLUMN: ".

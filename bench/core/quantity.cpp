@@ -75,6 +75,20 @@ std::string advice_on(double number, std::string_view suffix, KeyUnit unit) {
   return "one of " + join(names);
 }
 
+// Turns "Gbit/s", "Gb/s", "Gbps" and "GbE" into "gbps", and "GB/s" into "GBps".
+std::string plain_rate(std::string_view unit) {
+  const auto prefix = static_cast<unsigned char>(unit.front());
+  const std::string_view rest = unit.substr(1);
+  for (const std::string_view bits :
+       {"bps", "b/s", "bit/s", "bits/s", "bits/sec", "b/sec", "bit", "bE", "Bit/s"}) {
+    if (rest == bits) return static_cast<char>(std::tolower(prefix)) + std::string("bps");
+  }
+  for (const std::string_view bytes : {"B/s", "B/sec", "Byte/s", "Bytes/s", "Bytes/sec"}) {
+    if (rest == bytes) return unit.front() + std::string("Bps");
+  }
+  return "";
+}
+
 }  // namespace
 
 KeyUnit unit_of_key(std::string_view key) {
@@ -106,7 +120,7 @@ std::optional<double> parse_quantity(std::string_view text, KeyUnit unit) {
   suffix.remove_prefix(suffix.find_first_not_of(' '));
   const auto [spellings, own] = spellings_of(unit);
   for (const Spelling& spelling : spellings) {
-    if (spelling.name != suffix) continue;
+    if (spelling.name != suffix && spelling.name != plain_rate(suffix)) continue;
     if (spelling.size != own) number = number * spelling.size / own;
     if (!std::isfinite(number)) return std::nullopt;
     return unit == KeyUnit::kBytes ? std::round(number) : number;

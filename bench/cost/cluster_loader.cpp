@@ -116,10 +116,10 @@ bool needs_links(const Node& root) {
 
 void read_link_kinds(const Node& root, Cluster& cluster) {
   if (const auto node = root.find("transport")) {
-    cluster.transport = link_kind_from(one_of(*node, "transport", {"tcp", "rdma"}));
+    cluster.transport = link_kind_from(one_of(*node, "transport", transport_names()));
   }
   if (const auto node = root.find("node_link")) {
-    cluster.node_link = link_kind_from(one_of(*node, "node_link", {"nvlink", "pcie", "host"}));
+    cluster.node_link = link_kind_from(one_of(*node, "node_link", node_link_names()));
   }
 }
 

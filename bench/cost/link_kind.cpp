@@ -10,9 +10,6 @@
 namespace mergewise {
 namespace {
 
-// Published trainings over faster TCP networks behave as if they had this rate.
-constexpr double kFastestTcpGbps = 30;
-
 struct LinkFacts {
   const char* name;
   const char* description;

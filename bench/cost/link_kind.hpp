@@ -15,6 +15,9 @@ enum class LinkKind { kTcp, kRdma, kNvlink, kPcie, kHost };
 /// A faster link inside a node is taken for NVLink. PCIe 5.0 x16 has this many Gbit/s.
 inline constexpr double kFastestPcieGbps = 512;
 
+/// Published trainings over faster TCP networks behave as if they had this many Gbit/s.
+inline constexpr double kFastestTcpGbps = 30;
+
 /// Returns the word of flags and files, such as "host". The string is static.
 [[nodiscard]] const char* name_of(LinkKind kind);
 /// Returns the kind in words, such as "PCIe without peer-to-peer". The string is static.

@@ -72,6 +72,12 @@ void add_sharding(json& out, const Profile& profile) {
 void add_overlap_costs(json& out, const Profile& profile) {
   if (profile.slowdown > 0) out["slowdown"] = profile.slowdown;
   if (profile.measured_on_cpu) out["measured_on_cpu"] = true;
+  if (profile.bucket_latency_ns > 0) out["bucket_latency_ns"] = profile.bucket_latency_ns;
+  if (profile.slowdown_ns_per_byte > 0) out["slowdown_ns_per_byte"] = profile.slowdown_ns_per_byte;
+  if (profile.slowdown_ns_per_sharded_byte > 0)
+    out["slowdown_ns_per_sharded_byte"] = profile.slowdown_ns_per_sharded_byte;
+  if (profile.optimizer_ns > 0) out["optimizer_ns"] = profile.optimizer_ns;
+  if (profile.checkpointing) out["checkpointing"] = true;
   if (profile.includes_slowdown) out["includes_slowdown"] = true;
   if (profile.bucket_overhead_ns > 0) out["bucket_overhead_ns"] = profile.bucket_overhead_ns;
   if (profile.bucket_copy_ns_per_byte > 0) {
@@ -138,7 +144,9 @@ bool operator==(const Profile& a, const Profile& b) {
                     p.compressors, p.compressor, p.density, p.compressor_options, p.ranks, p.batch,
                     p.grad_dtype, p.accumulation, p.options, p.pack, p.unpack, p.update,
                     p.all_to_all, p.param_dtype, p.meshes, p.slowdown, p.includes_slowdown,
-                    p.bucket_overhead_ns, p.bucket_copy_ns_per_byte, p.segments, p.measured_on_cpu);
+                    p.bucket_overhead_ns, p.bucket_copy_ns_per_byte, p.segments, p.measured_on_cpu,
+                    p.bucket_latency_ns, p.slowdown_ns_per_byte, p.slowdown_ns_per_sharded_byte,
+                    p.optimizer_ns, p.checkpointing);
   };
   return fields(a) == fields(b);
 }

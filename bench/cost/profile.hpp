@@ -140,6 +140,18 @@ struct Profile {
   /// If there are none, the blocks follow from the tensors' names, and no weight is frozen.
   std::vector<ModelSegment> segments{};
   bool measured_on_cpu = false;  ///< Whether the layer times are known to be a CPU's.
+  /// What each nonempty bucket adds to its collective without slowing down compute. It does not
+  /// apply to FSDP2's schedule.
+  Nanoseconds bucket_latency_ns = 0;
+  /// If these are positive, they limit what compute loses to a collective. The first counts a
+  /// rank's message, and the second the whole buffer of a reduce-scatter or of an all-gather of
+  /// shards.
+  Nanoseconds slowdown_ns_per_byte = 0;
+  Nanoseconds slowdown_ns_per_sharded_byte = 0;
+  /// One update of all weights, which overlaps with nothing. FSDP updates only a rank's shard.
+  Nanoseconds optimizer_ns = 0;
+  bool checkpointing =
+      false;  ///< Whether each block repeats its forward pass in the backward pass.
   friend bool operator==(const Profile& a, const Profile& b);
 };
 

@@ -309,6 +309,14 @@ std::map<int, MeshCosts> read_meshes(const Node& list) {
 void read_overlap_costs(const Node& root, Profile& profile) {
   if (const auto node = root.find("slowdown")) profile.slowdown = node->as_number(0, kMaxSlowdown);
   if (const auto node = root.find("measured_on_cpu")) profile.measured_on_cpu = node->as_bool();
+  if (const auto node = root.find("bucket_latency_ns"))
+    profile.bucket_latency_ns = cost_number(*node);
+  if (const auto node = root.find("slowdown_ns_per_byte"))
+    profile.slowdown_ns_per_byte = cost_number(*node);
+  if (const auto node = root.find("slowdown_ns_per_sharded_byte"))
+    profile.slowdown_ns_per_sharded_byte = cost_number(*node);
+  if (const auto node = root.find("optimizer_ns")) profile.optimizer_ns = cost_number(*node);
+  if (const auto node = root.find("checkpointing")) profile.checkpointing = node->as_bool();
   if (const auto node = root.find("includes_slowdown")) profile.includes_slowdown = node->as_bool();
   if (const auto node = root.find("bucket_overhead_ns"))
     profile.bucket_overhead_ns = cost_number(*node);
@@ -343,6 +351,11 @@ void note_unknown_keys(const Node& root, Profile& profile) {
                            "measured_on_cpu",
                            "slowdown",
                            "includes_slowdown",
+                           "checkpointing",
+                           "bucket_latency_ns",
+                           "slowdown_ns_per_byte",
+                           "slowdown_ns_per_sharded_byte",
+                           "optimizer_ns",
                            "bucket_overhead_ns",
                            "bucket_copy_ns_per_byte"};
   for (const auto& [key, value] : root.as_map()) {

@@ -180,19 +180,9 @@ void keep_plannable(ProfileCases& cases, const Profile& profile) {
 LoadedWorkload load_as_given(const WorkloadConfig& config, const std::string& accelerator) {
   if (!config.file.empty()) return {load_user_model(config.file).workload, {}};
   if (!config.profile.empty()) return from_profile(config.profile);
-  const Model model = load_model(config);
-  LoadedWorkload loaded{
-      make_workload(model, config.batch, load_accelerator(accelerator, accelerators_directory()),
-                    config.arithmetic),
-      {}};
-  // Results tell workloads apart by name and batch.
-  if (config.image_size != 0) {
-    loaded.workload.name += fmt::format(" at {0} x {0} pixels", config.image_size);
-  } else if (config.sequence_length != 0) {
-    loaded.workload.name += fmt::format(" at length {}", config.sequence_length);
-  }
-  if (!config.arithmetic.empty()) loaded.workload.name += " in " + config.arithmetic;
-  return loaded;
+  return {modeled_workload(config, load_model(config),
+                           load_accelerator(accelerator, accelerators_directory())),
+          {}};
 }
 
 }  // namespace
@@ -329,6 +319,19 @@ void check_workload(const RunConfig& config, const LoadedWorkload& workload) {
   check_gemm_shapes(config, workload.workload);
   check_budget(config, workload.workload);
   check_kept_kernels(config, workload.workload);
+}
+
+Workload modeled_workload(const WorkloadConfig& config, const Model& model,
+                          const Accelerator& device) {
+  Workload workload = make_workload(model, config.batch, device, config.arithmetic);
+  // Results tell workloads apart by name and batch.
+  if (config.image_size != 0) {
+    workload.name += fmt::format(" at {0} x {0} pixels", config.image_size);
+  } else if (config.sequence_length != 0) {
+    workload.name += fmt::format(" at length {}", config.sequence_length);
+  }
+  if (!config.arithmetic.empty()) workload.name += " in " + config.arithmetic;
+  return workload;
 }
 
 }  // namespace mergewise

@@ -79,4 +79,9 @@ struct ExplicitSettings {
 /// each workload.
 void check_workload(const RunConfig& config, const LoadedWorkload& workload);
 
+/// Returns the layer times of the config's model, which the caller has built, under its name in
+/// results.
+[[nodiscard]] Workload modeled_workload(const WorkloadConfig& config, const Model& model,
+                                        const Accelerator& device);
+
 }  // namespace mergewise

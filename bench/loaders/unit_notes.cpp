@@ -77,12 +77,12 @@ std::vector<std::string> accelerator_notes(const std::string& accelerator) {
 }
 
 std::vector<std::string> gpu_name_notes(const std::string& name) {
-  const std::string id = accelerator_id(name, accelerators_directory());
-  if (id == name || as_id(name).find("pcie") == std::string::npos) return {};
-  return {
-      fmt::format("'{}' is simulated as {}, which is the faster SXM model with NVLink: correct "
-                  "that with --node-link pcie and --compute-ms",
-                  excerpt(name), id)};
+  const GpuMatch match = match_gpu(name, accelerators_directory());
+  if (match.id == name || !(match.pcie || match.variant)) return {};
+  return {fmt::format("'{}' is simulated with the layer times of {}, {}", excerpt(name), match.id,
+                      match.pcie ? "which is the faster SXM model: correct that with --compute-ms"
+                                 : "which may differ in speed and memory: correct that with "
+                                   "--compute-ms and --gpu-memory")};
 }
 
 }  // namespace mergewise

@@ -15,7 +15,10 @@ CostModel raised_cost(const CostModel& cost, double factor, Nanoseconds added_ns
     for (auto& [bytes, time] : table.points) time = factor * time + added_ns;
     return table;
   }
-  BestOfCost best = cost.best_of() != nullptr ? *cost.best_of() : BestOfCost{{*cost.linear()}};
+  if (cost.best_of() == nullptr)
+    return LinearCost{factor * cost.linear()->a_ns + added_ns,
+                      factor * cost.linear()->b_ns_per_byte};
+  BestOfCost best = *cost.best_of();
   for (LinearCost& line : best.lines)
     line = {factor * line.a_ns + added_ns, factor * line.b_ns_per_byte};
   return best;
@@ -47,6 +50,11 @@ TimeModel TimeModel::with_scaled_costs(double factor, Nanoseconds bucket_ns) con
   worse.gather_ = raised_cost(gather_, factor, 0);
   worse.fill_ = raised_cost(fill_, 1, bucket_ns);
   return worse;
+}
+
+void TimeModel::add_bucket_latency() {
+  CostModel& cost = rounds_ ? *rounds_ : transfer_;
+  cost = raised_cost(cost, 1, bucket_latency_ / wire_.messages());
 }
 
 }  // namespace mergewise

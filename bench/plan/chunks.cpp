@@ -75,7 +75,8 @@ class Chunks {
     const std::size_t index = waiting_.back();
     const Bytes chunk = next_chunk();
     const Nanoseconds start = std::max(now, network_free_);
-    const Nanoseconds transfer = model_.collective_time(plan_.groups[index].collective, chunk);
+    const Nanoseconds transfer = model_.collective_time(plan_.groups[index].collective, chunk) +
+                                 (chunk > 0 ? model_.bucket_latency() : 0);
     network_free_ = start + transfer;
     sink_(Activity::kTransfer, index, start, network_free_, transfer);
     in_flight_.push_back({network_free_, chunk});

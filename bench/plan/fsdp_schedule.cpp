@@ -46,6 +46,9 @@ struct FsdpJob {
 void divide_into_segments(FsdpJob& job) {
   const TimeModel& model = job.model;
   const std::vector<BucketWork> buckets = std::exchange(job.buckets, {});
+  Nanoseconds backward = model.ready(model.tensor_count() - 1);
+  for (std::size_t tensor = 0; tensor < model.tensor_count(); ++tensor)
+    backward -= model.repeated(tensor);
   std::size_t next = 0;
   for (const ModelSegment& segment : model.segments()) {
     BucketWork work{.bucket = std::min(next, buckets.size() - 1)};
@@ -56,7 +59,7 @@ void divide_into_segments(FsdpJob& job) {
     }
     work.forward = segment.forward * model.forward();
     work.recompute = segment.recompute * model.forward();
-    work.backward = segment.backward * model.ready(model.tensor_count() - 1);
+    work.backward = segment.backward * backward;
     work.has_backward = segment.has_backward();
     (work.block ? *work.block : job.root).frozen += segment.frozen_bytes(job.sharding.param_dtype);
     job.buckets.push_back(work);
@@ -73,7 +76,7 @@ FsdpJob fsdp_job(const TimeModel& model, const MergePlan& plan) {
     for (std::size_t tensor = group.begin; tensor < group.end; ++tensor) {
       work.forward += model.forward(tensor);
       work.recompute += model.recompute(tensor);
-      work.backward += model.backward(tensor);
+      work.backward += model.backward(tensor) - model.repeated(tensor);
     }
     FsdpUnit& unit = group.in_root ? job.root : work.block.emplace();
     work.bucket = unit.bucket = index;
@@ -190,6 +193,7 @@ class MicroBatch {
     link_free_ = record(Lane::kCommunication, Activity::kTransfer, index, begin, begin + duration);
     double slowdown = job_.model.slowdown();
     if (job_.mesh != nullptr) slowdown = job_.mesh->slowdown.value_or(slowdown);
+    slowdown = job_.model.sharded_slowdown(slowdown, static_cast<double>(bytes), duration);
     contention_.add(begin, link_free_, slowdown);
     if (slowdown > 0 && begin < now_) slow_down_since(begin);
     return link_free_;
@@ -215,7 +219,15 @@ class MicroBatch {
     const Nanoseconds begin = std::max(all_reduced_, scattered_);
     all_reduced_ =
         record(Lane::kReplicas, Activity::kTransfer, unit.bucket, begin, begin + duration);
-    contention_.add(begin, all_reduced_, job_.model.slowdown(), Lane::kReplicas);
+    // All shards of the unit cross the network at once, in a reduce-scatter and an all-gather.
+    const double element = sharding_.compressor == "none"
+                               ? static_cast<double>(size_of(sharding_.reduce_dtype))
+                               : job_.model.wire().spec().bits / 8.0;
+    const double moved = static_cast<double>(unit.elements) * element *
+                         bus_factor(Collective::kAllReduce, sharding_.replicas);
+    contention_.add(begin, all_reduced_,
+                    job_.model.sharded_slowdown(job_.model.slowdown(), moved, duration),
+                    Lane::kReplicas);
     link_free_ += mesh.shared_link * duration;
   }
 
@@ -334,6 +346,7 @@ FsdpStep predict_fsdp(const TimeModel& model, const MergePlan& plan, bool with_s
       timeline.spans.push_back({Lane::kCompute, Activity::kUnpack, index, begin, begin + update});
     }
   }
+  append_update(timeline, update_time(model, plan), with_spans);
   return step;
 }
 

@@ -31,4 +31,13 @@ void require_costs(const TimeModel& model, const Sharding& sharding);
 /// tensors, whatever the number of micro-batches is. Throws like require_costs().
 [[nodiscard]] FsdpStep predict_fsdp(const TimeModel& model, const MergePlan& plan, bool with_spans);
 
+/// Ends a step of any plan with the optimizer's update.
+inline void append_update(Timeline& timeline, Nanoseconds duration, bool with_span) {
+  const Nanoseconds begin = timeline.iteration_ns;
+  timeline.iteration_ns += duration;
+  timeline.compute_ns += duration;
+  if (with_span && duration > 0)
+    timeline.spans.push_back({Lane::kCompute, Activity::kUpdate, 0, begin, timeline.iteration_ns});
+}
+
 }  // namespace mergewise

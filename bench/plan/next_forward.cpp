@@ -99,8 +99,11 @@ class NextForward {
     const Nanoseconds start = std::max(sent_, ready_[index]);
     sent_ = start +
             static_cast<double>(whole) * model_.collective_time(group.collective, partition) +
-            model_.collective_time(group.collective, bytes % partition);
-    contention_.add(start, sent_, model_.slowdown());
+            model_.collective_time(group.collective, bytes % partition) +
+            (bytes > 0 ? model_.bucket_latency() *
+                             static_cast<double>(whole + (bytes % partition > 0 ? 1 : 0))
+                       : 0);
+    occupy(index, start);
   }
 
   /// Sends the buckets before `end` that wait for no forward work, since they slow down the compute
@@ -189,6 +192,18 @@ class NextForward {
     compute(Activity::kUnpack, index, updates_ ? model_.after_send(group.begin, group.end) : 0);
   }
 
+  // Slows compute down from `start` until the communication stream is free.
+  void occupy(std::size_t index, Nanoseconds start) {
+    const Group& group = plan_.groups[index];
+    const Nanoseconds duration = sent_ - start;
+    if (duration <= 0) return;
+    const auto bytes = static_cast<double>(model_.bytes(group.begin, group.end));
+    contention_.add(start, sent_,
+                    group.collective == Collective::kAllReduce
+                        ? model_.delay(group.begin, group.end, duration) / duration
+                        : model_.sharded_slowdown(model_.slowdown(), bytes, duration));
+  }
+
   void send(std::size_t index) {
     arrived_[index] = transfer(index, std::max(ready_[index], released(index)));
   }
@@ -198,7 +213,7 @@ class NextForward {
     const Nanoseconds start = std::max(sent_, earliest);
     const Nanoseconds duration = transfer_time(index);
     sent_ = start + duration;
-    contention_.add(start, sent_, model_.slowdown());
+    occupy(index, start);
     sink_(Activity::kTransfer, index, start, sent_, duration);
     return sent_;
   }
@@ -225,7 +240,8 @@ class NextForward {
     const Group& group = plan_.groups[index];
     Bytes bytes = model_.bytes(group.begin, group.end) + group.padding;
     if (group.collective != Collective::kAllGather) {
-      return model_.collective_time(group.collective, bytes);
+      return model_.collective_time(group.collective, bytes) +
+             (bytes > 0 ? model_.bucket_latency() : 0);
     }
     if (plan_.gather_dtype) {
       bytes = bytes / model_.wire().element_bytes() * size_of(*plan_.gather_dtype);

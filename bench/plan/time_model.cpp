@@ -100,6 +100,10 @@ TimeModel::TimeModel(const Profile& profile)
       fill_(LinearCost{profile.bucket_overhead_ns, profile.bucket_copy_ns_per_byte}),
       drain_(LinearCost{0, profile.bucket_copy_ns_per_byte}),
       slowdown_(profile.slowdown),
+      loss_per_byte_(profile.slowdown_ns_per_byte),
+      loss_per_sharded_byte_(profile.slowdown_ns_per_sharded_byte),
+      bucket_latency_(profile.bucket_latency_ns),
+      optimizer_(profile.optimizer_ns),
       forward_(profile.forward_ns),
       accumulation_(profile.accumulation),
       tensor_forward_(forward_times(profile)),
@@ -108,6 +112,7 @@ TimeModel::TimeModel(const Profile& profile)
       grad_dtype_(profile.grad_dtype),
       param_dtype_(profile.param_dtype) {
   select_costs(profile);
+  if (bucket_latency_ > 0 && has_transfer_cost_) add_bucket_latency();
   const std::size_t count = profile.tensors.size();
   backward_.reserve(count);
   ready_.reserve(count);
@@ -140,6 +145,29 @@ TimeModel::TimeModel(const Profile& profile)
     in_root_.push_back(segment.block.empty());
   }
   if (has_segments(profile)) segments_ = profile.segments;
+  if (profile.checkpointing) add_checkpoints(profile);
+  // A loss that followed each message's padding would differ a little between all plans, and the
+  // search for the optimum could rule out none.
+  if (loss_per_byte_ > 0 && bytes(0, count) > 0)
+    loss_per_byte_ *=
+        static_cast<double>(wire_bytes(0, count)) / static_cast<double>(bytes(0, count));
+}
+
+// A block repeats its forward pass before its first gradient. One without gradients delays the
+// next.
+void TimeModel::add_checkpoints(const Profile& profile) {
+  repeated_.assign(tensor_count(), 0);
+  std::size_t begin = 0;
+  for (const ModelSegment& segment : segments_of(profile)) {
+    Nanoseconds time = segment.recompute * forward_;
+    for (std::size_t i = 0; segments_.empty() && i < segment.tensors; ++i)
+      time += recompute(begin + i);
+    if (!segment.block.empty() && segment.has_backward())
+      repeated_[std::min(begin, tensor_count() - 1)] += time;
+    begin += segment.tensors;
+  }
+  for (std::size_t i = 0; i < tensor_count(); ++i) backward_[i] += repeated_[i];
+  std::partial_sum(backward_.begin(), backward_.end(), ready_.begin());
 }
 
 const MeshCosts* TimeModel::mesh(int shard_ranks) const {
@@ -180,6 +208,7 @@ TimeModel TimeModel::merged(const std::vector<std::size_t>& ends) const {
   TimeModel coarse = *this;
   for (auto* values : {&coarse.tensor_forward_, &coarse.backward_, &coarse.ready_}) values->clear();
   coarse.bytes_.clear();
+  coarse.repeated_.clear();
   coarse.recomputed_.assign(ends.size(), true);
   coarse.offset_ = {0};
   coarse.counted_ = {0};
@@ -266,6 +295,15 @@ void TimeModel::costs_by_end(std::size_t begin, std::span<const std::size_t> end
   for (const CostModel* cost : {&decompress_, &unpack_, &update_, &drain_}) {
     cost->add_to(costs.after_send, sizes);
   }
+  add_transfers(begin, ends, costs);
+  costs.delay.resize(ends.size());
+  for (std::size_t i = 0; i < ends.size(); ++i)
+    costs.delay[i] = delay(begin, ends[i], costs.transfer[i]);
+}
+
+void TimeModel::add_transfers(std::size_t begin, std::span<const std::size_t> ends,
+                              CostsByEnd& costs) const {
+  std::vector<double>& sizes = costs.sizes;
   if (wire_.spec().bits != 0) {
     add_two_rounds(begin, ends, costs);
     return;

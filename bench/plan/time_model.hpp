@@ -6,6 +6,7 @@
 #include "bench/cost/profile.hpp"
 #include "bench/cost/wire.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -25,6 +26,7 @@ struct CostsByEnd {
   std::vector<Nanoseconds> transfer;     ///< The collective.
   std::vector<Nanoseconds> after_send;   ///< Decompression, unpacking and the update.
   std::vector<double> sizes;  ///< Scratch space, kept so that the next call need not allocate.
+  std::vector<Nanoseconds> delay{};  ///< What compute loses to the collective.
 };
 
 /// Answers queries about a profile's tensors and buckets, with the profile's compressor applied.
@@ -166,6 +168,31 @@ class TimeModel {
 
   /// Returns the share of its speed that compute loses while a collective runs.
   [[nodiscard]] double slowdown() const { return slowdown_; }
+  /// Returns what compute loses if it overlaps with all of a bucket's transfer(), which takes
+  /// `duration`.
+  [[nodiscard]] Nanoseconds delay(std::size_t begin, std::size_t end, Nanoseconds duration) const {
+    const Nanoseconds lost = slowdown_ * std::max(duration - bucket_latency_, 0.0);
+    return loss_per_byte_ > 0
+               ? std::min(lost, loss_per_byte_ * static_cast<double>(bytes(begin, end)))
+               : lost;
+  }
+  /// Returns `slowdown`, or less if a reduce-scatter or all-gather of a whole buffer of `bytes`
+  /// moves too few of them in its `duration`.
+  [[nodiscard]] double sharded_slowdown(double slowdown, double bytes, Nanoseconds duration) const {
+    return loss_per_sharded_byte_ > 0 && duration > 0
+               ? std::min(slowdown, loss_per_sharded_byte_ * bytes / duration)
+               : slowdown;
+  }
+  /// Returns the profile's latency for each bucket. transfer() includes it, but collective_time()
+  /// does not.
+  [[nodiscard]] Nanoseconds bucket_latency() const { return bucket_latency_; }
+  /// Returns the time of the optimizer's update of all weights, which ends a step.
+  [[nodiscard]] Nanoseconds optimizer() const { return optimizer_; }
+  [[nodiscard]] bool checkpointing() const { return !repeated_.empty(); }
+  /// Returns the part of backward() that repeats forward passes, because the profile checkpoints.
+  [[nodiscard]] Nanoseconds repeated(std::size_t tensor) const {
+    return checkpointing() ? repeated_[tensor] : 0;
+  }
   /// These two functions return the parts of before_send() and after_send() that are neither the
   /// compressor's work nor the update, for a bucket of this many uncompressed bytes.
   [[nodiscard]] Nanoseconds copy_in(Bytes dense) const { return pack_(dense) + fill_(dense); }
@@ -197,6 +224,9 @@ class TimeModel {
 
  private:
   void select_costs(const Profile& profile);
+  void add_bucket_latency();
+  void add_checkpoints(const Profile& profile);
+  void add_transfers(std::size_t begin, std::span<const std::size_t> ends, CostsByEnd& costs) const;
   [[nodiscard]] Nanoseconds compressed_transfer(std::size_t begin, std::size_t end) const;
   [[nodiscard]] Nanoseconds message_time(Bytes dense, Bytes sent) const;
   void add_two_rounds(std::size_t begin, std::span<const std::size_t> ends,
@@ -213,6 +243,11 @@ class TimeModel {
   CostModel pack_, compress_, decompress_, unpack_, update_;
   CostModel fill_, drain_;  // DDP's overhead with its copy into a bucket, and its copy out.
   double slowdown_ = 0;
+  Nanoseconds loss_per_byte_ = 0;  // of the uncompressed gradients
+  Nanoseconds loss_per_sharded_byte_ = 0;
+  Nanoseconds bucket_latency_ = 0;
+  Nanoseconds optimizer_ = 0;
+  std::vector<Nanoseconds> repeated_;
   Nanoseconds forward_ = 0;
   int accumulation_ = 1;
   std::vector<Nanoseconds> tensor_forward_;

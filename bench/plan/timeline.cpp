@@ -63,7 +63,7 @@ Nanoseconds walk(const TimeModel& model, const MergePlan& plan, Sink&& sink) {
     sent = start + transfer;
     sink(Activity::kTransfer, index, start, sent, transfer);
 
-    const Nanoseconds delay = model.slowdown() * transfer;
+    const Nanoseconds delay = model.delay(group.begin, group.end, transfer);
     delayed += delay;
     const Nanoseconds unpack_start = std::max(unpacked + delay, sent);
     const Nanoseconds unpack = model.after_send(group.begin, group.end);
@@ -78,14 +78,17 @@ template <typename Sink>
 Nanoseconds walk_slowed(const TimeModel& model, const MergePlan& plan, Sink&& sink) {
   Contention contention;
   std::vector<Nanoseconds> arrivals;
-  const Nanoseconds last = walk(model, plan,
-                                [&](Activity activity, std::size_t index, Nanoseconds begin,
-                                    Nanoseconds end, Nanoseconds duration) {
-                                  if (activity != Activity::kTransfer) return;
-                                  contention.add(begin, end, model.slowdown());
-                                  arrivals.push_back(end);
-                                  sink(activity, index, begin, end, duration);
-                                });
+  const Nanoseconds last =
+      walk(model, plan,
+           [&](Activity activity, std::size_t index, Nanoseconds begin, Nanoseconds end,
+               Nanoseconds duration) {
+             if (activity != Activity::kTransfer) return;
+             const Group& group = plan.groups[index];
+             if (duration > 0)
+               contention.add(begin, end, model.delay(group.begin, group.end, duration) / duration);
+             arrivals.push_back(end);
+             sink(activity, index, begin, end, duration);
+           });
   BackwardSchedule schedule(model, model.accumulating() + model.forward());
   Nanoseconds now = 0;
   for (std::size_t index = 0; index < plan.groups.size(); ++index) {
@@ -155,10 +158,18 @@ const char* name_of(Activity activity) {
       return "pack";
     case Activity::kTransfer:
       return "transfer";
+    case Activity::kUpdate:
+      return "update";
     case Activity::kUnpack:
       break;
   }
   return "unpack";
+}
+
+Nanoseconds update_time(const TimeModel& model, const MergePlan& plan) {
+  if (plan.sharding) return model.optimizer() / plan.sharding->shard_ranks;
+  return plan.sharded ? model.optimizer() / model.require_ranks("a sharded plan")
+                      : model.optimizer();
 }
 
 Timeline predict(const TimeModel& model, const MergePlan& plan) {
@@ -192,6 +203,7 @@ Timeline predict(const TimeModel& model, const MergePlan& plan) {
       model.accumulating() + model.forward() + model.ready(model.tensor_count() - 1);
   timeline.spans.insert(timeline.spans.end(), unpacking.begin(), unpacking.end());
   timeline.exposed_ns = exposed_time(timeline.spans);
+  append_update(timeline, update_time(model, plan), true);
   return timeline;
 }
 
@@ -202,8 +214,9 @@ Nanoseconds predict_iteration(const TimeModel& model, const std::vector<std::siz
 Nanoseconds predict_iteration(const TimeModel& model, const MergePlan& plan) {
   if (plan.sharding) return predict_fsdp(model, plan, false).timeline.iteration_ns;
   const auto ignore = [](Activity, std::size_t, Nanoseconds, Nanoseconds, Nanoseconds) {};
-  return reaches_next_forward(plan) ? walk_next_forward(model, plan, ignore)
-                                    : walk(model, plan, ignore);
+  return update_time(model, plan) + (reaches_next_forward(plan)
+                                         ? walk_next_forward(model, plan, ignore)
+                                         : walk(model, plan, ignore));
 }
 
 }  // namespace mergewise

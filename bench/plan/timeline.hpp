@@ -19,8 +19,8 @@ enum class Lane { kCompute, kCommunication, kReplicas };
 
 /// The kind of work in a span. kPack is packing and compression. kUnpack is decompression,
 /// unpacking and the optimizer's update.
-enum class Activity { kForward, kBackward, kPack, kTransfer, kUnpack };
-/// Returns "forward", "backward", "pack", "transfer" or "unpack", as a static string.
+enum class Activity { kForward, kBackward, kPack, kTransfer, kUnpack, kUpdate };
+/// Returns "forward", "backward", "pack", "transfer", "unpack" or "update", as a static string.
 [[nodiscard]] const char* name_of(Activity activity);
 
 /// An interval of work on one stream. Its times count from the start of the iteration.
@@ -65,5 +65,8 @@ struct Timeline {
 /// by model.collective() as soon as it is ready. The last count must be model.tensor_count().
 [[nodiscard]] Nanoseconds predict_iteration(const TimeModel& model,
                                             const std::vector<std::size_t>& ends);
+
+/// Returns the time of the optimizer's update that ends a step of this plan.
+[[nodiscard]] Nanoseconds update_time(const TimeModel& model, const MergePlan& plan);
 
 }  // namespace mergewise

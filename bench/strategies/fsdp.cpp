@@ -91,7 +91,7 @@ Sharding sharding_of(const TimeModel& model, const Options& complete, int ranks)
   for (const GradientSync sync : {GradientSync::kAllReduceLast, GradientSync::kLast}) {
     if (complete.is_word(kGradientSync, name_of(sync))) sharding.gradient_sync = sync;
   }
-  sharding.checkpointing = complete.is_word(kCheckpointing, "true");
+  sharding.checkpointing = model.checkpointing() || complete.is_word(kCheckpointing, "true");
   sharding.compressor = model.wire().compressor();
   return sharding;
 }

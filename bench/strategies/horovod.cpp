@@ -78,9 +78,10 @@ MergePlan Horovod::do_plan(const Task& task) const {
   Nanoseconds sent = 0;        // end of the previous bucket
   Nanoseconds compressed = 0;  // packing and compression of the buckets before the open one
   Nanoseconds busy = 0;        // the time of their collectives
+  Nanoseconds lost = 0;        // what compute loses to these
   std::size_t begin = 0;       // of the open bucket
   const auto ready = [&](std::size_t end) {
-    const Nanoseconds delayed = model.slowdown() * (busy - std::max(sent - start, 0.0));
+    const Nanoseconds delayed = busy > 0 ? lost * (1 - std::max(sent - start, 0.0) / busy) : 0;
     return model.ready(end - 1) + compressed + model.before_send(begin, end) + delayed;
   };
   const auto joins = [&](std::size_t next) {
@@ -102,6 +103,7 @@ MergePlan Horovod::do_plan(const Task& task) const {
       compressed += model.before_send(begin, end);
       sent = std::max(sent, start) + model.transfer(begin, end);
       busy += model.transfer(begin, end);
+      lost += model.delay(begin, end, model.transfer(begin, end));
       begin = end;
     }
     start = std::max(start + cycle, waits ? sent : 0);

@@ -37,14 +37,14 @@ BucketCost BucketCosts::bucket(std::size_t j, std::size_t i) const {
   const std::size_t end = boundaries()[i];
   const Nanoseconds transfer = model_.transfer(begin, end);
   return {model_.before_send(begin, end), transfer, model_.after_send(begin, end),
-          model_.slowdown() * transfer};
+          model_.delay(begin, end, transfer)};
 }
 
 CostRow BucketCosts::row(std::size_t j) {
   const EndRange ends = end_range(j);
   model_.costs_by_end(boundaries()[j], std::span(boundaries()).subspan(ends.first, ends.size()),
                       row_);
-  return {row_, ends.first, model_.slowdown()};
+  return {row_, ends.first};
 }
 
 }  // namespace mergewise::detail

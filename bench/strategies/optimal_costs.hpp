@@ -49,15 +49,14 @@ struct BucketCost {
 /// boundary i.
 class CostRow {
  public:
-  CostRow(const CostsByEnd& costs, std::size_t first, double slowdown)
+  CostRow(const CostsByEnd& costs, std::size_t first)
       : before_(costs.before_send.data()),
         transfer_(costs.transfer.data()),
         after_(costs.after_send.data()),
         first_(first),
-        slowdown_(slowdown) {}
+        delay_(costs.delay.data()) {}
   [[nodiscard]] BucketCost to(std::size_t i) const {
-    return {before_[i - first_], transfer_[i - first_], after_[i - first_],
-            slowdown_ * transfer_[i - first_]};
+    return {before_[i - first_], transfer_[i - first_], after_[i - first_], delay_[i - first_]};
   }
 
  private:
@@ -65,7 +64,7 @@ class CostRow {
   const Nanoseconds* transfer_;
   const Nanoseconds* after_;
   std::size_t first_;
-  double slowdown_;
+  const Nanoseconds* delay_;
 };
 
 /// Computes the costs of the candidate buckets, one row at a time. The boundaries are numbered from

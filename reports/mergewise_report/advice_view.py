@@ -20,6 +20,7 @@ _OUTCOMES = {
     "buckets": ("buckets", "gain", "change the buckets"),
     "compress": ("", "far", "compress, which is lossy"),
     "shard": ("FSDP", "gain", "shard with FSDP"),
+    "ddp": ("DDP", "gain", "leave FSDP, or change the checkpointing"),
     "too_large": ("too large", "same unfit", ""),
     "undecided": ("undecided", "same", ""),
     "unknown": ("no advice", "same", ""),

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from mergewise_track.cases import all_skipped, name_of, nonempty_fields, printable
 from mergewise_track.matching import match
 from mergewise_track.readers.deterministic_fields import DeterministicFields
-from mergewise_track.release_changes import PLANNER_CHANGED
+from mergewise_track.release_changes import MODEL_CHANGED, PLANNER_CHANGED
 from mergewise_track.verdicts import Row
 
 _MAX_NAMED_BOUNDARIES = 3  # Further boundaries are only counted.
@@ -66,6 +66,8 @@ def _row(name: str, old: DeterministicFields, new: DeterministicFields) -> Row:
     if old.planner != new.planner and old.ends != new.ends:
         return Row(name, "not comparable", f"{PLANNER_CHANGED.text}: make both sides with one release", due=False)
     said = printable("; ".join(_differences(old, new)))
+    if said and old.model != new.model:
+        return Row(name, "not comparable", f"{MODEL_CHANGED.text}: make both sides with one release")
     return Row(
         name_of(new.fields | nonempty_fields({"workload": new.workload})),
         "differs" if said else "same",

@@ -4,6 +4,7 @@
 import argparse
 import json
 import math
+import re
 import sys
 from functools import partial
 from pathlib import Path
@@ -118,6 +119,15 @@ def _link(cluster: Cluster, key: str, given: float | None = None) -> str:
     return f"{key}: {{alpha_us: {alpha}, gbps: {gbps:.10g}}}  # gbps: {origin}"
 
 
+def _transport(cluster: Cluster) -> list[str]:
+    """Returns the YAML line of the network's kind, if the logs agree on one that is known."""
+    networks = {found.run.versions.get("NCCL's network", "").lower() for found in cluster.used} - {""}
+    if networks == {"socket"}:
+        return ["transport: tcp"]
+    rdma = networks and all(re.fullmatch(r"g?ib\w*|(aws )?libfabric|ofi|ucx\S*|.*rdma.*", name) for name in networks)
+    return ["transport: rdma"] if rdma else []
+
+
 def _accelerator(cluster: Cluster, given: str | None) -> list[str]:
     if given:
         # In a cluster file, a relative path would start at that file.
@@ -129,9 +139,9 @@ def _accelerator(cluster: Cluster, given: str | None) -> list[str]:
         cluster.notes.append(f"no built-in accelerator is known for {cluster.gpu or 'a GPU without a name'}: give "
                              "--accelerator, or `accelerators` in the simulation's config")
         return []
-    if "pcie" in cluster.gpu.lower() or "nvl" in cluster.gpu.lower():
+    if known.pcie:
         cluster.notes.append(f"the accelerator {known.id} is the SXM model, not the {cluster.gpu}")
-    elif not known.is_called(cluster.gpu):
+    elif known.variant:
         cluster.notes.append(f"the accelerator {known.id} may differ from the {cluster.gpu} in speed and memory")
     return [f"accelerator: {known.id}"]
 
@@ -144,7 +154,7 @@ def _file(cluster: Cluster, options: argparse.Namespace) -> str:
              f"source: {_quoted('nccl-tests: ' + ', '.join(names[:_MAX_NAMED_FILES]) + more)}", "",
              *_accelerator(cluster, options.accelerator), f"gpus_per_node: {cluster.gpus_per_node}",
              "# What the points lack comes from the formulas of these links, scaled to the nearest measurement.",
-             _link(cluster, "network", options.network_gbps)]
+             _link(cluster, "network", options.network_gbps), *_transport(cluster)]
     if cluster.gpus_per_node > 1:
         lines.append(_link(cluster, "node"))
     lines += ["", "# Each point is [bytes, ns]. The bytes of an all-gather are those that one rank contributes."]

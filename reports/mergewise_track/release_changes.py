@@ -19,6 +19,7 @@ class Change(NamedTuple):
 
 
 PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
+MODEL_CHANGED = Change("a release of Mergewise changed how it models a cluster")
 WORK_CHANGED = Change("a release of Mergewise changed the work on the GPU")
 BATCH_CHANGED = Change("a release of Mergewise raised its batch in the config `cluster`")
 

@@ -151,7 +151,8 @@ def test_sharded_parameters_are_explained_without_advice(program: Any, tmp_path:
 
 def assert_adds_up(case: Json, spans: list[Json]) -> None:
     found = case["diagnosis"]
-    work = sum(span["end_ns"] - span["begin_ns"] for span in spans if span["activity"] in ("forward", "backward"))
+    working = ("forward", "backward", "update")
+    work = sum(span["end_ns"] - span["begin_ns"] for span in spans if span["activity"] in working)
     stalled = pytest.approx(max(span["end_ns"] for span in spans) - work, abs=1e-2)
     assert found["stalled_ns"] == stalled
     assert sum(found["causes_ns"].values()) == stalled

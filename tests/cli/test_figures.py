@@ -86,7 +86,7 @@ def test_the_timeline_and_the_sample_report_show_the_same_run():
     timeline, report = (" ".join((ROOT / "docs" / name).read_text("utf-8").split())
                         for name in ("images/timeline.svg", "sample-report.html"))
     for row in table("strategy"):
-        assert f"buckets: {number(row['median iteration']):.0f} ms" in timeline and row["median iteration"] in report
+        assert f": {number(row['median iteration']):.0f} ms" in timeline and row["median iteration"] in report
 
 
 def test_the_picture_is_todays(program, tmp_path):

@@ -10,7 +10,7 @@ from schemas import validator
 
 BERT = "--model bert_base --batch 32 --gpu v100 --cluster ethernet_10g --ranks 8"
 LLAMA = "--model llama_3_8b --sequence-length 2048 --accumulation 4 --gpu h100 --gpus-per-node 8 --strategy fsdp"
-OWN_WORDS = {"pytorch": "DistributedDataParallel(", "trainer": "ddp_bucket_cap_mb=",
+OWN_WORDS = {"pytorch": "DistributedDataParallel(", "trainer": "TrainingArguments(",
              "accelerate": "DistributedDataParallelKwargs(", "lightning": "DDPStrategy("}
 
 
@@ -55,11 +55,10 @@ def test_a_default_that_sums_many_ranks_in_bf16_is_replaced_or_named(ask):
     assert "no key for fp32" in ask(f"{job} trainer")["said"]
 
 
-def test_a_stored_simulation_is_advised_again_if_it_has_the_settings(program, ask, tmp_path):
+def test_a_stored_simulation_is_advised_again_for_any_framework(program, ask, tmp_path):
     direct = ask(f"{BERT} --framework accelerate")
     again = ("diagnose", tmp_path / "out", "--advice", "--json", "--framework")
-    refused = program.run(*again, "lightning")
-    assert refused.returncode == 2 and "give the flag to `mergewise simulate`" in refused.stderr
+    assert program.json(*again, "lightning")["settings"][0]["code"] == ask(f"{BERT} --framework lightning")["code"]
     assert "`--framework`" in ask(BERT)["said"]
     assert program.json(*again, "accelerate")["settings"][0]["code"] == direct["code"]
 

@@ -15,7 +15,7 @@ def test_a_drivers_name_gives_its_gpu(program, tmp_path, name, gpu, gib):
     assert case["accelerator"] == gpus.find(name).id == gpu and case["memory"]["available_bytes"] == gib * 2**30
 
 
-@pytest.mark.parametrize("name", ["L40", "GB200", "RTX A1000"])
+@pytest.mark.parametrize("name", ["L2", "GB200", "RTX A1000"])
 def test_no_other_gpu_is_proposed(program, tmp_path, name):
     done = program.run(*JOB, "--gpu", name, "-o", tmp_path)
     assert done.returncode == 2 and "did you mean" not in done.stderr and gpus.find(name) is None

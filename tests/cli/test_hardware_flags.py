@@ -54,13 +54,14 @@ def test_the_printed_assumptions_are_flags_that_change_nothing(program, command)
     assumed = (done.stdout + done.stderr).split("Assumed: ")[1].splitlines()[0].split("`")[1::2]
     assert {"--batch 1", "--gpu v100", "--arithmetic fp32", "--network-latency-us 30.3"} < set(assumed)
     given = program.json("simulate", *flags, *" ".join(assumed).split(), "--json")
-    assert given["advice"]["settings"][0]["assumptions"] == "All 110 million parameters are trained."
+    assert given["advice"]["settings"][0]["assumptions"] == (
+        "All 110 million parameters are trained. The present setting is DDP's default.")
     assert steps(given) == steps(program.json("simulate", *flags, "--json"))
 
 
 def test_every_gpu_is_faster_in_fp16_than_in_fp32(program):
     gpus = [entry["id"] for entry in program.json("list", "gpus", "--json")["accelerators"]]
-    assert len(gpus) == 23
+    assert len(gpus) == 30
     for gpu in gpus:
         half, full = (program.json("describe", "gpt2", "--batch", 8, "--gpu", gpu, "--arithmetic", name, "--json")
                       for name in ("FP16", "fp32"))
@@ -82,7 +83,7 @@ def test_a_gpu_can_be_named_as_on_its_box(program, name):
     ("simulate --model gpt2 --cluster aws_p4d --nodes 2 --node-gbps 9", "has measured costs"),
     ("simulate --model gpt2 --nodes 2 --network-gbps 9 --node-gbps 9", "one GPU has no link inside"),
     (f"plan --model {ROOT}/configs/models/tiny.yaml --gpu t4 --ranks 2 --arithmetic fp16", "its own layer times"),
-    ("recommend --model none.yaml", "none.yaml"), ("run --model gpt2", "`mergewise recommend --model")])
+    ("recommend --model none.yaml", "none.yaml"), ("run demo --model gpt2", "leave one")])
 def test_an_error_names_the_way_out(program, words, said):
     done = program.run(*words.split())
     assert done.returncode == 2 and said in done.stderr

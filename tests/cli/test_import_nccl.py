@@ -65,7 +65,7 @@ def test_a_simulation_takes_the_times_of_the_logs_and_marks_the_others(program, 
     cases = result["cases"]
     # With one tensor nothing overlaps. dear sends a reduce-scatter and an all-gather.
     profile = next(iter(result["profiles"].values()))
-    bucket_ns = profile["bucket_overhead_ns"] + 2 * 4 * MIB * profile.get("bucket_copy_ns_per_byte", 0)
+    bucket_ns = profile["bucket_latency_ns"] + 2 * 4 * MIB * profile.get("bucket_copy_ns_per_byte", 0)
     costs = [(case["predicted_ns"] - case["compute_alone_ns"] - bucket_ns) / (1e3 * time_of(4 * MIB)) for case in cases]
     assert costs[:2] == pytest.approx([1, 3 + 2]) and costs[2] < costs[0] < costs[4]
     assert [case["flags"] for case in cases] == [[]] * 2 + [["costs_scaled"]] * 4

@@ -55,8 +55,8 @@ def test_the_kind_gives_the_latency_the_rate_and_the_slowdown(simulate, flags, l
     found = profile(simulate("--model resnet18 " + flags))
     gather = found["all_gather"]
     assert (gather["a_ns"] / 1e3, 8 / gather["b_ns_per_byte"]) == pytest.approx((latency_us, gbps))
-    assert found["slowdown"] == pytest.approx(slowdown)
-    assert found["bucket_overhead_ns"] > 0 and found["bucket_copy_ns_per_byte"] > 0
+    assert min(found["slowdown"], found.get("slowdown_ns_per_byte", 1) * gbps / 8) == pytest.approx(slowdown)
+    assert found["bucket_latency_ns"] > 0 and found["bucket_copy_ns_per_byte"] > 0
 
 
 def test_the_two_halves_cross_nodes_in_one_flat_ring(simulate):
@@ -87,19 +87,25 @@ def test_the_gain_on_the_other_kind_is_what_its_flag_gives(simulate):
     followed = simulate(NODES + "--network-gbps 100 " + flag)
     assert 100 * (1 - step_ms(followed, "advised") / step_ms(followed)) == pytest.approx(float(gain), abs=0.06)
     assert "RDMA" not in json.dumps(advice(followed)) and "30 of the 100 Gbit/s" in advice(followed)["assumptions"]
-    assert "RDMA" not in " ".join(advice(simulate(NODES + "--network-gbps 1"))["notes"])
+    assert "RDMA would gain nothing" in " ".join(advice(simulate(NODES + "--network-gbps 1"))["notes"])
 
 
 @pytest.mark.parametrize("job", [
     GEFORCE, GEFORCE + "--option bucket_cap_mb=200 --accumulation 2 ", GEFORCE + "--compressor int8 ",
     NODES, NODES + "--network-gbps 10,25 ", VGG + "--cluster aws_p4d --nodes 2 ",
-    VGG + "--cluster mg_wfbp_ethernet_10g --ranks 8 ", LLAMA + "--nodes 2 --framework trainer ", LLAMA])
+    VGG + "--cluster mg_wfbp_ethernet_10g --ranks 8 ", LLAMA + "--strategy fsdp,ddp ",
+    LLAMA + "--strategy fsdp,ddp --nodes 2 --framework trainer "])
 @pytest.mark.parametrize("compute", ["", "--compute-ms 0.3s"])
 def test_the_baseline_takes_the_measured_step(simulate, job, compute):
     result = simulate(job + "--step-ms 900 " + compute)
-    assert step_ms(result) == pytest.approx(900) and "a rate of" in advice(result)["assumptions"]
-    assert len(result["advice"]["settings"]) == 1
-    assert not compute or result["cases"][0]["compute_alone_ns"] == pytest.approx(300e6)
+    found = advice(result)
+    fitted = "a slowdown" if compute and "aws_p4d" in job else "a rate of"
+    assert step_ms(result) == pytest.approx(900) and fitted in found["assumptions"]
+    assert len(result["advice"]["settings"]) == 1 + ("10,25" in job)
+    if fitted == "a slowdown":  # That cluster's measured rate leaves most of this step unexplained.
+        assert found["outcome"] == "undecided"
+    elif compute:
+        assert result["cases"][0]["compute_alone_ns"] == pytest.approx(300e6)
 
 
 def test_the_rate_is_fitted_once_and_has_no_cap(simulate):
@@ -119,7 +125,8 @@ def test_naming_only_fsdp_makes_the_step_its_own(simulate):
 
 @pytest.mark.parametrize("times", ["--step-ms 9000", "--step-ms 110 --compute-ms 110", "--step-ms 20"])
 def test_an_implausible_step_is_answered_with_a_warning(simulate, times):
-    assert "mergewise diagnose" in advice(simulate(GEFORCE + times))["doubt"]
+    found = advice(simulate(GEFORCE + times))
+    assert "implausible" in found["doubt"] and "mergewise diagnose" in found["action"]
 
 
 def test_the_advice_for_another_framework_keeps_the_warning(program, simulate):

@@ -64,7 +64,7 @@ def add_iteration(export: Export, block: str, begin: int = 0, process: int = PRO
         export.add_range(f"{what} 0 of ddp, 400 bytes, rank 0", begin + start, begin + start + 5, process)
 
 
-def test_only_the_passes_and_their_launch_gaps_hide_communication() -> None:
+def test_the_passes_compression_and_their_launch_gaps_hide_communication() -> None:
     export = Export()
     add_iteration(export, f"{CASE}, measurement")
     export.add_kernel(launched=31, start=180, end=280)
@@ -75,7 +75,7 @@ def test_only_the_passes_and_their_launch_gaps_hide_communication() -> None:
     export.add_kernel(launched=21, start=230, end=250)
     export.add_kernel(launched=41, start=250, end=260)
     export.add_kernel(launched=11, start=260, end=300, process=PROCESS * 2)  # another rank's
-    assert export.overlap() == [(CASE, 1, 100.0, 44.0, 56.0)]
+    assert export.overlap() == [(CASE, 1, 100.0, 74.0, 26.0)]
 
 
 def test_a_case_has_one_row_of_means_over_iterations_and_ranks_without_the_warm_up() -> None:

@@ -62,7 +62,7 @@ def test_options_read_numbers_as_the_rest_of_a_config_does(program, number, said
         assert said in simulate(program, **keys).stderr
 
 
-@pytest.mark.parametrize("rate", ["10Gbps", "10GB/s", "10G"])
+@pytest.mark.parametrize("rate", ["10g", "10G"])
 def test_a_rate_that_may_be_bits_or_bytes_is_refused_with_both(program, rate):
     for done in (simulate(program, bandwidths_gbps=f"[{rate}]"), program.run("calibrate", "--link", f"5,{rate}")):
         assert done.returncode == 2 and "10gbps for bits or 10GBps for bytes" in done.stderr

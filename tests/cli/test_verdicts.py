@@ -65,7 +65,8 @@ def test_the_demos_profile_is_its_model_and_promises_clear_gains(program: Any, t
     _, (ddp, optimal, int8, _, topk, _) = simulated(program, tmp_path, workloads=[{"profile": str(DEMO_PROFILE)}],
                                                     strategies=["ddp", "optimal"], compressors=PINNED_COMPRESSORS)
     assert ddp["plan"]["group_bytes"] == built_in["plan"]["group_bytes"]
-    assert ddp["compute_alone_ns"] == pytest.approx(built_in["compute_alone_ns"], rel=1e-4)
+    layers = built_in["workload"]
+    assert ddp["compute_alone_ns"] == pytest.approx(layers["forward_ns"] + layers["backward_ns"], rel=1e-4)
     assert max(int8["predicted_ns"], topk["predicted_ns"]) < 0.8 * optimal["predicted_ns"]
     assert optimal["predicted_ns"] < 0.9 * ddp["predicted_ns"]
 

@@ -43,7 +43,9 @@ Value attention_half(Builder& net, const Value& x, const TransformerSize& size) 
 Value encoder_layer(Builder& net, const Value& x, const TransformerSize& size) {
   const Value attended = attention_half(net, x, size);
   const Value wide = net.linear("intermediate.dense", attended, size.intermediate);
-  return output_block(net, net.activation("intermediate.intermediate_act_fn", wide), attended);
+  return output_block(
+      net, net.activation("intermediate.intermediate_act_fn", wide, size.activation_kernels),
+      attended);
 }
 
 void prediction_head(Builder& net, const Value& sequence, const TransformerSize& size) {

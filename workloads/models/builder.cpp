@@ -233,8 +233,10 @@ Value Builder::with_parameter(std::string_view name, const Value& x, Shape param
   return put_out(layer, x.elements(), {std::move(output)});
 }
 
-Value Builder::activation(std::string_view name, const Value& x) {
-  return put_out(add_layer(name, LayerKind::kActivation), x.elements(), {x.shape});
+Value Builder::activation(std::string_view name, const Value& x, std::int64_t eager_kernels) {
+  Layer& layer = add_layer(name, LayerKind::kActivation);
+  layer.eager_kernels = eager_kernels;
+  return put_out(layer, x.elements(), {x.shape});
 }
 
 Value Builder::pool(std::string_view name, const Value& x, const Window& window) {

@@ -96,7 +96,7 @@ class Builder {
   /// parameter has the layer's name, and the result has the shape `output`.
   Value with_parameter(std::string_view name, const Value& x, Shape parameter, Shape output);
   /// Any function of each element: relu, gelu, tanh, dropout.
-  Value activation(std::string_view name, const Value& x);
+  Value activation(std::string_view name, const Value& x, std::int64_t eager_kernels = 1);
   Value pool(std::string_view name, const Value& x, const Window& window);
   /// Average pooling to a given size, whatever comes in.
   Value adaptive_pool(std::string_view name, const Value& x, std::int64_t size);

@@ -45,6 +45,7 @@ struct TransformerSize {
   bool tied = true;  ///< the head's weight is the token embedding's
   /// The tensors that the activation function leaves for the backward pass, with its output.
   std::int64_t activation_tensors = 2;
+  std::int64_t activation_kernels = 1;  ///< of that function in eager PyTorch
   bool dropout = true;  ///< whether BERT or GPT-2 drop out before their residual connections
 };
 
@@ -59,7 +60,7 @@ struct BertOptions {
 [[nodiscard]] Model bert(const TransformerSize& size, const ModelArguments& arguments,
                          const BertOptions& options = {});
 
-inline constexpr TransformerSize kGpt2{"gpt2", 12, 768, 12, 3072, 50257, 1024, true, 5};
+inline constexpr TransformerSize kGpt2{"gpt2", 12, 768, 12, 3072, 50257, 1024, true, 5, 8};
 /// Hugging Face's GPT2LMHeadModel (Radford et al., 2019).
 [[nodiscard]] Model gpt2(const TransformerSize& size, const ModelArguments& arguments);
 

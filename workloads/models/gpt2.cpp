@@ -20,7 +20,8 @@ Value gpt2_block(Builder& net, const Value& input, const TransformerSize& size) 
   y = net.activation("attn.resid_dropout", net.linear("attn.c_proj", y, size.hidden, conv1d));
   const Value x = net.add("add", {y, input});
   y = net.linear("mlp.c_fc", net.layer_norm("ln_2", x), size.intermediate, conv1d);
-  y = net.linear("mlp.c_proj", net.activation("mlp.act", y), size.hidden, conv1d);
+  y = net.linear("mlp.c_proj", net.activation("mlp.act", y, size.activation_kernels), size.hidden,
+                 conv1d);
   return net.add("add", {net.activation("mlp.dropout", y), x});
 }
 

@@ -133,11 +133,11 @@ void reject_variants(const Node& config) {
 }
 
 // Transformers composes some functions of several operations, each of which saves its operands.
-std::int64_t tensors_of_activation(const Node& function) {
-  static const std::map<std::string, std::int64_t> kTensors{
-      {"relu", 1},       {"relu2", 2},    {"silu", 2},
-      {"swish", 2},      {"gelu", 2},     {"gelu_pytorch_tanh", 2},
-      {"quick_gelu", 3}, {"gelu_new", 5}, {"gelu_fast", 8}};
+std::pair<std::int64_t, std::int64_t> tensors_and_kernels(const Node& function) {
+  static const std::map<std::string, std::pair<std::int64_t, std::int64_t>> kTensors{
+      {"relu", {1, 1}},       {"relu2", {2, 2}},    {"silu", {2, 1}},
+      {"swish", {2, 1}},      {"gelu", {2, 1}},     {"gelu_pytorch_tanh", {2, 1}},
+      {"quick_gelu", {3, 3}}, {"gelu_new", {5, 8}}, {"gelu_fast", {8, 9}}};
   const auto found = kTensors.find(function.text());
   if (found != kTensors.end()) return found->second;
   reject_model(function, fmt::format("the activation function '{}'", excerpt(function.text())));
@@ -171,7 +171,7 @@ TransformerSize size_from(const Node& config, const Architecture& architecture) 
                            kMostPositions);
   size.tied = flag_or(config, "tie_word_embeddings", size.tied);
   if (const auto function = find_set(config, is_gpt2 ? "activation_function" : "hidden_act")) {
-    size.activation_tensors = tensors_of_activation(*function);
+    std::tie(size.activation_tensors, size.activation_kernels) = tensors_and_kernels(*function);
   }
   if (const auto rate = find_set(config, is_gpt2 ? "resid_pdrop" : "hidden_dropout_prob")) {
     size.dropout = rate->as_number(0, 1) > 0;

@@ -29,10 +29,12 @@ Value llama_attention(Builder& net, const Value& x, std::int64_t heads,
   return net.linear("o_proj", y, x.shape.back(), {.bias = options.output_bias});
 }
 
-Value llama_mlp(Builder& net, const Value& x, std::int64_t intermediate, bool bias) {
+Value llama_mlp(Builder& net, const Value& x, const TransformerSize& size, bool bias) {
+  const std::int64_t intermediate = size.intermediate;
   const auto scope = net.scope("mlp");
   const LinearOptions options{.bias = bias};
-  const Value gate = net.activation("act_fn", net.linear("gate_proj", x, intermediate, options));
+  const Value gate = net.activation("act_fn", net.linear("gate_proj", x, intermediate, options),
+                                    size.activation_kernels);
   const Value up = net.linear("up_proj", x, intermediate, options);
   return net.linear("down_proj", net.multiply("multiply", gate, up), x.shape.back(), options);
 }
@@ -70,7 +72,7 @@ Model llama(const TransformerSize& size, const ModelArguments& arguments,
     x = net.add(
         "add", {x, llama_attention(net, net.rms_norm("input_layernorm", x), size.heads, complete)});
     const Value normalised = net.rms_norm("post_attention_layernorm", x);
-    x = net.add("add", {x, llama_mlp(net, normalised, size.intermediate, options.mlp_bias)});
+    x = net.add("add", {x, llama_mlp(net, normalised, size, options.mlp_bias)});
     net.save_per_token(saved_by_llama_block(size, complete, length));
     net.end_checkpoint_before_last_gemm();
     if (options.qk_norm) {

@@ -63,7 +63,8 @@ class DdpAdviceWriter {
     for (const std::size_t index : choice_.lossy) {
       // The reader can then tell the gain of the compressor from that of its buckets.
       for (std::size_t i = 0; index == choice_.advised && i < all_.size(); ++i) {
-        if (all_[i].compressor() == all_[index].compressor() && keeps_buckets(all_[i]))
+        if (all_[i].compressor() == all_[index].compressor() && keeps_buckets(all_[i]) &&
+            all_[i].checkpoints() == all_[index].checkpoints())
           rows.push_back(i);
       }
       rows.push_back(index);
@@ -128,9 +129,21 @@ class DdpAdviceWriter {
     advice_.headline = fmt::format("{} {} {} of the step.", subject(best),
                                    best.predicted ? "is predicted to save" : "saves",
                                    percent_text(saving(best.step_ns, baseline().step_ns)));
-    if (best.lossy() && best.compressor() != baseline().compressor()) {
+    if (!baseline().fits && baseline().peak) {
+      advice_.headline =
+          fmt::format("{} {}. With {}, the step is predicted to take {}.", subject(baseline()),
+                      memory_fault(*baseline().peak), setting_name(best.setting, training_),
+                      step_text(best.step_ns, true));
+    }
+    if (best.lossy() && (best.compressor() != baseline().compressor() || baseline().shards())) {
       advice_.outcome = AdviceOutcome::kCompress;
       advice_.action = "Compression is lossy, so check your loss:";
+      return;
+    }
+    if (baseline().shards() || best.checkpoints() != baseline().checkpoints()) {
+      advice_.outcome = AdviceOutcome::kDdp;
+      advice_.action = baseline().shards() ? "The job fits without sharding, so use DDP:"
+                                           : "Change the checkpointing of activations:";
       return;
     }
     advice_.outcome = AdviceOutcome::kBuckets;
@@ -150,7 +163,7 @@ class DdpAdviceWriter {
   }
 
   [[nodiscard]] std::string lossless_note() const {
-    if (baseline().lossy()) {
+    if (baseline().lossy() && !baseline().shards()) {
       return fmt::format(
           "This compares with {}, which is lossy, since uncompressed DDP has no time here.",
           baseline().compressor());
@@ -255,6 +268,11 @@ SettingAdvice advise(Question question) {
   return advice;
 }
 
+std::string throughput_note(const Question& question, const Candidate& advised) {
+  return fmt::format("The advised setting {} {}.", advised.predicted ? "would reach" : "trains",
+                     throughput_text(question, advised.step_ns));
+}
+
 SettingAdvice decide(Question question) {
   // The evidence may refer to the caller's variables, so the advice must not keep it.
   const Evidence evidence = std::exchange(question.evidence, {});
@@ -270,15 +288,14 @@ SettingAdvice decide(Question question) {
   }
   const Candidate& baseline = all[*asked.baseline];
   // Whatever differs between the plans of a single rank says nothing about a real job.
-  if (!asked.sends && choice.advised && !all[*choice.advised].shards())
+  if (!asked.sends && choice.advised && !all[*choice.advised].shards() && !baseline.shards() &&
+      all[*choice.advised].checkpoints() == baseline.checkpoints())
     choice = {asked.baseline, asked.baseline, {}};
   // FSDP's faster settings spend memory, of which unknown activations may leave none.
   const bool may_not_fit = baseline.shards() && baseline.peak.value().lower_bound;
   if (may_not_fit && baseline.fits && choice.advised) choice.advised = asked.baseline;
   if (choice.advised && asked.samples_per_step > 0 && all[*choice.advised].step_ns > 0)
-    advice.notes.push_back(fmt::format("The advised setting {} {}.",
-                                       all[*choice.advised].predicted ? "would reach" : "trains",
-                                       throughput_text(asked, all[*choice.advised].step_ns)));
+    advice.notes.push_back(throughput_note(asked, all[*choice.advised]));
   if (choice.advised && asked.sends) {
     add_hazard_notes(advice);
     if (!may_not_fit)
@@ -325,6 +342,10 @@ std::string plain_pytorch_note(std::span<const Candidate> candidates,
   if (gain < kMinLossyGain) return "";
   return fmt::format("In plain PyTorch, the step could be {} shorter, with \"{}\".",
                      percent_text(gain), setting_name(best.setting, plain));
+}
+
+const char* memory_fault(const PeakMemory& memory) {
+  return memory.exceeds_gpu() ? "does not fit" : "leaves less than 10 % of the memory free";
 }
 
 std::string throughput_text(const Question& question, Nanoseconds step) {

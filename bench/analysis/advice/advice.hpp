@@ -5,6 +5,7 @@
 
 #include "bench/analysis/advice/advice_table.hpp"
 #include "bench/analysis/advice/choice.hpp"
+#include "bench/config/json_member.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -39,7 +40,16 @@ struct Question {
   std::int64_t sequence_length = 0;  ///< 0 unless it is a language model's
 };
 
-enum class AdviceOutcome { kKeep, kBuckets, kCompress, kShard, kTooLarge, kUndecided, kUnknown };
+enum class AdviceOutcome {
+  kKeep,
+  kBuckets,
+  kCompress,
+  kShard,
+  kTooLarge,
+  kUndecided,
+  kUnknown,
+  kDdp
+};
 
 /// The answer. Its texts are shown in this order. docs/reference/formats.md describes the members.
 struct SettingAdvice {
@@ -52,6 +62,7 @@ struct SettingAdvice {
   std::string doubt{};
   std::string action{};
   std::string code{};
+  JsonMember job{};  ///< what a simulation took the user's job to be
 };
 
 /// The question must have a candidate. The caller adds `doubt`, since it knows the measurements.
@@ -73,8 +84,13 @@ void write_table(SettingAdvice& advice, std::vector<std::size_t> shown);
                                              std::size_t advised, const Training& training,
                                              const Evidence& evidence);
 
+/// Says why a setting with this peak is not advised, as the predicate of a sentence.
+[[nodiscard]] const char* memory_fault(const PeakMemory& memory);
+
 /// Returns a text such as "1280 samples/s" or "216000 tokens/s".
 [[nodiscard]] std::string throughput_text(const Question& question, Nanoseconds step);
+/// Returns a sentence with that throughput.
+[[nodiscard]] std::string throughput_note(const Question& question, const Candidate& advised);
 
 /// Returns the best candidate of each compressor that would pay, but has a Hazard.
 [[nodiscard]] std::vector<std::size_t> faster_but_unsafe(const SettingAdvice& advice);

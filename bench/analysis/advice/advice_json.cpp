@@ -17,7 +17,7 @@ namespace {
 
 // The order is that of AdviceOutcome.
 constexpr std::array kOutcomeIds{"keep",      "buckets",   "compress", "shard",
-                                 "too_large", "undecided", "unknown"};
+                                 "too_large", "undecided", "unknown",  "ddp"};
 
 // Explains each switch of FSDP that the table has.
 nlohmann::json terms_json(const SettingAdvice& advice) {
@@ -52,6 +52,7 @@ nlohmann::json candidate_json(const Candidate& one, const Training& training, bo
   } else {
     for (const Bytes cap : caps) out["bucket_cap_mb_list"].push_back(cap_mebibytes(cap));
   }
+  if (one.checkpoints()) out["checkpointing"] = true;
   if (!one.cases.empty()) out["case"] = one.cases.front();
   if (one.peak && with_memory) out["memory"] = to_json(*one.peak);
   if (one.peak && one.peak->lower_bound && one.fits) out["fits"] = nullptr;
@@ -87,9 +88,11 @@ nlohmann::json setting_json(const SettingAdvice& advice) {
   if (advice.choice.advised && question.sends && !question.training.named_framework)
     out["notes"].push_back(kFrameworkHint);
   const bool shards = std::ranges::any_of(question.candidates, &Candidate::shards);
+  if (!advice.job->is_null()) out["job"] = *advice.job;
   if (shards) out["terms"] = terms_json(advice);
   for (const Candidate& one : question.candidates) {
-    out["candidates"].push_back(candidate_json(one, question.training, shards));
+    out["candidates"].push_back(
+        candidate_json(one, question.training, shards || one.checkpoints()));
   }
   for (const AdviceRow& row : advice.table.rows) {
     out["rows"].push_back({{"candidate", or_null(row.candidate)}, {"cells", row.cells}});
@@ -125,11 +128,13 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
   double lossless = 0;
   double lossy = 0;
   std::size_t changes = 0;
+  std::size_t forced = 0;
   std::size_t compared = 0;
   for (const SettingAdvice& one : settings) {
     if (!one.choice.advised) continue;
     ++compared;
-    if (one.choice.advised != one.question.baseline) ++changes;
+    if (one.choice.advised != one.question.baseline)
+      ++(saving_of(one, one.choice.advised) > 0 ? changes : forced);
     lossless = std::max(lossless, saving_of(one, one.choice.lossless));
     if (one.choice.advised != one.choice.lossless &&
         one.question.candidates[*one.choice.advised].lossy())
@@ -146,13 +151,15 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
   const std::string unsafe = unsafe_gain_text(settings, std::max(lossless, lossy));
   count("A change pays in", changes);
   if (changes == 0)
-    count(unsafe.empty() ? "Nothing is worth a change in" : "No safe change pays in", compared);
+    count(unsafe.empty() ? "Nothing is worth a change in" : "No safe change pays in",
+          compared - forced);
   if (!savings.empty()) {
     const bool predicted = settings[0].question.candidates[0].predicted;
     sentences.push_back(fmt::format("It {} {}.", predicted ? "is predicted to save" : "saves",
                                     join(savings, ", and ")));
   }
   if (!unsafe.empty()) sentences.push_back(unsafe);
+  count("The memory or the numerics need a slower setting in", forced);
   count("The advice is undecided in",
         std::ranges::count(settings, AdviceOutcome::kUndecided, &SettingAdvice::outcome));
   count("The job exceeds the GPU's memory in",

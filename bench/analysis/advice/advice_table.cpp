@@ -5,6 +5,8 @@
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -19,30 +21,36 @@ class SettingsTableWriter {
         content_(content),
         training_(training),
         has_memory_(!content.shown.empty() &&
-                    all[content.advised.value_or(content.shown.back())].shards()) {}
+                    (all[content.advised.value_or(content.shown.back())].shards() ||
+                     std::ranges::any_of(content.shown, [&](std::size_t i) {
+                       return all[i].peak &&
+                              (all[i].checkpoints() || (i == content.baseline && all[i].shards()));
+                     }))) {}
 
   AdviceTable write() {
     const Setting before = content_.baseline ? all_[*content_.baseline].setting : training_.current;
     const bool of_default = !content_.is_traced && is_default(before, training_);
-    table_.header = in_columns({"setting", "step", "communication",
-                                content_.is_traced ? "added memory" : "memory",
-                                of_default ? "against default" : "against yours", ""});
+    table_.header = in_columns(
+        {"setting", "step", "communication", content_.is_traced ? "added memory" : "memory",
+         of_default ? "against default" : "against yours", "", content_.work_unit});
     for (const std::size_t index : content_.shown) add_row(index);
+    if (content_.accumulated) add_accumulated(*content_.accumulated);
     if (const auto least = limit()) {
       table_.rows.push_back(
           {std::nullopt, in_columns({"no communication", step_text(*least, all_[0].predicted), "",
-                                     "", change_text(*least), "limit"})});
+                                     "", change_text(*least), "limit", throughput(*least)})});
     }
     return table_;
   }
 
  private:
   struct Cells {
-    std::string name, step, communication, memory, change, remarks;
+    std::string name, step, communication, memory, change, remarks, throughput;
   };
 
   [[nodiscard]] std::vector<std::string> in_columns(const Cells& cells) const {
     std::vector<std::string> row{cells.name, cells.step};
+    if (content_.work_per_step > 0) row.push_back(cells.throughput);
     if (!content_.is_traced || content_.compute_ns) row.push_back(cells.communication);
     if (has_memory_) row.push_back(cells.memory);
     row.insert(row.end(), {cells.change, cells.remarks});
@@ -53,8 +61,7 @@ class SettingsTableWriter {
   [[nodiscard]] std::optional<Nanoseconds> limit() const {
     if (!content_.compute_ns || !content_.advised) return content_.compute_ns;
     const Candidate& advised = all_[*content_.advised];
-    const bool recomputes = advised.shards() && advised.sharding().checkpointing;
-    return recomputes && advised.compute_ns ? advised.compute_ns : content_.compute_ns;
+    return advised.compute_ns ? advised.compute_ns : content_.compute_ns;
   }
 
   [[nodiscard]] std::string change_text(Nanoseconds step) const {
@@ -79,11 +86,13 @@ class SettingsTableWriter {
                                             : candidate_name(one, training_);
   }
 
-  void add_row(std::size_t index) {
-    if (std::ranges::count(table_.rows, std::optional(index), &AdviceRow::candidate) > 0) return;
-    const Candidate& one = all_[index];
+  [[nodiscard]] std::string throughput(Nanoseconds step) const {
+    return three_digits(1e9 * content_.work_per_step / step);
+  }
+
+  [[nodiscard]] Cells cells_of(const Candidate& one) const {
     Cells cells;
-    cells.name = name_text(index);
+    cells.throughput = throughput(one.step_ns);
     cells.step = step_text(one.step_ns, one.predicted);
     if (const auto least = content_.compute_ns)
       cells.communication =
@@ -91,6 +100,24 @@ class SettingsTableWriter {
           " %";
     if (one.peak) cells.memory = (one.peak->lower_bound ? "> " : "") + gib_text(one.peak->needed());
     if (one.added_bytes) cells.memory = human_bytes(static_cast<Bytes>(*one.added_bytes));
+    return cells;
+  }
+
+  // Its change is that of the time for each sample.
+  void add_accumulated(const Accumulated& more) {
+    Cells cells = cells_of(more.step);
+    cells.name = fmt::format("accumulation {}", more.times * training_.micro_batches);
+    cells.throughput = throughput(more.step.step_ns / more.times);
+    cells.change = change_text(more.step.step_ns / more.times);
+    cells.remarks = fmt::format("{}x global batch", more.times);
+    table_.rows.push_back({std::nullopt, in_columns(cells)});
+  }
+
+  void add_row(std::size_t index) {
+    if (std::ranges::count(table_.rows, std::optional(index), &AdviceRow::candidate) > 0) return;
+    const Candidate& one = all_[index];
+    Cells cells = cells_of(one);
+    cells.name = name_text(index);
     if (index != content_.baseline) cells.change = change_text(one.step_ns);
     std::vector<std::string> remarks;
     if (one.lossy()) remarks.emplace_back("lossy");

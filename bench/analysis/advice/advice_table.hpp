@@ -21,6 +21,12 @@ struct AdviceTable {
   std::vector<AdviceRow> rows{};
 };
 
+/// A setting with `times` as many micro-batches in a step. It is shown, but never advised.
+struct Accumulated {
+  Candidate step;
+  int times = 1;
+};
+
 /// What a table shows. Its indices are those of the candidates.
 struct TableContent {
   std::vector<std::size_t> shown;  ///< in the order of the rows; repetitions are skipped
@@ -28,6 +34,9 @@ struct TableContent {
   std::optional<std::size_t> advised{};
   std::optional<Nanoseconds> compute_ns{};  ///< the step without communication
   bool is_traced = false;                   ///< The baseline is a traced step.
+  double work_per_step = 0;                 ///< If it is positive, a column has the throughput.
+  std::string work_unit{};
+  std::optional<Accumulated> accumulated{};
 };
 
 [[nodiscard]] AdviceTable advice_table(std::span<const Candidate> candidates,

@@ -48,6 +48,7 @@ struct Chooser {
 
   // Even a framework's default gives way if its sums are inexact and it can reduce in fp32.
   [[nodiscard]] bool is_eligible(std::size_t one) const {
+    if (one == baseline && training.is_running) return all[one].fits;
     const Setting& setting = all[one].setting;
     const bool is_inexact = all[one].shards() && training.rules().sets_reduce_dtype &&
                             hazard_of(setting, training) == Hazard::kWideBf16Sum;

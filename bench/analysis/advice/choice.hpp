@@ -39,7 +39,7 @@ struct Candidate {
   std::optional<PeakMemory> peak{};   ///< only in a simulation that knows its GPU
   /// Only for a trace: an upper bound of the memory that it adds on each rank.
   std::optional<double> added_bytes{};
-  /// Only if it shards: the step without communication, which checkpointing lengthens.
+  /// Only in a simulation: the step without communication, which checkpointing lengthens.
   std::optional<Nanoseconds> compute_ns{};
   std::map<Collective, Traffic> traffic{};  ///< only if it shards
 
@@ -53,6 +53,9 @@ struct Candidate {
   [[nodiscard]] const FsdpSetting& fsdp() const { return std::get<FsdpSetting>(setting); }
   [[nodiscard]] const Sharding& sharding() const { return fsdp().sharding; }
   [[nodiscard]] std::string_view compressor() const { return compression_of(setting); }
+  [[nodiscard]] bool checkpoints() const {
+    return shards() ? sharding().checkpointing : ddp().checkpointing;
+  }
   [[nodiscard]] Loss loss() const { return loss_of(setting); }
   [[nodiscard]] bool lossy() const { return loss() != Loss::kNone; }
 };

@@ -7,6 +7,7 @@
 #include "bench/strategies/registry.hpp"
 
 #include <algorithm>
+#include <cmath>
 
 namespace mergewise {
 namespace {
@@ -20,7 +21,7 @@ using BucketEnds = std::vector<std::size_t>;
 // Packing is not counted, so the caller checks the plan. The result is empty if even a single
 // tensor is too late.
 BucketEnds fill_from_last_bucket(const TimeModel& model, Nanoseconds max_step_ns) {
-  Nanoseconds left = max_step_ns - model.accumulating() - model.forward();
+  Nanoseconds left = max_step_ns - model.optimizer() - model.accumulating() - model.forward();
   BucketEnds ends;
   for (std::size_t end = model.tensor_count(); end > 0;) {
     std::size_t begin = end;
@@ -57,6 +58,13 @@ BucketEnds fewest_buckets(const TimeModel& model, const BucketEnds& best, Nanose
   return remove_boundaries(model, fewer ? filled : best, max_step_ns);
 }
 
+std::vector<Bytes> bucket_sizes(const TimeModel& model, const BucketEnds& ends) {
+  std::vector<Bytes> sizes;
+  for (std::size_t i = 0; i < ends.size(); ++i)
+    sizes.push_back(std::max<Bytes>(model.bytes(i == 0 ? 0 : ends[i - 1], ends[i]), 1));
+  return sizes;
+}
+
 }  // namespace
 
 KnownPlans known_plans(std::span<const CaseRecord* const> cases) {
@@ -84,23 +92,32 @@ KnownPlans known_plans(std::span<const CaseRecord* const> cases) {
 std::vector<Candidate> predicted_candidates(const TimeModel& model, const std::string& compressor,
                                             const DdpSetting& current, KnownPlans known) {
   std::vector<Candidate> found;
-  const auto add = [&](const std::vector<Bytes>& caps) {
+  const auto add_as_is = [&](const std::vector<Bytes>& caps) {
     const BucketEnds ends = ends_of(model, {caps, current.find_unused});
     if (std::ranges::count(found, ends, &Candidate::ends) > 0) return;
-    found.push_back({.setting = DdpSetting{caps, current.find_unused, compressor},
-                     .ends = ends,
-                     .buckets = ends.size()});
+    found.push_back(
+        {.setting = DdpSetting{caps, current.find_unused, compressor, model.checkpointing()},
+         .ends = ends,
+         .buckets = ends.size()});
     if (caps.size() > 1) found.back().derived_from = known.best_strategy;
     found.back().step_ns = predict_iteration(model, found.back().ends);
   };
-  add(current.caps);
+  // No prediction is good enough to tell a cap of 6781 MiB from its round neighbors.
+  const auto add = [&](const std::vector<Bytes>& caps) {
+    if (caps.size() != 1) return add_as_is(caps);
+    const double cap = cap_mebibytes(caps[0]);
+    const double unit = std::pow(10.0, std::floor(std::log10(cap)));
+    for (const double digit : {std::ceil(cap / unit), std::floor(cap / unit)})
+      add_as_is({std::max<Bytes>(static_cast<Bytes>(digit * unit * kMebibyte), 1)});
+  };
+  add_as_is(current.caps);
   add({});
   for (const Bytes cap : kRoundCaps) add({cap * kMebibyte});
   const auto can_gain = [&](Nanoseconds least) {
     return found[0].step_ns > (1 + kMinDifference) * least;
   };
-  const Nanoseconds compute =
-      model.accumulating() + model.forward() + model.ready(model.tensor_count() - 1);
+  const Nanoseconds compute = model.optimizer() + model.accumulating() + model.forward() +
+                              model.ready(model.tensor_count() - 1);
   if (current.find_unused || !can_gain(compute)) return found;
 
   if (known.best.empty() && known.search) known.best = optimal_ends(model).value_or(BucketEnds{});
@@ -115,9 +132,15 @@ std::vector<Candidate> predicted_candidates(const TimeModel& model, const std::s
   if (known.best.empty()) return found;
   // A list gives up only half of the tolerance, unless it would be too long to paste.
   for (const double tolerance : {0.5 * kMinDifference, 0.99 * kMinDifference}) {
-    const auto caps =
-        shortest_caps(model, fewest_buckets(model, known.best, (1 + tolerance) * best_ns));
+    const Nanoseconds limit = (1 + tolerance) * best_ns;
+    const BucketEnds ends = fewest_buckets(model, known.best, limit);
+    const auto caps = shortest_caps(model, ends);
     add(caps);
+    // Where no round cap is as good, the buckets are listed one by one.
+    if (caps.size() == 1 && std::ranges::none_of(found, [&](const Candidate& one) {
+          return one.step_ns <= limit && one.buckets <= ends.size();
+        }))
+      add(bucket_sizes(model, ends));
     if (caps.size() <= kMaxPastedCaps) break;
   }
   add(shortest_caps(model, known.best));

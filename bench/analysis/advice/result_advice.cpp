@@ -187,32 +187,6 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
   return advice;
 }
 
-const nlohmann::json* stored_answer(const Question& question, const nlohmann::json& advice) {
-  if (advice.is_null()) return nullptr;
-  for (const nlohmann::json& setting : advice.at("settings")) {
-    if (setting.at("cases").at(0) == question.cases[0]) return &setting;
-  }
-  return nullptr;
-}
-
-// A simulation's advice also tries compressors for which the result has neither cases nor costs.
-void add_stored_candidates(Question& question, const nlohmann::json& setting) {
-  const std::vector<Candidate> known = question.candidates;
-  setting.at("assumptions").get_to(question.assumptions);
-  for (const nlohmann::json& one : setting.at("candidates")) {
-    DdpSetting ddp{{}, question.training.current.find_unused, one.at("compressor")};
-    if (std::ranges::count(known, ddp.compressor, &Candidate::compressor) > 0) continue;
-    // A number iterates as itself, and null as nothing.
-    for (const char* key : {"bucket_cap_mb", "bucket_cap_mb_list"}) {
-      for (const double cap : one.at(key)) ddp.caps.push_back(static_cast<Bytes>(cap * kMebibyte));
-    }
-    question.candidates.push_back({.setting = ddp,
-                                   .step_ns = one.at("step_ns"),
-                                   .fits = one.at("fits") != false,
-                                   .buckets = one.at("buckets")});
-  }
-}
-
 std::optional<SettingAdvice> advise_on_simulation(Question question, const Result& result) {
   std::map<std::string, std::vector<const CaseRecord*>> by_compressor;
   bool fits = true;
@@ -237,13 +211,11 @@ std::optional<SettingAdvice> advise_on_simulation(Question question, const Resul
     }
   }
   if (question.candidates.empty()) return std::nullopt;
-  const nlohmann::json* stored = stored_answer(question, *result.advice);
-  if (stored != nullptr) add_stored_candidates(question, *stored);
+
   link_cases(question.candidates, result.cases, question.cases);
   find_baseline(question);
   SettingAdvice advice = advise(std::move(question));
   add_timelines(advice, profile_with);
-  if (stored != nullptr) stored->at("doubt").get_to(advice.doubt);
   return advice;
 }
 
@@ -312,8 +284,9 @@ void add_timelines(SettingAdvice& advice,
     if (!index) continue;
     Candidate& one = advice.question.candidates[*index];
     if (one.shards() || !one.cases.empty() || !one.timeline.spans.empty()) continue;
-    const std::optional<Profile> profile = profile_with(one.ddp().compressor);
+    std::optional<Profile> profile = profile_with(one.ddp().compressor);
     if (!profile) continue;
+    profile->checkpointing = one.checkpoints();
     const TimeModel model(*profile);
     one.ends = ends_of(model, one.ddp());
     one.timeline = predict(model, plan_from_ends(kDdpBaseline, one.ends, model.collective()));

@@ -106,7 +106,8 @@ Hazard hazard_of(const Setting& setting, const Training& training) {
 
 Complexity complexity_of(const Setting& setting, const Training& training) {
   if (const auto* ddp = std::get_if<DdpSetting>(&setting))
-    return {.changes = changes_buckets(*ddp, training) ? complexity_of_caps(ddp->caps) : 0};
+    return {.changes = (changes_buckets(*ddp, training) ? complexity_of_caps(ddp->caps) : 0) +
+                       (ddp->checkpointing != training.current.checkpointing ? 1 : 0)};
   const auto& fsdp = std::get<FsdpSetting>(setting);
   const Sharding& one = fsdp.sharding;
   const auto count = [](std::initializer_list<bool> switches) {
@@ -201,6 +202,15 @@ std::string caps_argument(const std::vector<Bytes>& caps) {
 std::string setting_name(const Setting& setting, const Training& training) {
   const auto* ddp = std::get_if<DdpSetting>(&setting);
   if (ddp == nullptr) return sharding_name(std::get<FsdpSetting>(setting), training);
+  if (ddp->checkpointing || training.current.checkpointing) {
+    Training plain = training;
+    plain.current.checkpointing = false;
+    const std::string rest =
+        setting_name(DdpSetting{ddp->caps, ddp->find_unused, ddp->compressor}, plain);
+    if (ddp->caps.empty() && ddp->compressor == "none")
+      return ddp->checkpointing ? "DDP with checkpointing" : "DDP without checkpointing";
+    return rest + (ddp->checkpointing ? " and checkpointing" : " and no checkpointing");
+  }
   if (loss_of(setting) == Loss::kNone) return buckets_name(*ddp, training);
   return ddp->compressor + (uses_pytorch_hook(*ddp, training) ? " hook" : "") +
          (changes_buckets(*ddp, training) ? " with " + buckets_name(*ddp, training) : "");
@@ -210,8 +220,7 @@ std::string setting_subject(const Setting& setting, const Training& training) {
   const std::string name = setting_name(setting, training);
   const auto* ddp = std::get_if<DdpSetting>(&setting);
   if (ddp == nullptr) return is_default(setting, training) ? name : '"' + name + '"';
-  if (loss_of(setting) == Loss::kNone && ddp->caps.size() > 1)
-    return fmt::format("A list of {} caps", ddp->caps.size());
+  if (loss_of(setting) == Loss::kNone && ddp->caps.size() > 1) return "A" + name.substr(1);
   return (uses_pytorch_hook(*ddp, training) ? "The " : "") + name;
 }
 

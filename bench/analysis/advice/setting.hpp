@@ -25,6 +25,7 @@ struct DdpSetting {
   std::vector<Bytes> caps{};  ///< empty for the default; the last one repeats
   bool find_unused = false;
   std::string compressor = "none";  ///< as a case has it: the id, and then its options
+  bool checkpointing = false;
 };
 
 struct FsdpSetting {
@@ -42,7 +43,9 @@ struct Training {
   int micro_batches = 1;
   bool has_loss_scale = false;  ///< true only if it is known to compute in fp16
   bool uses_nccl = true;
-  bool overlaps = true;  ///< If it is false, even DDP's default buckets are a change.
+  bool overlaps = true;     ///< If it is false, even DDP's default buckets are a change.
+  bool shards = false;      ///< It uses FSDP today.
+  bool is_running = false;  ///< Its step was measured, so its setting works whatever we estimate.
 
   [[nodiscard]] Framework framework() const {
     return named_framework.value_or(Framework::kPytorch);

@@ -70,7 +70,8 @@ bool stops_finding_unused(const DdpSetting& setting, const Training& training) {
 
 std::string framework_lines(const DdpSetting& setting, const Training& training) {
   DdpArguments ddp;
-  ddp.rewraps = changes_buckets(setting, training) || stops_finding_unused(setting, training);
+  ddp.rewraps = training.shards || changes_buckets(setting, training) ||
+                stops_finding_unused(setting, training);
   if (uses_pytorch_hook(setting, training)) ddp.hook = setting.compressor;
   if (!ddp.rewraps && ddp.hook.empty()) return "";
   if (!setting.caps.empty()) ddp.buckets.push_back(caps_argument(setting.caps));
@@ -101,7 +102,9 @@ std::string tuning_call(std::string compressor) {
 std::string training_code(const DdpSetting& setting, const Training& training) {
   // The lines for plain PyTorch replace some of a script, and those for a framework stand alone.
   const std::string imports = training.rules().has_own_loop ? "" : "import mergewise\n";
-  if (needs_tune(setting, training)) return imports + tuning_call(setting.compressor);
+  if (needs_tune(setting, training))
+    return imports + (training.shards ? framework_lines(training.current, training) : "") +
+           tuning_call(setting.compressor);
   std::string code = framework_lines(setting, training);
   if (setting.compressor != "none" && !uses_pytorch_hook(setting, training))
     return imports + code + compressing_call(setting.compressor);

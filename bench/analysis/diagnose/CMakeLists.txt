@@ -3,4 +3,4 @@ mergewise_library(diagnose
   SOURCES baseline_step.cpp case_diagnosis.cpp case_diagnosis_text.cpp case_exposure.cpp case_remedy.cpp causes.cpp
           stored_result.cpp
   DEPENDS mergewise::advice mergewise::loaders mergewise::result
-  PRIVATE fmt::fmt)
+  PRIVATE mergewise::simulation fmt::fmt)

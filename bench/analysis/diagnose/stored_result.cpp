@@ -5,9 +5,11 @@
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
 #include "bench/analysis/diagnose/case_exposure.hpp"
+#include "bench/analysis/simulation/inputs/stored_simulation.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
+#include "bench/measure/result/environment.hpp"
 #include "bench/measure/result/result_reader.hpp"
 #include "bench/measure/result/trust.hpp"
 
@@ -46,44 +48,57 @@ Result stored_result(nlohmann::json& document) {
   return result;
 }
 
-// A simulation stores only the best settings of FSDP, and only what its own framework can set.
-bool can_advise_again(const nlohmann::json& setting) {
-  const nlohmann::json& all = setting.at("candidates");
-  return setting.value("framework", "pytorch") == "pytorch" &&
-         std::none_of(all.begin(), all.end(),
-                      [](const auto& one) { return one.contains("sharding"); });
+bool has_other_advice(const nlohmann::json& document, std::optional<Framework> framework) {
+  if (!framework || !document.contains("advice") || document.at("advice").is_null()) return false;
+  const nlohmann::json& settings = document.at("advice").at("settings");
+  return std::any_of(settings.begin(), settings.end(), [&](const nlohmann::json& one) {
+    return one.value("framework", "") != rules_of(*framework).id;
+  });
 }
 
 // An older result, or that of an interrupted run, has no advice yet.
-void add_advice(nlohmann::json& document, Result result, std::optional<Framework> framework) {
-  nlohmann::json& advice = document["advice"];
-  if (!advice.is_null()) {
-    const nlohmann::json& settings = advice.at("settings");
-    const auto suits = [&](const nlohmann::json& one) {
-      return !framework || one.value("framework", "") == rules_of(*framework).id;
-    };
-    if (std::all_of(settings.begin(), settings.end(), suits)) return;
-    if (result.simulated && (result.profiles.empty() || settings.size() > kMaxDetailedSettings ||
-                             !std::all_of(settings.begin(), settings.end(), can_advise_again))) {
-      throw UnsupportedError(
-          "--framework: this simulation has not stored the settings of that framework, so give the "
-          "flag to `mergewise simulate`");
-    }
-    *result.advice = advice;
+void add_advice(nlohmann::json& document, const Result& result,
+                std::optional<Framework> framework) {
+  if (document["advice"].is_null() || has_other_advice(document, framework))
+    document["advice"] =
+        advice_json(advise_on(result, {framework, document.contains("recommendation")}));
+}
+
+// A simulation stores only what its own framework can set, so another one needs a new simulation.
+nlohmann::json for_framework(const std::filesystem::path& file,
+                             std::optional<Framework> framework) {
+  nlohmann::json document = read_result_document(file);
+  if (!document.value("simulated", false) || !has_other_advice(document, framework))
+    return document;
+  nlohmann::json again;
+  try {
+    again = to_json(simulate(stored_simulation(document, file, framework), usable_cpu_count()));
+  } catch (const InputError& error) {
+    throw UnsupportedError(
+        fmt::format("--framework: give the flag to `mergewise simulate`, because the stored job "
+                    "cannot be repeated ({})",
+                    error.what()));
   }
-  advice = advice_json(advise_on(result, {framework, document.contains("recommendation")}));
+  const auto bytes = "/cases/0/workload/bytes"_json_pointer;
+  if (again.at("method") != document.value("method", 1) || again.at(bytes) != document.at(bytes)) {
+    for (nlohmann::json& setting : again["advice"]["settings"])
+      setting["notes"].push_back(
+          "The job was simulated again, with another release or a changed model.");
+  }
+  return again;
 }
 
 // Applies `read` to the file's document, and names the file if that finds it damaged.
 template <typename Read>
-DiagnosedResult reading(const std::filesystem::path& file, const Read& read) {
+DiagnosedResult reading(const std::filesystem::path& file, std::optional<Framework> framework,
+                        const Read& read) {
   const auto damaged = [&](const std::exception& error) {
     return InputError(fmt::format(
         "{} is not a whole result ({}): give the result.json of `mergewise run` or `simulate`",
         file.string(), excerpt(error.what(), 200)));
   };
   try {
-    return read(read_result_document(file));
+    return read(for_framework(file, framework));
   } catch (const nlohmann::json::exception& error) {
     throw damaged(error);
   } catch (const InputError& error) {
@@ -114,7 +129,7 @@ DiagnosedResult diagnosed(nlohmann::json document, std::optional<Framework> fram
   if (!text.empty() && without > 0) {
     text += fmt::format("Left out: {} without a timeline.\n", counted(without, "case"));
   }
-  add_advice(document, std::move(result), framework);
+  add_advice(document, result, framework);
   if (!text.empty()) text = fit_to_terminal(text) + "\n" + advice_text(document["advice"]);
   nlohmann::json diagnosis{{"schema", "mergewise/diagnosis/1"}, {"cases", std::move(cases)}};
   for (const char* key : {"step_ns", "late_rank", "bucket_cap_mb_list", "predicted_step_ns"}) {
@@ -153,7 +168,7 @@ std::optional<std::filesystem::path> as_result_file(const std::filesystem::path&
 
 DiagnosedResult stored_advice(const std::filesystem::path& file,
                               std::optional<Framework> framework) {
-  return reading(file, [&](nlohmann::json document) {
+  return reading(file, framework, [&](nlohmann::json document) {
     add_advice(document, stored_result(document), framework);
     const nlohmann::json& advice = document["advice"];
     std::string text = advice_text(advice);
@@ -166,11 +181,12 @@ DiagnosedResult stored_advice(const std::filesystem::path& file,
 
 DiagnosedResult diagnose_result(const std::filesystem::path& file,
                                 std::optional<Framework> framework) {
-  DiagnosedResult found = reading(
-      file, [&](nlohmann::json document) { return diagnosed(std::move(document), framework); });
+  DiagnosedResult found = reading(file, framework, [&](nlohmann::json document) {
+    return diagnosed(std::move(document), framework);
+  });
   if (found.text.empty()) {
     throw InputError(fmt::format(
-        "{} has no case with a timeline to diagnose: a simulation keeps timelines for up to 400 "
+        "{} has no case with a timeline to diagnose: a simulation keeps timelines for up to 450 "
         "cases, and a run for the cases that it timed, so simulate fewer cases or run again",
         file.string()));
   }

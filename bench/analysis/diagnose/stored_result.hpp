@@ -25,7 +25,7 @@ struct DiagnosedResult {
 
 /// Throws an InputError that names the file if it is unreadable, is not a result, is damaged, or
 /// has no timeline. The advice is derived again if it is not for `framework`. That throws
-/// UnsupportedError if a simulation has stored too little.
+/// UnsupportedError if a simulation names files that are gone.
 [[nodiscard]] DiagnosedResult diagnose_result(const std::filesystem::path& file,
                                               std::optional<Framework> framework = {});
 

@@ -105,6 +105,16 @@ std::string software_comments(const MemoryConfig& memory) {
   return lines;
 }
 
+constexpr const char* kImportCheckpoint = "from torch.distributed._composable import checkpoint\n";
+
+std::string checkpoint_lines(bool of_transformers) {
+  if (!of_transformers) return "for block in blocks:\n    checkpoint(block)\n";
+  return "if hasattr(model, \"activation_checkpointing_enable\"):\n"
+         "    model.activation_checkpointing_enable()\n"
+         "else:  # older releases of Transformers\n"
+         "    model.gradient_checkpointing_enable({\"use_reentrant\": False})\n";
+}
+
 // Has one template for each framework. All functions return whole lines.
 class FsdpScript {
  public:
@@ -154,8 +164,7 @@ class FsdpScript {
     if (framework_ == Framework::kPytorch && micro_batches_ > 1) code += "import itertools\n";
     if (sharding_.compressor != "none") code += "import mergewise\n";
     if (framework_ != Framework::kTrainer || has_frozen_) code += "import torch\n";
-    if (sharding_.checkpointing && !of_transformers_)
-      code += "from torch.distributed._composable import checkpoint\n";
+    if (sharding_.checkpointing && !of_transformers_) code += kImportCheckpoint;
     if (sharding_.replicas > 1 && rules_of(framework_).shards_with_accelerate)
       code += "from accelerate import ParallelismConfig\n";
     return code;
@@ -193,13 +202,7 @@ class FsdpScript {
     }
     if (of_transformers_) code += "model.config.use_cache = False\n";
     if (!of_transformers_) code += fmt::format("blocks = list({})\n", blocks_);
-    if (!sharding_.checkpointing) return code;
-    if (!of_transformers_) return code + "for block in blocks:\n    checkpoint(block)\n";
-    return code +
-           "if hasattr(model, \"activation_checkpointing_enable\"):\n"
-           "    model.activation_checkpointing_enable()\n"
-           "else:  # older releases of Transformers\n"
-           "    model.gradient_checkpointing_enable({\"use_reentrant\": False})\n";
+    return sharding_.checkpointing ? code + checkpoint_lines(of_transformers_) : code;
   }
 
   // One tensor at a time goes to the GPU, since the whole model may not fit.
@@ -373,6 +376,12 @@ std::string fsdp_code(const Profile& profile, const Sharding& sharding, bool of_
                       Framework framework, const MemoryConfig& memory) {
   return without_last_newline(
       FsdpScript(profile, sharding, of_transformers, framework, memory).text());
+}
+
+std::string checkpointing_code(const Profile& profile, bool of_transformers) {
+  if (of_transformers) return "model.train().config.use_cache = False\n" + checkpoint_lines(true);
+  return fmt::format("{}blocks = list({})\n{}", kImportCheckpoint,
+                     blocks_expression(profile, false), checkpoint_lines(false));
 }
 
 std::string fsdp_change_code(const Sharding& from, const Sharding& to, Framework framework) {

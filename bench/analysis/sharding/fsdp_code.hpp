@@ -20,6 +20,9 @@ namespace mergewise {
                                     bool of_transformers, Framework framework,
                                     const MemoryConfig& memory = {});
 
+/// Returns whole lines that make each block of `model` a checkpoint, before DDP wraps it.
+[[nodiscard]] std::string checkpointing_code(const Profile& profile, bool of_transformers);
+
 /// Returns the lines that take a job under FSDP2 from the switches `from` to the switches `to`.
 /// Both must have the same mesh, and `to` must undo none.
 [[nodiscard]] std::string fsdp_change_code(const Sharding& from, const Sharding& to,

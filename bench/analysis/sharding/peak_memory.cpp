@@ -280,6 +280,17 @@ FsdpMemory::FsdpMemory(const Profile& profile, const std::optional<Activations>&
 
 PeakMemory FsdpMemory::peak(const Sharding& sharding) const { return Step(*this, sharding).peak(); }
 
+Activations FsdpMemory::checkpointed() const {
+  Activations kept = activations_;
+  kept.saved = {activations_.mask};
+  for (const Run& run : runs_) {
+    kept.saved.push_back(run.in_root ? run.saved_bytes : run.output_bytes);
+    if (!run.in_root)
+      kept.temporary = std::max(kept.temporary, run.saved_bytes + run.temporary_bytes);
+  }
+  return kept;
+}
+
 PeakMemory ddp_memory(const Profile& profile, const std::optional<Activations>& activations,
                       DType weights) {
   const double weight = element_bytes(weights);

@@ -29,6 +29,8 @@ class FsdpMemory {
              DType weights = DType::kFloat32);
   /// `sharding` must have the shard ranks that this object was made for.
   [[nodiscard]] PeakMemory peak(const Sharding& sharding) const;
+  /// Returns what remains of the activations if each block keeps only its output.
+  [[nodiscard]] Activations checkpointed() const;
 
  private:
   class Step;

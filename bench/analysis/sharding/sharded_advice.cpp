@@ -85,9 +85,7 @@ class ShardedWriter {
       return fmt::format("{} is predicted to save {} of the step.", name,
                          percent_text(saving(best.step_ns, baseline_.step_ns)));
     }
-    std::string fault = baseline_.peak.value().exceeds_gpu()
-                            ? "does not fit"
-                            : "leaves less than 10 % of the memory free";
+    std::string fault = memory_fault(baseline_.peak.value());
     if (baseline_.fits) fault = fmt::format("sums more than {} ranks in bf16", kMaxBf16Ranks);
     return fmt::format("{} {}. {}", setting_subject(baseline_.setting, training_), fault, step);
   }
@@ -119,7 +117,8 @@ class ShardedWriter {
 
   void add_notes(const Candidate& best) {
     notes_.push_back(fmt::format("It needs {}.", parts_text(best.peak.value())));
-    notes_.push_back(zero_stage_text(best.sharding()));
+    // That stage may be the very one under which the user ran out of memory.
+    if (baseline_.fits) notes_.push_back(zero_stage_text(best.sharding()));
     if (baseline_.shards() && is_default(baseline_.setting, training_)) {
       if (const auto switches = switches_of(baseline_.fsdp(), training_); !switches.empty())
         notes_.push_back(fmt::format("The default is \"{}\".", switches_text(switches)));

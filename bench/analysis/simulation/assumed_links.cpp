@@ -10,13 +10,6 @@
 namespace mergewise {
 namespace {
 
-std::string link_words(const Simulation& simulation, LinkKind kind) {
-  const char* flag = connects_nodes(kind) ? "--transport" : "--node-link";
-  const char* key = connects_nodes(kind) ? "transport:" : "node_link:";
-  return fmt::format("{} (`{} {}`)", description_of(kind), simulation.query ? flag : key,
-                     name_of(kind));
-}
-
 const Candidate& advised_in(const SettingAdvice& advice) {
   return advice.question.candidates[advice.choice.advised.value()];
 }
@@ -41,7 +34,7 @@ std::string links_text(const Simulation& simulation, const SimulatedNetwork& net
   }
   std::vector<std::string> sentences;
   if (!kinds.empty()) sentences.push_back("This assumes " + join_with_and(kinds) + ".");
-  if (ranks > cluster.gpus_per_node && cluster.line_gbps > 0 && !simulation.fit.network_rate) {
+  if (ranks > cluster.gpus_per_node && cluster.line_gbps > 0 && !network.fitted_network) {
     sentences.push_back(fmt::format("TCP is taken to achieve {:.3g} of the {:.6g} Gbit/s.",
                                     8 / cluster.network.beta_ns_per_byte, cluster.line_gbps));
   }
@@ -54,16 +47,15 @@ bool reverses(const SettingAdvice& advice, const SettingAdvice& other) {
          advised_in(advice).lossy() != advised_in(other).lossy();
 }
 
-std::string reversal_text(const Simulation& simulation, const SettingAdvice& advice, LinkKind kind,
+std::string reversal_text(const SettingAdvice& advice, const std::string& condition,
                           const SettingAdvice& other) {
   const Question& question = other.question;
   const auto gain_of = [&](const Candidate& one) {
     return saving(one.step_ns, question.candidates[question.baseline.value()].step_ns);
   };
-  const std::string link = link_words(simulation, kind);
   if (!keeps_baseline(other)) {
     const double gain = gain_of(advised_in(other));
-    return fmt::format("On {}, the advice would be {}, which {} {} there.", link,
+    return fmt::format("{}, the advice would be {}, which {} {} there.", condition,
                        setting_name(advised_in(other).setting, question.training),
                        gain < 0 ? "costs" : "saves", percent_text(std::max(gain, -gain)));
   }
@@ -71,8 +63,15 @@ std::string reversal_text(const Simulation& simulation, const SettingAdvice& adv
   for (const Candidate& one : question.candidates) {
     if (one.fits && one.loss() <= advised_in(advice).loss()) gain = std::max(gain, gain_of(one));
   }
-  return fmt::format("On {}, no change would be advised, since it saves only {} there.", link,
+  return fmt::format("{}, no change would be advised, since it saves only {} there.", condition,
                      percent_text(gain));
+}
+
+std::string link_words(const Simulation& simulation, LinkKind kind) {
+  const char* flag = connects_nodes(kind) ? "--transport" : "--node-link";
+  const char* key = connects_nodes(kind) ? "transport:" : "node_link:";
+  return fmt::format("{} (`{} {}`)", description_of(kind), simulation.flags ? flag : key,
+                     name_of(kind));
 }
 
 }  // namespace mergewise

@@ -19,9 +19,11 @@ namespace mergewise {
 /// Returns whether only one of the two advises a change, or only one a lossy setting.
 [[nodiscard]] bool reverses(const SettingAdvice& advice, const SettingAdvice& other);
 
-/// Returns a sentence with the gain on a link of this kind, whose advice reverses() the present
-/// one.
-[[nodiscard]] std::string reversal_text(const Simulation& simulation, const SettingAdvice& advice,
-                                        LinkKind kind, const SettingAdvice& other);
+/// Returns a kind of link with its flag or key.
+[[nodiscard]] std::string link_words(const Simulation& simulation, LinkKind kind);
+
+/// Returns a sentence that starts with `condition`, under which the advice reverses().
+[[nodiscard]] std::string reversal_text(const SettingAdvice& advice, const std::string& condition,
+                                        const SettingAdvice& other);
 
 }  // namespace mergewise

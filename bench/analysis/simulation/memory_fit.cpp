@@ -16,6 +16,12 @@ namespace {
 constexpr const char* kExceedsMemory = "exceeds_memory";
 constexpr const char* kGatherNotCounted = "gather_not_counted";
 
+std::optional<Activations> kept_activations(const SimulatedWorkload& workload, bool autocast) {
+  std::optional<Activations> all = activations_of(workload, autocast);
+  if (!all || !workload.profile.checkpointing) return all;
+  return FsdpMemory(workload.profile, all, 1).checkpointed();
+}
+
 PeakMemory peak_of(const CaseRecord& record, const MergePlan& plan,
                    const SimulatedWorkload& workload) {
   const Profile& profile = workload.profile;
@@ -31,7 +37,7 @@ PeakMemory peak_of(const CaseRecord& record, const MergePlan& plan,
   }
   // Megatron's plans are outside the optimum's search space only with its distributed optimizer.
   if (record.strategy == "megatron" && !record.within_optimal) {
-    return zero_memory(profile, activations_of(workload, false), record.ranks, false);
+    return zero_memory(profile, kept_activations(workload, false), record.ranks, false);
   }
   return ddp_memory(workload);
 }
@@ -47,7 +53,7 @@ std::optional<Activations> activations_of(const SimulatedWorkload& workload, boo
 PeakMemory ddp_memory(const SimulatedWorkload& workload) {
   const DType weights = workload.memory.ddp_weights(workload.profile.grad_dtype);
   return ddp_memory(workload.profile,
-                    activations_of(workload, weights != workload.profile.param_dtype), weights);
+                    kept_activations(workload, weights != workload.profile.param_dtype), weights);
 }
 
 void check_memory_fit(CaseRecord& record, const MergePlan& plan, const SimulatedWorkload& workload,
@@ -55,7 +61,7 @@ void check_memory_fit(CaseRecord& record, const MergePlan& plan, const Simulated
   PeakMemory memory = peak_of(record, plan, workload);
   memory.available = device.memory_bytes;
   if (record.strategy == "deepspeed" && record.ranks > 1 && memory.exceeds_gpu()) {
-    memory = zero_memory(workload.profile, activations_of(workload, false), record.ranks, true);
+    memory = zero_memory(workload.profile, kept_activations(workload, false), record.ranks, true);
     memory.available = device.memory_bytes;
     record.flags.emplace_back(kGatherNotCounted);
   }

@@ -190,7 +190,7 @@ std::string memory_assumptions(const SimulatedWorkload& workload, bool has_flags
 }  // namespace
 
 void explain_memory(SettingAdvice& advice, const Scenario& scenario,
-                    const std::optional<SimulationQuery>& query) {
+                    const std::optional<GivenFlags>& flags) {
   Question& asked = advice.question;
   const Candidate& baseline = asked.candidates[asked.baseline.value()];
   if (!baseline.peak) return;
@@ -198,16 +198,16 @@ void explain_memory(SettingAdvice& advice, const Scenario& scenario,
       2 * baseline.peak->needed() <= static_cast<double>(baseline.peak->available.value());
   if (is_small && advice.outcome != AdviceOutcome::kShard) return;
   if (!asked.assumptions.empty()) asked.assumptions += " ";
-  asked.assumptions += memory_assumptions(*scenario.workload, query.has_value());
+  asked.assumptions += memory_assumptions(*scenario.workload, flags.has_value());
   if (advice.choice.advised || !advice.action.empty()) return;
-  const bool names_no_node =
-      query && query->clusters.empty() && query->nodes.empty() && !query->hardware.gpus_per_node;
+  const bool names_no_node = flags && !flags->contains("--cluster") &&
+                             !flags->contains("--nodes") && !flags->contains("--gpus-per-node");
   const Profile& profile = scenario.workload->profile;
   advice.action = memory_remedy(
       {&scenario,
        baseline.shards() ? baseline.sharding().param_dtype
                          : profile.param_dtype.value_or(profile.grad_dtype),
-       names_no_node ? 1 : scenario.network->cluster.gpus_per_node, query.has_value()});
+       names_no_node ? 1 : scenario.network->cluster.gpus_per_node, flags.has_value()});
 }
 
 }  // namespace mergewise

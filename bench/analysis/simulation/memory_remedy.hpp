@@ -13,6 +13,6 @@ namespace mergewise {
 /// setting of FSDP fits, the action becomes the changes with which one leaves 10 % free. `query`
 /// has the user's flags, unless a config describes the job.
 void explain_memory(SettingAdvice& advice, const Scenario& scenario,
-                    const std::optional<SimulationQuery>& query);
+                    const std::optional<GivenFlags>& flags);
 
 }  // namespace mergewise

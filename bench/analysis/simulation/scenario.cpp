@@ -31,16 +31,43 @@ Nanoseconds compute_alone(const Profile& profile) {
   return profile.accumulation * (profile.forward_ns + backward);
 }
 
+// TCP costs the host the same for each byte, however long it waits for the line.
+void follow_tcp_bytes(Profile& profile, const Cluster& cluster, int ranks) {
+  profile.slowdown = slowdown_of(LinkKind::kTcp, kFastestTcpGbps);
+  // A line may be faster than what TCP achieves on it, which then keeps the host busy throughout.
+  const double achieved =
+      cluster.published() ? 8 / line_gbps_of(cluster) : cluster.network.beta_ns_per_byte;
+  const double per_byte = slowdown_on(cluster, ranks) * achieved;
+  const WireFormat wire(compressor_of(profile), size_of(profile.grad_dtype));
+  double copies = bus_factor(Collective::kAllReduce, ranks / cluster.gpus_per_node);
+  if (wire.collective() == Collective::kAllGather) copies = ranks - 1;
+  if (wire.spec().bits != 0 && !is_hierarchical(wire.spec(), cluster, ranks))
+    copies *= cluster.gpus_per_node;
+  profile.slowdown_ns_per_byte = per_byte * copies;
+  profile.slowdown_ns_per_sharded_byte = per_byte * bus_factor(Collective::kReduceScatter, ranks);
+}
+
+void add_slowdown(Profile& profile, const SimulatedNetwork& network, int ranks) {
+  const Cluster& cluster = network.cluster;
+  profile.slowdown = network.slowdown(ranks).value_or(slowdown_on(cluster, ranks));
+  if (!network.slowdown(ranks) && ranks > cluster.gpus_per_node &&
+      transport_of(cluster) == LinkKind::kTcp)
+    follow_tcp_bytes(profile, cluster, ranks);
+  for (auto& [shard_ranks, mesh] : profile.meshes) {
+    mesh.slowdown = shard_ranks > cluster.gpus_per_node
+                        ? profile.slowdown
+                        : network.slowdown(shard_ranks).value_or(slowdown_on(cluster, shard_ranks));
+  }
+}
+
 void add_overlap_costs(Profile& profile, const Scenario& scenario) {
   // In PyTorch's own benchmark of DDP, a further bucket costs 40 to 140 us.
-  constexpr Nanoseconds kDdpBucketOverheadNs = 75'000;
-  const Cluster& cluster = scenario.network->cluster;
+  constexpr Nanoseconds kDdpBucketLatencyNs = 75'000;
   const bool sends = scenario.ranks > 1;
-  profile.slowdown = profile.includes_slowdown ? 0 : slowdown_on(cluster, scenario.ranks);
-  for (auto& [shard_ranks, mesh] : profile.meshes) {
-    if (!profile.includes_slowdown) mesh.slowdown = slowdown_on(cluster, shard_ranks);
-  }
-  profile.bucket_overhead_ns = sends ? kDdpBucketOverheadNs : 0;
+  profile.slowdown = profile.slowdown_ns_per_byte = profile.slowdown_ns_per_sharded_byte = 0;
+  if (!profile.includes_slowdown) add_slowdown(profile, *scenario.network, scenario.ranks);
+  profile.bucket_overhead_ns = 0;
+  profile.bucket_latency_ns = sends ? kDdpBucketLatencyNs : 0;
   const KernelDevice* gpu = gpu_of(scenario);
   const bool has_copies =
       profile.includes_slowdown || !profile.pack.is_zero() || !profile.unpack.is_zero();
@@ -57,6 +84,22 @@ const KernelDevice* gpu_of(const Scenario& scenario) {
                                                   ? workload.kernels
                                                   : scenario.network->kernels;
   return device ? &*device : nullptr;
+}
+
+Nanoseconds optimizer_time(const Scenario& scenario) {
+  // Fused Adam passes over the weights 7 times. Published profiles, with clipping, show about 10.
+  constexpr double kPasses = 10;
+  const SimulatedWorkload& workload = *scenario.workload;
+  const Profile& profile = workload.profile;
+  if (workload.optimizer_ns) return *workload.optimizer_ns;
+  const KernelDevice* gpu = gpu_of(scenario);
+  if (gpu == nullptr || !profile.update.is_zero() || profile.optimizer_ns > 0)
+    return profile.optimizer_ns;
+  Bytes bytes = 0;
+  for (const ProfileTensor& tensor : profile.tensors)
+    bytes += tensor.bytes / size_of(profile.grad_dtype) *
+             size_of(workload.memory.ddp_weights(profile.grad_dtype));
+  return 1e9 * kPasses * static_cast<double>(bytes) / gpu->bytes_per_s;
 }
 
 bool has_compressor_costs(const Scenario& scenario) {
@@ -89,6 +132,7 @@ Profile profile_of(const Scenario& scenario, std::set<int> meshes) {
              modeled_on(scenario));
   }
   add_overlap_costs(profile, scenario);
+  profile.optimizer_ns = optimizer_time(scenario);
   return profile;
 }
 

@@ -22,6 +22,9 @@ struct Scenario {
 /// Returns the scenario's GPU, or null if neither the config nor the cluster names one.
 [[nodiscard]] const KernelDevice* gpu_of(const Scenario& scenario);
 
+/// Returns the time to update all weights on a cluster. It is 0 without a GPU to model it on.
+[[nodiscard]] Nanoseconds optimizer_time(const Scenario& scenario);
+
 /// Returns whether the compressor's costs are given, or can be modeled.
 [[nodiscard]] bool has_compressor_costs(const Scenario& scenario);
 

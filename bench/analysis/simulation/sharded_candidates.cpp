@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/simulation/sharded_candidates.hpp"
 
+#include "bench/analysis/sharding/fsdp_code.hpp"
 #include "bench/analysis/sharding/peak_memory.hpp"
 #include "bench/analysis/sharding/sharded_advice.hpp"
 #include "bench/analysis/sharding/switches.hpp"
@@ -50,30 +51,32 @@ class ShardingSearch {
     }
   }
 
-  // Returns first what the user has, if that is allowed. Returns nothing if the cluster lacks the
+  // Returns first what the user has, if that is FSDP. Returns nothing if the cluster lacks the
   // costs of FSDP.
-  [[nodiscard]] std::vector<Candidate> candidates() const {
+  [[nodiscard]] std::vector<Candidate> candidates(const Setting& present) const {
     const TimeModel& dense = models_.at("none");
     if (!dense.has_cost(Collective::kAllGather) || !dense.has_cost(Collective::kReduceScatter))
       return {};
-    const Sharding current = sharding_of_user(dense);
-    std::vector<Candidate> all{evaluate(current)};
-    const bool is_unwanted =
-        all[0].lossy() && !tried_.half_reduction && is_default(all[0].setting, training_);
-    if (is_unwanted) all.clear();
+    const auto* own = std::get_if<FsdpSetting>(&present);
+    const DType param_dtype =
+        own != nullptr ? own->sharding.param_dtype : dense.param_dtype().value();
+    std::vector<Candidate> all;
+    if (own != nullptr) all.push_back(evaluate(own->sharding));
     for (const char* compressor : {"none", "int8", "int4"}) {
       for (auto mesh = memory_.rbegin(); mesh != memory_.rend(); ++mesh) {
-        const Sharding plain{.param_dtype = current.param_dtype,
-                             .reduce_dtype = training_.rules().sets_reduce_dtype ||
-                                                     dense.grad_dtype() == DType::kFloat32
-                                                 ? dense.grad_dtype()
-                                                 : current.param_dtype,
-                             .shard_ranks = mesh->first,
-                             .replicas = scenario_.ranks / mesh->first,
-                             .compressor = compressor};
+        const Sharding plain{
+            .param_dtype = param_dtype,
+            .reduce_dtype =
+                training_.rules().sets_reduce_dtype || dense.grad_dtype() == DType::kFloat32
+                    ? dense.grad_dtype()
+                    : param_dtype,
+            .shard_ranks = mesh->first,
+            .replicas = scenario_.ranks / mesh->first,
+            .checkpointing = !tried_.checkpointing && training_.current.checkpointing,
+            .compressor = compressor};
         if (!has_costs(plain)) continue;
         for (const Sharding& sharding : all_switches(plain, tried_)) {
-          if (sharding != current) all.push_back(evaluate(sharding));
+          if (own == nullptr || sharding != own->sharding) all.push_back(evaluate(sharding));
         }
       }
     }
@@ -92,34 +95,7 @@ class ShardingSearch {
     }
   }
 
-  [[nodiscard]] Sharding present() const { return sharding_of_user(models_.at("none")); }
-
  private:
-  // That is the default, unless all entries of `fsdp` name another setting. The first then counts.
-  [[nodiscard]] Sharding sharding_of_user(const TimeModel& dense) const {
-    const Sharding usual = Fsdp().plan(dense, {}).sharding.value();
-    std::vector<Sharding> named;
-    for (const ChoiceConfig& strategy : *scenario_.strategies) {
-      if (strategy.id != "fsdp") continue;
-      const int shard_ranks = shard_ranks_of(strategy.options).value_or(scenario_.ranks);
-      if (shard_ranks != scenario_.ranks && dense.mesh(shard_ranks) == nullptr) continue;
-      const Sharding own = Fsdp().plan(dense, strategy.options).sharding.value();
-      const bool has_times =
-          !workload_.model || size_of(own.param_dtype) == size_of(usual.param_dtype);
-      if (has_times) named.push_back(own);
-    }
-    const Sharding& own =
-        named.empty() || std::ranges::count(named, usual) > 0 ? usual : named.front();
-    const FsdpSetting setting{own, dense.grad_dtype()};
-    if (is_default(setting, {}))
-      return default_sharding(own.param_dtype, setting.grad_dtype, training_);
-    if (can_set(setting, training_)) return own;
-    throw InputError(
-        fmt::format("--framework: {} cannot set \"{}\", which is your setting of `fsdp`: see "
-                    "docs/frameworks.md for what it can set",
-                    training_.rules().name, setting_name(setting, training_)));
-  }
-
   [[nodiscard]] bool has_costs(const Sharding& sharding) const {
     const bool dense = sharding.compressor == "none";
     if (sharding.replicas == 1 || !models_.contains(sharding.compressor)) return dense;
@@ -202,64 +178,94 @@ std::string add_rivals_of_ddp(Question& question, const std::vector<Candidate>& 
   return fmt::format("FSDP would gain only {}.", percent_text(largest));
 }
 
-SettingAdvice advise_on_ddp(Question question, const PeakMemory& memory) {
+// The lines for DDP's buckets and hooks follow those that leave FSDP or change the checkpoints.
+SettingAdvice advise_on_ddp(Question question, const SimulatedWorkload& workload) {
   SettingAdvice advice = advise(std::move(question));
-  if (!memory.exceeds_gpu() && !leaves_headroom(memory)) {
-    advice.notes.push_back(
-        fmt::format("DDP needs {}{}, which leaves less than 10 % of the memory free.",
-                    memory.lower_bound ? "at least " : "", gib_text(memory.needed())));
+  if (!advice.choice.advised) return advice;
+  const Training& training = advice.question.training;
+  const Candidate& advised = advice.question.candidates[*advice.choice.advised];
+  std::string code =
+      training.shards ? "# Remove your setup of FSDP, and compute under autocast.\n" : "";
+  if (advised.checkpoints() != training.current.checkpointing) {
+    code += advised.checkpoints()
+                ? checkpointing_code(workload.profile, workload.is_of_transformers())
+                : "# Remove your checkpointing of activations.\n";
   }
+  if (!code.empty() && advice.code.empty()) code.pop_back();
+  advice.code.insert(0, code);
+  if (advised.peak && !leaves_headroom(*advised.peak)) {
+    advice.notes.push_back(fmt::format(
+        "DDP needs {}{}, which leaves less than 10 % of the memory free.",
+        advised.peak->lower_bound ? "at least " : "", gib_text(advised.peak->needed())));
+  }
+  return advice;
+}
+
+// Every switch of FSDP trades memory for time, so none can be advised without the GPU.
+SettingAdvice without_a_gpu(Question question, const Job& job) {
+  question.candidates = {{job.present, step_of(job.scenario, job.present).iteration_ns}};
+  SettingAdvice advice{std::move(question)};
+  write_table(advice, {0});
+  advice.headline = fmt::format("With {}, the step is predicted to take {}.",
+                                setting_subject(job.present, job.training),
+                                step_text(advice.question.candidates[0].step_ns, true));
+  advice.action = "To compare other settings, name your GPU and its memory.";
   return advice;
 }
 
 }  // namespace
 
-SettingAdvice advise_with_sharding(Question question, std::span<const Scenario> scenarios,
-                                   bool detailed) {
-  const Scenario& scenario = scenarios.front();
-  const SimulatedWorkload& workload = *scenario.workload;
-  const std::optional<PeakMemory> ddp = question.candidates[question.baseline.value()].peak;
-  if (!ddp || scenario.network == nullptr) return advise(std::move(question));
-  const bool may_gain = !leaves_headroom(*ddp) || (workload.is_language_model() && question.sends &&
-                                                   workload.profile.param_dtype != DType::kFloat32);
+SettingAdvice advise_with_sharding(Question question, const Job& job,
+                                   std::span<const Scenario> scenarios, bool detailed) {
+  const SimulatedWorkload& workload = *job.scenario.workload;
+  const Training& training = job.training;
+  std::vector<Candidate>& all = question.candidates;
+  const std::optional<PeakMemory> ddp = all[0].peak;
+  if (!ddp && training.shards) return without_a_gpu(std::move(question), job);
+  if (!ddp || job.scenario.network == nullptr) return advise(std::move(question));
+  const bool must_shard = training.shards || !leaves_headroom(*ddp);
+  const bool may_gain = must_shard || (workload.is_language_model() && question.sends &&
+                                       workload.profile.param_dtype != DType::kFloat32);
   std::optional<ShardingSearch> search;
   std::vector<Candidate> sharded;
-  if (ddp->exceeds_gpu() || (workload.has_known_blocks() && may_gain)) {
+  if (training.shards || (workload.has_known_blocks() && may_gain))
     sharded = without_dominated(
-        search.emplace(scenarios, question.training, !leaves_headroom(*ddp)).candidates(),
-        question.training);
-  }
+        search.emplace(scenarios, training, must_shard).candidates(job.present), training);
   // A tight DDP is still advised if nothing else is possible.
-  if (leaves_headroom(*ddp) || choose(sharded, std::nullopt, question.training).advised) {
-    for (Candidate& one : question.candidates) one.fits = leaves_headroom(one.peak.value());
+  const auto is_roomy = [](const Candidate& one) { return leaves_headroom(one.peak.value()); };
+  if (training.shards || std::ranges::any_of(all, is_roomy) ||
+      choose(sharded, std::nullopt, training).advised) {
+    for (Candidate& one : all) one.fits = is_roomy(one);
   }
-  if (!search || sharded.empty()) return advise_on_ddp(std::move(question), *ddp);
-
-  const Sharding current = sharded.front().sharding();
+  Candidate& present = training.shards ? sharded.at(0) : all[0];
+  if (training.is_running) present.fits = !present.peak.value().exceeds_gpu();
   std::string small_gain;
-  if (ddp->exceeds_gpu()) {
-    question.candidates = std::move(sharded);
-    question.baseline = 0;
-  } else {
+  if (!training.shards) {
     small_gain = add_rivals_of_ddp(question, sharded);
+  } else {
+    std::erase_if(all, [](const Candidate& one) { return !one.fits; });
+    // A job that must change anyway stays with DDP unless FSDP gains much.
+    if (!present.fits && !all.empty()) {
+      small_gain = add_rivals_of_ddp(question, sharded);
+      sharded.resize(1);
+    }
+    all.insert(all.begin(), sharded.begin(), sharded.end());
   }
-  const auto advised = choose(question.candidates, question.baseline, question.training).advised;
-  SettingAdvice advice = advised && !question.candidates[*advised].shards()
-                             ? advise_on_ddp(std::move(question), *ddp)
-                             : sharded_advice(std::move(question), *ddp, workload.profile,
-                                              workload.is_of_transformers(), workload.memory);
+  const bool gathers_fp32 =
+      !workload.model && training.shards && all[0].sharding().param_dtype == DType::kFloat32;
+  const auto advised = choose(all, question.baseline, training).advised;
+  SettingAdvice advice = all[advised.value_or(0)].shards()
+                             ? sharded_advice(std::move(question), *ddp, workload.profile,
+                                              workload.is_of_transformers(), workload.memory)
+                             : advise_on_ddp(std::move(question), workload);
   if (!small_gain.empty()) advice.notes.push_back(small_gain);
-  if (!workload.model && current.param_dtype == DType::kFloat32) {
+  if (gathers_fp32) {
     advice.notes.emplace_back(
         "The file names no arithmetic, so this gathers fp32. A config can set `{fsdp: "
         "{param_dtype: bf16}}`.");
   }
-  if (detailed) search->add_timelines(advice);
+  if (detailed && search) search->add_timelines(advice);
   return advice;
-}
-
-Sharding present_sharding(const Scenario& scenario, const Training& training) {
-  return ShardingSearch({&scenario, 1}, training, true).present();
 }
 
 }  // namespace mergewise

@@ -5,8 +5,10 @@
 #include "bench/analysis/sharding/peak_memory.hpp"
 #include "bench/analysis/simulation/assumed_links.hpp"
 #include "bench/analysis/simulation/assumptions.hpp"
+#include "bench/analysis/simulation/measured_advice.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
 #include "bench/analysis/simulation/memory_remedy.hpp"
+#include "bench/analysis/simulation/plain_remedies.hpp"
 #include "bench/analysis/simulation/sharded_candidates.hpp"
 #include "bench/core/error.hpp"
 #include "bench/cost/two_rounds.hpp"
@@ -16,6 +18,7 @@
 #include "bench/strategies/ddp.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 
@@ -75,111 +78,114 @@ void add_compressors(const Simulation& simulation, SimulatedSetting& setting, bo
   std::ranges::stable_sort(setting.candidates, {}, &Candidate::loss);
 }
 
-// Returns the advice for the same batch on each GPU of one node, if that has costs.
-std::optional<SettingAdvice> advice_for_one_node(const Simulation& simulation,
-                                                 const Question& asked,
-                                                 std::span<const Scenario> scenarios) {
-  const Cluster& cluster = scenarios.front().network->cluster;
-  SimulatedSetting node;
-  for (Scenario scenario : scenarios) {
-    scenario.ranks = cluster.gpus_per_node;
-    try {
-      add_scenario(simulation, scenario, false, node);
-    } catch (const InputError&) {
-      return std::nullopt;  // Published costs cover only some numbers of ranks.
+// Checkpoints are tried where memory is short, and left out where the job has them.
+void add_other_checkpointing(const Simulation& simulation, const Job& job, bool searches,
+                             SimulatedSetting& setting) {
+  const std::optional<PeakMemory> memory = setting.candidates[0].peak;
+  if (!memory || !job.scenario.workload->has_known_blocks() ||
+      (leaves_headroom(*memory) && !job.scenario.workload->profile.checkpointing))
+    return;
+  SimulatedWorkload other = *job.scenario.workload;
+  other.profile.checkpointing = !other.profile.checkpointing;
+  for (Scenario scenario : setting.scenarios) {
+    scenario.workload = &other;
+    for (Candidate& one : candidates_of(simulation, scenario, TimeModel(profile_of(scenario)),
+                                        {.search = searches})) {
+      if (leaves_headroom(one.peak.value())) setting.candidates.push_back(std::move(one));
     }
   }
-  if (node.candidates.empty()) return std::nullopt;
-  std::ranges::stable_sort(node.candidates, {}, &Candidate::loss);
-  Question question = asked;
-  question.candidates = std::move(node.candidates);
-  question.baseline = 0;
-  question.training.ranks = cluster.gpus_per_node;
-  question.sends = cluster.gpus_per_node > 1;
-  question.samples_per_step *= static_cast<double>(cluster.gpus_per_node) / asked.training.ranks;
-  return advise_with_sharding(std::move(question), node.scenarios, false);
+  std::ranges::stable_sort(setting.candidates, {}, &Candidate::loss);
 }
 
-// Returns a sentence if all nodes together train more slowly than one of them, or else "".
-std::string one_node_note(const Simulation& simulation, const SettingAdvice& advice,
-                          std::span<const Scenario> scenarios) {
-  const Scenario& scenario = scenarios.front();
+// Returns the advice for a changed job, if it has costs. All of its candidates are new.
+std::optional<SettingAdvice> advice_for(const Simulation& simulation, const Job& job,
+                                        std::span<const Scenario> compressors, bool searches) {
+  SimulatedSetting other;
+  for (const Scenario& one : compressors) {
+    Scenario scenario = job.scenario;
+    scenario.compressor = one.compressor;
+    add_scenario(simulation, scenario, searches, other);
+  }
+  if (other.candidates.empty()) return std::nullopt;
+  std::ranges::stable_sort(other.candidates, {}, &Candidate::loss);
+  add_other_checkpointing(simulation, job, searches, other);
+  return advise_with_sharding({.title = "",
+                               .candidates = std::move(other.candidates),
+                               .baseline = 0,
+                               .training = job.training,
+                               .sends = job.scenario.ranks > 1},
+                              job, other.scenarios, false);
+}
+
+// Returns a sentence if all GPUs together train more slowly than `ranks` of them, or else "".
+std::string fewer_gpus_note(const Simulation& simulation, const SettingAdvice& advice,
+                            std::span<const Scenario> scenarios, int ranks) {
+  Scenario fewer = scenarios.front();
   const Question& asked = advice.question;
-  if (scenario.network == nullptr || !advice.choice.advised) return "";
-  const int nodes = scenario.ranks / scenario.network->cluster.gpus_per_node;
-  const Nanoseconds advised = asked.candidates[*advice.choice.advised].step_ns;
+  const int times = std::exchange(fewer.ranks, ranks) / ranks;
+  const Nanoseconds advised = asked.candidates[advice.choice.advised.value()].step_ns;
   const Nanoseconds slowest = std::max(advised, asked.candidates[asked.baseline.value()].step_ns);
-  if (nodes < 2 || slowest <= nodes * asked.compute_ns.value()) return "";
-  const std::optional<SettingAdvice> alone = advice_for_one_node(simulation, asked, scenarios);
+  if (times < 2 || slowest <= times * asked.compute_ns.value()) return "";
+  std::optional<SettingAdvice> alone;
+  try {
+    alone = advice_for(simulation, resolve_job(simulation, fewer), scenarios, false);
+  } catch (const InputError&) {
+    return "";  // Published costs cover only some numbers of ranks.
+  }
   if (!alone || !alone->choice.advised) return "";
-  const Nanoseconds step = alone->question.candidates[*alone->choice.advised].step_ns;
-  if (slowest <= nodes * step) return "";
-  return fmt::format(
-      "{} {} nodes train more slowly than one node{}.",
-      advised > nodes * step ? "These" : "Without the change,", nodes,
-      asked.samples_per_step > 0 ? " (" + throughput_text(alone->question, step) + ")" : "");
+  const Nanoseconds step = times * alone->question.candidates[*alone->choice.advised].step_ns;
+  if (slowest <= step) return "";
+  return fmt::format("{0} {1} {2}s train more slowly than one {2}{3}.",
+                     advised > step ? "These" : "Without the change,", times,
+                     ranks == 1 ? "GPU" : "node",
+                     asked.samples_per_step > 0 ? " (" + throughput_text(asked, step) + ")" : "");
+}
+
+// Says where the advice would change if an assumed link or the assumed arithmetic were another.
+void note_reversals(const Simulation& simulation, const Job& job,
+                    std::span<const Scenario> scenarios, SettingAdvice& advice) {
+  const auto note = [&](const Job& changed, const std::string& condition) {
+    const auto other = advice_for(simulation, changed, scenarios, true);
+    if (other && reverses(advice, *other))
+      advice.notes.push_back(reversal_text(advice, condition, *other));
+  };
+  for (const AssumedLink& link : job.scenario.network->assumed) {
+    if (!is_used(link, job.scenario.ranks)) continue;
+    SimulatedNetwork network = *job.scenario.network;
+    network.cluster = link.cluster;
+    Job changed = job;
+    changed.scenario.network = &network;
+    note(changed, "On " + link_words(simulation, link.other));
+  }
+  Scenario scenario = job.scenario;
+  scenario.workload = scenario.workload->other_arithmetic.get();
+  if (scenario.workload == nullptr || simulation.parallelism == DataParallelism::kFsdp) return;
+  note(resolve_job(simulation, scenario),
+       fmt::format("With `{} {}`", simulation.flags ? "--arithmetic" : "arithmetic:",
+                   scenario.workload->arithmetic));
+}
+
+void add_alternatives(const Simulation& simulation, const Job& job,
+                      std::span<const Scenario> scenarios, bool detailed, SettingAdvice& advice) {
+  if (job.scenario.network == nullptr || !advice.choice.advised) return;
+  if (detailed) {
+    note_reversals(simulation, job, scenarios, advice);
+    add_plain_remedies(job, advice);
+  }
+  for (const int ranks : std::set{1, job.scenario.network->cluster.gpus_per_node})
+    advice.notes.push_back(fewer_gpus_note(simulation, advice, scenarios, ranks));
+  std::erase(advice.notes, "");
 }
 
 std::string why_untried(const Simulation& simulation, const Scenario& scenario) {
   if (!simulation.tries_compressors) return "";
   if (gpu_of(scenario) != nullptr)
     return "int8 was not tried, since its collectives have no costs here.";
-  return simulation.query ? "To try compression, name your GPU with `--gpu`."
+  return simulation.flags ? "To try compression, name your GPU with `--gpu`."
                           : "To try compression, name one GPU in `accelerators`.";
 }
 
-// Returns the advice for the same job on another cluster. All of its candidates are new.
-SettingAdvice advice_on(const Cluster& cluster, const Simulation& simulation, Question question,
-                        std::span<const Scenario> scenarios) {
-  const SimulatedNetwork network{cluster, 0, scenarios.front().network->kernels};
-  SimulatedSetting other;
-  for (Scenario scenario : scenarios) {
-    scenario.network = &network;
-    add_scenario(simulation, scenario, true, other);
-  }
-  std::ranges::stable_sort(other.candidates, {}, &Candidate::loss);
-  question.candidates = std::move(other.candidates);
-  return advise_with_sharding(std::move(question), other.scenarios, false);
-}
-
-void note_other_links(const Simulation& simulation, const Question& asked,
-                      std::span<const Scenario> scenarios, SettingAdvice& advice) {
-  const Scenario& scenario = scenarios.front();
-  if (scenario.network == nullptr || !advice.choice.advised) return;
-  for (const AssumedLink& link : scenario.network->assumed) {
-    if (!is_used(link, scenario.ranks)) continue;
-    const SettingAdvice other = advice_on(link.cluster, simulation, asked, scenarios);
-    if (reverses(advice, other))
-      advice.notes.push_back(reversal_text(simulation, advice, link.other, other));
-  }
-}
-
 }  // namespace
-
-Training training_of(const Simulation& simulation, const Scenario& scenario) {
-  const Profile& profile = scenario.workload->profile;
-  Training training{.named_framework = simulation.framework,
-                    .ranks = scenario.ranks,
-                    .micro_batches = profile.accumulation,
-                    .has_loss_scale = profile.param_dtype == DType::kFloat16};
-  std::vector<Options> options;
-  bool names_find_unused = false;
-  for (const ChoiceConfig& strategy : *scenario.strategies) {
-    if (strategy.id != kDdpBaseline) continue;
-    options.push_back(Ddp().recorded(strategy.options));
-    names_find_unused = names_find_unused || strategy.options.contains(kFindUnused);
-  }
-  const FrameworkRules& rules = training.rules();
-  training.current = current_setting(options, rules);
-  if (!names_find_unused) training.current.find_unused = rules.finds_unused;
-  if (!rules.takes_any_caps && training.current.caps.size() > 1) {
-    throw InputError(
-        fmt::format("--framework: {} takes a single cap, but your setting of `ddp` has a list: "
-                    "give it as bucket_cap_mb",
-                    rules.name));
-  }
-  return training;
-}
 
 std::vector<Candidate> candidates_of(const Simulation& simulation, const Scenario& scenario,
                                      const TimeModel& model, KnownPlans known) {
@@ -199,6 +205,9 @@ std::vector<Candidate> candidates_of(const Simulation& simulation, const Scenari
   for (Candidate& one : candidates) {
     one.fits = fits;
     one.peak = memory;
+    one.compute_ns = model.accumulating() + model.forward() +
+                     model.ready(model.tensor_count() - 1) + model.optimizer() +
+                     scenario.workload->profile.update(model.bytes(0, model.tensor_count()));
   }
   return candidates;
 }
@@ -213,30 +222,31 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   link_cases(setting.candidates, cases, setting.cases);
 
   const Scenario& scenario = setting.scenarios.front();
+  const Job job = resolve_job(simulation, scenario);
+  add_other_checkpointing(simulation, job, detailed, setting);
   const CaseRecord& first = cases[setting.cases.front()];
   Question question{setting_label(first), std::move(setting.cases)};
   if (scenario.network != nullptr) {
     question.assumptions =
-        assumptions_of(simulation, *scenario.workload, *scenario.network, scenario.ranks);
+        assumptions_of(simulation, *scenario.workload, *scenario.network, scenario.ranks) +
+        fmt::format(" The present setting is {}.", setting_subject(job.present, job.training));
   }
   question.candidates = std::move(setting.candidates);
   question.baseline = 0;
-  question.training = training_of(simulation, scenario);
+  question.training = job.training;
   question.samples_per_step = samples_per_step(first, question.training);
   question.sequence_length = scenario.workload->sequence_length;
-  const Profile& profile = scenario.workload->profile;
-  Bytes gradients = 0;
-  for (const ProfileTensor& tensor : profile.tensors) gradients += tensor.bytes;
-  question.compute_ns = first.compute_alone_ns.value() + profile.update(gradients);
+  question.compute_ns = question.candidates[0].compute_ns;
   question.sends = scenario.ranks > 1;
   question.untried = why_untried(simulation, scenario);
 
-  SettingAdvice advice = advise_with_sharding(question, setting.scenarios, detailed);
-  explain_memory(advice, scenario, simulation.query);
+  SettingAdvice advice =
+      advise_with_sharding(std::move(question), job, setting.scenarios, detailed);
+  *advice.job = to_json(job);
+  explain_memory(advice, scenario, simulation.flags);
   advice.doubt = doubt_of(simulation, *scenario.workload);
-  if (detailed) note_other_links(simulation, question, setting.scenarios, advice);
-  if (std::string note = one_node_note(simulation, advice, setting.scenarios); !note.empty())
-    advice.notes.push_back(std::move(note));
+  respect_measurements(simulation, job, advice);
+  add_alternatives(simulation, job, setting.scenarios, detailed, advice);
   const auto scaled = [&](std::size_t i) {
     return cases[i].within_optimal && std::ranges::count(cases[i].flags, "costs_scaled") > 0;
   };

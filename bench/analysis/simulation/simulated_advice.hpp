@@ -19,9 +19,6 @@ struct SimulatedSetting {
   std::vector<Candidate> candidates;  ///< of these scenarios
 };
 
-/// Describes the user's job. Throws InputError if the framework cannot have its buckets.
-[[nodiscard]] Training training_of(const Simulation& simulation, const Scenario& scenario);
-
 /// Returns the settings of DDP for one scenario, whose performance model is `model`. There are none
 /// if that lacks a cost.
 [[nodiscard]] std::vector<Candidate> candidates_of(const Simulation& simulation,

@@ -171,6 +171,9 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
       require_arithmetic(*planned.plan.sharding, *scenario.workload);
       record.traffic = predict_fsdp(model, planned.plan, false).traffic;
     }
+    record.compute_alone_ns = model.accumulating() + model.forward() +
+                              model.ready(model.tensor_count() - 1) +
+                              update_time(model, planned.plan);
     record.status = CaseStatus::kOk;
     record.options = std::move(planned.options);
     record.predicted = std::move(planned.timeline);
@@ -304,7 +307,11 @@ nlohmann::json advice_of(const Simulation& simulation, const std::vector<Scenari
   for (auto& one : found) {
     if (one) advice.push_back(std::move(*one));
   }
-  return advice_json(advice);
+  nlohmann::json document = advice_json(advice);
+  document["request"] = {
+      {"flags", simulation.flags ? nlohmann::json(*simulation.flags) : nlohmann::json()},
+      {"tries_compressors", simulation.tries_compressors}};
+  return document;
 }
 
 }  // namespace

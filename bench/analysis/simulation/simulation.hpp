@@ -5,7 +5,6 @@
 
 #include "bench/analysis/advice/framework.hpp"
 #include "bench/analysis/simulation/kernel_costs.hpp"
-#include "bench/analysis/simulation/simulation_query.hpp"
 #include "bench/config/json_member.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/config/simulate_config.hpp"
@@ -18,6 +17,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -46,6 +46,11 @@ struct SimulatedWorkload {
   std::string model_warning{};  ///< what the model lacks of the user's job
   MemoryConfig memory{};
   bool unfitted = false;  ///< whether the GPU of modeled layer times was fitted to no published run
+  /// What a micro-batch would take at the GPU's peak rate. It is 0 without modeled layer times.
+  Nanoseconds peak_ns = 0;
+  std::optional<Nanoseconds> optimizer_ns{};  ///< for all weights, if it follows from a measurement
+  /// The same workload in the other usual arithmetic, if the user named none.
+  std::shared_ptr<const SimulatedWorkload> other_arithmetic{};
 
   /// Returns whether it is known as a language model.
   [[nodiscard]] bool is_language_model() const { return model && model->is_language_model(); }
@@ -65,12 +70,18 @@ struct AssumedLink {
   Cluster cluster;
 };
 
+/// Why no healthy job of this description has the measured times.
+enum class Implausible { kNothing, kLongStep, kShortStep, kFastCompute };
+
 /// What the user's measured steps have changed.
 struct StepFit {
-  bool network_rate = false;  ///< whether the network's rate is a fitted one
-  bool node_rate = false;     ///< the same for the link inside a node
-  std::string text{};         ///< sentences with the fitted values
-  std::string doubt{};        ///< a warning if they are implausible, or else ""
+  MeasuredSteps measured{};
+  std::string layers{};   ///< sentences on the layer times, which hold on all networks
+  std::string link{};     ///< a sentence on the first network
+  std::string finding{};  ///< its short form, which leads the answer
+  std::string doubt{};    ///< what the times leave open, or else ""
+  Implausible implausible = Implausible::kNothing;
+  Nanoseconds expected_ns = 0;  ///< the step or the compute that the description implies
 };
 
 /// A cluster's interconnect at one bandwidth.
@@ -80,7 +91,20 @@ struct SimulatedNetwork {
   /// The cluster's own GPU, if the config names none. Workloads without `kernels` use it.
   std::optional<KernelDevice> kernels{};
   std::vector<AssumedLink> assumed{};
+  bool fitted_network = false;  ///< whether the rate between nodes comes from a measured step
+  bool fitted_node = false;     ///< the same for the link inside a node
+  /// Fitted slowdowns of compute, which replace those of the links' kinds.
+  std::optional<double> network_slowdown{};
+  std::optional<double> node_slowdown{};
+  std::optional<Cluster> with_rdma{};  ///< the cluster at its line rate, if TCP is only assumed
+
+  [[nodiscard]] std::optional<double> slowdown(int ranks) const {
+    return ranks > cluster.gpus_per_node ? network_slowdown : node_slowdown;
+  }
 };
+
+/// The names of the flags that a user gave, such as "--batch".
+using GivenFlags = std::set<std::string>;
 
 /// The inputs of a simulation, which covers the Cartesian product of all lists. Without `networks`,
 /// each workload uses the number of ranks of its own profile, and `ranks` is empty.
@@ -95,7 +119,8 @@ struct Simulation {
   std::vector<std::string> notes{};  ///< for the user, such as ignored parts of profiles
   /// The flags that describe this simulation, if no file does. The advice names what they leave
   /// open.
-  std::optional<SimulationQuery> query{};
+  std::optional<GivenFlags> flags{};
+  DataParallelism parallelism = DataParallelism::kDdp;
   bool advises = true;
   bool tries_compressors = true;  ///< whether the advice adds 16 bits and int8 to `compressors`
   std::optional<Framework> framework{};  ///< the one that the advice is for

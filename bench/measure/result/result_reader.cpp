@@ -149,7 +149,7 @@ std::vector<MeasuredSpan> stored_spans(const json& spans, const MergePlan& plan)
 
 Span predicted_span(const MeasuredSpan& span) {
   for (const Activity activity : {Activity::kForward, Activity::kBackward, Activity::kPack,
-                                  Activity::kTransfer, Activity::kUnpack}) {
+                                  Activity::kTransfer, Activity::kUnpack, Activity::kUpdate}) {
     if (span.activity == name_of(activity)) {
       return {span.lane, activity, span.group, span.begin, span.end};
     }

@@ -12,7 +12,7 @@ from mergewise_report.spans import Span
 from mergewise_report.units import duration, time_unit
 
 _LEGEND = (
-    ("forward", "forward"),
+    ("forward", "forward, optimizer"),
     ("compute", "backward"),
     ("pack", "pack, unpack"),
     ("transfer", "transfer"),
@@ -172,7 +172,7 @@ def _look(span, thick):
         return "other", 0.0
     if span.activity in _STAGE_COLOURS:
         return _STAGE_COLOURS[span.activity], 0.0
-    if span.activity == "forward":
+    if span.activity in ("forward", "update"):
         return "forward", 0.0
     if span.lane != "compute":
         return "transfer" + shade, 0.0

@@ -29,6 +29,7 @@ class DeterministicFields(Struct, omit_defaults=True):
     sending: str = ""  # The collective, or a digest of when and how each message is sent.
     numbers: dict[str, float] = {}  # Keyed by the name in messages. The name of a time ends in "time".
     planner: int = 1  # The latest method that changed how this case gets its plan.
+    model: int = 1  # The latest method that changed the times of a simulated cluster.
 
 
 class Plan(Struct):
@@ -101,6 +102,7 @@ def _of_result(result: Result) -> list[DeterministicFields]:
         facts = _of_plan(fields, case.plan) if case.plan else DeterministicFields(fields)
         facts.tensors = names.get(case.profile or "", [])
         facts.planner = mergewise_json.planner_of(case, result.method, case.profile in tables)
+        facts.model = 4 if result.method >= 4 and case.cluster else 1
         sent = case.compression.planned_bytes if case.compression else None
         facts.numbers |= _numbers({"predicted time": case.predicted_ns, "optimal time": case.optimal_ns,
                                    "number of compressed bytes": sent})

@@ -15,7 +15,7 @@ TEST(EagerTime, KnowsAGpuByItsDriversName) {
   config.arithmetic = "fp16";
   for (const auto& [name, id] : {std::pair{"NVIDIA H100 80GB HBM3", "h100"},
                                  {"NVIDIA A100-SXM4-40GB", "a100_40gb"},
-                                 {"NVIDIA H100 NVL", "h100"},
+                                 {"NVIDIA H100 NVL", "h100_nvl"},
                                  {"NVIDIA L40S", "l40s"},
                                  {"Tesla T4", "t4"},
                                  {"NVIDIA GeForce RTX 4090", "rtx4090"}}) {

@@ -148,6 +148,11 @@ TEST(OptimalGeneral, EqualsBruteForceWithASlowdown) {
         profile.bucket_overhead_ns = random.line(shape).a_ns;
         profile.bucket_copy_ns_per_byte = random.line(shape).b_ns_per_byte / 8;
       }
+      if (round % 5 < 2) {
+        profile.bucket_latency_ns = random.line(shape).a_ns;
+        profile.slowdown_ns_per_byte = random.line(shape).b_ns_per_byte / 2;
+        profile.optimizer_ns = random.line(shape).a_ns;
+      }
       const TimeModel model(profile);
       const Nanoseconds least = test::brute_force(model);
       expect_same_time(general_optimum(model), least);

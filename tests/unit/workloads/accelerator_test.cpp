@@ -72,9 +72,10 @@ TEST_F(AcceleratorFile, MayHaveBf16BesideItsOwnArithmetic) {
 
 TEST(Accelerator, ListsTheShippedOnes) {
   EXPECT_THAT(accelerator_ids(kShipped),
-              ElementsAre("a10", "a100", "a100_40gb", "a10g", "a40", "a5000", "a6000", "a800",
-                          "b200", "gh200", "h100", "h20", "h200", "h800", "l20", "l4", "l40s",
-                          "rtx3090", "rtx4090", "rtx5090", "t4", "v100", "v100_16gb"));
+              ElementsAre("a10", "a100", "a100_40gb", "a10g", "a30", "a40", "a4000", "a5000",
+                          "a6000", "a800", "b200", "gh200", "h100", "h100_nvl", "h20", "h200",
+                          "h800", "l20", "l4", "l40", "l40s", "rtx2080ti", "rtx3080", "rtx3090",
+                          "rtx4090", "rtx5090", "rtx6000ada", "t4", "v100", "v100_16gb"));
 }
 
 TEST(Accelerator, LoadsEveryShippedOne) {

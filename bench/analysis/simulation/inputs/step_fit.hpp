@@ -7,8 +7,8 @@
 namespace mergewise {
 
 /// Applies the config's `measured`, which describes the first workload, cluster and number of
-/// ranks. All layer times get the same factor, and all clusters the same rate. `simulation.fit`
-/// says what was done. Throws InputError if that first job cannot be simulated.
+/// ranks. All layer times get the same factor, but only the first network is fitted.
+/// `simulation.fit` says what was done. Throws InputError if that first job cannot be simulated.
 void fit_measured_steps(Simulation& simulation, const SimulateConfig& config);
 
 }  // namespace mergewise

@@ -3,7 +3,8 @@
 // hardware.
 #pragma once
 
-#include "bench/analysis/simulation/simulation_query.hpp"
+#include "bench/analysis/simulation/inputs/simulation_query.hpp"
+#include "bench/analysis/simulation/simulation.hpp"
 
 #include <string>
 
@@ -13,8 +14,11 @@ class App;
 
 namespace mergewise {
 
-/// `heading` is that of the options' section in the help.
-void add_query_options(CLI::App& command, SimulationQuery& query, const std::string& heading);
+/// Adds the flags for the model, the hardware, the memory and the measured times, by topic.
+void add_query_options(CLI::App& command, SimulationQuery& query);
+
+/// Returns the flags for the model and the hardware that the parsed command line has.
+[[nodiscard]] GivenFlags given_flags(const CLI::App& command);
 
 /// Throws InputError unless the user gave either the file, whose argument is `name`, or the flags.
 void check_file_or_query(const std::string& name, const std::string& file,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/report_option.hpp"
+#include "bench/cli/options/report_option.hpp"
 
 #include "bench/loaders/data_directory.hpp"
 #include "bench/measure/result/report_page.hpp"

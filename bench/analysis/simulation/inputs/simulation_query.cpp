@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/simulation/simulation_query.hpp"
+#include "bench/analysis/simulation/inputs/simulation_query.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/config/config_readers.hpp"
 #include "bench/config/file_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
@@ -14,7 +15,6 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cctype>
@@ -44,22 +44,16 @@ void check_flag(std::string_view flag, const std::vector<Value>& values, std::st
   }
 }
 
-std::string short_name_of(const std::string& id) {
-  std::error_code unreadable;
-  const bool is_directory = std::filesystem::is_directory(id, unreadable);
-  return hugging_face_name(is_directory || is_hub_name(id) ? id + "/config.json" : id);
-}
-
 // Returns a name for the result's directory, such as "resnet50-aws_p4d-64".
 std::string query_name(const SimulationQuery& query) {
   std::vector<std::string> parts;
   for (const auto* ids : {&query.models, &query.clusters}) {
-    for (const std::string& id : *ids) parts.push_back(as_id(short_name_of(id)));
+    for (const std::string& id : *ids) parts.push_back(short_name_of(id));
   }
-  if (query.lora > 0) parts.push_back(fmt::format("lora{}", query.lora));
-  if (query.clusters.empty() && !query.accelerator.empty()) {
+  if (query.model.lora > 0) parts.push_back(fmt::format("lora{}", query.model.lora));
+  if (query.clusters.empty() && !query.model.accelerator.empty()) {
     parts.push_back(
-        std::filesystem::path(accelerator_id(query.accelerator, accelerators_directory()))
+        std::filesystem::path(accelerator_id(query.model.accelerator, accelerators_directory()))
             .stem()
             .string());
   }
@@ -69,29 +63,6 @@ std::string query_name(const SimulationQuery& query) {
       name.begin(), name.end(),
       [](char c) { return c != '-' && std::isalnum(static_cast<unsigned char>(c)) == 0; }, '_');
   return name.substr(0, kLongestQueryName);
-}
-
-nlohmann::json query_workload(const std::string& model, const SimulationQuery& query) {
-  const auto shapes = names_a_file(model) ? shapes_file(model) : std::nullopt;
-  if (shapes || !names_a_file(model) || names_a_hugging_face_model(model)) {
-    nlohmann::json workload{{"model", model}, {"batch", shapes ? shapes->batch : 1}};
-    if (query.batch > 0) workload["batch"] = query.batch;
-    if (query.sequence_length > 0) workload["sequence_length"] = query.sequence_length;
-    if (!query.arithmetic.empty()) workload["arithmetic"] = query.arithmetic;
-    if (query.image_size > 0) workload["image_size"] = query.image_size;
-    if (query.lora > 0) workload["lora"] = query.lora;
-    return workload;
-  }
-  const auto reject = [&](const char* flag, const char* own) {
-    throw InputError(
-        fmt::format("{}: the model file {} has its own {}, so leave it out", flag, model, own));
-  };
-  if (query.batch > 0) reject("--batch", "batch size");
-  if (query.sequence_length > 0) reject("--sequence-length", "layer times");
-  if (!query.arithmetic.empty()) reject("--arithmetic", "layer times");
-  if (query.image_size > 0) reject("--image-size", "layer times");
-  if (query.lora > 0) reject_lora_for_file(model);
-  return {{"file", model}};
 }
 
 // Returns the size of a node where --gpus-per-node does not give it.
@@ -156,22 +127,40 @@ std::map<std::string, Options> options_by_strategy(const Options& given) {
   for (const auto& [name, value] : given.values()) {
     if (!owners.contains(as_id(name)))
       throw InputError("--option: " + unknown_name("option", name, names));
-    options[owners.at(as_id(name))].set(name, value);
+    options[owners.at(as_id(name))].set(as_id(name), value);
+  }
+  for (auto& [id, own] : options) {
+    const Options checked = resolve(make_strategy(id)->options(), own);
+    for (const auto& [name, value] : std::map(own.values()))
+      own.set(name, checked.values().at(name));
   }
   return options;
 }
 
 // The user's own setting takes the place of DDP's or FSDP's default among the strategies.
-nlohmann::json query_strategies(const SimulationQuery& query) {
-  std::vector<std::string> ids = query.strategies;
-  if (ids.empty()) ids = {"all"};
-  if (query.ddp_options.values().empty()) return ids;
-  if (std::ranges::count(ids, "all", as_id) > 0) ids = simulation_vocabulary().all_strategies;
-  const std::map<std::string, Options> own = options_by_strategy(query.ddp_options);
-  std::erase_if(ids, [&](const std::string& id) { return own.contains(as_id(id)); });
-  nlohmann::json strategies = ids;
-  for (const auto& [id, options] : own) strategies.push_back({{id, to_json(options)}});
-  return strategies;
+void set_strategies(const SimulationQuery& query, const ConfigVocabulary& words,
+                    SimulateConfig& config) {
+  std::vector<ChoiceConfig>& all = config.strategies;
+  all = strategies_named(
+      query.strategies.empty() ? std::vector<std::string>{"all"} : query.strategies, words);
+  const auto names_only = [&](const char* id) { return all.size() == 1 && all[0].id == id; };
+  std::map<std::string, Options> own = options_by_strategy(query.ddp_options);
+  if (names_only("ddp") && own.contains("fsdp")) {
+    Options& switches = own.at("fsdp");
+    config.checkpointing = config.checkpointing || switches.is_word("checkpointing", "true");
+    switches.erase("checkpointing");
+    if (switches.values().empty()) own.erase("fsdp");
+  } else if (names_only("fsdp") || own.contains("fsdp")) {
+    config.parallelism = DataParallelism::kFsdp;
+  }
+  std::erase_if(all, [&](const ChoiceConfig& one) { return own.contains(one.id); });
+  for (const auto& [id, options] : own) all.push_back({id, options});
+}
+
+std::string id_or_path(const std::string& word, const char* kind,
+                       const std::vector<std::string>& ids) {
+  return names_a_file(word) ? std::filesystem::absolute(word).lexically_normal().string()
+                            : one_of(word, kind, ids);
 }
 
 }  // namespace
@@ -184,40 +173,42 @@ SimulateConfig config_of(SimulationQuery query) {
   check_flag("--ranks", query.ranks, "64");
   check_flag("--nodes", query.nodes, "2");
   check_flag("--network-gbps", query.network_gbps, "100");
-  if (query.clusters.empty() && query.accelerator.empty() && query.network_gbps.empty() &&
+  if (query.clusters.empty() && query.model.accelerator.empty() && query.network_gbps.empty() &&
       query.nodes.empty() && query.hardware == HardwareConfig{}) {
     throw InputError(
         "--cluster is missing: add one such as --cluster h100_nvlink, or describe the hardware, as "
         "in --gpu a100 --nodes 2 --gpus-per-node 8 --network-gbps 100");
   }
   complete_layout(query);
-  nlohmann::json document{
-      {"name", query_name(query)}, {"ranks", query.ranks}, {"strategies", query_strategies(query)}};
-  for (const std::string& model : query.models) {
-    document["workloads"].push_back(query_workload(model, query));
+  if (std::ranges::max(query.ranks) > detail::kMaxRanks)
+    throw InputError(fmt::format("--nodes: they have {} GPUs, expected at most {}",
+                                 std::ranges::max(query.ranks), detail::kMaxRanks));
+  const ConfigVocabulary words = simulation_vocabulary();
+  SimulateConfig config;
+  config.source = "command line";
+  config.name = query_name(query);
+  for (const std::string& model : query.models)
+    config.workloads.push_back(workload_of(model, query.model));
+  config.checkpointing = query.checkpointing;
+  set_strategies(query, words, config);
+  if (const std::string& gpu = query.model.accelerator; !gpu.empty()) {
+    check_flag("--gpu", std::vector{gpu}, "h100");
+    config.accelerator_names = {gpu};
+    config.accelerators = {
+        id_or_path(words.accelerator_id(gpu), "accelerator", words.accelerators)};
   }
-  if (!query.clusters.empty()) document["clusters"] = query.clusters;
-  if (!query.network_gbps.empty()) document["bandwidths_gbps"] = query.network_gbps;
-  if (query.hardware != HardwareConfig{}) document["hardware"] = to_json(query.hardware);
-  if (query.measured != MeasuredSteps{}) document["measured"] = to_json(query.measured);
-  if (query.accumulation > 0) document["accumulation"] = query.accumulation;
-  if (!query.accelerator.empty()) {
-    check_flag("--gpu", std::vector{query.accelerator}, "h100");
-    document["accelerators"].push_back(query.accelerator);
-  }
-  if (query.memory != MemoryConfig{}) document["memory"] = to_json(query.memory);
-  if (query.grad_dtype) document["grad_dtype"] = name_of(*query.grad_dtype);
-  const std::string source(kQuerySource);
-  const std::string text = document.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-  try {
-    return simulate_config_from(parse_text(text, source, kConfigLimits), source,
-                                simulation_vocabulary());
-  } catch (const InputError& error) {
-    // The user has never seen the text that the line and column refer to.
-    const std::string message = error.what();
-    throw InputError(message.starts_with(source) ? message.substr(message.find(": ") + 2)
-                                                 : message);
-  }
+  for (const std::string& id : query.clusters)
+    config.clusters.push_back(id_or_path(id, "cluster", words.clusters));
+  config.ranks = query.ranks;
+  config.bandwidths_gbps = query.network_gbps;
+  if (query.hardware != HardwareConfig{}) config.hardware = query.hardware;
+  if (query.model.accumulation > 0) config.accumulation = query.model.accumulation;
+  if (query.model.grad_dtype) config.grad_dtype = name_of(*query.model.grad_dtype);
+  config.memory = query.memory;
+  config.measured = query.measured;
+  check(config.measured);
+  check_case_count(config);
+  return config;
 }
 
 }  // namespace mergewise

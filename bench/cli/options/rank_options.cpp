@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/rank_options.hpp"
+#include "bench/cli/options/rank_options.hpp"
 
 #include "bench/cli/commands.hpp"
 #include "bench/config/run_config.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/link_option.hpp"
+#include "bench/cli/options/link_option.hpp"
 
 #include "bench/config/run_config.hpp"
 #include "bench/core/error.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/device_option.hpp"
+#include "bench/cli/options/device_option.hpp"
 
 #include "bench/cli/commands.hpp"
 #include "bench/core/text.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/simulation/hardware.hpp"
+#include "bench/analysis/simulation/inputs/hardware.hpp"
 
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
@@ -19,7 +19,7 @@ bool has_times(const Cluster& cluster) {
 }
 
 std::vector<std::string> gpus_of(const Cluster& cluster, const SimulateConfig& config) {
-  if (config.root->find("accelerators") || cluster.accelerator.empty()) return config.accelerators;
+  if (!config.accelerator_names.empty() || cluster.accelerator.empty()) return config.accelerators;
   return {cluster.accelerator};
 }
 
@@ -116,7 +116,7 @@ Cluster changed_cluster(Cluster cluster, const HardwareConfig& hardware,
     try {
       cluster = with_bandwidth(cluster, config.bandwidths_gbps[bandwidth]);
     } catch (const InputError& error) {
-      if (config.source == kQuerySource) throw;
+      if (!config.root) throw;
       config.root->at("bandwidths_gbps").as_list()[bandwidth].fail(error.what());
     }
   }
@@ -126,7 +126,14 @@ Cluster changed_cluster(Cluster cluster, const HardwareConfig& hardware,
 
 SimulatedNetwork network_of(const Cluster& described, const SimulateConfig& config,
                             std::size_t bandwidth) {
-  const HardwareConfig given = config.hardware.value_or(HardwareConfig{});
+  HardwareConfig given = config.hardware.value_or(HardwareConfig{});
+  const auto is_card = [](const std::string& name) {
+    return match_gpu(name, accelerators_directory()).pcie;
+  };
+  const std::vector<std::string>& names = config.accelerator_names;
+  if (given.node_link.empty() && !described.node && given.node_gbps <= kFastestPcieGbps &&
+      !names.empty() && std::ranges::all_of(names, is_card))
+    given.node_link = "pcie";
   SimulatedNetwork network{changed_cluster(described, given, config, bandwidth)};
   const Cluster& cluster = network.cluster;
   if (!has_times(cluster)) network.gbps = line_gbps_of(cluster);
@@ -142,6 +149,9 @@ SimulatedNetwork network_of(const Cluster& described, const SimulateConfig& conf
     assume(&HardwareConfig::transport,
            transport_of(cluster) == LinkKind::kTcp ? LinkKind::kRdma : LinkKind::kTcp);
   }
+  if (!network.assumed.empty() && network.assumed[0].other == LinkKind::kRdma &&
+      cluster.has_network)
+    network.with_rdma = network.assumed[0].cluster;
   if (cluster.gpus_per_node > 1 && described.node_link != node_link_of(cluster)) {
     assume(&HardwareConfig::node_link,
            node_link_of(cluster) == LinkKind::kPcie ? LinkKind::kHost : LinkKind::kPcie);
@@ -163,8 +173,7 @@ std::vector<SimulatedNetwork> networks_of(const Cluster& cluster, const Simulate
   std::vector<SimulatedNetwork> networks;
   do {
     networks.push_back(network_of(cluster, config, networks.size()));
-    // A fitted rate replaces all given ones.
-    if (config.measured.step_ms && config.ranks.front() > networks[0].cluster.gpus_per_node) break;
+
   } while (networks.size() < config.bandwidths_gbps.size());
   return networks;
 }

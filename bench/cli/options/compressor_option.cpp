@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/compressor_option.hpp"
+#include "bench/cli/options/compressor_option.hpp"
 
 #include <CLI/CLI.hpp>
 

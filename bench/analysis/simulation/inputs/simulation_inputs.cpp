@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Loads what a simulation config names: layer times, clusters, and the costs of packing,
 // compression and the optimizer.
-#include "bench/analysis/simulation/hardware.hpp"
+#include "bench/analysis/simulation/inputs/hardware.hpp"
+#include "bench/analysis/simulation/inputs/step_fit.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
-#include "bench/analysis/simulation/step_fit.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
@@ -14,6 +14,7 @@
 #include "bench/loaders/resolve_model.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/workload_profile.hpp"
+#include "bench/plan/blocks.hpp"
 #include "workloads/segments.hpp"
 
 #include <fmt/format.h>
@@ -75,17 +76,27 @@ nlohmann::json config_json(const SimulateConfig& config, const GivenCosts& costs
   return json;
 }
 
+// Flags have no place in a file, so their errors have only the message.
+[[noreturn]] void fail_at_entry(const SimulateConfig& config, const char* key, std::size_t index,
+                                const std::string& message) {
+  if (!config.root) throw InputError(message);
+  const Node node = config.root->at(key);
+  (node.is_list() ? node.as_list()[index] : node).fail(message);
+}
+
 // Converts the tensor sizes to another gradient data type.
-void change_dtype(Profile& profile, const Node& node) {
+void change_dtype(Profile& profile, DType dtype, const SimulateConfig& config, const char* key) {
   const Bytes old_size = size_of(profile.grad_dtype);
-  profile.grad_dtype = read_grad_dtype(node);
+  profile.grad_dtype = dtype;
   const Bytes new_size = size_of(profile.grad_dtype);
   for (ProfileTensor& tensor : profile.tensors) {
     if (tensor.bytes % old_size != 0) {
-      node.fail(fmt::format(
-          "workload '{}': tensor '{}' has {} bytes, which are no whole elements of {}: "
-          "it cannot be turned into {}",
-          profile.name, tensor.name, tensor.bytes, old_size, name_of(profile.grad_dtype)));
+      fail_at_entry(
+          config, key, 0,
+          fmt::format("workload '{}': tensor '{}' has {} bytes, which are no whole elements of {}: "
+                      "it cannot be turned into {}",
+                      profile.name, tensor.name, tensor.bytes, old_size,
+                      name_of(profile.grad_dtype)));
     }
     tensor.bytes = tensor.bytes / old_size * new_size;
   }
@@ -127,7 +138,7 @@ SimulatedWorkload with_own_times(const WorkloadConfig& workload, const SimulateC
   SimulatedWorkload simulated = workload.file.empty()
                                     ? from_profile(workload.profile, config.uses_own_costs())
                                     : from_workload(load_workload(workload, "").workload, "");
-  if (config.root->find("accelerators") && config.accelerators.size() == 1) {
+  if (config.accelerator_names.size() == 1) {
     simulated.kernels = kernels_on(config.accelerators.front(), config);
   }
   return simulated;
@@ -145,11 +156,14 @@ using Accelerators = std::vector<std::pair<std::string, std::vector<std::size_t>
 // default.
 Accelerators choose_accelerators(const SimulateConfig& config, Simulation& simulation) {
   Accelerators chosen;
-  if (const auto named = config.root->find("accelerators")) {
-    for (const Node& name : named->as_list())
-      std::ranges::move(gpu_name_notes(name.text()), std::back_inserter(simulation.notes));
+  for (std::size_t i = 0; i < config.accelerator_names.size(); ++i) {
+    const std::string& name = config.accelerator_names[i];
+    std::ranges::move(gpu_name_notes(name), std::back_inserter(simulation.notes));
+    // The id alone would lose the link.
+    if (match_gpu(name, accelerators_directory()).pcie)
+      simulation.config->at("accelerators")[i] = name;
   }
-  if (config.root->find("accelerators") || simulation.networks.empty()) {
+  if (!config.accelerator_names.empty() || simulation.networks.empty()) {
     for (const std::string& id : config.accelerators) chosen.push_back({id, {}});
     return chosen;
   }
@@ -183,6 +197,36 @@ Accelerators choose_accelerators(const SimulateConfig& config, Simulation& simul
   return chosen;
 }
 
+// Convolutions may use tensor cores and fast algorithms unasked, so only the stated arithmetic of a
+// language model limits its rate.
+Nanoseconds time_at_peak(const Workload& workload, const Accelerator& device,
+                         const Accelerator* stated) {
+  double flops = 0;
+  for (const LayerWork& work : workload.layers)
+    flops += work.forward_flops() + work.backward_flops();
+  double peak = device.peak_flops;
+  for (const auto& half : {device.bf16, device.fp16})
+    peak = std::max(peak, half ? half->peak_flops : 0);
+  return 1e9 * flops / (stated != nullptr ? stated->peak_flops : peak);
+}
+
+SimulatedWorkload modeled_on_gpu(const WorkloadConfig& named,
+                                 const std::shared_ptr<const Model>& model, const std::string& id,
+                                 const Accelerator& device, const SimulateConfig& config) {
+  const Workload times = modeled_workload(named, *model, device);
+  SimulatedWorkload workload =
+      from_workload(times, names_a_file(id) ? std::filesystem::path(id).stem().string() : id);
+  const Accelerator& used = in_arithmetic(device, *model, named.arithmetic);
+  workload.kernels = kernels_on(id, config);
+  workload.unfitted = !device.fitted;
+  workload.arithmetic = used.arithmetic;
+  workload.peak_ns = time_at_peak(
+      times, device, !named.arithmetic.empty() && model->is_language_model() ? &used : nullptr);
+  workload.sequence_length = model->sequence_length();
+  workload.model = model;
+  return workload;
+}
+
 std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
                                         const SimulateConfig& config,
                                         const Accelerators& accelerators) {
@@ -194,16 +238,16 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
     WorkloadConfig modeled = workload;
     if (modeled.arithmetic.empty() && config.memory.weight_dtype == DType::kBfloat16 && device.bf16)
       modeled.arithmetic = "bf16";
-    const bool is_path = names_a_file(accelerator);
-    on_each.push_back(
-        from_workload(load_workload(modeled, accelerator).workload,
-                      is_path ? std::filesystem::path(accelerator).stem().string() : accelerator));
-    on_each.back().kernels = kernels_on(accelerator, config);
+    on_each.push_back(modeled_on_gpu(modeled, model, accelerator, device, config));
+    const auto& half = device.bf16 ? device.bf16 : device.fp16;
+    // Measured times hold whatever the arithmetic.
+    if (modeled.arithmetic.empty() && half && config.measured == MeasuredSteps{}) {
+      modeled.arithmetic =
+          on_each.back().arithmetic == device.arithmetic ? half->arithmetic : device.arithmetic;
+      on_each.back().other_arithmetic = std::make_shared<const SimulatedWorkload>(
+          modeled_on_gpu(modeled, model, accelerator, device, config));
+    }
     on_each.back().networks = networks;
-    on_each.back().unfitted = !device.fitted;
-    on_each.back().arithmetic = in_arithmetic(device, *model, modeled.arithmetic).arithmetic;
-    on_each.back().sequence_length = model->sequence_length();
-    on_each.back().model = model;
     on_each.back().model_id = resolve_model(workload).id;
     on_each.back().model_warning = resolve_model(workload).warning;
   }
@@ -218,8 +262,7 @@ void apply_memory(const SimulateConfig& config, SimulatedWorkload& workload,
   };
   if (memory.weight_dtype == DType::kBfloat16) {
     // A gradient has the type of its weight.
-    if (!config.grad_dtype)
-      change_dtype(workload.profile, config.root->at("memory").at("weight_dtype"));
+    if (!config.grad_dtype) change_dtype(workload.profile, DType::kBfloat16, config, "memory");
     if (!workload.arithmetic.empty() && workload.arithmetic != "bf16")
       note("computes in " + workload.arithmetic + ", which is unusual with bf16 weights");
   }
@@ -242,17 +285,29 @@ void apply_memory(const SimulateConfig& config, SimulatedWorkload& workload,
   }
 }
 
-// Rejects two config entries that the result could not tell apart.
-[[noreturn]] void reject_duplicate(const Node& node, const Node& other,
-                                   const std::string& description) {
-  node.fail(fmt::format(
-      "{}{}: results could not tell them apart; leave one out, or rename one", description,
-      &node == &other ? " twice" : fmt::format(", like the one at {}", other.where())));
+void apply_checkpointing(SimulatedWorkload& workload, Simulation& simulation) {
+  workload.profile.checkpointing = true;
+  if (std::ranges::all_of(segments_of(workload.profile), &std::string::empty, &ModelSegment::block))
+    simulation.notes.push_back(
+        fmt::format("workload '{}' has no repeated blocks, so checkpointing changes nothing",
+                    workload.profile.name));
 }
 
-// `nodes` has the config entry of each workload.
+// Rejects two config entries that the result could not tell apart.
+[[noreturn]] void reject_duplicate(const SimulateConfig& config, const char* key, std::size_t entry,
+                                   std::size_t other, const std::string& description) {
+  fail_at_entry(config, key, entry,
+                fmt::format("{}{}: results could not tell them apart; leave one out, or rename one",
+                            description,
+                            entry == other || !config.root
+                                ? " twice"
+                                : fmt::format(", like the one at {}",
+                                              config.root->at(key).as_list()[other].where())));
+}
+
+// `entries` has the config entry of each workload.
 void check_distinct(const std::vector<SimulatedWorkload>& workloads,
-                    const std::vector<const Node*>& nodes) {
+                    const std::vector<std::size_t>& entries, const SimulateConfig& config) {
   for (std::size_t later = 1; later < workloads.size(); ++later) {
     for (std::size_t earlier = 0; earlier < later; ++earlier) {
       const SimulatedWorkload& a = workloads[earlier];
@@ -260,7 +315,7 @@ void check_distinct(const std::vector<SimulatedWorkload>& workloads,
       if (a.profile.name != b.profile.name || a.batch != b.batch || a.accelerator != b.accelerator)
         continue;
       reject_duplicate(
-          *nodes[later], *nodes[earlier],
+          config, "workloads", entries[later], entries[earlier],
           fmt::format("this workload is called '{}' and has batch {}{}", b.profile.name, b.batch,
                       b.accelerator.empty() ? "" : " on " + b.accelerator));
     }
@@ -288,7 +343,7 @@ void check_compressors(const SimulateConfig& config, const Simulation& simulatio
       if (!config.own_compressors) {
         throw InputError(fmt::format("{}: {}", config.source.string(), message));
       }
-      config.root->at("compressors").as_list()[i].fail(message);
+      fail_at_entry(config, "compressors", i, message);
     }
   }
 }
@@ -303,8 +358,7 @@ std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config) {
     for (SimulatedNetwork& network : networks_of(cluster, config)) {
       const auto [before, is_new] = known.try_emplace({cluster.name, network.gbps}, i);
       if (!is_new) {
-        const Node list = config.root->at("clusters");
-        reject_duplicate(list.as_list()[i], list.as_list()[before->second],
+        reject_duplicate(config, "clusters", i, before->second,
                          fmt::format("this cluster is called '{}'", cluster.name));
       }
       networks.push_back(std::move(network));
@@ -323,25 +377,36 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
   *simulation.config = config_json(config, costs);
   simulation.networks = load_networks(config);
   const Accelerators accelerators = choose_accelerators(config, simulation);
-  const std::vector<Node>& entries = config.root->at("workloads").as_list();
-  std::vector<const Node*> nodes;  // of each workload
+  std::vector<std::size_t> entries;  // of each workload
+  const auto describe = [&](SimulatedWorkload& loaded, Simulation& noted) {
+    apply(costs, loaded.profile);
+    if (config.grad_dtype)
+      change_dtype(loaded.profile, grad_dtypes().at(*config.grad_dtype), config, "grad_dtype");
+    apply_memory(config, loaded, noted);
+    if (config.accumulation) loaded.profile.accumulation = *config.accumulation;
+    if (config.checkpointing) apply_checkpointing(loaded, noted);
+  };
   for (std::size_t i = 0; i < config.workloads.size(); ++i) {
     for (SimulatedWorkload& loaded : load_one(config.workloads[i], config, accelerators)) {
-      apply(costs, loaded.profile);
-      if (config.grad_dtype) change_dtype(loaded.profile, config.root->at("grad_dtype"));
-      apply_memory(config, loaded, simulation);
-      if (config.accumulation) loaded.profile.accumulation = *config.accumulation;
+      describe(loaded, simulation);
+      if (loaded.other_arithmetic) {
+        auto other = std::make_shared<SimulatedWorkload>(*loaded.other_arithmetic);
+        Simulation unnoted;
+        describe(*other, unnoted);
+        loaded.other_arithmetic = other;
+      }
       simulation.workloads.push_back(std::move(loaded));
-      nodes.push_back(&entries[i]);
+      entries.push_back(i);
     }
   }
-  check_distinct(simulation.workloads, nodes);
+  check_distinct(simulation.workloads, entries, config);
+  simulation.parallelism = config.parallelism;
   check_compressors(config, simulation);
   simulation.tries_compressors = config.own_compressors;
   simulation.ranks = config.ranks;
   simulation.compressors = config.compressors;
   simulation.strategies = config.strategies;
-  const bool named = !config.own_compressors || config.root->find("compressors");
+  const bool named = !config.own_compressors || (config.root && config.root->find("compressors"));
   for (const SimulatedWorkload& workload : simulation.workloads) {
     if (!named && workload.profile.compressor != "none") {
       simulation.compressors.clear();

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/cli/options/query_options.hpp"
+
+#include "bench/cli/commands.hpp"
+#include "bench/cli/options/model_options.hpp"
+#include "bench/config/choices.hpp"
+#include "bench/core/error.hpp"
+#include "bench/core/quantity.hpp"
+#include "bench/core/text.hpp"
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+namespace mergewise {
+namespace {
+
+// "8,192" is a valid list, so it only gets a note.
+template <typename Number>
+void note_thousands(const char* flag, const std::vector<Number>& values, int round) {
+  if (values.size() != 2 || values[0] >= 100 || values[1] < 100 || values[1] >= 1000) return;
+  const auto whole = static_cast<int>(1000 * values[0] + values[1]);
+  if (whole % round == 0)
+    print_notes({fmt::format("{} is the list of {} and {}: for one number, write {}", flag,
+                             values[0], values[1], whole)});
+}
+
+void add_hardware_options(CLI::App& command, SimulationQuery& query) {
+  const OptionTopic topic(command, "Hardware");
+  const CLI::Range rate(1e-6, 1e9);
+  HardwareConfig& hardware = query.hardware;
+  command
+      .add_option("--cluster", query.clusters,
+                  "One of `mergewise list clusters`, or a cluster file")
+      ->delimiter(',');
+  command.add_option("--ranks", query.ranks, "Number of GPUs")
+      ->delimiter(',')
+      ->check(CLI::Range(1, 1 << 16));
+  command.add_option("--nodes", query.nodes, "Number of nodes, instead of --ranks")
+      ->delimiter(',')
+      ->check(CLI::Range(1, 1 << 16));
+  command.add_option("--gpus-per-node", hardware.gpus_per_node, "GPUs in each node")
+      ->check(CLI::Range(1, 4096));
+  command
+      .add_option("--network-gbps", query.network_gbps,
+                  "A node's network rate in Gbit/s, which its GPUs share")
+      ->delimiter(',')
+      ->check(rate);
+  command
+      .add_option(
+          "--transport", hardware.transport,
+          "Kind of network (default: the cluster's, else tcp below 100 Gbit/s and rdma from there)")
+      ->check(CLI::IsMember(transport_names()));
+  command
+      .add_option("--network-latency-us", hardware.network_latency_us,
+                  "Latency of one message (default: the cluster's, else the transport's)")
+      ->check(CLI::Range(0.0, 1e9));
+  command
+      .add_option("--node-gbps", hardware.node_gbps,
+                  "Achieved rate between a node's GPUs in Gbit/s (default: the cluster's, else the "
+                  "link's usual one)")
+      ->check(rate);
+  command
+      .add_option("--node-link", hardware.node_link,
+                  "Link between a node's GPUs, where host is PCIe without peer-to-peer (default: "
+                  "the cluster's, else the GPU's usual one)")
+      ->check(CLI::IsMember(node_link_names()));
+}
+
+}  // namespace
+
+void add_query_options(CLI::App& command, SimulationQuery& query) {
+  command.add_option("--model", query.models, kModelHelp)->delimiter(',')->group(kModelTopic);
+  add_model_flags(command, query.model,
+                  "One of `mergewise list gpus`, a name of nvidia-smi, or an accelerator file "
+                  "(default: the cluster's; v100 if you describe other hardware)");
+  add_accumulation_option(command, query.model);
+  command
+      .add_flag("--checkpointing", query.checkpointing,
+                "The job checkpoints the activations of its blocks")
+      ->group(kModelTopic);
+  add_hardware_options(command, query);
+  add_memory_options(command, query.memory);
+  const OptionTopic topic(command, "Your measurements");
+  const auto add_time = [&](const char* flag, std::optional<double>& time, double least,
+                            const char* help) {
+    command.add_option(flag, time, help)->check(CLI::Range(least, 1e9));
+  };
+  add_time("--step-ms", query.measured.step_ms, 1e-3,
+           "Your step without compression; it determines the rate of the network, or of a single "
+           "node's link");
+  add_time("--compute-ms", query.measured.compute_ms, 1e-3,
+           "Your step without communication, best under no_sync(), with the optimizer; it scales "
+           "the layer times");
+  add_time("--optimizer-ms", query.measured.optimizer_ms, 0,
+           "Your optimizer's update on one rank (default: ten passes over its weights)");
+}
+
+GivenFlags given_flags(const CLI::App& command) {
+  GivenFlags flags;
+  for (const CLI::Option* option : command.get_options()) {
+    if (option->count() == 0 ||
+        (option->get_group() != kModelTopic && option->get_group() != "Hardware"))
+      continue;
+    flags.insert("--" + option->get_lnames().back());
+  }
+  return flags;
+}
+
+void check_file_or_query(const std::string& name, const std::string& file,
+                         const SimulationQuery& query) {
+  note_thousands("--ranks", query.ranks, 256);
+  note_thousands("--network-gbps", query.network_gbps, 1600);
+  if (file.empty() != query.empty()) return;
+  throw InputError(file.empty()
+                       ? name +
+                             " is required, or else --model with its hardware, as in --model gpt2 "
+                             "--gpu a100 --gpus-per-node 8"
+                       : "expected either " + name +
+                             " or the flags for a model and its hardware, such as --ranks and "
+                             "--grad-dtype: leave one out");
+}
+
+Options parse_strategy_options(const std::vector<std::string>& assignments) {
+  Options options;
+  for (const std::string& assignment : assignments) {
+    const auto [name, value] = parse_assignment(assignment);
+    if (name == "bucket_cap_mb" || name == "bucket_cap_mb_list") {
+      options.set("caps", to_string(value));
+    } else {
+      options.set(name, value);
+    }
+  }
+  return options;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,173 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`simulate` resolves the user's job once, and holds its answer to the measured times."""
+
+import json
+import random
+
+import pytest
+
+BERT = "--model bert_base --batch 32 --gpu a100"
+TWO_NODES = f"{BERT} --nodes 2 --gpus-per-node 4"
+LLAMA = "--model llama_3_2_1b --sequence-length 1024 --gpu l40s --ranks 4"
+
+
+@pytest.fixture
+def ask(program, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    def answer(line, *more, command="simulate"):
+        done = program.run(command, *line.split(), *more, "--json")
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)
+    return answer
+
+
+def first(document):
+    return document.get("advice", document)["settings"][0]
+
+
+def ms(advice, which="baseline"):
+    return advice["candidates"][advice[which]]["step_ns"] / 1e6
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_flags_a_config_and_a_stored_result_give_one_answer(ask, tmp_path, seed):
+    pick = random.Random(seed).choice
+    model, accumulation, gbps = pick(["gpt2", "resnet18"]), pick([1, 4]), pick([10, 100])
+    strategy, checkpointing, step = pick(["ddp", "fsdp"]), pick([False, True]), pick([0, 900])
+    flags = (f"--model {model} --batch 8 --gpu A100-PCIE-40GB --nodes 2 --gpus-per-node 2 --network-gbps {gbps} "
+             f"--accumulation {accumulation} --strategy {strategy}")
+    flags += " --checkpointing" * checkpointing + f" --step-ms {step}" * bool(step)
+    (tmp_path / "job.json").write_text(json.dumps(
+        {"name": "job", "workloads": [{"model": model, "batch": 8}], "accelerators": ["A100-PCIE-40GB"], "ranks": 4,
+         "hardware": {"gpus_per_node": 2}, "bandwidths_gbps": [gbps], "accumulation": accumulation,
+         "strategies": [strategy], "checkpointing": checkpointing, "measured": {"step_ms": step} if step else {}}))
+    direct, configured = (first(ask(f"{job} --framework trainer")) for job in (flags, "job.json"))
+    for key in ("job", "candidates", "advised", "headline", "code"):
+        assert direct[key] == configured[key]
+    ask(f"{flags} -o stored")
+    assert first(ask("stored --advice --framework trainer", command="diagnose")) == direct
+    assert not step or ms(direct) == pytest.approx(step, rel=0.02)
+
+
+@pytest.mark.parametrize(("flags", "parallelism", "checkpointing"), [
+    ("", "ddp", False), ("--strategy fsdp", "fsdp", False), ("--option checkpointing=true", "fsdp", True),
+    ("--strategy ddp --option checkpointing=true", "ddp", True), ("--checkpointing", "ddp", True),
+    ("--strategy ddp --option shard_ranks=2", "ddp", False), ("--gpu-memory 16", "fsdp", False)])
+def test_the_present_setting_is_the_baseline(ask, flags, parallelism, checkpointing):
+    advice = first(ask(f"{LLAMA} {flags}"))
+    job, baseline = advice["job"], advice["candidates"][advice["baseline"]]
+    assert (job["parallelism"], job["checkpointing"]) == (parallelism, checkpointing)
+    assert job["present"] == baseline["label"] and job["present"] in advice["assumptions"]
+
+
+def test_ddp_and_fsdp_repeat_the_same_work_for_checkpoints(ask):
+    job = "--model gpt2 --batch 4 --gpu a100 --ranks 1 --strategy ddp,fsdp"
+    plain, repeated = ([case["predicted_ns"] for case in ask(job + more)["cases"]] for more in ("", " --checkpointing"))
+    assert repeated[0] == pytest.approx(repeated[1]) and 1.15 < repeated[0] / plain[0] < 1.4
+
+
+@pytest.mark.parametrize("framework", ["pytorch", "trainer", "accelerate", "lightning"])
+def test_large_activations_get_ddp_with_checkpointing(ask, framework):
+    advice = first(ask("--model gpt2 --batch 64 --arithmetic bf16 --gpu rtx4090 --loss chunked --ranks 2 "
+                       f"--compressor none --framework {framework}"))
+    assert advice["outcome"] == "ddp" and "checkpointing_enable" in advice["code"]
+    compile(advice["code"], "advice", "exec")
+
+
+@pytest.mark.parametrize(("flags", "step", "words"), [
+    (f"{BERT} --ranks 8", 5000, ["loader", "Peer-to-peer", "--compute-ms"]),
+    (f"{TWO_NODES} --network-gbps 200 --accumulation 2 --compute-ms 200", 3000, ["transport", "no_sync"]),
+    (f"{TWO_NODES} --network-gbps 1 --compute-ms 100", 110, ["short"]),
+    (f"{TWO_NODES} --network-gbps 1", 20, ["short"]),
+    (f"{BERT} --ranks 4 --node-gbps 1000 --compute-ms 100", 200, ["long"]),
+    (f"{BERT} --ranks 4 --compute-ms 0.1", 8, ["peak"])])
+def test_implausible_times_get_causes_and_no_code(ask, flags, step, words):
+    advice = first(ask(f"{flags} --step-ms {step}"))
+    assert (advice["outcome"], advice["advised"], advice["code"]) == ("undecided", None, "")
+    assert ms(advice) == pytest.approx(step, rel=0.02)
+    assert [word for word in ["we expected", *words] if word not in " ".join([advice["headline"], *advice["notes"]])] == []
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_a_healthy_job_with_noisy_times_is_decided(ask, seed):
+    draw = random.Random(seed)
+    hardware = draw.choice([f"{TWO_NODES} --network-gbps {draw.choice([10, 25, 400])}", f"{BERT} --ranks 8"])
+    case = ask(f"{hardware} --strategy ddp")["cases"][0]
+    compute = case["compute_alone_ns"] / 1e6 * draw.uniform(0.8, 1.3)
+    step = compute + (case["predicted_ns"] - case["compute_alone_ns"]) / 1e6 * draw.uniform(0.9, 1.5)
+    advice = first(ask(f"{hardware} --strategy ddp --compute-ms {compute} --step-ms {step}"))
+    assert ms(advice) == pytest.approx(step, rel=0.02) and ms(advice, "advised") <= ms(advice)
+
+
+def test_a_job_that_runs_in_less_memory_is_asked_about(ask):
+    advice = first(ask(f"{LLAMA} --batch 64 --step-ms 9000"))
+    assert advice["outcome"] == "undecided" and "--checkpointing" in advice["notes"][0]
+
+
+def test_only_the_first_network_is_fitted_and_its_rate_leads(ask):
+    slow, fast = ask(f"{TWO_NODES} --network-gbps 10,400 --step-ms 700")["advice"]["settings"]
+    assert ms(fast) == ms(first(ask(f"{TWO_NODES} --network-gbps 400")))
+    assert "Gbit/s" in slow["headline"].partition(". ")[0] and "--compute-ms" in slow["action"].partition(". ")[0]
+
+
+def test_an_achieved_rate_is_kept_and_the_slowdown_is_fitted(ask):
+    job = f"{BERT} --ranks 4 --node-link host --node-gbps 100 --compute-ms 200 --strategy single"
+    plain, fitted = ask(job), ask(f"{job} --step-ms 225")
+    assert plain["cases"][0]["predicted_ns"] == pytest.approx(fitted["cases"][0]["predicted_ns"])
+    assert ms(first(fitted)) == pytest.approx(225) and 0 < next(iter(fitted["profiles"].values()))["slowdown"] < 0.7
+
+
+def test_the_row_of_accumulation_is_what_following_it_gives(ask):
+    advice, followed = (first(ask(f"{TWO_NODES} --network-gbps 50 --accumulation {count}")) for count in (1, 4))
+    (row,) = (row["cells"] for row in advice["rows"] if row["cells"][0] == "accumulation 4")
+    assert row[1] == followed["rows"][0]["cells"][1] and "global batch" in row[-1] and "tokens/s" in advice["header"]
+    gain = 1 - ms(first(ask(f"{TWO_NODES} --network-gbps 50 --transport rdma"))) / ms(advice)
+    assert any(note.startswith("RDMA") and f"{100 * gain:.1f} %" in note for note in advice["notes"])
+
+
+@pytest.mark.parametrize("hardware", ["--gpu v100 --nodes 16", "--gpu rtx4090 --nodes 2 --gpus-per-node 4"])
+def test_a_faster_network_is_never_slower(ask, hardware):
+    cases = ask(f"--model densenet121 --batch 64 {hardware} --network-gbps 2,5,10,25,100 --transport tcp "
+                "--strategy wfbp,ddp,dear,fsdp --compressor none")["cases"]
+    for index in range(4):
+        steps = [round(case["predicted_ns"]) for case in cases[index::4]]
+        assert steps == sorted(steps, reverse=True)
+
+
+def test_the_optimum_of_int8_over_tcp_is_proven(ask):
+    cases = ask(f"{TWO_NODES} --network-gbps 10,25,50 --compressor int8 --strategy optimal")["cases"]
+    assert [case["reason"] for case in cases if not case["predicted_ns"]] == []
+
+
+def test_a_step_has_one_update_of_a_ranks_weights(ask):
+    without, with_it = (ask(f"{LLAMA} --accumulation 2 --strategy ddp,fsdp --optimizer-ms {time}") for time in (0, 40))
+    added = [b["predicted_ns"] - a["predicted_ns"] for a, b in zip(without["cases"], with_it["cases"], strict=True)]
+    assert added == pytest.approx([40e6, 10e6])
+    assert ask(f"{LLAMA} --strategy ddp --compute-ms 300")["cases"][0]["compute_alone_ns"] == pytest.approx(300e6)
+
+
+@pytest.mark.parametrize("rate", ["25Gbps", "25 Gbit/s", "25000Mb/s", "3.125GB/s", "25GbE"])
+def test_rates_take_their_usual_spellings(ask, rate):
+    assert ask(f"{TWO_NODES} --strategy ddp --network-gbps", rate)["cases"][0]["gbps"] == 25
+
+
+def test_a_thousands_separator_is_not_silently_a_list(ask, program):
+    job = "--model resnet18 --cluster h100_nvlink --strategy ddp --ranks"
+    assert [case["ranks"] for case in ask(job, "512,1,024")["cases"]] == [512, 1024]
+    assert "write 8192" in program.run("simulate", *job.split(), "8,192").stderr
+
+
+@pytest.mark.parametrize(("name", "ids"), [
+    ("NVIDIA H100 NVL", ["h100_nvl"]), ("NVIDIA L40", ["l40"]), ("NVIDIA GeForce RTX 2080 Ti", ["rtx2080ti"]),
+    ("NVIDIA GeForce RTX 3090 Ti", ["rtx3090"]), ("NVIDIA RTX A6000", ["a6000"]), ("AMD MI300X", [])])
+def test_names_of_gpus(ask, name, ids):
+    assert [gpu["id"] for gpu in ask("gpus --gpu", name, command="list").get("accelerators", [])] == ids
+
+
+def test_run_takes_a_model_without_a_config(ask):
+    job = "--model resnet18 --batch 2 --image-size 32 --ranks 2"
+    dry = ask(f"{job} --dry-run --link 50us,10Gbps", command="run")
+    assert dry["config"]["link"]["gbps"] == 10 and {"ddp", "mg_wfbp", "robust"} < set(dry["groups"][0]["strategies"])
+    (case,) = ask(f"{job} --gpu a100 --strategy single --budget 8s", command="run")["cases"]
+    assert case["verified"] and case["workload"]["name"] == "resnet18 at 32 x 32 pixels"
