@@ -98,3 +98,11 @@ def test_it_follows_the_model_from_ddp_to_fsdp():
 
 def test_nothing_keeps_a_deleted_model_alive():
     assert all(rank["alive"] == [False, False] and rank["steps"] == [1, 1] for rank in of("freed"))
+
+
+def test_a_group_of_replicas_that_goes_dense_alone_warns():
+    warned_once(of("one group fails"), "without compression", by=1)
+
+
+def test_layers_that_move_into_another_module_get_a_warning():
+    assert not warned_once(of("layers move"), "moved into another module")["compressed"]

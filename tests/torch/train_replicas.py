@@ -271,6 +271,27 @@ def freed(_):
     return report(tuning, alive=[part() is not None for part in parts])
 
 
+def one_group_fails(directory):
+    """Ranks 1 and 3 are the replicas of the second shard."""
+    connect = quantized.Peers.__init__
+
+    def with_problem(peers, *arguments, **options):
+        connect(peers, *arguments, **options | {"problem": "this host has no kernels" * (RANK == 3)})
+
+    with mock.patch.object(quantized.Peers, "__init__", with_problem):
+        return compared(directory)
+
+
+def layers_move(_):
+    model = Net()
+    tuning = compress_gradients(model, "int8")
+    blocks, model = model.blocks, Net()
+    model.blocks = blocks
+    gc.collect()
+    train(shard(model), [0, 1])
+    return report(tuning)
+
+
 BF16, FP16 = (MixedPrecisionPolicy(dtype, dtype) for dtype in (torch.bfloat16, torch.float16))
 SCENARIOS = {
     "hsdp": compared, "int4": partial(compared, spec="int4"), "called before": partial(compared, when="before"),
@@ -288,7 +309,7 @@ SCENARIOS = {
     "pairs": partial(compared, prepare=in_pairs),
     "tensor parallel": partial(compared, prepare=tensor_parallel, rank=RANK // 2),
     "own code": own_code, "own all-reduce": own_all_reduce, "goes around": goes_around, "overflows": overflows,
-    "starts late": starts_late,
+    "starts late": starts_late, "one group fails": one_group_fails, "layers move": layers_move,
     "calls again": calls_again, "resumes": resumes, "fsdp1": fsdp1, "after ddp": after_ddp, "freed": freed,
     "no replicas": partial(leaves_alone, prepare=partial(shard, mesh="flat")),
     "one replica": partial(leaves_alone, prepare=partial(shard, mesh="one replica")),

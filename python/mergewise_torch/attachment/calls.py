@@ -11,6 +11,7 @@ from __future__ import annotations
 import atexit
 import contextlib
 import os
+import weakref
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -90,6 +91,7 @@ class Calls:
         self._results: list[Tuning] = []
         self._voters: set[Voters] = set()  # of each wrapper that the model has had
         self._warned: set[str] = set()
+        self._layers: list[weakref.ref[torch.nn.Module]] = []
         self._has_scanned_again = self._logs_at_exit = False
         self._forks = _forks
 
@@ -135,6 +137,7 @@ class Calls:
     def _wait_for_a_step(self, policy: Policy, problem: str) -> None:
         model = self.attachment.model()
         assert model is not None
+        self._layers = [weakref.ref(module) for module in model.modules()]
         support.check_torch()
         self.sign_in()
         if problem:
@@ -245,6 +248,9 @@ class Calls:
         attachment, model, latest = self.attachment, self.attachment.model(), self.latest
         assert latest is not None
         if model is None:
+            if any(next(layer.parameters(), None) is not None for one in self._layers if (layer := one()) is not None):
+                return latest.end(f"{latest.name} has no effect: the model's layers were moved into another module, so "
+                                  "make the call on that one.", warns=own_rank() == 0)
             return latest.end("The model was deleted before it was trained.")
         try:
             if not self._has_scanned_again and not attachment.finder.has_ddp:

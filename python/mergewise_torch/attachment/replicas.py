@@ -232,11 +232,13 @@ class Replicas:
         if not layout:  # A framework has its own copy of FSDP's reduction.
             self._take_calls()
         if sender is not None and (sender.has_started or not layout):
+            is_connecting = False
             try:
                 _check_buffer(buffer, op, layout)
+                is_connecting = True
                 peers = sender.connect(group, unit.device)
             except support.Unsupported as error:
-                self._warn_of_dense(str(error))
+                self._warn_of_dense(str(error), in_each_group=is_connecting)
             else:
                 try:
                     sent = sender.all_reduce(peers, unit, layout, buffer, mean=bool(op == dist.ReduceOp.AVG))
@@ -250,10 +252,12 @@ class Replicas:
         dist.all_reduce(buffer, op, group)
         self._traffic.count(0, 0, internals.bytes_of(buffer))
 
-    def _warn_of_dense(self, reason: str) -> None:
+    def _warn_of_dense(self, reason: str, in_each_group: bool = False) -> None:
+        """A failure to connect may concern one group of replicas alone, so the first rank of that group must warn."""
         if reason not in self._warned and (self.compress is not None or self.progress is None):
             self._warned.add(reason)
-            if all(unit.shard == 0 and (unit.replicas is None or unit.replicas.rank() == 0) for unit in self.units):
+            if all((in_each_group or unit.shard == 0) and (unit.replicas is None or unit.replicas.rank() == 0)
+                   for unit in self.units):
                 output.warn(f"FSDP all-reduces gradients without compression: {reason}.")
 
 
