@@ -58,6 +58,20 @@ void read_gradients(const Node& list, WeightReader& reader, Model& model) {
   }
 }
 
+ModelTraits read_traits(const Node& node) {
+  node.allow_keys({"scalar_parameters", "unused_parameters", "batch_norms", "fp32_norms",
+                   "layer_drop", "weights_outside_forward", "needs_fp32_weights"});
+  ModelTraits traits{.scalar_parameters = !optional_list(node, "scalar_parameters").empty(),
+                     .unused_parameters = !optional_list(node, "unused_parameters").empty(),
+                     .batch_norms = optional_flag(node, "batch_norms"),
+                     .layer_drop = optional_flag(node, "layer_drop"),
+                     .weights_outside_forward = optional_flag(node, "weights_outside_forward"),
+                     .needs_fp32_weights = optional_flag(node, "needs_fp32_weights")};
+  for (const Node& name : optional_list(node, "fp32_norms"))
+    traits.fp32_norms.push_back(detail::name_from(name));
+  return traits;
+}
+
 RecordedShapes read_recording(const ShapesFile& file) {
   const Node& root = file.root;
   RecordedShapes recorded;
@@ -69,6 +83,7 @@ RecordedShapes read_recording(const ShapesFile& file) {
   if (const auto dtype = root.find("grad_dtype")) recorded.grad_dtype = read_grad_dtype(*dtype);
   for (const Node& sentence : optional_list(root, "assumptions"))
     recorded.assumptions.push_back(detail::name_from(sentence));
+  if (const auto traits = root.find("traits")) recorded.traits = read_traits(*traits);
   return recorded;
 }
 

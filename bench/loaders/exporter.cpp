@@ -63,6 +63,21 @@ std::string find_executable(const std::string& name,
   return "";
 }
 
+// Returns the first Python in these directories whose environment has PyTorch, or else "".
+std::string python_with_torch(const std::vector<std::filesystem::path>& directories) {
+  for (const auto& directory : directories) {
+    std::string python = find_executable("python3", {directory});
+    if (python.empty()) continue;
+    std::error_code unreadable;
+    for (const auto& version :
+         std::filesystem::directory_iterator(directory / "../lib", unreadable)) {
+      if (std::filesystem::exists(version.path() / "site-packages/torch", unreadable))
+        return python;
+    }
+  }
+  return "";
+}
+
 std::vector<char*> exporter_argv(std::vector<std::string>& words) {
   std::vector<char*> argv;
   for (std::string& word : words) argv.push_back(word.data());
@@ -132,6 +147,11 @@ std::vector<std::string> exporter_command() {
   directories.insert(directories.end() - (source_directory().empty() ? 0 : 1), on_path.begin(),
                      on_path.end());
   const std::string found = find_executable("mergewise-export", directories);
+  if (!source_directory().empty() &&
+      (found.empty() || found == source_directory() / ".venv/bin/mergewise-export")) {
+    if (const std::string python = python_with_torch(on_path); !python.empty())
+      return {python, "-c", kExporterScript, own_exporter_package()};
+  }
   if (found.empty()) reject_exporter("mergewise-export");
   return {found};
 }

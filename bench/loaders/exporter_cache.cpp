@@ -140,7 +140,8 @@ void write_cache_entry(const std::string& file, const ExporterAnswer& answer) {
 
 std::filesystem::path cached_answer(std::vector<std::string> request,
                                     std::optional<std::chrono::minutes> max_age,
-                                    const std::function<void()>& before_asking) {
+                                    const std::function<void()>& before_asking,
+                                    const std::string& hint) {
   const auto is_current = [&](const CacheEntry& entry) {
     return entry.exporter == exporter_command().front() && (!max_age || entry.age < *max_age);
   };
@@ -153,6 +154,7 @@ std::filesystem::path cached_answer(std::vector<std::string> request,
     const auto meanwhile = read_cache_entry(stem + ".entry");
     if (meanwhile && is_current(*meanwhile)) return meanwhile->path;
     before_asking();
+    if (!hint.empty()) request.push_back(hint);
     request.push_back("--output=" + stem + ".json");
     const ExporterAnswer answer = ask_exporter(request, stem + ".log");
     write_cache_entry(stem + ".entry", answer);

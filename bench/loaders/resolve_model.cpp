@@ -44,12 +44,14 @@ ResolvedModel by_export(const std::string& source, const WorkloadConfig& workloa
     if (::isatty(STDERR_FILENO) == 0) return;
     model_note_handler()("reading the shapes of " + workload.model + " with PyTorch ...");
   };
+  const std::int64_t batch = std::max<std::int64_t>(workload.batch, 1);
+  const std::string batch_flag = fmt::format("--batch={}", batch);
   ResolvedModel model;
-  model.id = cached_answer(request, std::nullopt, announce);
+  model.id = cached_answer(request, std::nullopt, announce, batch_flag);
   // A model that loops over its samples has other layers for each batch size.
   if (const auto shapes = shapes_file(model.id);
-      shapes && shapes->root.find("fixed_batch") && workload.batch > 1) {
-    request.push_back(fmt::format("--batch={}", workload.batch));
+      shapes && shapes->root.find("fixed_batch") && shapes->batch != batch) {
+    request.push_back(batch_flag);
     model.id = cached_answer(request, std::nullopt, announce);
   }
   return model;

@@ -45,7 +45,10 @@ def _record(options: Namespace) -> tuple[Path, list[Path]]:
         raise UsageError(f"{options.model} has no linear layers for LoRA apart from its classifier: leave that out, "
                          f"or take one of {', '.join(BUILT_IN)}")
     source = find_source(options.model)
-    document = shapes_command.record(options, source)
+    classes: set[type] = set()
+    document = shapes_command.record(options, source, lambda model: classes.update(map(type, model.modules())))
+    if not document.get("fixed_batch"):
+        document["batch"] = 1  # The cache gives this file to requests for any batch size.
     output = Path(options.output)
     partial = output.with_suffix(f".{uuid.uuid4().hex}")
     try:
@@ -56,4 +59,12 @@ def _record(options: Namespace) -> tuple[Path, list[Path]]:
         raise UsageError(
             f"{output} cannot be written ({error.strerror}): set MERGEWISE_CACHE to another directory") from error
     versions = [Path(str(sys.modules[name].__file__)) for name in _MODULES_WITH_VERSIONS if name in sys.modules]
-    return output, [*source.files, *versions, *Path(__file__).parent.rglob("*.py")]
+    return output, [*source.files, *versions, *_files_of(classes), *Path(__file__).parent.rglob("*.py")]
+
+
+def _files_of(classes: set[type]) -> list[Path]:
+    """People edit the models of a library in its checkout, which changes no version."""
+    configs = [one for kind in classes if isinstance(one := getattr(kind, "config_class", None), type)]
+    names = {base.__module__ for kind in (*classes, *configs) for base in kind.__mro__}
+    files = [getattr(sys.modules.get(name), "__file__", None) for name in names if not name.startswith("torch.")]
+    return sorted(Path(file) for file in files if file)

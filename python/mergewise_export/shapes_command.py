@@ -57,7 +57,8 @@ def export(options: Namespace, source: Source | None, output: str) -> tuple[str,
     return text, lambda path: _summary(document, path)
 
 
-def record(options: Namespace, source: Source | None) -> dict[str, Any]:
+def record(options: Namespace, source: Source | None,
+           on_built: Callable[[Any], None] = lambda _: None) -> dict[str, Any]:
     """Returns the model file's document. If none of a config's default inputs work, the first error counts."""
     adapted = options.lora or (source and source.adapter)
     hub.forbid_remote_code()
@@ -68,12 +69,17 @@ def record(options: Namespace, source: Source | None) -> dict[str, Any]:
     device = options.device and str(training.choose_device(torch, options.device))
     errors = []
     for job, inputs in attempts(options, source):
+        def build(job: Job = job) -> Any:
+            on_built(model := job.build())
+            return model
+
         torch.manual_seed(1)
         try:
             return record_shapes(
-                job.build, inputs.make, name=model_name(options, source), batch=options.batch or 1, device=device,
+                build, inputs.make, name=model_name(options, source), batch=options.batch or 1, device=device,
                 loss=training.find("--loss", options.loss) if options.loss else job.loss, library=job.library,
-                sequence_length=inputs.sequence_length, assumptions=[*inputs.assumptions, *job.assumptions])
+                sequence_length=inputs.sequence_length, assumptions=[*inputs.assumptions, *job.assumptions],
+                layer_drop=job.layer_drop)
         except ExportError as error:
             errors.append(error)
     if source is None or _has_own_inputs(options):

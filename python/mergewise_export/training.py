@@ -154,17 +154,25 @@ class DefaultLoss:
 
     Classes lie along the last dimension (logits, tokens), or along the second of four or more
     (images). Tensors deeper inside the output, such as caches, count only where none lies above them.
+    A tensor is left out if a single number already depends on all its weights, as in (logits, loss).
     """
 
     def __init__(self, torch):
         self._torch = torch
         self._targets = {}  # made in the first pass, so that later ones do not time it
+        self._covered = None
 
     def __call__(self, output):
         own = output.get("loss") if isinstance(output, Mapping) else getattr(output, "loss", None)
         if isinstance(own, self._torch.Tensor):
             return own if own.numel() == 1 else own.mean()
-        terms = [self._term(index, tensor) for index, tensor in enumerate(self._outermost(output))]
+        tensors = self._outermost(output)
+        if self._covered is None:
+            reached = _leaves_behind([one for one in tensors if one.dim() == 0])
+            self._covered = {
+                index for index, one in enumerate(tensors) if reached and one.dim() and _leaves_behind([one]) <= reached
+            }
+        terms = [self._term(index, tensor) for index, tensor in enumerate(tensors) if index not in self._covered]
         if not terms:
             raise UsageError(
                 f"the model's output is {_a(output)} without a tensor to make a loss of; "
@@ -193,6 +201,17 @@ class DefaultLoss:
             target = self._torch.randint(tensor.shape[1], shape, device=tensor.device)
             self._targets[(index, shape)] = target
         return self._torch.nn.functional.cross_entropy(tensor.float(), target)
+
+
+def _leaves_behind(tensors):
+    seen, pending = set(), [tensor.grad_fn for tensor in tensors]
+    while pending:
+        node = pending.pop()
+        if node is not None and node not in seen:
+            seen.add(node)
+            pending += [following for following, _ in node.next_functions]
+    leaves = [node.variable for node in seen if hasattr(node, "variable")]
+    return {id(leaf) for leaf in leaves + [tensor for tensor in tensors if tensor.is_leaf]}
 
 
 def _a(value):

@@ -9,6 +9,7 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 TOKEN = "mock-token"
+REFUSALS = {"busy": (429, "Try again in 5 minutes"), "denied": (403, "Your token lacks a scope")}  # by owner
 
 
 class MockHub(ThreadingHTTPServer):
@@ -32,7 +33,9 @@ class _Handler(BaseHTTPRequestHandler):
         if file:
             self.server.requested.append(file)
         status, error, body = 200, "", b""
-        if files is None:
+        if refusal := REFUSALS.get(name.partition("/")[0]):
+            status = refusal[0]
+        elif files is None:
             status, error = 401, "RepoNotFound"
         elif name.startswith("gated/") and self.headers["Authorization"] != f"Bearer {TOKEN}":
             status, error = 401, "GatedRepo"
@@ -42,6 +45,8 @@ class _Handler(BaseHTTPRequestHandler):
             body = json.dumps(files[file]).encode()
         self.send_response(status)
         self.send_header("X-Error-Code", error)
+        if refusal:
+            self.send_header("X-Error-Message", refusal[1])
         self.send_header("X-Repo-Commit", hashlib.sha1(json.dumps(files).encode()).hexdigest())
         self.send_header("ETag", hashlib.sha1(body).hexdigest())
         self.send_header("Content-Length", str(len(body)))

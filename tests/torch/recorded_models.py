@@ -117,6 +117,7 @@ MODELS = {
     "checkpointed": small(lambda model, x: checkpoint(model.b, checkpoint(model.a, x, use_reentrant=True).relu(),
                                                       use_reentrant=False)),
     "branches": small(branches),
+    "large branches": small(branches, large=lambda: nn.Linear(2**16, 2**16)),
     "overwrites": small(overwrites_zeros),
     "lists": small(lambda model, x: overwrites_zeros(model, x, lambda one: one.tolist())),
     "endless": small(lambda model, x: [x.neg_() for _ in iter(int, 1)]),

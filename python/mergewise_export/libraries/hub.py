@@ -82,11 +82,19 @@ def _explained(name: str, error: Exception) -> str:
     if constants.HF_HUB_OFFLINE:
         return (f"there is no file '{name}', and the Hugging Face hub is in offline mode without that model in its "
                 f"cache: unset HF_HUB_OFFLINE, or {local}")
-    status = getattr(getattr(error, "response", None), "status_code", None)
-    if status in (401, 403, 404) or isinstance(error, errors.HFValidationError):
+    response = getattr(error, "response", None)
+    status = getattr(response, "status_code", None)
+    said = getattr(response, "headers", {}).get("X-Error-Message") or getattr(error, "server_message", None) or ""
+    said = " ".join("".join(filter(str.isprintable, said)).split())[:200]
+    reason = f"HTTP {status}" + f": {said}" * bool(said)
+    if status == 429:
+        return f"the hub limits your requests for '{name}' ({reason}): wait, {log_in}, or {local}"
+    if status == 403 or (status in (401, 404) and said and not isinstance(error, errors.RepositoryNotFoundError)):
+        return f"the hub denies you '{name}' ({reason}): ask for access and {log_in}, or {local}"
+    if status in (401, 404) or isinstance(error, errors.HFValidationError):
         return (f"there is no file '{name}', and the Hugging Face hub shows you no such model: correct the name, or "
-                f"for a private model {log_in}")
+                f"for a private or gated model {log_in}" + f" ({reason})" * bool(said))
     if isinstance(error, OSError) and error.filename:
         return f"the config of '{name}' cannot be stored ({describe(error)}): set HF_HOME to another directory"
     return (f"there is no file '{name}', and the hub at {constants.ENDPOINT} cannot be reached "
-            f"({f'HTTP {status}' if status else describe(error)}): check the network, or {local}")
+            f"({reason if status else describe(error)}): check the network, or {local}")

@@ -30,3 +30,4 @@ class Job:
     loss: Callable[[Any], Any] | None = None
     library: str | None = None
     assumptions: Sequence[str] = ()
+    layer_drop: bool = False  # The user's model has it, but that of `build` does not.

@@ -20,6 +20,11 @@ def loss_of(output: Any) -> Any:
     return sum(tensor.mean() for tensor in _trained_tensors(output, depth=3))
 
 
+def detection_loss(*args: Any, **kwargs: Any) -> Any:
+    """Stands for the matching of boxes, which needs SciPy and values, and has no weights."""
+    return sum(tensor.mean() for tensor in _trained_tensors((args, kwargs), depth=3)), {}, None
+
+
 def _trained_tensors(value: Any, depth: int) -> Iterator[torch.Tensor]:
     if isinstance(value, torch.Tensor):
         if value.requires_grad:

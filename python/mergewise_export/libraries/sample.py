@@ -51,6 +51,10 @@ class Sample:
         """Gives every sample this value."""
         self.makers[name] = lambda batch: torch.stack([torch.as_tensor(value)] * batch)
 
+    def joined(self, name: str, value: torch.Tensor) -> None:
+        """Takes the value for a batch of one, whose first axis need not be that of the samples."""
+        self.makers[name] = lambda batch: torch.cat([value] * batch)
+
     def shared(self, name: str, value: Any) -> None:
         """Passes this value whatever the batch size is."""
         self.makers[name] = lambda batch: value

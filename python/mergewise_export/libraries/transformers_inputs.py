@@ -3,10 +3,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import copy
 import inspect
-import itertools
 from typing import Any
 
 import torch
@@ -16,21 +14,17 @@ from mergewise_export.errors import UsageError
 from mergewise_export.libraries.job import Inputs, Sizes
 from mergewise_export.libraries.packages import OWN_INPUTS
 from mergewise_export.libraries.sample import Sample, pair, setting
-from mergewise_export.shapes.fake import Fakes
-from mergewise_export.shapes.recorder import Recorder
-from mergewise_export.shapes.weights import Weights, build_without_weights
+from mergewise_export.libraries.transformers_media import AUDIO_SECONDS, Medium, image_for, sound_for
+from mergewise_export.shapes.weights import build_without_weights
 
 # These two are the defaults of the built-in Llama and BERT.
 _DECODER_TOKENS = 8192
 _ENCODER_TOKENS = 128
 _TOKENS_WITHOUT_POSITIONS = 2048
-_RECURRENT_TOKENS = 512
 _SOURCE_TOKENS = 512
 _TARGET_TOKENS = 128
-_AUDIO_SECONDS = 10
 _FRAMES_PER_SECOND = 100
-_RECURRENT_KEYS = ("state_size", "ssm_state_size", "mamba_d_state", "linear_key_head_dim", "linear_head_dim",
-                   "lru_width", "rescale_every")
+_BOXES = 7  # the mean of an image of COCO
 _POSITIONS = ("max_position_embeddings", "n_positions", "max_seq_len", "context_length")
 
 
@@ -40,16 +34,20 @@ def classes_for(task: str) -> dict[str, Any]:
 
 
 def default_inputs(model_class: Any, config: Any, sizes: Sizes) -> list[Inputs]:
-    """A language model that also reads images gets one, and text alone as the second choice."""
+    """A language model gets each medium that it reads. The later choices have fewer."""
     plain = _Signature(model_class, config, sizes)
     if not plain.has_optional_media:
-        return [_Signature(model_class, config, sizes).inputs(*audio) for audio in plain.audio_layouts() or [()]]
-    choices = []
-    with_image = _Signature(model_class, config, sizes)
-    if with_image.add_image_in_text():
-        choices.append(with_image.inputs())
-        if sizes.image_size or plain.arguments["pixel_values"].default is not None:
-            return choices
+        choices = [_Signature(model_class, config, sizes).inputs(*audio) for audio in plain.audio_layouts() or [()]]
+        # The labels of a detector add its denoising queries and its auxiliary heads.
+        return [plain.with_boxes(), *choices] if plain.has_task("OBJECT_DETECTION") else choices
+    model = plain.meta_model()
+    image = image_for(model, sizes.image_size)
+    media = list(filter(None, [image, sound_for(model)]))
+    if sizes.sequence_length and sizes.sequence_length < sum(one.tokens + 2 for one in media):
+        del media[1:]
+    choices = [_Signature(model_class, config, sizes).with_media(media[:count]) for count in range(len(media), 0, -1)]
+    if image and (sizes.image_size or plain.arguments["pixel_values"].default is not None):
+        return choices
     plain.sample.notes.append("It has only text, so the encoders of images or audio get no gradients.")
     return [*choices, plain.inputs()]
 
@@ -64,7 +62,7 @@ class _Signature:
         self.rate = setting(self.audio, "sampling_rate", "sample_rate", default=16000)
         self.generates = model_class.can_generate() or self.has_task("CAUSAL_LM")
         self.image_token = setting(config, "image_token_id", "image_token_index")
-        self.image_tokens = 0
+        self.media: list[Medium] = []
         marks = self.image_token or setting(config, "audio_token_id", "audio_token_index")
         self.has_optional_media = bool(marks and "input_ids" in self.arguments and self.text is not config)
 
@@ -108,20 +106,19 @@ class _Signature:
             usual = _SOURCE_TOKENS
         elif self.generates or self.has_optional_media:
             usual = _DECODER_TOKENS if positions else _TOKENS_WITHOUT_POSITIONS
-        if setting(self.text, *_RECURRENT_KEYS):
-            # Without their GPU kernels, these layers loop over the tokens, or over chunks of them, in Python.
-            in_chunks = setting(self.text, "chunk_size", "mamba_chunk_size", "linear_key_head_dim", "linear_head_dim")
-            usual = _RECURRENT_TOKENS if in_chunks else _RECURRENT_TOKENS // 8
-            self.sample.notes.append("Recurrent layers count as PyTorch's plain operators, which need far more time "
-                                     "and memory than fused kernels.")
         length = self.sample.length(min(usual, positions or usual))
         self.check_length(length, positions)
         tokens = self.tokens(length)
-        if self.image_tokens:
-            if length < self.image_tokens + 2:
-                raise UsageError(f"an image takes {self.image_tokens} of the {length} tokens: raise --sequence-length")
-            tokens[0] = setting(self.config, "vision_start_token_id", default=tokens[0])
-            tokens[1:1 + self.image_tokens] = self.image_token
+        begin = 1
+        for medium in self.media:
+            if length <= begin + medium.tokens:
+                raise UsageError(f"{medium.name} takes {medium.tokens} of the {length} tokens: raise --sequence-length")
+            tokens[begin:begin + medium.tokens] = medium.mark
+            begin += medium.tokens + 1
+            if medium.mark == self.image_token:
+                tokens[0] = setting(self.config, "vision_start_token_id", default=tokens[0])
+            if (tiles := medium.inputs.get("aspect_ratio_mask")) is not None:
+                self.sample.repeated("cross_attention_mask", tiles.expand(length, -1, -1))
         for name in self.arguments.keys() & {"mm_token_type_ids", "token_type_ids"} if self.image_token else ():
             self.sample.repeated(name, (tokens == self.image_token).long())
         choices = self.has_task("MULTIPLE_CHOICE")
@@ -157,7 +154,7 @@ class _Signature:
 
     def add_images(self) -> None:
         if "grid_thw" in self.arguments:
-            self.add_patches(next(iter(self.arguments)), "grid_thw")
+            self.add_patches(next(iter(self.arguments)))
             return
         name = next((name for name in ("pixel_values", "pixel_values_videos") if name in self.arguments), None)
         if name is None:
@@ -179,48 +176,36 @@ class _Signature:
         else:
             self.sample.floats(name, channels, *size, what="an image")
 
-    def add_patches(self, name: str, grid_name: str) -> int:
-        """Adds an image as the flat patches that Qwen-VL and its relatives take. Returns the number of its tokens."""
+    def add_patches(self, name: str) -> None:
+        """Adds an image as the flat patches that the lone encoders of Qwen-VL and its relatives take."""
         patch, merge = pair(self.vision.patch_size)[0], setting(self.vision, "spatial_merge_size", default=1)
         side: int = max(round(self.sample.image(448)[0] / (patch * merge)), 1) * merge
         width = 3 * setting(self.vision, "temporal_patch_size", default=1) * patch ** 2
         self.sample.makers[name] = lambda batch: torch.randn(batch * side ** 2, width)
-        self.sample.repeated(grid_name, [1, side, side])
+        self.sample.repeated("grid_thw", [1, side, side])
         self.sample.parts.append(f"an image of 3 x {side * patch} x {side * patch}")
-        return int(side // merge) ** 2
 
-    def add_image_in_text(self) -> bool:
-        """Adds an image whose features replace some tokens. Returns whether their number could be found."""
-        if not self.image_token or "pixel_values" not in self.arguments:
-            return False
-        if "spatial_shapes" in self.arguments:
-            return False
-        if "image_grid_thw" in self.arguments and setting(self.vision, "patch_size"):
-            self.image_tokens = self.add_patches("pixel_values", "image_grid_thw")
-            return True
-        self.add_images()
-        self.image_tokens = setting(self.config, "num_query_tokens") or self.count_image_tokens()
-        return self.image_tokens > 0
+    def with_media(self, media: list[Medium]) -> Inputs:
+        self.media = media
+        for medium in media:
+            if medium.mark == self.image_token:
+                self.sample.image(0)
+            for name, value in medium.inputs.items():
+                self.sample.joined(name, value)
+            self.sample.parts.append(f"{medium.name} of {medium.size}")
+        return self.inputs()
 
-    def count_image_tokens(self) -> int:
-        """Tries the image whole and as tiles. Returns 0 if the model takes its images in a layout of its own."""
-        image = self.sample.batch(1)["pixel_values"].shape[1:]
-        model, fakes = self.meta_model(), Fakes()
-        Weights(model).install(torch.float32, torch.float32, fakes)
-        for with_sizes, tiles in itertools.product((False, True), ([], [1], [2], [3])):
-            if with_sizes:
-                self.sample.repeated("image_sizes", image[-2:])
-            self.sample.floats("pixel_values", *tiles, *image)
-            with contextlib.suppress(Exception), torch.no_grad(), Recorder(model, fakes):
-                features = model.get_image_features(**self.sample.batch(1))
-                return sum(part.numel() // part.shape[-1] for part in getattr(features, "pooler_output", features))
-        return 0
+    def with_boxes(self) -> Inputs:
+        boxes = {"class_labels": torch.zeros(_BOXES, dtype=torch.long), "boxes": torch.full((_BOXES, 4), 0.3)}
+        self.sample.makers["labels"] = lambda batch: [boxes] * batch
+        self.sample.notes.append(f"It has {_BOXES} boxes, whose matching is left out.")
+        return self.inputs()
 
     def audio_layouts(self) -> list[Any]:
         """Returns the shapes to try, each with its length in time. No config says which axis is the time."""
         bins = setting(self.audio, "num_mel_bins", "feature_projection_input_dim", "input_feat_per_channel",
                        "feature_size", default=80)
-        length = _AUDIO_SECONDS * _FRAMES_PER_SECOND
+        length = AUDIO_SECONDS * _FRAMES_PER_SECOND
         if "input_features" in self.arguments:
             if setting(self.audio, "num_mel_bins") and (positions := setting(self.audio, "max_source_positions")):
                 return [((bins, 2 * positions), 2 * positions)]  # Whisper takes only this length.
@@ -230,7 +215,7 @@ class _Signature:
         elif setting(self.audio, "time_stride"):
             return [((self.audio.max_length, bins), self.audio.max_length)]
         else:
-            length = _AUDIO_SECONDS * self.rate
+            length = AUDIO_SECONDS * self.rate
             shapes = [(setting(self.audio, "audio_channels", default=1), length), (length,)]
             if setting(self.audio, "feat_extract_activation"):
                 shapes.reverse()  # The family of wav2vec 2.0 has no axis of channels.
@@ -246,10 +231,10 @@ class _Signature:
         if not shape:
             return
         name = "input_features" if "input_features" in self.arguments else "input_values"
-        is_waveform = shape[-1] == _AUDIO_SECONDS * self.rate
+        is_waveform = shape[-1] == AUDIO_SECONDS * self.rate
         self.sample.floats(name, *shape, what="" if is_waveform else "audio features")
         if is_waveform:
-            self.sample.parts.append(f"{_AUDIO_SECONDS} s of audio at {self.rate} Hz")
+            self.sample.parts.append(f"{AUDIO_SECONDS} s of audio at {self.rate} Hz")
         for name in self.audio_masks():
             self.sample.repeated(name, torch.ones(length, dtype=torch.long))
 

@@ -13,7 +13,7 @@ from transformers.models.auto import modeling_auto
 
 from mergewise_export.errors import UsageError
 from mergewise_export.libraries.job import Job, Sizes
-from mergewise_export.libraries.loss import loss_of
+from mergewise_export.libraries.loss import detection_loss, loss_of
 from mergewise_export.libraries.packages import OWN_CODE
 from mergewise_export.libraries.transformers_inputs import classes_for, default_inputs
 
@@ -51,9 +51,13 @@ def job_of(saved: dict[str, Any], sizes: Sizes) -> Job:
     _complete_tokens(config)
 
     def build() -> Any:
-        return model_class(copy.deepcopy(config))
+        model = model_class(copy.deepcopy(config))
+        if model_class.__name__ in classes_for("OBJECT_DETECTION").values():
+            model.loss_function = detection_loss
+        return model
 
-    return Job(build, lambda: default_inputs(model_class, config, sizes), loss_of, "transformers", assumptions)
+    return Job(build, lambda: default_inputs(model_class, config, sizes), loss_of, "transformers", assumptions,
+               layer_drop=any("drop" in key for key in changed))
 
 
 def _class_of(saved: dict[str, Any]) -> tuple[Any, list[str]]:
@@ -103,6 +107,8 @@ def _complete_tokens(config: Any) -> None:
     """Training scripts take these ids from the tokenizer. Their values change no shape."""
     if getattr(config, "num_query_tokens", None) and getattr(config, "image_token_index", 0) is None:
         config.image_token_index = 1
+    if getattr(config, "audio_config", None) and getattr(config, "audio_token_id", 0) is None:
+        config.audio_token_id = 1
     keys = ["decoder_start_token_id"] if getattr(config, "is_encoder_decoder", False) else []
     for part in (config, config.get_text_config()):
         for key in ["pad_token_id", *keys]:

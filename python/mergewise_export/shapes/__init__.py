@@ -25,12 +25,14 @@ def record_shapes(
     sequence_length: int | None = None,
     assumptions: Sequence[str] = (),
     library: str | None = None,
+    layer_drop: bool = False,
 ) -> dict[str, Any]:
     """Returns the document of a model file with shapes instead of times. Raises ExportError.
 
-    `build` makes the module. Its weights are allocated only if `device` is given. `inputs` makes the CPU tensors for
-    a batch size, and `loss` takes the model's output. `batch` becomes the file's default batch size. It is the only
-    one if the model's work does not follow the batch size. `assumptions` are sentences that every answer repeats.
+    `build` makes the module. Its weights are allocated only if `device` is given, or if its work depends on them.
+    `inputs` makes the CPU tensors for a batch size, and `loss` takes the model's output. `batch` becomes the file's
+    default batch size. It is the only one if the model's work does not follow the batch size. `assumptions` are
+    sentences that every answer repeats. `layer_drop` says that `build` has turned the model's layer drop off.
 
     Some of PyTorch's operators are replaced during the call, so no other thread may use PyTorch meanwhile.
     """
@@ -44,4 +46,4 @@ def record_shapes(
 
     real_device = training.choose_device(torch, device) if device else None
     recording = steps.record(build, inputs, loss, batch, real_device)
-    return document.document_of(recording, name, sequence_length, assumptions, library)
+    return document.document_of(recording, name, sequence_length, assumptions, library, layer_drop)

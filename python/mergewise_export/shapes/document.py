@@ -15,6 +15,7 @@ from mergewise_export.shapes.blocks import block_of, blocks_of
 from mergewise_export.shapes.layers import Layer
 from mergewise_export.shapes.scaling import SMALL_BATCH, grows, product_of, sample_shape
 from mergewise_export.shapes.steps import Recording, Step
+from mergewise_export.shapes.traits import traits_of
 from mergewise_export.user_model import check_name
 
 
@@ -121,12 +122,11 @@ def _frozen_tensors(recording: Recording, blocks: set[str]) -> Iterator[dict[str
             yield {"name": name, "shape": list(parameter.shape), **({"quantizable": True} if quantizable else {})}
 
 
-def _assumptions(recording: Recording) -> Iterator[str]:
+def _assumptions(recording: Recording, traits: dict[str, Any]) -> Iterator[str]:
     yield from recording.step.assumptions
-    trained = set(recording.step.ready)
-    unused = [name for name, one in recording.model.named_parameters() if one.requires_grad and name not in trained]
-    if unused:
-        yield f"Parameters that got no gradient count as frozen: {some(unused, 2)}."
+    if unused := traits.get("unused_parameters"):
+        yield (f"Parameters that got no gradient count as frozen: {some(unused, 2)}. Unless you freeze them, DDP needs "
+               "`find_unused_parameters=True`.")
     if not recording.autocast:
         yield "The model did not run under autocast, so its activations count as fp32 there."
 
@@ -150,9 +150,10 @@ def _input_shape(recording: Recording) -> list[int]:
 
 
 def document_of(
-    recording: Recording, name: str, sequence_length: int | None, assumptions: Sequence[str], library: str | None
+    recording: Recording, name: str, sequence_length: int | None, assumptions: Sequence[str], library: str | None,
+    layer_drop: bool = False,
 ) -> dict[str, Any]:
-    model, step = recording.model, recording.step
+    model, step, traits = recording.model, recording.step, traits_of(recording, layer_drop)
     tensors = {}
     for place, (key, parameter) in enumerate(model.named_parameters()):
         check_name(key, "parameter")
@@ -169,7 +170,7 @@ def document_of(
         "sequence_length": sequence_length,
         "logits": step.logits // step.batch,
         "fp32_loss": step.logits > 0 and (recording.half or step).fp32_loss,
-        "assumptions": [*assumptions, *_assumptions(recording)],
+        "assumptions": [*assumptions, *_assumptions(recording, traits)],
         "blocks": blocks,
         "frozen_tensors": list(_frozen_tensors(recording, set(blocks))),
     }
@@ -181,6 +182,7 @@ def document_of(
         "source": f"mergewise_export {__version__}, torch {torch.__version__}",
         "input_shape": _input_shape(recording),
         **{key: value for key, value in optional.items() if value},
+        "traits": traits,
         "tensors": [tensors[key] for key in step.ready],
         "layers": _layers(recording, set(blocks)),
     }

@@ -20,6 +20,10 @@ _NOT_THE_MODEL = (os.path.dirname(torch.__file__) + os.sep, os.path.dirname(__fi
 _ABOUT_FAKES = re.compile(r"FakeTensor|[mM]eta (tensor|device|kernel)|tensor subclasses|UnsupportedOperator|fake impl")
 
 
+class NeedsRealTensorsError(UsageError):
+    """The model might be recorded with real weights."""
+
+
 def _place(error: BaseException) -> str:
     frames = [one for one in traceback.extract_tb(error.__traceback__) if not one.filename.startswith(_NOT_THE_MODEL)]
     frames = [one for one in frames if os.path.dirname(one.filename) != os.path.dirname(os.path.dirname(__file__))]
@@ -42,4 +46,5 @@ def explained(kind: type[ExportError], what: str) -> Iterator[None]:
 
 
 def _needs_values(what: str, error: BaseException) -> UsageError:
-    return UsageError(f"{what} depends on a tensor's values{_place(error)}, which fake tensors lack: {ON_REAL_TENSORS}")
+    return NeedsRealTensorsError(
+        f"{what} depends on a tensor's values{_place(error)}, which fake tensors lack: {ON_REAL_TENSORS}")

@@ -39,7 +39,7 @@ class _Fused(torch.autograd.Function):
         return (None, *(torch.zeros_like(operand) if needed else None for operand, needed in wanted))
 
 
-def _fuse(recorder: Recorder, layer: layers.Layer, operands: list[torch.Tensor], run: Any) -> torch.Tensor:
+def fuse(recorder: Recorder, layer: layers.Layer, operands: list[torch.Tensor], run: Any) -> torch.Tensor:
     with recorder.recording(False):
         result: torch.Tensor = _Fused.apply(run, *operands)
     recorder.add(layer, operands, result)
@@ -82,7 +82,7 @@ def _attention(recorder: Recorder, *args: Any, **options: Any) -> torch.Tensor:
             result.copy_(aten.scaled_dot_product_attention.default.decompose(*in_fp32, 0.0, is_causal, **options))
         return result, [result, result.new_empty(query.shape[:-1], dtype=torch.float32)]
 
-    return _fuse(recorder, layer, operands, run)
+    return fuse(recorder, layer, operands, run)
 
 
 def _rms_norm(recorder: Recorder, *args: Any) -> torch.Tensor:
@@ -90,7 +90,7 @@ def _rms_norm(recorder: Recorder, *args: Any) -> torch.Tensor:
         result = aten.rms_norm.default.decompose(*args)
         return result, [result.new_empty(result.numel() // math.prod(args[1]), dtype=torch.float32)]
 
-    return _fuse(recorder, layers.Layer("norm"), tensors_in(args), run)
+    return fuse(recorder, layers.Layer("norm"), tensors_in(args), run)
 
 
 def _dropout(tensor: torch.Tensor, probability: float, train: bool) -> torch.Tensor:
@@ -108,7 +108,7 @@ def _in_fp32(name: str, *args: Any, **kwargs: Any) -> Any:
 
 
 @contextlib.contextmanager
-def as_on_a_gpu(recorder: Recorder) -> Iterator[None]:
+def as_on_a_gpu(recorder: Recorder, *, gpu_autocast: bool = True) -> Iterator[None]:
     """Replaces the operators in the dispatcher, which also reaches the calls inside PyTorch's own modules."""
     with torch.library._scoped_library("aten", "IMPL") as library, contextlib.ExitStack() as stack:
         for key in ("AutogradCPU", "AutogradCUDA"):
@@ -120,7 +120,7 @@ def as_on_a_gpu(recorder: Recorder) -> Iterator[None]:
         if not all(map(recorder.has_values, recorder.modules[0].parameters())):
             # Some routers convert their weights in every pass, which fake parameters do not allow.
             stack.enter_context(mock.patch.object(torch.nn.Module, "to", lambda module, *_args, **_kwargs: module))
-        for name in _FP32_UNDER_AUTOCAST:
+        for name in _FP32_UNDER_AUTOCAST if gpu_autocast else ():
             library.impl(name, functools.partial(_in_fp32, name), "AutocastCPU")
         # The recurrent layers of these libraries, and the fast path of frozen transformers, would hide their GEMMs.
         stack.enter_context(torch.backends.mkldnn.flags(enabled=False))

@@ -123,9 +123,10 @@ def convolution(args: Any, output: torch.Tensor) -> Layer:
     return layer
 
 
-def attention(query: torch.Tensor, value: torch.Tensor, causal: bool) -> Layer:
+def attention(query: torch.Tensor, value: torch.Tensor, causal: bool, window: int | None = None) -> Layer:
     heads, (positions, width) = math.prod(query.shape[:-2]), query.shape[-2:]
     # Under a causal mask a position sees half of the keys on average.
     keys = (value.shape[-2] + 1) // 2 if causal else value.shape[-2]
+    keys = min(keys, window or keys)
     gemms = [Gemm(positions, keys, width, heads), Gemm(positions, value.shape[-1], keys, heads)]
     return Layer("attention", gemms=gemms)

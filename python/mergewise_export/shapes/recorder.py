@@ -8,6 +8,7 @@ import re
 import weakref
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import dataclass, field
 from typing import Any
 
 import torch
@@ -21,12 +22,22 @@ from mergewise_export.shapes.layers import FIRST_FACTOR, Layer, distinct_element
 
 _MOVES_NOTHING = re.compile(r"(new_)?empty.*|_unsafe_view|unsafe_(split|chunk).*|lift_fresh.*|scalar_tensor")
 _ROUTING = (aten.topk.default, aten.argmax.default, aten.max.dim)
+_NORMS = ("native_layer_norm", "native_group_norm", "native_batch_norm")
 _ALMOST_ONE = 0.996
 _MOST_OPERATORS = 50_000
 
 
 class TooManyOperatorsError(UsageError):
     """A loop over positions would take hours to record."""
+
+
+@dataclass
+class Seen:
+    """What a step has shown that matters for sharding."""
+
+    fp32_norms: set[str] = field(default_factory=set)  # the classes whose 16-bit weights got an fp32 input
+    layer_drop: bool = False
+    weights_outside_forward: bool = False
 
 
 class _Saved:
@@ -62,6 +73,7 @@ class Recorder(TorchDispatchMode):
         self.assumptions: dict[str, None] = {}
         self.logits: torch.Tensor | None = None  # the largest input of a cross entropy
         self.called: set[str] = set()
+        self.seen = Seen()
         self.modules = [model]  # those whose calls are running
         self._fakes = fakes
         self._module_names = {id(module): name for name, module in model.named_modules()}
@@ -154,6 +166,9 @@ class Recorder(TorchDispatchMode):
             result = self._routed_evenly(operator, args, result)
         elif name in ("rand", "uniform_") and result.numel() == 1 and len(args) == 1:
             result.fill_(_ALMOST_ONE)  # Layer drop skips a layer if this number is small.
+            # Transformers draws one even if its config drops nothing.
+            if not type(self.modules[-1]).__module__.startswith("transformers."):
+                self.seen.layer_drop |= any(isinstance(one, torch.nn.ModuleList) for one in self.modules[-1].children())
         if not (_MOVES_NOTHING.fullmatch(name) or torch.Tag.inplace_view in operator.tags):
             self._record(name, operator, args, tensors_in([result]))
         return result
@@ -168,6 +183,11 @@ class Recorder(TorchDispatchMode):
                 args = mapped(
                     lambda one: one.to(dtype) if one.dtype != dtype and one.is_floating_point() else one, args
                 )
+        elif name in _NORMS and {torch.float32, torch.bfloat16} <= {one.dtype for one in tensors_in(args)}:
+            # The code that shards a model gives these norms their weights in fp32.
+            if args[0].dtype == torch.float32 and not hasattr(self.modules[-1], "running_var"):
+                self.seen.fp32_norms.add(type(self.modules[-1]).__name__)
+            args = (args[0], *mapped(torch.Tensor.float, tuple(args[1:])))
         return self._fakes.run(operator, args, kwargs) if self._fakes else operator(*args, **kwargs)
 
     def _routed_evenly(self, operator: Any, args: Any, result: Any) -> Any:
@@ -236,6 +256,7 @@ class Recorder(TorchDispatchMode):
                 read += min(elements, most or elements)
                 continue
             layer.weights += elements
+            self.seen.weights_outside_forward |= self.modules[0] not in self.modules[1:]
             if parameter not in layer.parameters:
                 layer.parameters.append(parameter)
         layer.inputs = max(layer.inputs, read)

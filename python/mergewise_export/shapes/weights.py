@@ -67,12 +67,13 @@ class Weights:
             if isinstance(tensor, torch.Tensor) and (table is not vars(module) or tensor.is_meta)
         ]
 
-    def install(self, trained: torch.dtype, frozen: torch.dtype, fakes: Fakes | None) -> None:
+    def install(self, trained: torch.dtype, frozen: torch.dtype, fakes: Fakes | None,
+                buffers: torch.dtype | None = None) -> None:
         made: dict[int, torch.Tensor] = {}  # Tied weights stay tied.
         for table, key, old in self._places:
             if id(old) not in made:
                 is_parameter = isinstance(old, torch.nn.Parameter)
-                dtype = frozen if is_parameter and not old.requires_grad else trained
+                dtype = (trained if old.requires_grad else frozen) if is_parameter else buffers or trained
                 dtype = dtype if old.is_floating_point() else old.dtype
                 if fakes and (is_parameter or old.is_meta):
                     new = fakes.like(old, dtype)

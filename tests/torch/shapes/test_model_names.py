@@ -96,6 +96,8 @@ def test_each_failure_of_the_hub_has_its_remedy(user):
     user.hub.models.update({"gated/tiny": {"config.json": LLAMA}, "me/gguf": {}})
     assert "is gated: accept its terms" in user.error("describe gated/tiny")
     assert "no such model: correct the name" in user.error("describe me/typo")
+    assert "HTTP 429: Try again in 5 minutes" in user.error("describe busy/tiny")
+    assert "HTTP 403: Your token lacks a scope" in user.error("describe denied/tiny")
     assert "has no config.json" in user.error("describe me/gguf")
     assert "unset HF_HUB_OFFLINE" in user.error("describe gated/tiny", HF_HUB_OFFLINE="1")
     assert "-m pip install huggingface_hub" in user.error("describe gated/tiny", MERGEWISE_PYTHON=sys.executable)
@@ -175,13 +177,15 @@ def test_a_model_that_loops_over_its_images_is_recorded_for_the_batch(user):
         "model_type": "qwen2_vl", "text_config": text, "image_token_id": 99, "vision_start_token_id": 98,
         "vision_config": {"depth": 1, "embed_dim": 32, "hidden_size": 32, "num_heads": 2}})
     answer = " ".join(user.run("simulate --model mine --image-size 56 --batch 3 --gpu a100 --ranks 2").stdout.split())
-    assert "batch 3" in answer and "an image of 3 x 56 x 56 and 16 tokens" in answer and user.starts() == 2
+    assert "batch 3" in answer and "an image of 3 x 56 x 56 and 16 tokens" in answer and user.starts() == 1
+    assert "batch 1" in user.run("simulate --model mine --image-size 56 --gpu a100 --ranks 2").stdout
 
 
-def test_a_recurrent_model_gets_few_tokens_and_a_warning(user):
-    write_config(user.directory / "mine", {"model_type": "mamba", "num_hidden_layers": 1, "hidden_size": 16})
-    summary = user.run("export --shapes --model mine").stderr
-    assert "A sample has 64 tokens." in summary and "Recurrent layers count as PyTorch's plain operators" in summary
+def test_an_activated_environment_is_asked_and_an_edited_class_is_noticed(user):
+    write_config(user.directory / "mine", GEMMA)
+    assert user.trained("mine", MERGEWISE_PYTHON="", PATH=f"{Path(NEW_TORCH_PYTHON).parent}:/usr/bin") > 2 * BLOCK
+    (entry,) = user.directory.glob("cache/**/*.entry")
+    assert "modeling_gemma.py" in entry.read_text()
 
 
 def test_built_in_models_keep_their_limits_with_lora(user):
@@ -200,7 +204,7 @@ def test_own_code_is_recorded_on_fake_or_real_tensors(user):
         "def inputs(batch): return torch.ones(batch, 8)\n")
     export = "export --shapes --inputs my:inputs --model my:"
     user.run(export + "plain")
-    assert "my.py:4" in user.error(export + "branching")
+    assert "The work depends on values" in user.run(export + "branching").stderr
     user.run(export + "branching --device cpu -o real.json")
     assert user.trained("plain.yaml --batch 5") == user.trained("real.json") == 36
     assert "LoRA cannot be added" in user.error("simulate --model plain.yaml --lora 2 --gpu a100 --ranks 2")

@@ -27,9 +27,9 @@ def test_a_recording_follows_the_schema(name):
 def test_a_branch_on_values_names_its_place_and_works_on_real_tensors():
     lines = (ROOT / "tests/torch/recorded_models.py").read_text().splitlines()
     line = next(number for number, text in enumerate(lines, 1) if text.endswith("# the place"))
-    found = recorded("branches")
+    found = recorded("large branches")
     assert found["code"] == 2 and f"recorded_models.py:{line}," in found["error"] and "--device cpu" in found["error"]
-    assert len(recorded("branches", device="cpu")["tensors"]) == 4
+    assert len(recorded("branches", device="cpu")["tensors"]) == len(recorded("branches")["tensors"]) == 4
 
 
 def test_a_loop_without_end_is_refused():
@@ -38,7 +38,7 @@ def test_a_loop_without_end_is_refused():
 
 @pytest.mark.parametrize("name", ["overwrites", "lists"])
 def test_a_real_tensor_has_no_values_once_a_fake_one_is_added_to_it(name):
-    assert "depends on a tensor's values" in recorded(name)["error"]
+    assert "The work depends on values" in " ".join(recorded(name)["assumptions"])
 
 
 def test_wrong_inputs_are_not_blamed_on_fake_tensors():

@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Twenty architectures have PyTorch's parameters and ready order with default inputs, or get a clear error.
-
-random.Random(63) drew them from the 645 model types of Transformers 5.27, the 159 models of Diffusers 0.43, and the
-100 families of timm 1.0.32.
-"""
+"""Twenty popular architectures have PyTorch's parameters and ready order with default inputs."""
 
 import json
 import os
@@ -18,11 +14,10 @@ pytestmark = pytest.mark.nightly
 ROOT = Path(__file__).resolve().parents[3]
 PROGRAM = os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise")
 WORKING = {
-    "transformers": ["pocket_tts_audio_tokenizer_encoder", "pocket_tts_audio_tokenizer_decoder", "llama4",
-                     "inkling_text", "qwen3_vl_moe_vision", "deepseek_v3", "nemotron3_diarization", "data2vec-audio",
-                     "d_fine", "gptj", "liquid_codec", "cvt"],
-    "diffusers": ["WanVACETransformer3DModel", "AutoencoderKLHunyuanImage"],
-    "timm": ["tinynext_s", "densenet264d", "inception_v3", "focalnet_base_lrf"],
+    "transformers": ["gemma3_text", "phi3", "qwen3_moe", "mixtral", "deepseek_v3", "llama4", "qwen2_audio",
+                     "modernbert", "t5", "whisper", "wav2vec2", "clip", "dinov2", "rt_detr"],
+    "diffusers": ["UNet2DConditionModel", "FluxTransformer2DModel", "WanTransformer3DModel"],
+    "timm": ["convnext_tiny", "efficientnet_b0", "swin_tiny_patch4_window7_224"],
 }
 
 
@@ -30,7 +25,7 @@ def compare(library: str, name: str, directory: Path) -> subprocess.CompletedPro
     if not Path(NEW_TORCH_PYTHON).exists():
         skip_or_fail(f"there is no {NEW_TORCH_PYTHON}: run ci/setup.sh --tests")
     return subprocess.run(
-        [NEW_TORCH_PYTHON, Path(__file__).with_name("drawn_architectures.py"), library, name, directory],
+        [NEW_TORCH_PYTHON, Path(__file__).with_name("popular_architectures.py"), library, name, directory],
         env={**os.environ, "PYTHONPATH": str(ROOT / "python")}, capture_output=True, text=True, timeout=900)
 
 
@@ -46,7 +41,7 @@ def test_the_gradients_are_pytorchs_and_the_file_gets_an_answer(library, name, t
 
 
 @pytest.mark.parametrize("name", ["JoyImageEditPlusTransformer3DModel", "CosmosControlNetModel"])
-def test_the_others_ask_for_inputs(name, tmp_path):
+def test_a_model_with_unusual_inputs_asks_for_them(name, tmp_path):
     done = compare("diffusers", name, tmp_path)
     assert done.returncode in (2, 3) and "Traceback" not in done.stderr
     assert "--inputs my_code:inputs" in done.stderr.splitlines()[-1]

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Records one architecture with default inputs, and prints the result next to PyTorch's own as JSON.
 
-Usage: drawn_architectures.py LIBRARY NAME DIRECTORY
+Usage: popular_architectures.py LIBRARY NAME DIRECTORY
 """
 
 import functools
@@ -21,29 +21,30 @@ SMALL = {
     "llama4": {"text_config": {**DECODER, "intermediate_size_mlp": 64}, "image_token_index": 299,
                "vision_config": {"num_hidden_layers": 2, "image_size": 56, "intermediate_size": 3072,
                                  "vision_output_dim": 64, "projector_input_dim": 64, "projector_output_dim": 64}},
-    "inkling_text": {**DECODER, "moe_intermediate_size": 32, "n_routed_experts": 8},
+    "gemma3_text": DECODER,
+    "phi3": {**DECODER, "pad_token_id": 0, "eos_token_id": 2},
+    "qwen3_moe": {**DECODER, "moe_intermediate_size": 32, "num_experts": 16},
+    "mixtral": DECODER,
     "deepseek_v3": {**DECODER, "moe_intermediate_size": 32, "n_routed_experts": 16, "q_lora_rank": 16,
                     "kv_lora_rank": 16},
-    "qwen3_vl_moe_vision": {"depth": 2, "hidden_size": 64, "deepstack_visual_indexes": [0]},
-    "nemotron3_diarization": {"audio_config": {"num_hidden_layers": 2}},
-    "data2vec-audio": {"num_hidden_layers": 2, "conv_dim": [16] * 7},
-    "pocket_tts_audio_tokenizer_encoder": {"num_filters": 4},
-    "pocket_tts_audio_tokenizer_decoder": {"num_filters": 4},
-    "gptj": {"n_layer": 2, "n_embd": 128, "n_head": 2, "n_positions": 32},
-    "WanVACETransformer3DModel": {"num_layers": 2, "vace_layers": [0], "num_attention_heads": 1, "ffn_dim": 32},
-    "AutoencoderKLHunyuanImage": {"block_out_channels": [64] * 6, "latent_channels": 4, "sample_size": 64},
+    "qwen2_audio": {"text_config": {**DECODER, "model_type": "qwen2"}, "audio_token_index": 299,
+                    "audio_config": {"encoder_layers": 1, "max_source_positions": 20}},
+    "modernbert": {"num_hidden_layers": 3},
+    "t5": {"num_layers": 1, "vocab_size": 300},
+    "whisper": {"max_source_positions": 20},
+    "wav2vec2": {"num_hidden_layers": 2, "conv_dim": [16] * 7},
+    "dinov2": {"num_hidden_layers": 2},
+    "UNet2DConditionModel": {"block_out_channels": [32] * 4, "layers_per_block": 1},
+    "FluxTransformer2DModel": {"num_layers": 1, "num_single_layers": 1, "num_attention_heads": 1},
+    "WanTransformer3DModel": {"num_layers": 2, "num_attention_heads": 1, "ffn_dim": 32},
 }
-SMALL_IMAGES = {"WanVACETransformer3DModel": 32, "d_fine": 160, "densenet264d": 64, "inception_v3": 96,
-                "focalnet_base_lrf": 64}
-# This class has no defaults.
-REQUIRED = {"AutoencoderKLHunyuanImage": {
-    "in_channels": 3, "out_channels": 3, "latent_channels": 64, "layers_per_block": 2, "sample_size": 384,
-    "block_out_channels": [128, 256, 512, 512, 1024, 1024], "spatial_compression_ratio": 32}}
+SMALL_IMAGES = {"UNet2DConditionModel": 128, "FluxTransformer2DModel": 64, "WanTransformer3DModel": 32, "rt_detr": 160,
+                "convnext_tiny": 64, "efficientnet_b0": 64}
 
 
 def write(library: str, name: str, directory: Path, changes: dict) -> str:
     key = {"transformers": "model_type", "diffusers": "_class_name", "timm": "architecture"}[library]
-    (directory / "config.json").write_text(json.dumps({key: name, **REQUIRED.get(name, {}), **changes}))
+    (directory / "config.json").write_text(json.dumps({key: name, **changes}))
     return str(directory)
 
 
@@ -60,7 +61,7 @@ def own_parameters(library: str, name: str, directory: str) -> dict:
         if library == "timm":
             model = package.create_model(name)
         elif library == "diffusers":
-            model = getattr(package, name)(**REQUIRED.get(name, {}))
+            model = getattr(package, name)()
         else:
             model = type(find_source(directory).job(Sizes()).build())(package.AutoConfig.from_pretrained(directory))
     return {key: list(parameter.shape) for key, parameter in model.named_parameters()}
