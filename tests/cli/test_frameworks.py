@@ -49,10 +49,10 @@ def test_a_sharded_job_is_compared_with_the_frameworks_default(ask, framework, d
     assert ("In plain PyTorch" in advice["said"]) == (framework == "lightning")
 
 
-def test_a_default_that_sums_many_ranks_in_bf16_is_replaced_or_named(ask):
+def test_a_default_that_sums_many_ranks_in_bf16_is_replaced(ask):
     job = f"{LLAMA} --nodes 16 --network-gbps 3200 --compressor none --framework"
-    assert ask(f"{job} accelerate")["advised"]["sharding"]["reduce_dtype"] == "fp32"
-    assert "no key for fp32" in ask(f"{job} trainer")["said"]
+    for framework in ("accelerate", "trainer"):
+        assert ask(f"{job} {framework}")["advised"]["sharding"]["reduce_dtype"] == "fp32"
 
 
 def test_a_stored_simulation_is_advised_again_for_any_framework(program, ask, tmp_path):

@@ -40,10 +40,13 @@ bool can_set_buckets(const DdpSetting& setting, const Training& training) {
   return caps.size() == 1 && caps[0] % kMebibyte == 0 && caps[0] != kDroppedCap;
 }
 
-bool can_set_switches(const Sharding& sharding, const FrameworkRules& rules) {
+bool can_set_switches(const Sharding& sharding, const Training& training) {
+  const FrameworkRules& rules = training.rules();
   if (rules.has_own_loop) return true;
   if (!sharding.reshard_after_backward) return false;
-  if (!rules.sets_reduce_dtype && sharding.reduce_dtype != sharding.param_dtype) return false;
+  if (!rules.sets_reduce_dtype && !training.gets_sharding_block &&
+      sharding.reduce_dtype != sharding.param_dtype)
+    return false;
   if (!rules.shards_with_accelerate) return sharding.gradient_sync == GradientSync::kAlways;
   return sharding.shard_ranks > 1 && sharding.gradient_sync != GradientSync::kAllReduceLast;
 }
@@ -121,7 +124,7 @@ Complexity complexity_of(const Setting& setting, const Training& training) {
 bool can_set(const Setting& setting, const Training& training) {
   if (const auto* ddp = std::get_if<DdpSetting>(&setting))
     return !changes_buckets(*ddp, training) || can_set_buckets(*ddp, training);
-  return can_set_switches(std::get<FsdpSetting>(setting).sharding, training.rules());
+  return can_set_switches(std::get<FsdpSetting>(setting).sharding, training);
 }
 
 bool is_default(const Setting& setting, const Training& training) {

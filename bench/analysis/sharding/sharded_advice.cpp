@@ -124,9 +124,8 @@ class ShardedWriter {
         notes_.push_back(fmt::format("The default is \"{}\".", switches_text(switches)));
     }
     if (sums_too_many(best)) {
-      notes_.push_back(fmt::format(
-          "Sums in bf16 over more than {} ranks are inexact{}.", kMaxBf16Ranks,
-          training_.rules().sets_reduce_dtype ? "" : ", but this framework has no key for fp32"));
+      notes_.push_back(
+          fmt::format("Sums in bf16 over more than {} ranks are inexact.", kMaxBf16Ranks));
     }
   }
 
@@ -153,15 +152,19 @@ class ShardedWriter {
 
 }  // namespace
 
-SettingAdvice sharded_advice(Question question, const PeakMemory& ddp, const Profile& profile,
-                             bool of_transformers, const MemoryConfig& memory) {
+SettingAdvice sharded_advice(Question question, const PeakMemory& ddp, const ShardedModel& model) {
   SettingAdvice advice = decide(std::move(question));
   const Question& asked = advice.question;
   ShardedWriter(advice).write(ddp);
   if (const auto advised = advice.choice.advised) {
-    advice.code = fsdp_code(profile, asked.candidates[*advised].sharding(), of_transformers,
-                            asked.training.framework(), memory);
-    if (memory.sharded_weights() != DType::kFloat32)
+    const Sharding& sharding = asked.candidates[*advised].sharding();
+    if (const std::string reason = why_no_sharding_block(model, sharding); !reason.empty()) {
+      advice.action.back() = '.';
+      advice.action += " There is no code to paste, because " + reason;
+    } else {
+      advice.code = fsdp_code(model, sharding, asked.training.framework());
+    }
+    if (model.memory.sharded_weights() != DType::kFloat32)
       advice.notes.emplace_back("The bf16 weights that you asked for are lossy.");
   }
   return advice;

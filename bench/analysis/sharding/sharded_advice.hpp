@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/analysis/advice/advice.hpp"
+#include "bench/analysis/sharding/sharding_block.hpp"
 #include "bench/config/memory_config.hpp"
 #include "bench/cost/profile.hpp"
 
@@ -10,9 +11,7 @@ namespace mergewise {
 
 /// The question needs a baseline, all its candidates need their peak, and choose() must advise a
 /// sharded one or none. In the latter case, the caller adds `action`. `ddp` is what DDP would need.
-/// The other arguments are those of fsdp_code().
 [[nodiscard]] SettingAdvice sharded_advice(Question question, const PeakMemory& ddp,
-                                           const Profile& profile, bool of_transformers,
-                                           const MemoryConfig& memory = {});
+                                           const ShardedModel& model);
 
 }  // namespace mergewise

@@ -74,7 +74,12 @@ Training training_of(const Simulation& simulation, const Scenario& scenario) {
   const FrameworkRules& rules = training.rules();
   training.current = current_setting(options, rules);
   training.current.checkpointing = profile.checkpointing;
-  if (!names_find_unused) training.current.find_unused = rules.finds_unused;
+  training.gets_sharding_block = true;
+  // Without that option, DDP would stop such a model in its second step.
+  const ModelTraits traits = scenario.workload->traits().value_or(ModelTraits{});
+  if (!names_find_unused)
+    training.current.find_unused =
+        rules.finds_unused || traits.unused_parameters || traits.layer_drop;
   if (!rules.takes_any_caps && training.current.caps.size() > 1) {
     throw InputError(
         fmt::format("--framework: {} takes a single cap, but your setting of `ddp` has a list: "

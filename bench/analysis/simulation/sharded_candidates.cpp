@@ -66,10 +66,7 @@ class ShardingSearch {
       for (auto mesh = memory_.rbegin(); mesh != memory_.rend(); ++mesh) {
         const Sharding plain{
             .param_dtype = param_dtype,
-            .reduce_dtype =
-                training_.rules().sets_reduce_dtype || dense.grad_dtype() == DType::kFloat32
-                    ? dense.grad_dtype()
-                    : param_dtype,
+            .reduce_dtype = dense.grad_dtype(),
             .shard_ranks = mesh->first,
             .replicas = scenario_.ranks / mesh->first,
             .checkpointing = !tried_.checkpointing && training_.current.checkpointing,
@@ -255,8 +252,9 @@ SettingAdvice advise_with_sharding(Question question, const Job& job,
       !workload.model && training.shards && all[0].sharding().param_dtype == DType::kFloat32;
   const auto advised = choose(all, question.baseline, training).advised;
   SettingAdvice advice = all[advised.value_or(0)].shards()
-                             ? sharded_advice(std::move(question), *ddp, workload.profile,
-                                              workload.is_of_transformers(), workload.memory)
+                             ? sharded_advice(std::move(question), *ddp,
+                                              {workload.profile, workload.is_of_transformers(),
+                                               workload.traits(), workload.memory})
                              : advise_on_ddp(std::move(question), workload);
   if (!small_gain.empty()) advice.notes.push_back(small_gain);
   if (gathers_fp32) {

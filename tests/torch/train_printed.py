@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One rank of test_printed_code.py. A scenario is a JSON file with a function's name and arguments."""
+
+import copy
+import functools
+import hashlib
+import json
+import os
+import sys
+from pathlib import Path
+
+import forked_ranks
+import lightning
+import torch
+import torch.distributed as dist
+import transformers
+from mergewise_export.shapes import record_shapes
+from tiny_families import FAMILIES, dit_with_lora, loss_from
+from torch.nn.parallel import DistributedDataParallel
+from torch.optim.optimizer import register_optimizer_step_post_hook
+from torch.utils.data import DataLoader, default_collate
+from train_advised import use_cpus, warm_up, whole  # noqa: F401
+
+BATCH, STEPS, CLIP = 2, 2, 0.01
+LOOP = """
+for batch in loader:
+    loss_of(model, batch).backward()
+    optimizer.step()
+    optimizer.zero_grad()"""
+# The code for DDP only sets it up. These are the rest of a user's script.
+DDP_SCRIPTS = {
+    "pytorch": LOOP,
+    "trainer": "\ntransformers.Trainer(model, args, train_dataset=dataset).train()",
+    "accelerate": "\nmodel, optimizer, loader = accelerator.prepare(model, optimizer, loader)" + LOOP,
+    "lightning": "\ntrainer.fit(Module(model), loader)"}
+
+
+def loss_of(model, batch):
+    return loss_from(model(**batch))
+
+
+def adam(model):
+    return torch.optim.AdamW(model.parameters(), lr=2e-5)
+
+
+class Module(lightning.LightningModule):
+    def __init__(self, model):
+        super().__init__()
+        self.model = model
+
+    def training_step(self, batch):
+        return loss_of(self.model, batch)
+
+    def configure_optimizers(self):
+        return adam(self)
+
+
+class Samples(torch.utils.data.Dataset):
+    """Remembers which samples the framework gave to this rank."""
+
+    def __init__(self, samples):
+        self.samples, self.given = samples, []
+
+    def __len__(self):
+        return len(self.samples)
+
+    def __getitem__(self, index):
+        return self.samples[index]
+
+    def __getitems__(self, indices):
+        self.given.append(default_collate([self[index] for index in indices]))
+        return [self[index] for index in indices]
+
+
+def record(family):
+    build, sample = FAMILIES[family]
+    if build is dit_with_lora:
+        build = functools.partial(build, in_place=False)
+    return record_shapes(build, lambda batch: default_collate([sample() for _ in range(batch)]), name=family, batch=1,
+                         loss=loss_from)
+
+
+def start(directory, **training_arguments):
+    forked_ranks.connect(300)
+    os.chdir(directory)
+    use_cpus()
+    kind = transformers.TrainingArguments
+    kind.__init__ = functools.partialmethod(kind.__init__, per_device_train_batch_size=BATCH, learning_rate=2e-5,
+                                            **training_arguments)
+    torch.manual_seed(dist.get_rank())
+
+
+def run(code, model, dataset, loader, **names):
+    """Returns the whole gradients of each step."""
+    steps = []
+
+    def note(*_):
+        steps.append({name: (one.grad.full_tensor() if hasattr(one.grad, "full_tensor") else one.grad).flatten().clone()
+                      for name, one in model.named_parameters() if one.grad is not None})
+
+    with register_optimizer_step_post_hook(note):
+        exec(code.replace('"cuda"', '"cpu"'),
+             {"model": model, "dataset": dataset, "loader": loader, "loss_of": loss_of, "__name__": __name__, **names})
+    return steps
+
+
+def run_under_autocast(code, model, dataset, loader):
+    model.forward = torch.autocast("cpu", torch.bfloat16)(model.forward)
+    return run(code, model, dataset, loader, optimizer=adam(model), transformers=transformers, Module=Module,
+               DistributedDataParallel=DistributedDataParallel)
+
+
+def gradient_error(found, expected):
+    """Returns the largest relative error of a tensor. One that is almost zero is measured against all of them."""
+    assert found.keys() == expected.keys()
+    floor = 0.05 * torch.cat(list(expected.values())).norm()
+    return max(((found[name] - one).norm() / max(one.norm(), floor)).item() for name, one in expected.items())
+
+
+def compare(family, framework, code, shards):
+    # Trainer would otherwise multiply the loss of some models by the ranks, with or without our code.
+    start(sys.argv[1], max_grad_norm=0, save_strategy="no", average_tokens_across_devices=False)
+    build, sample = FAMILIES[family]
+    model = build().train()
+    reference, before = copy.deepcopy(model), {name: one.double() for name, one in model.named_buffers()}
+    dataset = Samples([sample() for _ in range(BATCH * STEPS * (1 if framework == "pytorch" else 2))])
+    train = run if shards else run_under_autocast
+    found = train(code + ("" if shards else DDP_SCRIPTS[framework]), model, dataset, DataLoader(dataset, BATCH))
+    expected = run_under_autocast("model = DistributedDataParallel(model, find_unused_parameters=True)" + LOOP,
+                                  reference, None, dataset.given)
+    # A buffer's error is measured against its change, because statistics start with large values.
+    buffers = [((model.get_buffer(name).double() - one).norm() / ((one - before[name]).norm() + 1e-9)).item()
+               for name, one in reference.named_buffers()]
+    return {"gradients": [gradient_error(*pair) for pair in zip(found, expected, strict=True)],
+            "buffers": max(buffers, default=0)}
+
+
+def two_epochs(directory, framework, code, resumes):
+    """Adds clipping and checkpoints to the code as a user would. A resumed training runs only the second epoch."""
+    start(directory, max_grad_norm=CLIP, save_strategy="epoch", output_dir=".", num_train_epochs=2)
+    saver = lightning.pytorch.callbacks.ModelCheckpoint(".", "{epoch}", save_top_k=-1)
+    lightning.Trainer = functools.partial(lightning.Trainer, max_epochs=2, gradient_clip_val=CLIP, callbacks=saver)
+    build, sample = FAMILIES["time steps"]
+    dataset = [sample()] * (2 * 2 * BATCH)
+    if resumes:
+        torch.manual_seed(9)
+        code = code.replace("trainer.train()", "trainer.train('checkpoint-1')")
+        code = code.replace("(Sharded(), loader)", "(Sharded(), loader, ckpt_path='epoch=0.ckpt')")
+    if framework == "accelerate":
+        setup, _, loop = code.rpartition("\n\n")
+        clip = f"if accelerator.sync_gradients: accelerator.clip_grad_norm_(model.parameters(), {CLIP})"
+        loop = loop.replace("optimizer.step()", f"{clip}\n        optimizer.step()")
+        first = "accelerator.load_state('saved')" if resumes else f"{loop}\naccelerator.save_state('saved')"
+        code = f"{setup}\n{first}\n{loop}"
+    steps = run(code, model := build(), dataset, DataLoader(dataset, BATCH))
+    # Loading a checkpoint makes a step with zeros, to create the optimizer's state.
+    return {"norms": [norm / CLIP for step in steps if (norm := torch.cat(list(step.values())).norm().item())],
+            "weights": hashlib.sha256(whole(model).numpy().tobytes()).hexdigest()}
+
+
+if __name__ == "__main__":
+    request = json.loads(Path(sys.argv[2]).read_text())
+    forked_ranks.report(globals()[request.pop("function")](**request))
