@@ -17,6 +17,7 @@ SESSION, CALIBRATION, CLUSTER_CHECK, RESULT = (
 TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE = (
     f"bench/analysis/{name}" for name in ("torch_trace/reader", "torch_trace/steps", "framework_export", "diagnose"))
 ADVICE, TIMING, TERMINAL = "bench/analysis/advice", "bench/runtime/timing", "bench/measure/terminal"
+SIMULATION, SIMULATION_INPUTS = "bench/analysis/simulation", "bench/analysis/simulation/inputs"
 PLANNING = ["bench/core", "bench/config", "workloads", "bench/cost", "bench/plan", "bench/strategies"]
 REPLAYING = [DEVICE, NET, CONTROL, COLLECTIVE, "kernels", REPLAY]
 
@@ -51,12 +52,13 @@ ALLOWED = {
     ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
     "bench/analysis/describe": [*PLANNING, "bench/loaders"],
     "bench/analysis/sharding": [*PLANNING, "bench/stats", RESULT, ADVICE],
-    "bench/analysis/simulation": [*PLANNING, "workloads/models", "bench/stats", "bench/loaders", RESULT, ADVICE, "bench/analysis/sharding"],
+    SIMULATION: [*PLANNING, "workloads/models", "bench/stats", "bench/loaders", RESULT, ADVICE, "bench/analysis/sharding"],
+    SIMULATION_INPUTS: [*PLANNING, "workloads/models", "bench/loaders", RESULT, ADVICE, "bench/analysis/sharding", SIMULATION],
     "bench/analysis/papers": [*PLANNING, "bench/loaders"],
     FRAMEWORK_EXPORT: [*PLANNING, "bench/loaders"],
     "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     "bench/analysis/ranking": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
-    DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
+    DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE, SIMULATION, SIMULATION_INPUTS],
     "bench/analysis/torch_trace/fsdp": [
         *PLANNING, "bench/stats", TRACE_READER, TRACE_STEPS, ADVICE, "bench/analysis/sharding",
     ],
@@ -79,6 +81,7 @@ ALLOWED = {
     "bench/measure/layers": ["bench/core", "workloads", "kernels"],
     "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],
     "bench/cli/help": "*",
+    "bench/cli/options": "*",
     "bench/cli": "*",
     "bench/micro": "*",
     "bench/experiments": "*",

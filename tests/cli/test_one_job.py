@@ -86,7 +86,8 @@ def test_implausible_times_get_causes_and_no_code(ask, flags, step, words):
     advice = first(ask(f"{flags} --step-ms {step}"))
     assert (advice["outcome"], advice["advised"], advice["code"]) == ("undecided", None, "")
     assert ms(advice) == pytest.approx(step, rel=0.02)
-    assert [word for word in ["we expected", *words] if word not in " ".join([advice["headline"], *advice["notes"]])] == []
+    said = " ".join([advice["headline"], *advice["notes"]])
+    assert [word for word in ["we expected", *words] if word not in said] == []
 
 
 @pytest.mark.parametrize("seed", range(8))
