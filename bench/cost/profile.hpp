@@ -140,8 +140,7 @@ struct Profile {
   /// If there are none, the blocks follow from the tensors' names, and no weight is frozen.
   std::vector<ModelSegment> segments{};
   bool measured_on_cpu = false;  ///< Whether the layer times are known to be a CPU's.
-  /// What each nonempty bucket adds to its collective without slowing down compute. It does not
-  /// apply to FSDP2's schedule.
+  /// What each nonempty bucket adds to its collective. It does not apply to FSDP2's schedule.
   Nanoseconds bucket_latency_ns = 0;
   /// If these are positive, they limit what compute loses to a collective. The first counts a
   /// rank's message, and the second the whole buffer of a reduce-scatter or of an all-gather of

@@ -171,7 +171,7 @@ class TimeModel {
   /// Returns what compute loses if it overlaps with all of a bucket's transfer(), which takes
   /// `duration`.
   [[nodiscard]] Nanoseconds delay(std::size_t begin, std::size_t end, Nanoseconds duration) const {
-    const Nanoseconds lost = slowdown_ * std::max(duration - bucket_latency_, 0.0);
+    const Nanoseconds lost = slowdown_ * duration;
     return loss_per_byte_ > 0
                ? std::min(lost, loss_per_byte_ * static_cast<double>(bytes(begin, end)))
                : lost;
