@@ -3,9 +3,11 @@
 
 import json
 import random
+from pathlib import Path
 
 import pytest
 
+TINY = Path(__file__).resolve().parents[2] / "configs/models/tiny.yaml"
 BERT = "--model bert_base --batch 32 --gpu a100"
 TWO_NODES = f"{BERT} --nodes 2 --gpus-per-node 4"
 LLAMA = "--model llama_3_2_1b --sequence-length 1024 --gpu l40s --ranks 4"
@@ -99,6 +101,16 @@ def test_a_healthy_job_with_noisy_times_is_decided(ask, seed):
     step = compute + (case["predicted_ns"] - case["compute_alone_ns"]) / 1e6 * draw.uniform(0.9, 1.5)
     advice = first(ask(f"{hardware} --strategy ddp --compute-ms {compute} --step-ms {step}"))
     assert ms(advice) == pytest.approx(step, rel=0.02) and ms(advice, "advised") <= ms(advice)
+
+
+@pytest.mark.parametrize("flags", [
+    "--model gpt2 --batch 8 --gpu t4 --ranks 1 --framework trainer",
+    "--model gpt2 --cluster mg_wfbp_ethernet_10g --ranks 8 --option shard_ranks=2",
+    f"--model {TINY} --gpu h100 --nodes 2 --network-gbps 0.01 --strategy fsdp --accumulation 4",
+    f"{LLAMA} --option reshard_after_backward=false --accumulation 4 --framework lightning"])
+def test_an_unusual_sharded_job_gets_an_answer(ask, flags):
+    assert first(ask(flags))["headline"]
+    assert ms(first(ask(f"{flags} --step-ms 3000"))) == pytest.approx(3000, rel=0.02)
 
 
 def test_a_job_that_runs_in_less_memory_is_asked_about(ask):

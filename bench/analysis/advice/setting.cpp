@@ -48,7 +48,8 @@ bool can_set_switches(const Sharding& sharding, const Training& training) {
       sharding.reduce_dtype != sharding.param_dtype)
     return false;
   if (!rules.shards_with_accelerate) return sharding.gradient_sync == GradientSync::kAlways;
-  return sharding.shard_ranks > 1 && sharding.gradient_sync != GradientSync::kAllReduceLast;
+  return (sharding.shard_ranks > 1 || sharding.replicas == 1) &&
+         sharding.gradient_sync != GradientSync::kAllReduceLast;
 }
 
 std::string buckets_name(const DdpSetting& setting, const Training& training) {

@@ -158,7 +158,11 @@ SettingAdvice sharded_advice(Question question, const PeakMemory& ddp, const Sha
   ShardedWriter(advice).write(ddp);
   if (const auto advised = advice.choice.advised) {
     const Sharding& sharding = asked.candidates[*advised].sharding();
-    if (const std::string reason = why_no_sharding_block(model, sharding); !reason.empty()) {
+    const std::string reason =
+        can_set(asked.candidates[*advised].setting, asked.training)
+            ? why_no_sharding_block(model, sharding)
+            : fmt::format("{} has no key for these switches.", asked.training.rules().name);
+    if (!reason.empty()) {
       advice.action.back() = '.';
       advice.action += " There is no code to paste, because " + reason;
     } else {

@@ -41,11 +41,7 @@ FsdpSetting in_framework(FsdpSetting setting, const Training& training) {
   if (is_default(setting, {}))
     setting.sharding = default_sharding(setting.sharding.param_dtype, setting.grad_dtype, training);
   setting.sharding.checkpointing = checkpointing;
-  if (can_set(setting, training)) return setting;
-  throw InputError(
-      fmt::format("--framework: {} cannot set \"{}\", which is your setting of `fsdp`: see "
-                  "docs/frameworks.md for what it can set",
-                  training.rules().name, setting_name(setting, training)));
+  return setting;
 }
 
 bool exceeds_gpu_under_ddp(const Scenario& scenario) {

@@ -20,7 +20,7 @@ struct Job {
 [[nodiscard]] Training training_of(const Simulation& simulation, const Scenario& scenario);
 
 /// The present setting is FSDP if the user says so, or if DDP does not fit. The rates of the links
-/// have no part in that. Throws InputError if the framework cannot have the user's setting.
+/// have no part in that. Throws like training_of().
 [[nodiscard]] Job resolve_job(const Simulation& simulation, Scenario scenario);
 
 /// Predicts a step of any setting. Only for DDP does the timeline have spans.

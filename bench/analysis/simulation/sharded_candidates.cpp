@@ -240,7 +240,9 @@ SettingAdvice advise_with_sharding(Question question, const Job& job,
   if (!training.shards) {
     small_gain = add_rivals_of_ddp(question, sharded);
   } else {
-    std::erase_if(all, [](const Candidate& one) { return !one.fits; });
+    // With unknown activations, DDP may only seem to fit.
+    std::erase_if(
+        all, [&](const Candidate& one) { return !one.fits || (ddp->lower_bound && present.fits); });
     // A job that must change anyway stays with DDP unless FSDP gains much.
     if (!present.fits && !all.empty()) {
       small_gain = add_rivals_of_ddp(question, sharded);

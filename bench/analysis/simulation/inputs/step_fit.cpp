@@ -181,6 +181,9 @@ class StepFitter {
   }
 
   void fit_step(Nanoseconds step) {
+    // Published costs are those of an all-reduce alone, so FSDP starts from the line's rate.
+    if (job_.training.shards && given_.published())
+      network_ = at_rate(network_, link_, line_gbps_of(given_));
     // Without a given rate, the fitted one tells which transport is the usual one.
     const bool has_rate = given_.has_network || link_ == Link::kNode;
     if (!has_rate && !given_.transport)
