@@ -67,6 +67,17 @@ def dit_with_lora(in_place=True):
     return model
 
 
+def resnet():
+    """With ReLU and max pooling, the last bit of an activation would decide where its gradient goes."""
+    model = library("ResNetForImageClassification", embedding_size=64, hidden_sizes=[64], depths=[6],
+                    layer_type="basic", hidden_act="gelu", num_labels=100)()
+    model.resnet.embedder.pooler = nn.AvgPool2d(2)
+    for module in model.modules():
+        if isinstance(getattr(module, "activation", None), nn.ReLU):
+            module.activation = nn.GELU()
+    return model
+
+
 def convnext():
     import timm
 
@@ -109,8 +120,7 @@ FAMILIES = {
     "llava": (library("LlavaForConditionalGeneration", text_config=DECODER, vision_config=VISION,
                       image_token_index=WORDS - 1), chat),
     "vit": (library("ViTForImageClassification", **VISION), image),
-    "resnet": (library("ResNetForImageClassification", embedding_size=64, hidden_sizes=[64], depths=[6],
-                       layer_type="basic", hidden_act="gelu", num_labels=100), image),
+    "resnet": (resnet, image),
     "convnext": (convnext, lambda: {"x": torch.randn(3, 32, 32)}),
     "diffusers lora": (dit_with_lora, lambda: {
         "hidden_states": torch.randn(4, 4, 4), "encoder_hidden_states": torch.randn(4, 16),

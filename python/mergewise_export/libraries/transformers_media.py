@@ -33,7 +33,8 @@ class Medium:
 
 def _accepted(model: Any, inputs: Any) -> dict[str, Any]:
     names = inspect.signature(model.forward).parameters
-    return {name: torch.as_tensor(value) for name, value in inputs.items() if name in names}
+    tensors = {name: torch.as_tensor(value) for name, value in inputs.items() if name in names}
+    return {name: one.float() if one.is_floating_point() else one for name, one in tensors.items()}
 
 
 def _count_tokens(model: Any, method: str, inputs: dict[str, Any]) -> int:

@@ -77,8 +77,10 @@ def _flash_attention(recorder: Recorder, module: Any, query: Any, key: Any, valu
                      **options: Any) -> Any:
     recorder.assume("Attention takes the time of flash attention, since this model cannot use PyTorch's own.")
     layer = layers.attention(query, value, bool(getattr(module, "is_causal", False)), options.get("sliding_window"))
-    # Without flash attention, such a model saves its scores before and after the softmax.
-    layer.masked = 2 * math.prod(query.shape[:-1]) * key.shape[-2]
+    # Without flash attention, such a model saves its probabilities in fp32 and in 16 bits, and any capped scores.
+    # Those with sinks keep their softmax in 16 bits.
+    copies = (2 if hasattr(module, "sinks") else 3) + bool(options.get("softcap"))
+    layer.masked = copies * math.prod(query.shape[:-1]) * key.shape[-2]
     learned = [one for one in tensors_in([getattr(module, "sinks", None), *args, *options.values()])
                if one.requires_grad]
     batch, heads, positions, _ = query.shape

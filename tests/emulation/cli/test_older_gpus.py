@@ -31,12 +31,12 @@ def test_gemms_use_tf32_unless_the_user_says_otherwise(machine: Any, compute: di
     assert machine.result()["config"]["compute"]["precision"] == precision
 
 
-@pytest.mark.parametrize(("variables", "precision"), [({}, "TF32"), ({"NVIDIA_TF32_OVERRIDE": "0"}, "fp32")])
-def test_calibrate_chooses_the_precision_as_run_does(machine: Any, variables: dict[str, str], precision: str) -> None:
-    said = machine.call(machine.program, "calibrate", "--device", "cuda", "--ranks", 2, "--largest", 4,
-                        "--collectives", "all_reduce", "--variants", "isolated",
-                        "--file", ROOT / "configs/models/tiny.yaml", **variables)
-    assert said.count("the GEMMs run") == 1 and f"the GEMMs run in {precision}" in said
+def test_calibrate_has_the_precision_and_priority_of_cluster(machine: Any) -> None:
+    command = (machine.program, "calibrate", "--device", "cuda", "--ranks", 2, "--largest", 4, "--collectives",
+               "all_reduce", "--variants", "isolated", "--file", ROOT / "configs/models/tiny.yaml")
+    said = machine.call(*command)
+    assert "bf16" in said and said.count("--arithmetic chooses") == said.count("equal priority") == 1
+    assert "bf16" not in machine.call(*command, "--arithmetic", "tf32")
 
 
 def test_a_v100_multiplies_in_fp32_and_says_so_once(machine: Any, v100: dict[str, str]) -> None:

@@ -28,8 +28,10 @@ def test_mixed_precision_runs_cudnn_in_bf16_also_in_a_graph(machine: Any) -> Non
     said = machine.run(workloads=convnet(machine), compute=MIXED, graphs=True, ranks=[2], PTX_CALLS=".",
                        PTX_NCCL_VERSION="22809")
     assert "The layers ran in bf16, and 2 of 2 convolutions with cuDNN." in said
+    # The only GEMM is the load beside which the collectives are calibrated.
     assert {(gpu, name) for gpu, name in machine.calls(1) if name.startswith(("cudnnConv", "cublasGemm"))} == {
-        (1, f"cudnnConvolution{name} bf16 NHWC") for name in ("Forward", "BackwardData", "BackwardFilter")}
+        (1, "cublasGemmEx"),
+        *((1, f"cudnnConvolution{name} bf16 NHWC") for name in ("Forward", "BackwardData", "BackwardFilter"))}
     result = machine.result()
     assert result["config"]["compute"]["precision"] == "bf16"
     assert result["environment"]["gpu"]["libraries"].items() > {

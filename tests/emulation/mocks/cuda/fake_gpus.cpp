@@ -12,7 +12,8 @@
 namespace mergewise::fake_cuda {
 
 State& state() {
-  static State state;
+  // A thread that closes a communicator may outlive main().
+  static State& state = *new State;
   return state;
 }
 

@@ -54,7 +54,8 @@ struct State {
 };
 
 State& state() {
-  static State state;
+  // A thread that closes a communicator may outlive main().
+  static State& state = *new State;
   return state;
 }
 
