@@ -55,7 +55,7 @@ def test_no_combination_that_fits_beats_the_advice_and_its_figures_hold(simulate
                                          for values in itertools.product(*choices.values())])
     advice, least = advice_of(result), min(case["predicted_ns"] for case in result["cases"] if has_headroom(case))
     assert advice["baseline"]["label"] == "FSDP's default" and least <= advice["lossless"]["step_ns"] <= 1.01 * least
-    for row in advice["rows"][1:-1]:
+    for row in (row for row in advice["rows"][1:] if row["candidate"] is not None):
         promised = advice["candidates"][row["candidate"]]
         options = dict(promised["sharding"])
         options["sync"] = options.pop("gradient_sync")
@@ -161,8 +161,8 @@ def test_a_model_file_is_never_said_to_fit_and_its_names_stay_text(simulate, tmp
     assert advice["advised"] == advice["baseline"] and not any(one["fits"] for one in advice["candidates"])
     assert "activations are unknown" in result["text"] and not re.search(r"\bfits?\b", result["text"])
     assert all(("memory" in case) == ("exceeds_memory" in case["flags"]) for case in result["cases"])
-    lists = [ast.literal_eval(node) for node in ast.walk(ast.parse(advice["code"])) if isinstance(node, ast.List)]
-    assert lists == [blocks]
+    texts = [node.value for node in ast.walk(ast.parse(advice["code"])) if isinstance(node, ast.Constant)]
+    assert blocks[0].removesuffix("0") in texts and "range(16)" in advice["code"]
 
 
 def test_the_users_software_changes_the_memory_and_the_code(simulate):
@@ -171,12 +171,12 @@ def test_the_users_software_changes_the_memory_and_the_code(simulate):
         return result["cases"][0]["memory"], result["text"]
 
     usual, text = answer()
-    assert re.search("`--loss fp32`.*eager execution and fused Adam.*model.float", text)
+    assert re.search("`--loss fp32`.*eager execution and fused Adam.*data.float", text)
     lean, text = answer("--loss", "BF16", "--attention", "flash", "--weight-dtype", "bf16", "--gpu-memory", 40)
     assert (usual["logits_bytes"], lean["logits_bytes"]) == (12 * 8192 * 128256, 6 * 8192 * 128256)
     assert usual["activations_bytes"] - lean["activations_bytes"] == 32 * 8192 * 2 * (8192 + 2 * 24 * 128)
     assert lean["state_bytes"] == pytest.approx(6 * 8.03e9 / 8, rel=0.001) and lean["available_bytes"] == 40 * GIB
-    assert re.search(r"# The memory .* flash attention. model.bfloat16\(\).train\(\) # lossy", text)
+    assert re.search(r"# The memory .* flash attention. .*data.bfloat16\(\) # lossy", text)
 
 
 def test_bf16_gradients_mean_bf16_weights_only_under_ddp(simulate):

@@ -43,7 +43,7 @@ def test_ddp_is_built_once_and_has_the_predicted_buckets(tmp_path, framework, co
 
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 @pytest.mark.parametrize(("share", "flags"), [
-    (0.99, ["--compressor", "int8"]), nightly(0.99, ["--compressor", "none"]),
+    (0.99, ["--compressor", "int8"]), nightly(0.7, ["--compressor", "none"]),
     nightly(0.3, ["--compressor", "none"])], ids=["int8", "dense", "tight"])
 def test_fsdp_has_the_predicted_collectives(tmp_path, framework, share, flags):
     model = write_config(tmp_path, TIED)
@@ -70,9 +70,16 @@ def test_fsdp_finds_the_blocks_of_a_model_file(tmp_path, framework):
     assert all(found["steps"][1][kind]["calls"] == sent["calls"] for kind, sent in advised["collectives"].items())
 
 
+@pytest.mark.parametrize("framework", [*map(nightly, FRAMEWORKS[:-1]), "lightning"])
+def test_ddp_gets_its_checkpoints(tmp_path, framework):
+    advice = advice_for(tmp_path, write_config(tmp_path, TIED), 0.9, "--batch", 64, "--arithmetic", "fp32",
+                        "--compressor", "none", "--framework", framework)
+    assert advice["outcome"] == "ddp" and follow(tmp_path, advice, 2)[1]["checkpoints"]
+
+
 @pytest.mark.nightly
 def test_lightning_shards_in_fp16_with_a_loss_scale(tmp_path):
-    advice = advice_for(tmp_path, write_config(tmp_path, TIED), 0.99, "--accumulation", 2, "--arithmetic", "fp16",
+    advice = advice_for(tmp_path, write_config(tmp_path, TIED), 0.7, "--accumulation", 2, "--arithmetic", "fp16",
                         "--compressor", "none", "--framework", "lightning")
     advised, found = follow(tmp_path, advice, 4)
     assert "16-mixed" in advice["code"] and found["steps"][1] == advised["collectives"]

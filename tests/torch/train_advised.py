@@ -141,7 +141,8 @@ def train(directory, framework, code, shards):
     dist.barrier()
     end, logs = whole(model), [ddp._get_ddp_logging_data() for ddp in ddps]
     return {"weights": hashlib.sha256(end.numpy().tobytes()).hexdigest(), "moved": (end - start).abs().max().item(),
-            "steps": steps, "saved": any(Path().rglob("checkpoint*/*")),
+            "checkpoints": model.is_gradient_checkpointing, "steps": steps,
+            "saved": any(Path().rglob("checkpoint*/*")),
             "buckets": [(log.get("rebuilt_bucket_sizes") or log["bucket_sizes"]).count(",") + 1 for log in logs]}
 
 

@@ -44,7 +44,8 @@ std::string modules_expression(const std::vector<std::string>& names, const char
   return fmt::format("list(map({}.get_submodule, [{}\n]))", owner, join(lines, ""));
 }
 
-std::string blocks_code(const Profile& profile, bool of_transformers) {
+// With `searches`, `model` may be a module around the recorded one.
+std::string blocks_code(const Profile& profile, bool of_transformers, bool searches = false) {
   std::vector<std::string> names;
   for (const ModelSegment& segment : segments_of(profile)) names.push_back(segment.block);
   std::erase(names, "");
@@ -53,13 +54,16 @@ std::string blocks_code(const Profile& profile, bool of_transformers) {
     return "blocks = model." + names.at(0).substr(0, names.at(0).rfind('.')) + "\n";
   // get_peft_model() puts this before all names, but add_adapter() does not.
   constexpr std::string_view kPeft = "base_model.model.";
-  if (names.empty() ||
-      !std::ranges::all_of(names, [&](const auto& name) { return name.starts_with(kPeft); }))
+  const bool adapted =
+      std::ranges::all_of(names, [&](const auto& name) { return name.starts_with(kPeft); });
+  if (names.empty() || !(adapted || searches))
     return "blocks = " + modules_expression(names, "model") + "\n";
-  for (std::string& name : names) name.erase(0, kPeft.size());
-  return "base = model.get_base_model() if hasattr(model, \"get_base_model\") else model\nblocks "
-         "= " +
-         modules_expression(names, "base") + "\n";
+  for (std::string& name : names) name.erase(0, adapted ? kPeft.size() : 0);
+  return fmt::format(R"(base = next(one for one in model.modules()
+            if {} in dict(one.named_modules()))
+blocks = {}
+)",
+                     block_literal(names.back()), modules_expression(names, "base"));
 }
 
 std::string software_comments(const MemoryConfig& memory) {
@@ -75,12 +79,14 @@ std::string software_comments(const MemoryConfig& memory) {
 
 constexpr const char* kImportCheckpoint = "from torch.distributed._composable import checkpoint\n";
 
-std::string checkpoint_lines(bool of_transformers) {
+std::string checkpoint_lines(bool of_transformers, const char* owner = "model") {
   if (!of_transformers) return "for block in blocks:\n    checkpoint(block)\n";
-  return "if hasattr(model, \"activation_checkpointing_enable\"):\n"
-         "    model.activation_checkpointing_enable()\n"
-         "else:  # older releases of Transformers\n"
-         "    model.gradient_checkpointing_enable({\"use_reentrant\": False})\n";
+  return fmt::format(R"(if hasattr({0}, "activation_checkpointing_enable"):
+    {0}.activation_checkpointing_enable()
+else:  # older releases of Transformers
+    {0}.gradient_checkpointing_enable({{"use_reentrant": False}})
+)",
+                     owner);
 }
 
 // from_pretrained() gives a model in evaluation mode, which would turn checkpointing off.
@@ -209,9 +215,13 @@ fully_shard(model, mesh=mesh, mp_policy=policy)
   return code + compression_code(sharding);
 }
 
+// Under Lightning, `model` is the LightningModule that holds the network.
 std::string checkpointing_code(const Profile& profile, bool of_transformers) {
-  if (of_transformers) return "model.train().config.use_cache = False\n" + checkpoint_lines(true);
-  return kImportCheckpoint + blocks_code(profile, false) + checkpoint_lines(false);
+  if (!of_transformers)
+    return kImportCheckpoint + blocks_code(profile, false, true) + checkpoint_lines(false);
+  return R"(base = next(one for one in model.modules() if hasattr(one, "base_model_prefix"))
+base.train().config.use_cache = False
+)" + checkpoint_lines(true, "base");
 }
 
 std::string policy_code(const Sharding& sharding, bool casts_inputs) {

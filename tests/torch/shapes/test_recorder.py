@@ -16,7 +16,9 @@ def layer(document, name):
 @pytest.mark.parametrize("device", [None, "cpu"])
 def test_fake_and_real_tensors_give_the_stored_file(device):
     stored = json.loads((ROOT / "tests/golden/shapes/partly_frozen.json").read_text())
-    assert {**recorded("partly frozen", batch=2, device=device), "source": stored["source"]} == stored
+    found = {**recorded("partly frozen", batch=2, device=device), "source": stored["source"]}
+    # The stored file also stands for those of releases without traits.
+    assert found == stored | {"traits": {}}
 
 
 @pytest.mark.parametrize("name", ["partly frozen", "pairs", "tiny lora"])
