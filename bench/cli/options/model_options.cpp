@@ -96,7 +96,8 @@ void add_model_options(CLI::App& command, ModelOptions& arguments) {
 }
 
 std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
-  ModelFlags flags = arguments;
+  const ModelFlags& given = arguments;
+  ModelFlags flags = given;
   if (flags.accelerator.empty()) flags.arithmetic.clear();
   flags.grad_dtype.reset();
   if (arguments.model.empty() && arguments.file.empty()) {

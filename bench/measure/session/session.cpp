@@ -11,6 +11,7 @@
 #include "bench/measure/calibration/compression_error.hpp"
 #include "bench/measure/cluster_check/cpu_need.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
+#include "bench/measure/result/cpu_info.hpp"
 #include "bench/measure/result/environment.hpp"
 #include "bench/measure/result/resume.hpp"
 #include "bench/measure/result/untimed.hpp"
