@@ -97,12 +97,12 @@ def test_the_bundles_programs_run_and_find_the_libraries(bundle):
     assert (bundle / "lib/libneeded.so").exists()
 
 
-@pytest.mark.parametrize(("nccl", "left_out"), [("2.19.3", True), ("2.28.9", False)])
-def test_registered_buffers_are_left_out_before_nccl_2_28(bundle, nccl, left_out):
+@pytest.mark.parametrize("nccl", ["2.19.3", "2.28.9"])
+def test_registered_buffers_are_checked_with_any_nccl(bundle, nccl):
     write(bundle, "bin/mergewise", LISTS.replace("[]", f'["NCCL {nccl}"]') % "GPU 0: Fake, 1 GiB, GPU-1")
     done = check(bundle)
     assert done.returncode == 0 and "nccl registered" in done.stdout
-    assert ("needs NCCL 2.28 or later" in done.stdout) == left_out
+    assert "needs NCCL" not in done.stdout
 
 
 def test_a_step_that_fails_is_named_and_stops_no_other(bundle):

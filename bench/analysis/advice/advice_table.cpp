@@ -3,6 +3,7 @@
 
 #include "bench/core/quantity.hpp"
 #include "bench/core/table.hpp"
+#include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -146,7 +147,19 @@ AdviceTable advice_table(std::span<const Candidate> candidates, const TableConte
 std::string advice_table_text(const AdviceTable& table) {
   std::vector<std::vector<std::string>> rows;
   for (const AdviceRow& row : table.rows) rows.push_back(row.cells);
-  return format_table(table.header, rows);
+  // A narrow terminal would split a table with both throughput and memory. The share of
+  // communication also follows from the last row, so it gives way.
+  constexpr std::size_t kAllColumns = 7;
+  constexpr std::size_t kWideTerminal = 100;
+  constexpr std::ptrdiff_t kCommunication = 3;
+  std::vector<std::string> header = table.header;
+  if (header.size() == kAllColumns && output_columns() < kWideTerminal) {
+    header.erase(header.begin() + kCommunication);
+    for (auto& row : rows) {
+      if (row.size() == kAllColumns) row.erase(row.begin() + kCommunication);
+    }
+  }
+  return format_table(header, rows);
 }
 
 std::string step_text(Nanoseconds time, bool predicted) {

@@ -107,10 +107,8 @@ class ShardedWriter {
       return fmt::format("This keeps the {} (lossy) that you have:", join(lossy, " and "));
     if (baseline_.lossy()) return "This setting also makes the reduction lossless:";
     if (!baseline_.shards() && best.sharding().param_dtype != DType::kFloat32) {
-      return fmt::format(
-          "Unlike autocast, FSDP also keeps the residuals in {}, which changes the numerics "
-          "slightly:",
-          name_of(best.sharding().param_dtype));
+      return fmt::format("FSDP keeps the residuals in {} too, which changes the numerics slightly:",
+                         name_of(best.sharding().param_dtype));
     }
     return "These switches change the numerics only by the order of sums:";
   }
