@@ -94,12 +94,12 @@ def check_setting(program, flags):
     sentences = [advice[key] for key in ("title", "assumptions", "headline", "action", "code")] + advice["notes"]
     for said in sentences + ["".join(row["cells"]) for row in advice["rows"]]:
         assert words(said) in words(page)
-    # At 80 columns, a table with all seven leaves out the share of communication.
-    columns = [1, 2, 4, 5, 6] if len(advice["header"]) == 7 else range(1, len(advice["header"]))
-    for said in sentences + [row["cells"][column] for row in advice["rows"] for column in columns]:
+    for said in sentences + [cell for row in advice["rows"] for cell in row["cells"][1:]]:
         assert words(said) in words(text)
     answer = re.sub(r"\n\n(    .*\n+)+", "\n", text).partition("\nResult: ")[0]
-    assert len(answer.splitlines()) <= 30, text
+    # At 80 columns the names of FSDP's settings wrap, and the assumptions above them may then scroll out.
+    assumed = text[text.index(advice["assumptions"][:20]):].partition("\n\n")[0].count("\n") + 1
+    assert assumed <= 8 and len(answer.splitlines()) - assumed * (advice["outcome"] == "shard") <= 30, text
 
     lossless, advised = (advice["candidates"][advice[key]] for key in ("lossless", "advised"))
     read_back = flags_of_fsdp_code if advice["outcome"] == "shard" else flags_of_code

@@ -147,18 +147,13 @@ AdviceTable advice_table(std::span<const Candidate> candidates, const TableConte
 std::string advice_table_text(const AdviceTable& table) {
   std::vector<std::vector<std::string>> rows;
   for (const AdviceRow& row : table.rows) rows.push_back(row.cells);
-  // A narrow terminal would split a table with both throughput and memory. The share of
-  // communication also follows from the last row, so it gives way.
+  // A narrow terminal would split a table with both throughput and memory.
   constexpr std::size_t kAllColumns = 7;
   constexpr std::size_t kWideTerminal = 100;
-  constexpr std::ptrdiff_t kCommunication = 3;
+  constexpr std::size_t kCommunication = 3;
   std::vector<std::string> header = table.header;
-  if (header.size() == kAllColumns && output_columns() < kWideTerminal) {
-    header.erase(header.begin() + kCommunication);
-    for (auto& row : rows) {
-      if (row.size() == kAllColumns) row.erase(row.begin() + kCommunication);
-    }
-  }
+  if (header.size() == kAllColumns && output_columns() < kWideTerminal)
+    header[kCommunication] = "comm.";
   return format_table(header, rows);
 }
 
