@@ -129,7 +129,8 @@ def restore(norm, *_):
     for name, _ in norm.named_parameters(recurse=False):
         vars(norm).pop(name, None)
 
-for norm in model.modules():  # These norms and their statistics stay in fp32.
+# These norms and their statistics stay in fp32.
+for norm in model.modules():
     if {}:
         norm.float().register_forward_pre_hook(to_fp32)
         norm.register_forward_hook(restore, always_call=True)
@@ -188,13 +189,15 @@ std::string sharding_block(const ShardedModel& model, const Sharding& sharding) 
       preparation_code(model, sharding) + mesh_code(sharding) + policy_code(sharding, false);
   if (!autocast.empty()) code += fp32_norms_code(model.traits);
   code += fmt::format(R"(
-def to_gpu(unit):  # Only one unit at a time is whole, with rank 0's weights.
+# Only one unit at a time is whole on the GPU. It gets rank 0's weights.
+def to_gpu(unit):
     for tensor in (*unit.parameters(), *unit.buffers()):
         if isinstance(tensor, DTensor):
             continue
         tensor.data = tensor.data.to("cuda").contiguous()
         torch.distributed.broadcast(tensor.data, src=0)
-        if isinstance(tensor, torch.nn.Parameter) and tensor.is_floating_point():
+        is_weight = isinstance(tensor, torch.nn.Parameter)
+        if is_weight and tensor.is_floating_point():
             tensor.data = tensor.data.{}
 
 def uses(module):
