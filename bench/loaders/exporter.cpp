@@ -2,21 +2,17 @@
 #include "bench/loaders/exporter.hpp"
 
 #include "bench/config/node.hpp"
+#include "bench/core/child_process.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <csignal>
 #include <cstdlib>
 #include <cstring>
 #include <sstream>
-#include <thread>
 
 namespace mergewise {
 namespace {
@@ -78,55 +74,11 @@ std::string python_with_torch(const std::vector<std::filesystem::path>& director
   return "";
 }
 
-std::vector<char*> exporter_argv(std::vector<std::string>& words) {
-  std::vector<char*> argv;
-  for (std::string& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
-  return argv;
-}
-
 [[noreturn]] void reject_exporter(const std::string& program) {
   throw MissingPackage(program +
                        " cannot be started: install it next to PyTorch with `pip install "
                        "BUNDLE/*.whl` or `pip install CLONE`, and put it on PATH, or set "
                        "MERGEWISE_PYTHON to the Python that you train with");
-}
-
-pid_t spawn_exporter(std::vector<std::string> words, const std::filesystem::path& output,
-                     const std::filesystem::path& log) {
-  constexpr int kReplace = O_WRONLY | O_CREAT | O_TRUNC;
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, output.c_str(), kReplace, 0666);
-  posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, log.c_str(), kReplace, 0666);
-  pid_t child = -1;
-  const int error = posix_spawn(&child, words[0].c_str(), &actions, nullptr,
-                                exporter_argv(words).data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
-  if (error != 0) reject_exporter(fmt::format("{} ({})", words[0], std::strerror(error)));
-  return child;
-}
-
-// Returns why the exporter was killed, or "" if it ended by itself.
-std::string wait_for_exporter(pid_t child) {
-  const auto limit = std::chrono::steady_clock::now() + kExporterTimeout;
-  int status = 0;
-  while (::waitpid(child, &status, WNOHANG) == 0) {
-    if (std::chrono::steady_clock::now() > limit) {
-      ::kill(child, SIGKILL);
-      ::waitpid(child, &status, 0);
-      return fmt::format("after {} minutes", kExporterTimeout.count());
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  return WIFSIGNALED(status) ? fmt::format("by signal {}", WTERMSIG(status)) : "";
-}
-
-std::string last_line_of_file(const std::filesystem::path& file) {
-  std::string text = read_file(file, kDataLimits);
-  text.erase(text.find_last_not_of('\n') + 1);
-  return text.substr(text.rfind('\n') + 1);
 }
 
 }  // namespace
@@ -159,7 +111,7 @@ std::vector<std::string> exporter_command() {
 void exec_exporter(const std::vector<std::string>& arguments) {
   std::vector<std::string> words = exporter_command();
   words.insert(words.end(), arguments.begin(), arguments.end());
-  ::execvp(words[0].c_str(), exporter_argv(words).data());
+  ::execvp(words[0].c_str(), argv_of(words).data());
   reject_exporter(fmt::format("{} ({})", words[0], std::strerror(errno)));
 }
 
@@ -169,11 +121,17 @@ ExporterAnswer ask_exporter(const std::vector<std::string>& request,
   std::vector<std::string> words = exporter_command();
   words.emplace_back("__request");
   words.insert(words.end(), request.begin(), request.end());
-  const std::string output = fmt::format("{}.{}", log.string(), ::getpid());
-  const std::string killed = wait_for_exporter(spawn_exporter(words, output, log));
-  const std::string line = last_line_of_file(output);
-  ::unlink(output.c_str());
-  if (!killed.empty()) {
+  using Kind = ChildResult::Kind;
+  const ChildResult child = run_program_as_child(
+      words, {.deadline = now() + std::chrono::nanoseconds(kExporterTimeout).count(), .log = log});
+  if (child.kind == Kind::kNotStarted)
+    reject_exporter(fmt::format("{} ({})", words[0], std::strerror(child.code)));
+  const std::string line = join(last_lines(child.output, 1));
+  if (child.kind != Kind::kExited) {
+    std::string killed = fmt::format("by signal {}", child.code);
+    if (child.kind == Kind::kTimedOut)
+      killed = fmt::format("after {} minutes", kExporterTimeout.count());
+    if (child.kind == Kind::kTooMuchOutput) killed = "for too much output";
     throw BackendError(
         fmt::format("the exporter was stopped {}: see {}, or run `mergewise export --shapes` "
                     "yourself, and give its file to --model",
@@ -183,7 +141,7 @@ ExporterAnswer ask_exporter(const std::vector<std::string>& request,
     throw MissingPackage(
         fmt::format("{} gave no answer as the exporter ('{}'): install this version of Mergewise "
                     "there, or set MERGEWISE_PYTHON to the Python that you train with",
-                    words[0], excerpt(last_line_of_file(log), kLongestQuote)));
+                    words[0], excerpt(join(last_lines(child.errors, 1)), kLongestQuote)));
   }
   const Node root = parse_text(line, "the exporter's answer", kConfigLimits);
   if (const auto missing = root.find("missing")) throw MissingPackage(missing->text());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/distributed/launch/launcher.hpp"
 
+#include "bench/core/child_process.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/units.hpp"
 #include "bench/distributed/launch/rendezvous_directory.hpp"
@@ -83,13 +84,6 @@ std::vector<std::string> child_environment(int rank, int ranks, const LocalLaunc
   return environment;
 }
 
-std::vector<char*> pointers(std::vector<std::string>& words) {
-  std::vector<char*> result;
-  for (std::string& word : words) result.push_back(word.data());
-  result.push_back(nullptr);
-  return result;
-}
-
 // The child gets its own process group, so that Ctrl-C reaches it only once, forwarded by us.
 pid_t spawn(std::vector<std::string> arguments, std::vector<std::string> environment,
             const sigset_t& signal_mask) {
@@ -104,7 +98,7 @@ pid_t spawn(std::vector<std::string> arguments, std::vector<std::string> environ
     posix_spawn_file_actions_adddup2(&actions, fileno(standard_output()), STDOUT_FILENO);
   pid_t pid = -1;
   const int error = posix_spawn(&pid, "/proc/self/exe", &actions, &attributes,
-                                pointers(arguments).data(), pointers(environment).data());
+                                argv_of(arguments).data(), argv_of(environment).data());
   posix_spawn_file_actions_destroy(&actions);
   posix_spawnattr_destroy(&attributes);
   if (error != 0) {

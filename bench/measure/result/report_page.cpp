@@ -1,20 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/result/report_page.hpp"
 
+#include "bench/core/child_process.hpp"
 #include "bench/core/error.hpp"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <chrono>
-#include <csignal>
+#include <cstdio>
 #include <cstring>
 #include <string>
-#include <thread>
 
 namespace mergewise {
 namespace {
@@ -29,42 +25,11 @@ std::string find_report_command(const std::vector<std::filesystem::path>& direct
   return kReportCommand;
 }
 
-std::vector<char*> as_arguments(std::vector<std::string>& words) {
-  std::vector<char*> arguments;
-  for (std::string& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  return arguments;
-}
-
 std::string not_started(const std::string& command, int error) {
   return fmt::format(
       "{} cannot be started ({}): install it with `pip install BUNDLE/*.whl` or `pip "
       "install CLONE`, and put it on PATH",
       command, std::strerror(error));
-}
-
-// Its standard output is dropped, since ours may be JSON.
-pid_t start_report(std::vector<std::string> words) {
-  const std::vector<char*> arguments = as_arguments(words);
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-  pid_t child = -1;
-  const int error =
-      posix_spawnp(&child, arguments[0], &actions, nullptr, arguments.data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
-  if (error == 0) return child;
-  throw BackendError(not_started(words[0], error));
-}
-
-bool wait_for_success(pid_t child, const std::function<bool()>& stop) {
-  const auto limit = std::chrono::steady_clock::now() + std::chrono::minutes(10);
-  int status = 0;
-  while (::waitpid(child, &status, WNOHANG) == 0) {
-    if (stop() || std::chrono::steady_clock::now() > limit) ::kill(child, SIGKILL);
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
-  }
-  return status == 0;
 }
 
 }  // namespace
@@ -82,9 +47,14 @@ void make_report(const std::filesystem::path& result,
   const std::string command = find_report_command(directories);
   const auto input = std::filesystem::absolute(result);  // A leading '-' would be an option.
   const auto page = report_file(input);
-  if (wait_for_success(start_report({command, "html", input, "-o", page}), stop) &&
-      std::filesystem::exists(page))
-    return;
+  constexpr Stamp kTimeout = 600'000'000'000;
+  const ChildResult child =
+      run_program_as_child({command, "html", input, "-o", page}, {now() + kTimeout, stop});
+  if (child.kind == ChildResult::Kind::kNotStarted)
+    throw BackendError(not_started(command, child.code));
+  // Its standard output is dropped, since ours may be JSON.
+  std::fputs(child.errors.c_str(), stderr);
+  if (child.succeeded() && std::filesystem::exists(page)) return;
   throw BackendError(fmt::format("`{} html` failed or was stopped: try it by hand on {}", command,
                                  result.string()));
 }
@@ -92,7 +62,7 @@ void make_report(const std::filesystem::path& result,
 void exec_report_command(std::vector<std::string> arguments,
                          const std::vector<std::filesystem::path>& directories) {
   arguments.insert(arguments.begin(), find_report_command(directories));
-  ::execvp(arguments[0].c_str(), as_arguments(arguments).data());
+  ::execvp(arguments[0].c_str(), argv_of(arguments).data());
   throw UnsupportedError(not_started(arguments[0], errno));
 }
 

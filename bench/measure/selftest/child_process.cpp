@@ -3,18 +3,10 @@
 
 #include "bench/core/error.hpp"
 
-#include <fcntl.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include <cerrno>
-#include <chrono>
-#include <csignal>
 #include <cstdlib>
 #include <cstring>
-#include <fstream>
-#include <thread>
 
 namespace mergewise::selftest {
 namespace {
@@ -33,67 +25,24 @@ void forget_launcher() {
   }
 }
 
-[[noreturn]] void become(Command command, int log) {
-  setsid();
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
-  dup2(log, STDOUT_FILENO);
-  dup2(log, STDERR_FILENO);
+int become(Command command) {
+  dup2(STDERR_FILENO, STDOUT_FILENO);
   forget_launcher();
   for (const auto& [name, value] : command.variables) setenv(name.c_str(), value.c_str(), 1);
-  std::vector<char*> arguments;
-  for (std::string& word : command.words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  execvp(arguments.front(), arguments.data());
-  _exit(kNotStarted);
-}
-
-// Local ranks have their own process groups, but stay in the child's session. The child has not
-// been reaped yet, so no other session can have its number.
-void kill_session(pid_t child) {
-  kill(child, SIGKILL);
-  std::error_code ignored;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc", ignored)) {
-    const pid_t process = std::atoi(entry.path().filename().c_str());
-    if (process > 0 && getsid(process) == child) kill(process, SIGKILL);
-  }
-}
-
-Ending wait_for(pid_t child, Stamp deadline, const std::function<bool()>& stop_requested) {
-  while (!stop_requested()) {
-    siginfo_t info{};
-    waitid(P_PID, static_cast<id_t>(child), &info, WEXITED | WNOHANG | WNOWAIT);
-    if (info.si_pid != 0)
-      return {info.si_code == CLD_EXITED ? Ending::Kind::kExited : Ending::Kind::kCrashed,
-              info.si_status};
-    if (now() > deadline) return {Ending::Kind::kTimedOut};
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  return {Ending::Kind::kInterrupted};
+  execvp(command.words[0].c_str(), argv_of(command.words).data());
+  return kNotStarted;
 }
 
 }  // namespace
 
-Ending run_child(const Command& command, const std::filesystem::path& log, Stamp deadline,
-                 const std::function<bool()>& stop_requested) {
-  std::signal(SIGCHLD, SIG_DFL);  // If it were ignored, the child would leave no exit code.
-  const int output = open(log.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-  const pid_t child = output < 0 ? -1 : fork();
-  if (child == 0) become(command, output);
-  const int error = errno;
-  close(output);
-  if (child < 0)
+ChildResult run_child(const Command& command, const std::filesystem::path& log, Stamp deadline,
+                      const std::function<bool()>& stop_requested) {
+  ChildResult child =
+      run_in_fork([&] { return become(command); }, {deadline, stop_requested, "", log});
+  if (child.kind == ChildResult::Kind::kNotStarted)
     throw BackendError("cannot start a process with the log " + log.string() + ": " +
-                       std::strerror(error));
-  Ending ending = wait_for(child, deadline, stop_requested);
-  kill_session(child);
-  // A process that hangs in the driver cannot be killed, and must not be waited for.
-  waitpid(child, nullptr, WNOHANG);
-  std::ifstream file(log);
-  for (std::string line; std::getline(file, line);) {
-    if (!line.empty()) ending.lines.push_back(line);
-  }
-  return ending;
+                       std::strerror(child.code));
+  return child;
 }
 
 }  // namespace mergewise::selftest

@@ -3,6 +3,7 @@
 // step.
 #pragma once
 
+#include "bench/core/child_process.hpp"
 #include "bench/core/units.hpp"
 
 #include <filesystem>
@@ -18,20 +19,13 @@ struct Command {
   std::map<std::string, std::string> variables{};  ///< They override the inherited ones.
 };
 
-struct Ending {
-  enum class Kind { kExited, kCrashed, kTimedOut, kInterrupted };
-  Kind kind = Kind::kExited;
-  int code = 0;                      ///< the exit code or the signal
-  std::vector<std::string> lines{};  ///< of both outputs, without empty ones
-};
-
 /// The exit code of a command that cannot be started, as in a shell.
 inline constexpr int kNotStarted = 127;
 
-/// Runs the command without a launcher's variables, and writes its output to `log`. It waits until
-/// `deadline` or `stop_requested`, and then kills whatever the command has left running. It forks,
-/// so the process must have no other thread. Throws BackendError if it cannot.
-[[nodiscard]] Ending run_child(const Command& command, const std::filesystem::path& log,
-                               Stamp deadline, const std::function<bool()>& stop_requested);
+/// Runs the command without a launcher's variables, and writes both outputs to `log` and `errors`.
+/// It waits until `deadline` or `stop_requested`, and then kills whatever the command has left
+/// running. It forks, so the process must have no other thread. Throws BackendError if it cannot.
+[[nodiscard]] ChildResult run_child(const Command& command, const std::filesystem::path& log,
+                                    Stamp deadline, const std::function<bool()>& stop_requested);
 
 }  // namespace mergewise::selftest

@@ -120,24 +120,28 @@ void Steps::begin(const std::string& name, Stamp deadline) {
   deadline_ = deadline;
 }
 
-Ending Steps::start(Command command) const {
+ChildResult Steps::start(Command command) const {
   command.variables.insert(variables_.begin(), variables_.end());
   return run_child(command, out_ / (name_ + ".log"), deadline_, options_.stop_requested);
 }
 
-Outcome Steps::failure(const Ending& ending) const {
-  if (ending.kind == Ending::Kind::kInterrupted) return {Verdict::kFailed, "it was interrupted"};
-  if (ending.kind == Ending::Kind::kTimedOut) {
+Outcome Steps::failure(const ChildResult& ending) const {
+  if (ending.kind == ChildResult::Kind::kInterrupted)
+    return {Verdict::kFailed, "it was interrupted"};
+  if (ending.kind == ChildResult::Kind::kTimedOut) {
     return {Verdict::kFailed,
             fmt::format("it did not end within {}: it hangs, or needs a larger --budget",
                         human_time(static_cast<Nanoseconds>(deadline_ - begun_)))};
   }
-  const std::string last = ending.lines.empty() ? "" : ": " + ending.lines.back();
-  if (ending.kind == Ending::Kind::kCrashed) {
+  const std::vector<std::string> lines = last_lines(ending.errors, 1);
+  const std::string last = lines.empty() ? "" : ": " + lines.back();
+  if (ending.kind == ChildResult::Kind::kTooMuchOutput)
+    return {Verdict::kFailed, "it printed without end" + last};
+  if (ending.kind == ChildResult::Kind::kCrashed) {
     return {Verdict::kFailed, fmt::format("it crashed with signal {}{}", ending.code, last)};
   }
   constexpr std::string_view kError = "mergewise: ";
-  for (const std::string& line : ending.lines) {
+  for (const std::string& line : last_lines(ending.errors)) {
     if (line.starts_with(kError) && !line.starts_with("mergewise: note: "))
       return {Verdict::kFailed, line.substr(kError.size())};
   }
@@ -145,9 +149,9 @@ Outcome Steps::failure(const Ending& ending) const {
           fmt::format("it exited with {} and without a verdict{}", ending.code, last)};
 }
 
-Outcome Steps::reported(const Ending& ending) const {
-  const bool clean = ending.kind == Ending::Kind::kExited && ending.code == 0;
-  for (const std::string& line : ending.lines) {
+Outcome Steps::reported(const ChildResult& ending) const {
+  const bool clean = ending.kind == ChildResult::Kind::kExited && ending.code == 0;
+  for (const std::string& line : last_lines(ending.errors)) {
     if (line.starts_with(kFailedMark))
       return {Verdict::kFailed, line.substr(std::strlen(kFailedMark))};
     if (clean && line.starts_with(kPassedMark))
@@ -226,13 +230,13 @@ Outcome Steps::run_config(json config, bool overlap) const {
   write_file(file, config.dump());
   // The directory is new, so an earlier result cannot pass for this run's.
   const auto directory = scratch_.path() / name_;
-  const Ending ending =
+  const ChildResult ending =
       start({{program_file(), "run", file, "--out", directory, "--no-report"}, own_variables_});
   const json result = json::parse(std::ifstream(directory / "result.json"), nullptr, false);
   if (result.is_discarded()) return failure(ending);
   write_file(out_ / (name_ + ".json"), result.dump());
   Outcome outcome = judge_result(result, overlap);
-  if (ending.kind == Ending::Kind::kExited &&
+  if (ending.kind == ChildResult::Kind::kExited &&
       (ending.code == 0 || (result.at("complete") == true && outcome.verdict == Verdict::kFailed)))
     return outcome;
   return failure(ending);
@@ -305,8 +309,9 @@ Outcome Steps::pytorch() {
     command.variables["PYTHONPATH"] = appended_to("PYTHONPATH", packages);
   if (std::getenv("MERGEWISE_PROGRAM") == nullptr)
     command.variables["MERGEWISE_PROGRAM"] = program_file();
-  const Ending ending = start(command);
-  if (ending.kind != Ending::Kind::kExited || ending.code != kNotStarted) return reported(ending);
+  const ChildResult ending = start(command);
+  if (ending.kind != ChildResult::Kind::kExited || ending.code != kNotStarted)
+    return reported(ending);
   return {Verdict::kSkipped, "Python cannot be started: choose one with --python"};
 }
 

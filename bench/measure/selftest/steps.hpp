@@ -34,9 +34,9 @@ class Steps {
   Outcome pytorch();
 
  private:
-  [[nodiscard]] Ending start(Command command) const;
-  [[nodiscard]] Outcome failure(const Ending& ending) const;
-  [[nodiscard]] Outcome reported(const Ending& ending) const;
+  [[nodiscard]] ChildResult start(Command command) const;
+  [[nodiscard]] Outcome failure(const ChildResult& ending) const;
+  [[nodiscard]] Outcome reported(const ChildResult& ending) const;
   [[nodiscard]] Outcome in_child(const std::string& step) const;
   [[nodiscard]] Outcome run_config(nlohmann::json config, bool overlap) const;
   [[nodiscard]] Outcome sums(int ranks) const;
