@@ -101,10 +101,10 @@ def test_steps_without_numbers_are_matched_by_their_times(diagnose: Diagnose, tm
     assert (found["kind"], found["steps"], [rank["clock_offset_ns"] for rank in found["ranks"]]) == ("ddp", 7, 4 * [0])
 
 
-def test_a_step_of_another_name_needs_the_flag(diagnose: Diagnose, tmp_path: Path) -> None:
+def test_a_step_of_another_name_is_inferred_or_named(diagnose: Diagnose, tmp_path: Path) -> None:
     files = [export_of(training(), tmp_path / "run.sqlite", step="Runde {}")]
     totals = diagnose(files)
-    assert totals["steps"] == 0 and "--step, such as 'Runde 0'" in " ".join(totals["notes"])
+    assert totals["steps"] == 7 and "'Runde 0' is one, name it with --step" in " ".join(totals["notes"])
     assert totals["ranks"][2]["whole_file"]["busy_ns"] == pytest.approx(8 * (4 * 30e3 + 50 * 300e3), rel=1e-3)
     assert [diagnose(files, "--step", name)["steps"] for name in ("runde", "Runde 3", "Ru*")] == [8, 8, 8]
     assert "no NVTX range 'other'" in diagnose.refusal(files, "--step", "other")
@@ -137,6 +137,7 @@ def test_a_run_and_a_training_get_their_pages(diagnose: Diagnose, tmp_path: Path
         page = Path(done.stdout.partition("Report: ")[2].strip()).read_text()
         assert said in page and "<svg" in page and file.name in page and "<single>" not in page
     unmarked = export_of(training(), tmp_path / "unmarked.sqlite", step="other")
+    sql(unmarked, "UPDATE CUPTI_ACTIVITY_KIND_RUNTIME SET globalTid = (globalTid >> 24 << 24) + 1")
     diagnose.program.run(*diagnose.arguments([unmarked]), MERGEWISE_REPORT="on")
     assert ">121" in (tmp_path / "out/diagnosis.report.html").read_text().partition("Totals of the recording")[2]
 
@@ -223,3 +224,19 @@ def test_the_copies_of_a_real_data_loader_are_no_communication(diagnose: Diagnos
         "UPDATE NVTX_EVENTS SET text = 'iteration of ddp, rank 0' WHERE text GLOB 'step *'")
     busy = [diagnose([file])["cases"][0]["busy_ns"], 1e3 * overlap_query(file)[0][2]]
     assert busy == pytest.approx(2 * [swept(file, "1")[0] / 31], rel=1e-4)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("also", ["SELECT 1", "DELETE FROM ThreadNames",
+                                  "UPDATE StringIds SET value = 'own' WHERE value LIKE '%multi_tensor_apply%'"])
+def test_real_steps_are_found_without_their_ranges(diagnose: Diagnose, tmp_path: Path, also: str) -> None:
+    _, file = real_export("ddp_h100", tmp_path)
+    marked = diagnose([file])
+    sql(file, "DELETE FROM NVTX_EVENTS", also)
+    found = diagnose([file])
+    assert (found["steps"], len(found["buckets"])) == (30, 4)
+    assert found["step_ns"] == pytest.approx(marked["step_ns"], rel=0.005)
+    assert found["cost_ns"] == pytest.approx(marked["cost_ns"], rel=0.1)
+    _, layers = real_export("send_recv_2_gpus", tmp_path)
+    sql(layers, "DELETE FROM NVTX_EVENTS", also)
+    assert diagnose([layers])["steps"] == 0, "its layers repeat, but it has no training step"

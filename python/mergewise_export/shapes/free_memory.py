@@ -3,26 +3,11 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 from pathlib import Path
 from typing import Any
 
 from torch.utils._python_dispatch import TorchDispatchMode
-
-
-def free_bytes() -> int:
-    """Returns what the host and this process's control groups have left, or 0 if that is unknown."""
-    try:
-        free = 1024 * int(Path("/proc/meminfo").read_text().partition("MemAvailable:")[2].split()[0])
-        group = Path("/sys/fs/cgroup", Path("/proc/self/cgroup").read_text().rpartition("0::/")[2].strip())
-    except (OSError, IndexError):
-        return 0
-    for directory in (group, *group.parents):
-        with contextlib.suppress(OSError, ValueError):
-            limit, used = (int((directory / f"memory.{name}").read_text()) for name in ("max", "current"))
-            free = min(free, limit - used)
-    return free
 
 
 def _resident_bytes() -> int:

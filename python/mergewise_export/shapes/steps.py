@@ -19,11 +19,12 @@ from torch.nn.parameter import is_lazy
 from torch.utils._pytree import tree_map_only
 
 from mergewise_export import training
+from mergewise_export.available_memory import free_bytes
 from mergewise_export.containers import keywords, moved, parts_of
 from mergewise_export.errors import ExportError, PassError, UsageError, told_as
 from mergewise_export.shapes.failures import ON_REAL_TENSORS, NeedsRealTensorsError, explained
 from mergewise_export.shapes.fake import Fakes
-from mergewise_export.shapes.free_memory import MemoryLimit, free_bytes
+from mergewise_export.shapes.free_memory import MemoryLimit
 from mergewise_export.shapes.gpu_kernels import as_on_a_gpu, without_checkpointing
 from mergewise_export.shapes.layers import Layer
 from mergewise_export.shapes.recorder import Recorder, Seen, TooManyOperatorsError

@@ -3,6 +3,7 @@
 
 import argparse
 import json
+import resource
 import signal
 import subprocess
 import sys
@@ -10,15 +11,18 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from mergewise_export.available_memory import free_bytes
 from mergewise_export.command_line import fit_to_standard_error
 
 from mergewise_report.document import ResultError, read
 from mergewise_report.nsight import case_table, cases
 from mergewise_report.nsight.database import Export
-from mergewise_report.nsight.files import plain_export, profiles_in
+from mergewise_report.nsight.files import outdated_notes, plain_export, profiles_in
 from mergewise_report.nsight.ranks import training_in
 from mergewise_report.nsight.trace import write_traces
 from mergewise_report.outputs import write_atomically
+
+_BYTES_PER_EVENT = 1200  # Reading needs about half of this.
 
 
 def main(arguments: list[str]) -> int:
@@ -41,6 +45,19 @@ def main(arguments: list[str]) -> int:
         return 2
     except KeyboardInterrupt:
         return 130
+    except MemoryError:
+        pass  # The memory is free again only after this block.
+    print(fit_to_standard_error(f"mergewise: {options.files[0]}: does not fit into the memory that is left: give "
+                                "it more, or record fewer steps, as with `nsys profile --duration`"), file=sys.stderr)
+    return 2
+
+
+def _fit_into_memory(exports: list[Export]) -> list[str]:
+    limits = [resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_AS, resource.RLIMIT_DATA)]
+    room = min([free_bytes() or sys.maxsize, *(limit for limit in limits if limit != resource.RLIM_INFINITY)])
+    share = min(export.keep_first(room // _BYTES_PER_EVENT) for export in exports)
+    return [f"only the first {100 * share:.0f} % of the events are read, because {room / 2**30:.1f} GiB of memory do "
+            "not hold all"] * (share < 1)
 
 
 def _diagnose(options: argparse.Namespace, scratch: Path) -> int:
@@ -53,9 +70,14 @@ def _diagnose(options: argparse.Namespace, scratch: Path) -> int:
         if options.step or options.world_size or options.cluster or options.profile_out:
             raise ResultError(f"{files[0]} is a profile of `mergewise run` and not of a training: give it without "
                               "--step, --world-size, --cluster or --profile-out")
-        _write_cases(cases.diagnosis_of_run(of_run), options)
+        diagnosis = cases.diagnosis_of_run(of_run)
+        diagnosis["notes"] += outdated_notes(files)
+        _write_cases(diagnosis, options)
         return 0
-    write_traces(training_in(exports, options.step, options.world_size or None), scratch)
+    notes = outdated_notes(files) + _fit_into_memory(exports)
+    training = training_in(exports, options.step, options.world_size or None)
+    training.notes[:0] = notes
+    write_traces(training, scratch)
     given = {"out": options.out, "format": options.format, "cluster": options.cluster,
              "profile-out": options.profile_out, "framework": options.framework}
     words = [f"--{name}={value}" for name, value in given.items() if value] + ["--no-report"]

@@ -12,6 +12,8 @@ from typing import Any, NamedTuple
 from mergewise_report.document import ResultError
 
 KERNELS, COPIES, FILLS = (f"CUPTI_ACTIVITY_KIND_{kind}" for kind in ("KERNEL", "MEMCPY", "MEMSET"))
+_CALLS, _RANGES = "CUPTI_ACTIVITY_KIND_RUNTIME", "NVTX_EVENTS"
+_EVENTS = (KERNELS, COPIES, FILLS, _CALLS, _RANGES)
 _EXPECTED = "expected the file of `nsys export --type sqlite`"
 _BACKTRACE = 67  # A call of this class repeats another.
 _PEER_TO_PEER = 10
@@ -78,6 +80,7 @@ class Export:
 
     def __init__(self, file: Path, plain: Path) -> None:
         self.file = file
+        self._until: int | None = None
         self._uri = f"{plain.absolute().as_uri()}?mode=ro&immutable=1"
         self._check_header(plain)
         self._tables = {name for name, in self._query("SELECT name FROM sqlite_master WHERE type = 'table'")}
@@ -116,14 +119,33 @@ class Export:
         known = {row[1] for row in self._query(f"PRAGMA table_info({table})")}
         columns = [f"CAST([{name}] AS INTEGER)" for name in numbers.split()]
         columns += [f"[{name}]" if name in known else "NULL" for name in optional.split()]
+        if self._until is not None and table in _EVENTS:
+            where += f" AND end <= {self._until}"
         conditions = " AND ".join([where, *(f"[{name}] IS NOT NULL" for name in numbers.split())])
         return self._query(f"SELECT {'DISTINCT' * distinct} {', '.join(columns)} FROM {table} WHERE {conditions}")
+
+    def keep_first(self, most_events: int) -> float:
+        """Reads only the beginning from now on, if a process has more events. Returns the share that is kept."""
+        def count(until: int) -> int:
+            return sum(next(self._query(f"SELECT COUNT(*) FROM {table} WHERE end <= {until}"))[0]
+                       for table in self._tables.intersection(_EVENTS))
+
+        whole = count(2**62)
+        if whole <= most_events or not self.has(KERNELS):
+            return 1
+        most_events *= len(self.processes_with_kernels())
+        first, until = map(int, next(self._query(f"SELECT MIN(start), MAX(end) FROM {KERNELS}")))
+        kept = whole
+        while kept > most_events and until > first:
+            self._until = until = first + int((until - first) * 0.9 * most_events / kept)
+            kept = count(until)
+        return kept / whole
 
     def has(self, table: str) -> bool:
         return any(self._rows(table, "start"))
 
     def processes_with_range(self, pattern: re.Pattern[str]) -> list[int]:
-        rows = self._rows("NVTX_EVENTS", "globalTid", "text textId", distinct=True)
+        rows = self._rows(_RANGES, "globalTid", "text textId", distinct=True)
         return sorted({thread >> 24 for thread, text, key in rows if pattern.fullmatch(self._text(text, key))})
 
     def processes_with_kernels(self) -> list[int]:
@@ -143,7 +165,7 @@ class Export:
         """Returns the NVTX ranges by start, each before those that it contains."""
         # The end of the recording closes the ranges that are still open.
         cut_off, = next(self._rows("ANALYSIS_DETAILS", "duration"), (-1,))
-        rows = self._rows("NVTX_EVENTS", "start end globalTid", "text textId jsonText jsonTextId binaryData",
+        rows = self._rows(_RANGES, "start end globalTid", "text textId jsonText jsonTextId binaryData",
                           f"globalTid >> 24 = {process} AND end >= start AND end <> {cut_off}")
         found = []
         for start, end, thread, text, key, as_json, json_key, binary in rows:
@@ -153,7 +175,7 @@ class Export:
         return sorted(found, key=lambda one: (one.start, -one.end))
 
     def calls(self, process: int) -> Iterator[Call]:
-        rows = self._rows("CUPTI_ACTIVITY_KIND_RUNTIME", "start end globalTid correlationId", "nameId eventClass",
+        rows = self._rows(_CALLS, "start end globalTid correlationId", "nameId eventClass",
                           f"globalTid >> 24 = {process}")
         return (Call(start, end, thread, self._strings.get(key, ""), correlation)
                 for start, end, thread, correlation, key, kind in rows if kind != _BACKTRACE)

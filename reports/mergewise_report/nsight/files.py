@@ -34,6 +34,18 @@ def profiles_in(paths: list[Path]) -> list[Path]:
     return sorted(files.values(), key=lambda file: re.sub(r"\d+", lambda digits: digits[0].zfill(20), str(file)))
 
 
+def outdated_notes(files: list[Path]) -> list[str]:
+    """Names the exports that are older than the report beside them."""
+    notes = []
+    for file in files:
+        stem = re.sub(r"\.sqlite(\.gz|\.xz)?$", "", file.name, flags=re.IGNORECASE)
+        for report in (file.with_name(stem + suffix) for suffix in REPORTS):
+            if report.is_file() and file.stat().st_mtime < report.stat().st_mtime:
+                notes.append(f"{file} is older than {report.name}, so it may be of an earlier recording: export "
+                             f"that again, with `nsys export --type sqlite --force-overwrite=true {WITH_PAYLOADS}`")
+    return notes if len(notes) < 3 else [notes[0], f"{len(notes) - 1} more exports are older than their reports"]
+
+
 def _listed(directory: Path) -> list[Path]:
     for depth in range(_MAX_DEPTH + 1):
         entries = directory.glob("/".join(["[!.]*"] * (depth + 1)))

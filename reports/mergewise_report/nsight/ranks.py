@@ -11,6 +11,7 @@ from mergewise_report.nsight import steps
 from mergewise_report.nsight.collectives import COMMUNICATOR, Collective, collectives_of
 from mergewise_report.nsight.database import KERNELS, Call, Export, Range, RangeIndex, Work
 from mergewise_report.nsight.files import WITH_PAYLOADS
+from mergewise_report.nsight.inferred_steps import infer_steps
 
 _RANKS = "No. of ranks"
 _LAUNCHERS = (("RANK", "WORLD_SIZE"), ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"), ("PMI_RANK", "PMI_SIZE"),
@@ -27,6 +28,7 @@ class Rank:
     autograd_threads: set[int]
     steps: list[Range]
     possible_steps: list[str]
+    inferred_from: str  # It is "" if NVTX ranges mark the steps.
     step_numbers: list[int] = field(default_factory=list)
     number: int | None = None
 
@@ -78,11 +80,14 @@ def _ranks_of_process(export: Export, process: int, step: str) -> Iterator[Rank]
     marks = steps.named_steps(ranges, step) if step else possible.get(next(filter(steps.is_step, possible), ""), [])
     names = [steps.plain_name(members[0].name)[:60] for family, members in possible.items() if "::" not in family]
     created = [one.payload for one in ranges if one.payload and _RANKS in one.payload]
-    threads = export.threads_named("pt_autograd") or _second_threads(launched, marks)
+    named = export.threads_named("pt_autograd")
     work = [one for _, one in launched] or export.work(process)
     for device in {one.device for one in work if one.table == KERNELS}:
+        inferred = None if marks or step else infer_steps([one for one in launched if one[1].device == device], named)
+        own, evidence = inferred or (marks, "")
         yield Rank(export, process, device, {key: one for key, one in collectives.items() if key.device == device},
-                   [one for one in created if one.get("CUDA device", device) == device], threads, marks, names)
+                   [one for one in created if one.get("CUDA device", device) == device],
+                   named or _second_threads(launched, own), own, names, evidence)
 
 
 def _second_threads(launched: list[tuple[Call, Work]], marks: list[Range]) -> set[int]:
@@ -132,7 +137,10 @@ def _number_ranks(training: Training) -> None:
 
 def _number_steps(training: Training, step: str) -> None:
     first = training.ranks[0]
-    if lacking := next((rank for rank in training.ranks if not rank.steps), None):
+    # Steps that were found in different ways would not begin at the same point.
+    if lacking := next((rank for rank in training.ranks if not rank.steps), None) or (
+            len({rank.inferred_from for rank in training.ranks}) > 1
+            and next(rank for rank in training.ranks if rank.inferred_from)):
         examples = " or ".join(map(repr, lacking.possible_steps[:3]))
         remedy = (f"name the step's range with --step, such as {examples}" if examples
                   else 'put each step into `torch.cuda.nvtx.range("step")`')
@@ -142,7 +150,12 @@ def _number_steps(training: Training, step: str) -> None:
         for rank in training.ranks:
             rank.steps = []
         return
-    training.notes.append(f"the steps are the NVTX ranges like {steps.plain_name(first.steps[0].name)[:60]!r}")
+    if first.inferred_from:
+        training.notes.append(f"no NVTX range marks a step, so the steps were inferred from {first.inferred_from}")
+        if first.possible_steps:
+            training.notes[-1] += f": if a range such as {first.possible_steps[0]!r} is one, name it with --step"
+    else:
+        training.notes.append(f"the steps are the NVTX ranges like {steps.plain_name(first.steps[0].name)[:60]!r}")
     numbers = [steps.own_numbers(rank.steps) for rank in training.ranks]
     shifts = [0 if all(numbers) else _steps_after(first, rank) for rank in training.ranks]
     for rank, own, shift in zip(training.ranks, numbers, shifts, strict=True):

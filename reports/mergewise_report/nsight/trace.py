@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writes a rank's events as a trace of torch.profiler, which the binary diagnoses. It adds no event."""
+"""Writes a rank's events as a trace of torch.profiler, which the binary diagnoses. It adds only inferred steps."""
 
 import gzip
 import json
@@ -68,7 +68,7 @@ def _ranges(rank: Rank) -> Iterator[Event]:
     numbers = {step[:4]: number for step, number in zip(rank.steps, rank.step_numbers, strict=True)}
     # The shapes of emit_nvtx() have no types. An all-reduce of 16 bits may carry a cast, so it does not show them.
     in_fp32 = {one.type for one in rank.collectives.values()} - {"", "Int", "Long"} == {"Float"}
-    for one in rank.export.ranges(rank.process):
+    for one in chain(rank.export.ranges(rank.process), rank.steps if rank.inferred_from else ()):
         name, known = plain_name(one.name), {}
         if one[:4] in numbers:
             name = f"ProfilerStep#{numbers.pop(one[:4])}"

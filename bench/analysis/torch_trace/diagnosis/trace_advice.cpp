@@ -30,6 +30,10 @@ std::string what_to_check(const Explanation& why) {
   return "check its data loading, its share of the work, and other jobs on its host";
 }
 
+Nanoseconds kernel_slowdown(const RankTrace& rank) {
+  return std::max(rank.slowdown.value_or(0), 0.0);
+}
+
 /// Returns the traced setting, the better buckets if there are any, and the compressors.
 std::vector<Candidate> traced_candidates(const TracePrediction& prediction, Nanoseconds step,
                                          const Training& training) {
@@ -68,8 +72,14 @@ std::string TraceFindings::bucket_advice() const {
         amount(*prediction_.gain));
   }
   if (!matters(cost_)) {
-    return fmt::format("Buckets will not help: even free all-reduces would gain only {}.",
-                       amount(cost_));
+    const Nanoseconds all = cost_ + kernel_slowdown(rank_);
+    if (!matters(all))
+      return fmt::format("Buckets will not help: even free all-reduces would gain only {}.",
+                         amount(all));
+    return fmt::format(
+        "Buckets will not help, since the all-reduces are already hidden. Free ones would gain "
+        "about {}, which includes the slowdown of the kernels beside them.",
+        amount(all));
   }
   if (!prediction_.gain)
     return "No other buckets are proposed, because their gain cannot be predicted.";
@@ -153,7 +163,7 @@ std::string TraceFindings::advice_for(const TraceCause& cause) const {
     return "Split the batch into more micro-batches, or interleave the pipeline's stages. Twice as "
            "many micro-batches of half the size would about halve the bubble.";
   }
-  if (cause.id != "idle_device" || !often_idle(cause.ns)) return "";
+  if (cause.id != "idle_device" || run_.step_count() == 0 || !often_idle(cause.ns)) return "";
   // The idle time of a late rank is usually its lateness again.
   const auto late = std::ranges::find(diagnosis_.causes, "late_rank", &TraceCause::id);
   if (late != diagnosis_.causes.end() && &*late < &cause && late->why == cause.why &&
@@ -204,8 +214,9 @@ void TraceFindings::advise_on_compression() {
     }
     diagnosis_.advice.push_back(std::move(text));
   } else if (prediction_.bf16_bound && training.ranks <= kMaxBf16Ranks) {
-    diagnosis_.advice.push_back(fmt::format("Sending the gradients as bf16 would gain at most {}.",
-                                            amount(*prediction_.bf16_bound)));
+    diagnosis_.advice.push_back(
+        fmt::format("Sending the gradients as bf16 would gain at most {}.",
+                    amount(*prediction_.bf16_bound + kernel_slowdown(rank_) / 2)));
   }
 }
 
@@ -254,8 +265,9 @@ void TraceFindings::advise() {
         "Record all ranks. Without them, waiting for a late rank cannot be told from transfer, so "
         "no gain is predicted.");
     if (run_.step_count() > 0)
-      advice.back() += fmt::format(" Transfers cost at most {}, and may cost almost nothing.",
-                                   amount(std::min(cost_ + others, whole_)));
+      advice.back() +=
+          fmt::format(" Transfers cost at most {}, and may cost almost nothing.",
+                      amount(std::min(cost_ + others + kernel_slowdown(rank_), whole_)));
   }
   const bool other_caps = !prediction_.caps.empty() && run_.is_ddp() && !prediction_.blocking;
   if (other_caps) {
@@ -285,7 +297,7 @@ void TraceFindings::advise() {
   if (rank_.slowdown && matters(*rank_.slowdown)) {
     advice.push_back(fmt::format(
         "As a rough estimate, kernels that overlap with collectives are slower by {}. That is not "
-        "part of the cost.",
+        "part of the waiting above.",
         amount(*rank_.slowdown)));
   }
 }

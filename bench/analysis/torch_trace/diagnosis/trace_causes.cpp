@@ -290,6 +290,27 @@ void TraceFindings::find_causes() {
     add_late_rank();
     add_idle();
     if (run_.is_pipeline()) add_pipeline();
+  } else if (rank_.on_device) {
+    const auto idle_of = [](const RankTrace& rank) { return rank.whole.idle; };
+    const auto [least, most] = std::ranges::minmax_element(run_.ranks, {}, idle_of);
+    const WholeTrace& whole = most->whole;
+    if (matters(whole.idle)) {
+      diagnosis_.causes.push_back(
+          {"idle_device",
+           whole.idle,
+           fmt::format(
+               "The device{} is idle for {} of the {} from its first work to its last.{}",
+               run_.ranks.size() > 1 ? fmt::format(" of rank {}", most->rank.value_or(0)) : "",
+               milliseconds_text(whole.idle), milliseconds_text(whole.span),
+               matters(whole.idle - least->whole.idle)
+                   ? fmt::format(" That is {} more than on rank {}, whose collectives may be "
+                                 "waiting for it.",
+                                 milliseconds_text(whole.idle - least->whole.idle),
+                                 least->rank.value_or(0))
+                   : ""),
+           {},
+           whole.span});
+    }
   }
   add_collectives();
   if (run_.is_ddp()) add_buckets();

@@ -66,6 +66,7 @@ json traced_tail(const RankMetrics& rank) {
 json traced_whole_file(const WholeTrace& whole) {
   return {{"span_ns", whole_ns(whole.span)},
           {"compute_ns", whole_ns(whole.compute)},
+          {"idle_ns", whole_ns(whole.idle)},
           {"busy_ns", whole_ns(whole.busy)},
           {"exposed_ns", whole_ns(whole.exposed)},
           {"exposed_with_memsets_as_compute_ns", whole_ns(whole.exposed_with_memsets_as_compute)},

@@ -84,16 +84,14 @@ std::string trace_rank_table(const TraceDiagnosis& diagnosis) {
   std::vector<std::string> header{"rank", steps ? "step, ms" : "recording, ms",
                                   run.is_ddp() ? "buckets busy, ms" : "busy, ms", "exposed, ms"};
   if (run.is_ddp()) header.emplace_back("tail, ms");
-  if (steps) {
-    header.insert(header.end(), {"waits for ranks, ms",
-                                 run.ranks.front().on_device ? "device idle, ms" : "idle, ms"});
-  }
+  if (steps) header.emplace_back("waits for ranks, ms");
+  header.emplace_back(run.ranks.front().on_device ? "device idle, ms" : "idle, ms");
   TraceRows rows;
   for (const std::size_t index : shown_ranks(diagnosis.metrics)) {
     const RankTrace& rank = run.ranks[index];
     const RankMetrics& of = diagnosis.metrics.ranks[index];
     std::vector<Nanoseconds> times{of.step, of.other_busy, of.other_exposed};
-    if (!steps) times = {rank.whole.span, rank.whole.busy, rank.whole.exposed};
+    if (!steps) times = {rank.whole.span, rank.whole.busy, rank.whole.exposed, rank.whole.idle};
     if (run.is_ddp()) times = {of.step, of.busy, of.exposed, of.tail};
     if (steps) times.insert(times.end(), {of.late_wait, of.idle});
     rows.push_back({rank.rank ? std::to_string(*rank.rank) : "unknown"});

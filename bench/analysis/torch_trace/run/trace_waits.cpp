@@ -65,8 +65,8 @@ void add_rank_waits(const RankTrace& rank, Nanoseconds offset, Ranges early,
     for (const TracedCollective& other : step.others) {
       stalls.push_back(other.stall);
       others.emplace_back(other.start, other.end);
-      const bool blocks =
-          other.stall.first <= other.start + 1e3 && other.stall.second > other.start;
+      const bool blocks = !other.queued_in_graph && other.stall.first <= other.start + 1e3 &&
+                          other.stall.second > other.start;
       if (blocks || (rank.gloo && other.kind == GroupKind::kShards)) blocking.push_back(other.wire);
     }
     for (const TimeRange& range : difference(step.compute, step.uncovered))

@@ -100,4 +100,18 @@ Nanoseconds StallFinder::cost_before_last_bucket(const TracedStep& step,
   return lead + stalls.within(before, step.buckets.back().ready);
 }
 
+void StallFinder::place_in_graph(const RankCollective& collective, TracedCollective& traced) const {
+  constexpr Nanoseconds kLongestStart = 1e5;
+  const Nanoseconds launch = collective.launch->at;
+  const auto together = between(timeline_.main, launch, launch + 1,
+                                [](const DeviceWork* work) { return work->launch->at; });
+  const auto computes = [&](const DeviceWork* work) {
+    return work->kind != WorkKind::kCollective && work->correlation == collective.correlation;
+  };
+  if (std::ranges::none_of(together, computes)) return;
+  traced.ready = std::min(traced.ready, busy_until(timeline_.compute, traced.start, launch));
+  traced.queued_in_graph = collective.stream != together.front()->stream &&
+                           timeline_.compute.within(traced.end, traced.end + kLongestStart) == 0;
+}
+
 }  // namespace mergewise::detail

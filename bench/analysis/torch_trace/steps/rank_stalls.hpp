@@ -21,6 +21,10 @@ class StallFinder {
   [[nodiscard]] Nanoseconds cost_before_last_bucket(const TracedStep& step,
                                                     std::span<const DeviceWork* const> work) const;
 
+  /// A CUDA graph launches all of its kernels at once, so only the compute before a collective
+  /// shows when it was ready. Any other collective stays as it is.
+  void place_in_graph(const RankCollective& collective, TracedCollective& traced) const;
+
  private:
   [[nodiscard]] TimeRange stall_on_host(const TracedCollective& traced) const;
 

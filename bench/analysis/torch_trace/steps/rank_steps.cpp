@@ -196,6 +196,7 @@ void StepCutter::add_collectives(CutStep& cut) const {
       traced.start = std::clamp(traced.ready, traced.start, traced.end);
     }
     traced.ready = std::min(traced.ready, traced.start);
+    stalls_.place_in_graph(*one, traced);
     traced.stall = stalls_.stall_of(*one, traced);
     traced.wire = {traced.start, traced.end};
     traced.own_before = timeline_.compute.within(cut.step.start, traced.ready) +

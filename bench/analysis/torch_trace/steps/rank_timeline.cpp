@@ -146,6 +146,7 @@ WholeTrace whole_trace_of(const RankActivity& activity, const RankTimeline& time
   whole.start = all.front().first;
   whole.span = all.back().second - whole.start;
   whole.compute = timeline.compute.total();
+  whole.idle = timeline.occupied.free_within(whole.start, all.back().second);
   whole.busy = timeline.communication.total();
   const std::vector<TimeRange> exposed =
       difference(timeline.communication.stretches(), timeline.compute.stretches());

@@ -52,6 +52,8 @@ struct TracedCollective {
   GroupKind kind = GroupKind::kOther;
   /// The trace does not list its ranks, and they need not be all.
   bool unknown_peers = false;
+  /// It is part of a CUDA graph, and compute does not resume at its end but waits for a later one.
+  bool queued_in_graph = false;
 
   [[nodiscard]] bool is_message() const {
     return name.starts_with("send") || name.starts_with("recv");
@@ -113,6 +115,7 @@ struct WholeTrace {
   Nanoseconds start = 0;  ///< of the first work
   Nanoseconds span = 0;
   Nanoseconds compute = 0;
+  Nanoseconds idle = 0;  ///< neither compute nor a collective runs
   Nanoseconds busy = 0;
   Nanoseconds exposed = 0;
   Nanoseconds exposed_with_memsets_as_compute =
