@@ -316,6 +316,13 @@ class LayerReader {
 }  // namespace
 
 void read_layers(const Node& list, Model& model) {
+  // A mixture with 60 blocks of 384 experts, at five layers each, has about 115,000.
+  constexpr std::size_t kMaxRecordedLayers = 150'000;
+  if (model.recorded && list.as_list().size() > kMaxRecordedLayers) {
+    list.fail(fmt::format(
+        "the model has {} layers, expected at most {}: record it with fewer blocks or time steps",
+        list.as_list().size(), kMaxRecordedLayers));
+  }
   LayerReader reader(model);
   for (const Node& node : list.as_list()) {
     reader.read(node);

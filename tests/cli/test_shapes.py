@@ -102,3 +102,8 @@ def test_cpu_ranks_replay_its_gemms(program, make_config):
     assert [(one["status"], one["verified"]) for one in found["cases"]] == [("ok", True)]
     assert found["config"]["workloads"] == [{"model": str(FILE), "batch": 8}]
     assert all(profile["measured_on_cpu"] for profile in found["profiles"].values())
+
+
+def test_too_many_layers_are_refused(program):
+    done = program.run("describe", changed(layers=[{"name": "x"}] * 200_000))
+    assert done.returncode == 2 and "200000 layers, expected at most 150000" in done.stderr
