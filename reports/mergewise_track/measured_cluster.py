@@ -3,8 +3,7 @@
 
 from collections import defaultdict
 from dataclasses import dataclass, field
-from itertools import accumulate
-from statistics import median, median_high
+from statistics import median, median_high, median_low
 from typing import NamedTuple
 
 from mergewise_track.errors import BadInput
@@ -164,6 +163,25 @@ def _rate(times: dict[int, float]) -> float:
     return max(rates)
 
 
+def _monotone_medians(times: list[float]) -> list[float]:
+    """Returns a curve that never falls, with the least absolute error: rows that fall are pooled to their median."""
+    blocks: list[tuple[float, list[float]]] = []
+    for time in times:
+        level, rows = time, [time]
+        while blocks and blocks[-1][0] > level:
+            rows = blocks.pop()[1] + rows
+            # Of two rows the slower is the likelier outlier, unless the faster also undercuts the rows before.
+            level = median_high(rows) if blocks and median_low(rows) < blocks[-1][0] else median_low(rows)
+        blocks.append((level, rows))
+    return [level for level, rows in blocks for _ in rows]
+
+
+def _without_dips(times: dict[int, float]) -> dict[int, float]:
+    sizes = sorted(times)
+    fitted = _monotone_medians([times[size] for size in sizes])
+    return {size: times[size] for size, level in zip(sizes, fitted, strict=True) if 1.25 * times[size] >= level}
+
+
 def _curve(collective: str, ranks: int, runs: list[Found], notes: list[str]) -> Curve:
     by_size: dict[int, list[tuple[float, str]]] = defaultdict(list)
     for found in runs:
@@ -171,11 +189,16 @@ def _curve(collective: str, ranks: int, runs: list[Found], notes: list[str]) -> 
             by_size[size].append((ns, found.place))
     sizes = sorted(by_size)
     medians = [median(ns for ns, _ in by_size[size]) for size in sizes]
-    # A cost must not fall with the size. Raising later points instead would spread one slow row over the whole curve.
-    times = [*accumulate(reversed(medians), min)][::-1]
+    times = _monotone_medians(medians)
     # A run that ends at a much smaller size has not reached the link's rate.
-    rate = median_high(_rate(own) for own in map(_times, runs) if max(own) >= sizes[-1] / 8)
+    rate = median_high(_rate(_without_dips(own)) for own in map(_times, runs) if max(own) >= sizes[-1] / 8)
+    dips = [at for at, given in enumerate(medians) if 1.25 * given < times[at]]
+    for at in dips:
+        times[at] = min([times[at - 1] + (sizes[at] - sizes[at - 1]) / rate, *times[at + 1:]])
     curve = Curve(collective, ranks, len(runs), dict(zip(sizes, times, strict=True)), rate)
+    if dips:
+        notes.append(f"{curve} is faster at {', '.join(size_text(sizes[at]) for at in dips)} than at smaller sizes, "
+                     "from which its time is estimated instead")
     if spikes := [size for size, given, kept in zip(sizes, medians, times, strict=True) if given > 1.25 * kept]:
         notes.append(f"{curve} takes longer at {', '.join(map(size_text, spikes))} than at a larger size, whose time "
                      "is used instead")

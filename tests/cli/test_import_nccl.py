@@ -194,3 +194,13 @@ def test_the_manual_compares_the_formulas_with_the_measurements(simulate):
                   min(line["a_ns"] + line["b_ns_per_byte"] * size for line in cost.get("lines", [cost])) / ns
                   for size, ns in points.items()}
         assert cells.split(" | ") == [f"{ratios[mib]:.2f}" if mib in ratios else "-" for mib in (1, 32, 1024)]
+
+
+@pytest.mark.parametrize("fast", [2**16, 2**22, 2**26])
+def test_a_fast_row_changes_neither_the_other_sizes_nor_the_rate(imported, fast):
+    text = log(sizes=[2**power for power in range(10, 27, 2)])
+    _, clean, _ = imported([text])
+    _, out, err = imported([text.replace(f"{time_of(fast):.2f}", "5.00")])
+    assert "is faster at" in err
+    assert points_of(out)["all_reduce", 4] == pytest.approx(points_of(clean)["all_reduce", 4], rel=1e-3)
+    assert re.findall(r"gbps: \d+", out) == re.findall(r"gbps: \d+", clean)
