@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that the pickles and checkpoints that the releases 7c0bb17, 9577c54 and 900433b wrote still load.
+"""Checks that the pickles and checkpoints that the releases 7c0bb17, 9577c54, 900433b and b025aeb5 wrote still load.
 
 A pickle names the module, the class and the attributes of each object, so a rename can break it.
 """
@@ -15,7 +15,7 @@ def loaded(release):
     return scenarios_of("saved_objects.py")("load", ROOT / "tests/golden" / release)
 
 
-@pytest.fixture(params=["7c0bb17", "9577c54", "900433b"])
+@pytest.fixture(params=["7c0bb17", "9577c54", "900433b", "b025aeb5"])
 def ranks(request):
     return loaded(request.param)
 
@@ -48,7 +48,7 @@ def test_a_saved_tuning_resumes_without_a_search(ranks, search):
 
 
 @pytest.mark.parametrize("name", ["int8", "int4", "fixed_int8", "fixed_int4", "fixed_topk", "tuned_int8", "hsdp_int8"])
-@pytest.mark.parametrize("release", ["9577c54", "900433b"])
+@pytest.mark.parametrize("release", ["9577c54", "900433b", "b025aeb5"])
 def test_a_checkpoint_resumes_with_its_counters(release, name):
     saved = json.loads((ROOT / "tests/golden" / release / "counters.json").read_text())
     steps, lossy_steps, bytes_sent = saved[name]
