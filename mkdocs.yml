@@ -51,6 +51,7 @@ nav:
       - advice.md
       - clusters.md
       - report.md
+      - experiments.md
       - tracking.md
       - pytorch.md
       - pytorch-limits.md

@@ -67,7 +67,7 @@ ALLOWED = {
         "bench/analysis/sharding", "bench/analysis/torch_trace/fsdp", "bench/analysis/torch_trace/run",
     ],
     LAUNCH: [*PLANNING, NET, CONTROL, "bench/loaders", RESULT],
-    BACKEND: ["bench/core", "bench/config", "workloads", *REPLAYING, "bench/loaders", RESULT],
+    BACKEND: ["bench/core", "bench/config", "bench/plan", "workloads", *REPLAYING, "bench/loaders", RESULT],
     CLUSTER_CHECK: ["bench/core", "bench/stats", *REPLAYING, RESULT, BACKEND],
     CALIBRATION: [
         "bench/core", "bench/stats", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, BACKEND,
@@ -78,6 +78,7 @@ ALLOWED = {
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
         ADVICE, "bench/analysis/ranking", TIMING, TERMINAL,
     ],
+    "bench/measure/repeat": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/layers": ["bench/core", "workloads", "kernels"],
     "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],
     "bench/cli/help": "*",

@@ -37,7 +37,7 @@ mergewise_merge_libraries(files -Og simulation loaders result torch_trace_reader
 mergewise_merge_libraries(analysis -Og advice sharding papers framework_export recommend diagnose torch_trace_run
                           torch_trace_fsdp torch_trace_diagnosis)
 mergewise_merge_libraries(sessions -Og launch backend cluster_check ranking terminal session selftest layers)
-mergewise_merge_libraries(commands -Og describe cli)
+mergewise_merge_libraries(commands -Og describe repeat cli)
 
 # clang's precompiled headers would tie the compiler cache to one checkout.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

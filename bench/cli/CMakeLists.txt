@@ -32,7 +32,7 @@ mergewise_library(cli
     selftest_command.cpp
     simulate_command.cpp
     version_command.cpp
-  DEPENDS mergewise::advice mergewise::describe mergewise::layers mergewise::selftest
+  DEPENDS mergewise::advice mergewise::describe mergewise::layers mergewise::repeat mergewise::selftest
           mergewise::framework_export mergewise::launch mergewise::papers mergewise::session mergewise::simulation
           mergewise::recommend mergewise::diagnose mergewise::torch_trace_diagnosis mergewise::torch_trace_reader
   PRIVATE fmt::fmt CLI11::CLI11)

@@ -145,7 +145,9 @@ std::vector<std::string> without_thousands_separators(std::vector<std::string> w
   for (std::size_t i = 1; i < words.size(); ++i) {
     std::string& word = words[i];
     const std::string flag = word.starts_with("--") ? word.substr(0, word.find('=')) : words[i - 1];
-    if (flag != "--ranks" && flag != "--nodes" && flag != "--network-gbps") continue;
+    if (flag != "--ranks" && flag != "--nodes" && flag != "--network-gbps" &&
+        flag != "--network-latency-us")
+      continue;
     for (auto at = word.find(",0", 1); at != std::string::npos; at = word.find(",0", at + 1)) {
       constexpr const char* kDigits = "0123456789";
       if (std::min(word.find_first_not_of(kDigits, at + 1), word.size()) != at + 4) continue;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise plan` buckets a model's gradients with one strategy, and predicts the iteration time
 // without measuring anything.
+#include "bench/analysis/framework_export/ddp_reducer.hpp"
 #include "bench/analysis/framework_export/export_ddp.hpp"
 #include "bench/analysis/framework_export/export_horovod.hpp"
 #include "bench/analysis/framework_export/export_size.hpp"
@@ -12,6 +13,7 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/query_options.hpp"
+#include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/cli/plan_document.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
@@ -29,6 +31,7 @@
 #include "bench/measure/result/result.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/fsdp.hpp"
+#include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <CLI/CLI.hpp>
@@ -51,6 +54,7 @@ struct PlanArguments {
   std::string format = "table";
   std::string output;
   std::string export_for;
+  StrategyCommandOptions own;
   bool explain = false;
   bool find_unused = false;
 };
@@ -102,7 +106,7 @@ void print(const PlanArguments& arguments, const Options& given, const PlannedCa
            const TimeModel& model, const Profile& profile, const nlohmann::json& exported) {
   nlohmann::json document = plan_document(planned, profile);
   Decisions decisions;
-  if (arguments.explain && !planned.options.contains("file")) {
+  if (arguments.explain && arguments.own.commands.empty() && !planned.options.contains("file")) {
     decisions = make_strategy(arguments.strategy)->explain(model, given).second;
     document["decisions"] = explanation_json(decisions, profile);
   }
@@ -165,6 +169,16 @@ void print_ddp_plan(const PlanArguments& arguments, const Profile& profile,
 PlanArguments with_strategy(PlanArguments arguments) {
   check_file_or_query("--profile", arguments.profile, arguments.query);
   const std::string& framework = arguments.export_for;
+  if (const auto commands = arguments.own.parsed(); !commands.empty()) {
+    if (commands.size() > 1 || !arguments.options.empty() || exports_a_size(framework) ||
+        (!arguments.strategy.empty() && arguments.strategy != commands[0].name)) {
+      throw InputError(
+          "--strategy-command makes the one plan: give it once, and without --strategy, --option, "
+          "or --export megatron or deepspeed");
+    }
+    arguments.strategy = "single";  // It stands in while the profile is made.
+    return arguments;
+  }
   if (!exports_a_size(framework)) {
     if (arguments.strategy.empty() && parse_strategy_options(arguments.options).contains("caps")) {
       arguments.strategy = kDdpBaseline;
@@ -189,7 +203,7 @@ PlanArguments with_strategy(PlanArguments arguments) {
 Profile simulated_profile(const PlanArguments& arguments, const Options& options) {
   const SimulationQuery& query = arguments.query;
   if (query.models.size() > 1 || query.clusters.size() > 1 || query.ranks.size() > 1 ||
-      query.nodes.size() > 1 || query.network_gbps.size() > 1) {
+      query.nodes.size() > 1 || query.network_gbps.size() > 1 || query.latencies_us.size() > 1) {
     throw InputError(
         "a plan is made for one model, cluster and number of ranks: give one of each, or compare "
         "several with `mergewise simulate`");
@@ -220,6 +234,29 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   return result.profiles.at(record.profile);
 }
 
+void print_own_plan(const PlanArguments& arguments, const Profile& profile) {
+  const bool for_ddp = plans_for_ddp(arguments, profile, {});
+  const ReadyPlan own = plan_by_command(
+      arguments.own.parsed().front(),
+      for_ddp ? in_order(profile, DdpReducer(profile, arguments.find_unused).planning_order())
+              : profile);
+  if (own.failed) throw BackendError(own.reason);
+  const bool exports = !arguments.export_for.empty();
+  if (for_ddp) {
+    DdpPlan plan = plan_for_ddp(profile, kGivenPlan, given_plan_options("", own.plan.ends()),
+                                arguments.find_unused);
+    plan.planned.plan.strategy = own.strategy;
+    plan.planned.options = {};
+    print_notes(plan.notes);
+    return print(arguments, {}, plan.planned, TimeModel(plan.profile), plan.profile,
+                 exports ? ddp_document(plan) : nlohmann::json());
+  }
+  const TimeModel model(profile);
+  Optima optima(model);
+  print(arguments, {}, evaluate_plan(own.plan, {}, model, optima), model, profile,
+        exports ? horovod_document(own.plan, profile) : nlohmann::json());
+}
+
 ExitCode plan(const PlanArguments& arguments) {
   check_not_input(arguments.output, "--output", {arguments.profile});
   check_output_file(arguments.output, "--output");
@@ -231,6 +268,10 @@ ExitCode plan(const PlanArguments& arguments) {
       cases_of(profile, {{arguments.strategy, options}}, named_compressor(arguments.compressor));
   set_compressor(profile, cases.compressors[0].id, cases.compressors[0].options);
   print_notes(topology_notes(profile));
+  if (!arguments.own.commands.empty()) {
+    print_own_plan(arguments, profile);
+    return ExitCode::kOk;
+  }
   if (exports_a_size(arguments.export_for)) {
     const SizeExport best = export_size(arguments.export_for, profile, cases.strategies[0].options);
     print_notes(cases.notes);
@@ -283,6 +324,7 @@ void add_plan_command(CLI::App& app, Action& action) {
   command->add_flag("--find-unused-parameters", arguments->find_unused,
                     "Plan for DDP with find_unused_parameters=True, which buckets the tensors in "
                     "reverse order of registration");
+  add_strategy_command_options(*command, arguments->own);
   add_query_options(*command, arguments->query);
   command->callback([&action, arguments, command] {
     arguments->flags = given_flags(*command);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise run CONFIG` benchmarks the cases of a config. It validates the input, and then either
 // starts local ranks or runs as one rank.
+#include "bench/analysis/advice/advice_text.hpp"
+#include "bench/analysis/diagnose/stored_result.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/launches.hpp"
 #include "bench/cli/options/compressor_option.hpp"
@@ -9,6 +11,7 @@
 #include "bench/cli/options/model_options.hpp"
 #include "bench/cli/options/rank_options.hpp"
 #include "bench/cli/options/report_option.hpp"
+#include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/core/standard_output.hpp"
@@ -21,6 +24,7 @@
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
+#include "bench/measure/repeat/stored_run.hpp"
 #include "bench/measure/result/output_checks.hpp"
 #include "bench/measure/result/untimed.hpp"
 #include "bench/measure/session/dry_run.hpp"
@@ -47,6 +51,7 @@ struct RunArguments {
   std::string budget;
   ModelOptions model;
   std::vector<std::string> strategies;
+  StrategyCommandOptions own;
   std::string link;
   std::string device;
   std::string nvtx;
@@ -69,12 +74,30 @@ struct RunSource {
   bool takes_all_ranks = true;
   bool names_compute = true;
   bool names_precision = true;
+  std::optional<StoredRun> stored{};
 };
+
+RunSource from_result(const RunArguments& arguments, const std::filesystem::path& file) {
+  StoredRun stored = load_stored_run(file);
+  if (!arguments.strategies.empty() || !arguments.compressors.empty() || !arguments.link.empty() ||
+      arguments.model.grad_dtype ||
+      (!arguments.device.empty() && arguments.device != stored.config.device)) {
+    throw InputError(
+        fmt::format("{} is repeated as it was measured: leave out --strategy, --compressor, "
+                    "--link, --device and --grad-dtype, or run its config",
+                    file.string()));
+  }
+  return {.config = stored.config,
+          .notes = stored.notes,
+          .takes_all_ranks = false,
+          .stored = std::move(stored)};
+}
 
 RunSource from_file(const RunArguments& arguments) {
   if (workload_of(arguments.model) || !arguments.model.arithmetic.empty())
     throw InputError("expected either CONFIG or the flags for a model: leave one out");
   const FoundConfig found = find_config(arguments.config);
+  if (const auto result = as_result_file(found.file)) return from_result(arguments, *result);
   const Node root = parse_file(found.file, kConfigLimits);
   const auto compute = root.find("compute");
   RunSource source{run_config_from(root, found.file, vocabulary()),
@@ -118,8 +141,11 @@ RunSource source_of(const RunArguments& arguments) {
   source.named.compressors = source.named.compressors || !arguments.compressors.empty();
   source.named.all_compressors = names_all(arguments.compressors);
   source.named.grad_dtype = source.named.grad_dtype || arguments.model.grad_dtype;
+  std::vector<std::string> built_in = arguments.strategies;
+  for (const StrategyCommand& own : arguments.own.parsed()) std::erase(built_in, own.name);
   if (!arguments.strategies.empty()) {
-    config.strategies = strategies_named(arguments.strategies, vocabulary());
+    if (built_in.empty()) built_in = {kDdpBaseline};  // A time means little without the baseline's.
+    config.strategies = strategies_named(built_in, vocabulary());
     config.strategies_by_compressor.clear();
     source.named.all_strategies = names_all(arguments.strategies);
   }
@@ -146,6 +172,7 @@ int all_ranks(const RunArguments& arguments, const RankIdentity& identity, bool 
 std::vector<std::string> choose_device(const RunArguments& arguments, const RankIdentity& identity,
                                        RunSource& source) {
   RunConfig& config = source.config;
+  if (source.stored) return {};
   if (arguments.device == "cpu") {
     config.device = "cpu";
     config.collective = "gloo";
@@ -204,6 +231,58 @@ int choose_ranks(const RunArguments& arguments, const RankIdentity& identity, Ru
   return ranks;
 }
 
+int stored_ranks(const RunArguments& arguments, const RankIdentity& identity,
+                 const StoredRun& stored) {
+  const bool alone = is_alone(identity);
+  const int ranks = alone ? arguments.rank.ranks.value_or(stored.ranks) : identity.size;
+  if (ranks != stored.ranks || ranks < max_ranks(stored.config)) {
+    throw InputError(
+        fmt::format("cannot repeat {}: it was measured on {}, but there are {}: start as many, or "
+                    "run its config",
+                    arguments.config, counted(stored.ranks, "rank"), ranks));
+  }
+  if (alone && !arguments.dry_run && (stored.ranks_per_host.size() > 1 || ranks > kMaxLocalRanks)) {
+    throw InputError(
+        fmt::format("cannot repeat {}: its {} ranks were not local ones: start them with a "
+                    "launcher (docs/clusters.md)",
+                    arguments.config, ranks));
+  }
+  return ranks;
+}
+
+// The default of a repetition never contains its input.
+std::string output_directory(const RunArguments& arguments, const RunSource& source) {
+  const RunConfig& config = source.config;
+  std::filesystem::path out = arguments.out;
+  if (out.empty()) {
+    out = "out/" + config.name + (source.stored ? "-repeat" : "");
+    std::error_code ignored;
+    if (std::filesystem::equivalent(out / "result.json", config.source, ignored) && source.stored)
+      out += "-repeat";
+  }
+  std::vector<std::string> files{"result.json", "trace.json"};
+  for (int i = 1; i <= arguments.launches && arguments.launches > 1; ++i)
+    files.push_back(fmt::format("launch-{}/result.json", i));
+  if (source.stored) files.insert(files.end(), {"launches.json", std::string(kCapsFile) + ".json"});
+  check_outputs_are_not_inputs(out, files, config.source, config.workloads);
+  return out;
+}
+
+std::vector<LoadedWorkload> workloads_of(const RunArguments& arguments, RunSource& source) {
+  auto workloads = source.stored ? std::move(source.stored->workloads)
+                                 : load_workloads(source.config, source.named);
+  for (LoadedWorkload& loaded : workloads) {
+    loaded.commands = arguments.own.parsed(source.config.deadline_ns);
+    // A new version of a rule takes the place of the stored one.
+    for (auto& [key, set] : loaded.stored) {
+      std::erase_if(set.plans, [&](const ReadyPlan& plan) {
+        return std::ranges::count(loaded.commands, plan.strategy, &StrategyCommand::name) > 0;
+      });
+    }
+  }
+  return workloads;
+}
+
 // This runs before any rank starts, so that a missing device gives one message, and no rank waits
 // for another.
 void check_device_of(const RunConfig& config, bool dry_run) {
@@ -236,21 +315,21 @@ ExitCode run(const RunArguments& arguments) {
   if (arguments.dry_run) rank.interface.clear();  // A login node has other interfaces.
   const NetworkOptions network = network_of(rank, config.deadline_ns, config.device);
   config.deadline_ns = network.timeout_ns;
-  const std::string out = arguments.out.empty() ? "out/" + config.name : arguments.out;
-  check_outputs_are_not_inputs(out, {"result.json", "trace.json"}, config.source, config.workloads);
+  const std::string out = output_directory(arguments, source);
 
   const bool alone = is_alone(identity);
-  const int ranks = choose_ranks(arguments, identity, config);
+  const int ranks = source.stored ? stored_ranks(arguments, identity, *source.stored)
+                                  : choose_ranks(arguments, identity, config);
   check_device_of(config, arguments.dry_run);
   if (should_log) note_single_rank(arguments, source);
   if (!arguments.dry_run || config.device == "cpu") {
     const auto gpu_notes = fit_to_gpus(arguments, source);
     if (should_log) print_notes(gpu_notes);
   }
-  if (should_log) print_notes(accelerator_notes(config.compute.accelerator));
-  const auto workloads = load_workloads(config, source.named);
+  if (should_log && !source.stored) print_notes(accelerator_notes(config.compute.accelerator));
+  const auto workloads = workloads_of(arguments, source);
   check_device_rules(config);  // Profiles may have brought compressors.
-  if (should_log) print_workload_notes(config, workloads);
+  if (should_log && !source.stored) print_workload_notes(config, workloads);
   if (arguments.launches > 1 && !alone && !local) {
     throw InputError("--launches starts the ranks anew each time: leave it out under a launcher");
   }
@@ -274,6 +353,11 @@ ExitCode run(const RunArguments& arguments) {
   if (arguments.report) options.afterwards = write_report_page;
   options.advice.framework = arguments.framework;
   options.resume = arguments.resume;
+  options.strategy_commands = arguments.own.commands;
+  if (source.stored) {
+    options.repeats = source.stored->started;
+    options.ranks_per_host = source.stored->ranks_per_host;
+  }
   for (const auto& loaded : workloads)
     options.model_fingerprints.push_back(model_fingerprint(loaded.workload));
   const Rendezvous rendezvous =
@@ -288,7 +372,8 @@ void add_run_command(CLI::App& app, Action& action) {
       "run", "Benchmark a model or the cases of a config on real ranks, and write the result");
   const auto arguments = std::make_shared<RunArguments>();
   command->add_option("CONFIG", arguments->config,
-                      "Run config (YAML), or one of `mergewise list configs`; --model replaces it");
+                      "Run config (YAML), one of `mergewise list configs`, or a result.json to "
+                      "measure again; --model replaces it");
   command->add_option(
       "-o,--out,--output", arguments->out,
       "Directory for result.json, trace.json and report.html (default: out/<name of the config>)");
@@ -298,6 +383,7 @@ void add_run_command(CLI::App& app, Action& action) {
       ->add_option("--strategy", arguments->strategies,
                    "Strategies to use instead of the config's, or of the main ones")
       ->delimiter(',');
+  add_strategy_command_options(*command, arguments->own);
   add_link_option(*command, arguments->link);
   add_device_option(*command, arguments->device,
                     "Device to use instead of the config's; cuda (or gpu) moves a config for CPUs "
@@ -330,6 +416,9 @@ void add_run_command(CLI::App& app, Action& action) {
                    "Start this many local ranks (default: the config's largest number); if the "
                    "config lists several numbers, those are measured",
                    detail::kMaxRanks);
+  command->footer(
+      "To add your own strategy: --strategy-command 'mine=python3 my_rule.py'.\nTo measure a "
+      "result's plans again, give its result.json as CONFIG.");
   command->callback([&action, arguments] { action = [arguments] { return run(*arguments); }; });
 }
 

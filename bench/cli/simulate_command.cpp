@@ -9,6 +9,7 @@
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/query_options.hpp"
 #include "bench/cli/options/report_option.hpp"
+#include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/shipped_configs.hpp"
@@ -35,13 +36,21 @@ struct SimulateArguments {
   std::string out;
   std::string format = "table";
   std::optional<Framework> framework;
+  StrategyCommandOptions own;
   bool report = true;
   bool all = false;
 };
 
 SimulateConfig chosen_config(const SimulateArguments& arguments) {
   check_file_or_query("CONFIG", arguments.config, arguments.query);
-  if (arguments.config.empty()) return config_of(arguments.query);
+  if (arguments.config.empty()) {
+    SimulationQuery query = arguments.query;
+    for (const StrategyCommand& own : arguments.own.parsed()) {
+      if (std::erase(query.strategies, own.name) > 0 && query.strategies.empty())
+        query.strategies = {kDdpBaseline};
+    }
+    return config_of(query);
+  }
   if (std::ranges::count(vocabulary().models, arguments.config) > 0 &&
       !std::filesystem::exists(arguments.config) &&
       !std::filesystem::exists(arguments.config + ".yaml")) {
@@ -65,6 +74,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
   Simulation simulation = load_simulation(config, arguments.framework);
   if (arguments.config.empty()) simulation.flags = arguments.flags;
+  simulation.commands = arguments.own.parsed();
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_outputs_are_not_inputs(out, {"result.json"}, config.source, config.workloads);
@@ -82,8 +92,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   if (arguments.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
-    const bool all =
-        arguments.all || !arguments.config.empty() || !arguments.query.strategies.empty();
+    const bool all = arguments.all || !simulation.commands.empty() || !arguments.config.empty() ||
+                     !arguments.query.strategies.empty();
     fmt::print("{}{}", simulation_text(result, all), caps_line);
     if (!directory.older().empty()) fmt::print("Older:  {}\n", directory.older().string());
     if (directory.saved())
@@ -99,6 +109,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
                                        result.cases.front().reason));
   }
   if (arguments.report) write_report_page(directory.file("result"), arguments.format);
+  const auto failed = std::ranges::find(result.cases, CaseStatus::kFailed, &CaseRecord::status);
+  if (failed != result.cases.end()) throw BackendError(failed->reason);
   return ExitCode::kOk;
 }
 
@@ -120,13 +132,14 @@ void add_simulate_command(CLI::App& app, Action& action) {
                         "list, or repeated)");
   command->add_flag("--all", arguments->all,
                     "Also print the table of all strategies, as CONFIG and --strategy do");
+  add_strategy_command_options(*command, arguments->own);
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_query_options(*command, arguments->query);
   command->footer(
-      "The flags for the job replace CONFIG.\n--model, --cluster, --ranks, --nodes and "
-      "--network-gbps take lists.");
+      "The flags for the job replace CONFIG.\n--model, --cluster, --ranks, --nodes, --network-gbps "
+      "and\n--network-latency-us take lists.");
   const std::string heading = "Your present setting";
   command
       ->add_option("--strategy", arguments->query.strategies,

@@ -34,6 +34,34 @@ OptionValue option_value(const Node& node) {
   return value;
 }
 
+void read_option(const Node& key, const Node& value, const std::string& owner,
+                 const std::vector<OptionSpec>& specs, Options& options) {
+  const std::string name = as_id(key.text());
+  if (options.contains(name))
+    key.fail(fmt::format("{}: option '{}' is given twice; keep one", owner, name));
+  const auto spec = std::find_if(specs.begin(), specs.end(),
+                                 [&](const OptionSpec& one) { return one.name == name; });
+  const bool known = spec != specs.end();
+  const bool is_list = known && spec->kind == OptionKind::kSizes;
+  if (known && !is_list && !value.is_scalar()) {
+    value.fail(fmt::format("{}: option '{}' needs a single value", owner, name));
+  }
+  Options given;
+  if (is_list) {
+    given.set(name, list_text(value));
+  } else {
+    given.set(name, known ? option_value(value) : OptionValue());
+  }
+  try {
+    const OptionValue checked = resolve(specs, given).values().at(name);
+    const bool has_unit =
+        !std::holds_alternative<std::string>(checked) && may_have_unit(value.text());
+    options.set(name, has_unit ? value.text() : checked);
+  } catch (const InputError& error) {
+    (known ? value : key).fail(owner + ": " + error.what());
+  }
+}
+
 }  // namespace
 
 std::string one_of(const Node& node, std::string_view kind,
@@ -53,33 +81,31 @@ std::string list_text(const Node& node) {
 Options read_options(const Node& node, const std::string& owner,
                      const std::vector<OptionSpec>& specs) {
   Options options;
-  for (const auto& [key, value] : node.as_map()) {
-    const std::string name = as_id(key.text());
-    if (options.contains(name))
-      key.fail(fmt::format("{}: option '{}' is given twice; keep one", owner, name));
-    const auto spec = std::find_if(specs.begin(), specs.end(),
-                                   [&](const OptionSpec& one) { return one.name == name; });
-    const bool known = spec != specs.end();
-    const bool is_list = known && spec->kind == OptionKind::kSizes;
-    if (known && !is_list && !value.is_scalar()) {
-      value.fail(fmt::format("{}: option '{}' needs a single value", owner, name));
-    }
-    Options given;
-    if (is_list) {
-      given.set(name, list_text(value));
-    } else {
-      given.set(name, known ? option_value(value) : OptionValue());
-    }
-    try {
-      const OptionValue checked = resolve(specs, given).values().at(name);
-      const bool has_unit =
-          !std::holds_alternative<std::string>(checked) && may_have_unit(value.text());
-      options.set(name, has_unit ? value.text() : checked);
-    } catch (const InputError& error) {
-      (known ? value : key).fail(owner + ": " + error.what());
-    }
-  }
+  for (const auto& [key, value] : node.as_map()) read_option(key, value, owner, specs, options);
   return options;
+}
+
+std::vector<Options> read_swept_options(const Node& node, const std::string& owner,
+                                        const std::vector<OptionSpec>& specs) {
+  constexpr std::size_t kMaxCombinations = 1000;
+  std::vector<Options> all(1);
+  for (const auto& [key, value] : node.as_map()) {
+    const auto spec = std::ranges::find(specs, as_id(key.text()), &OptionSpec::name);
+    const bool swept = value.is_list() && spec != specs.end() &&
+                       (spec->kind == OptionKind::kInteger || spec->kind == OptionKind::kNumber);
+    const std::vector<Node> values = swept ? value.as_list() : std::vector{value};
+    if (values.empty() || all.size() * values.size() > kMaxCombinations) {
+      value.fail(fmt::format("{}: its lists make {} combinations, expected 1 to {}", owner,
+                             all.size() * values.size(), kMaxCombinations));
+    }
+    std::vector<Options> longer;
+    for (const Options& before : all) {
+      for (const Node& one : values)
+        read_option(key, one, owner, specs, longer.emplace_back(before));
+    }
+    all = std::move(longer);
+  }
+  return all;
 }
 
 std::vector<std::string> yaml_ids(const std::filesystem::path& directory, std::string_view kind) {

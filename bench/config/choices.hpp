@@ -54,4 +54,9 @@ namespace mergewise {
 /// Joins a list's entries with commas, as on a command line. Returns a scalar's text unchanged.
 [[nodiscard]] std::string list_text(const Node& node);
 
+/// Like read_options(), but a numeric option may have a list of values. Returns every combination,
+/// with the last option changing fastest. Throws InputError for more than 1,000.
+[[nodiscard]] std::vector<Options> read_swept_options(const Node& node, const std::string& owner,
+                                                      const std::vector<OptionSpec>& specs);
+
 }  // namespace mergewise

@@ -89,10 +89,12 @@ std::optional<ChoiceConfig> read_given_plan(const Node& node,
   return choice;
 }
 
-ChoiceConfig read_choice(const Node& node, const std::string& kind, const Specs& known) {
+// With `sweeps`, lists of values give several choices.
+std::vector<ChoiceConfig> read_choice(const Node& node, const std::string& kind, const Specs& known,
+                                      bool sweeps) {
   std::vector<std::string> ids;
   for (const auto& [id, specs] : known) ids.push_back(id);
-  if (node.is_scalar()) return {one_of(node, kind, ids), {}};
+  if (node.is_scalar()) return {ChoiceConfig{one_of(node, kind, ids), {}}};
   if (!node.is_map() || node.as_map().size() != 1) {
     node.fail(
         fmt::format("expected a {0} such as {1}, or one with options such as {{{1}: {{...}}}}",
@@ -100,7 +102,12 @@ ChoiceConfig read_choice(const Node& node, const std::string& kind, const Specs&
   }
   const auto& [key, value] = node.as_map().front();
   const std::string id = one_of(key, kind, ids);
-  return {id, read_options(value, fmt::format("{} '{}'", kind, id), known.at(id))};
+  const std::string owner = fmt::format("{} '{}'", kind, id);
+  if (!sweeps) return {ChoiceConfig{id, read_options(value, owner, known.at(id))}};
+  std::vector<ChoiceConfig> choices;
+  for (Options& options : read_swept_options(value, owner, known.at(id)))
+    choices.push_back({id, std::move(options)});
+  return choices;
 }
 
 /// Fills in the defaults, for detecting duplicates. An option that inherits another's value is made
@@ -121,22 +128,40 @@ struct Choices {
   std::vector<ChoiceConfig> complete;
 };
 
-// Reads one choice per entry and rejects duplicates. If `plans` is set, the entries are strategies:
-// {plan: FILE} and `all` are valid too, and FILE is relative to the directory `plans`.
+// Reads the entries and rejects duplicates, except that a sweep may pass through another entry. If
+// `plans` is set, the entries are strategies: {plan: FILE} and `all` are valid too, and FILE is
+// relative to the directory `plans`.
 Choices read_choices(const std::vector<Node>& list, const std::string& kind, const Specs& known,
                      const std::filesystem::path& plans = {}) {
+  constexpr std::size_t kMaxChoices = 10'000;
   Choices choices;
+  std::vector<Node> entries;  // of each choice
+  std::vector<bool> swept;
   for (const Node& entry : list) {
     std::optional<ChoiceConfig> special;
     if (!plans.empty()) {
       special = is_all(entry) ? ChoiceConfig{"all", {}} : read_given_plan(entry, plans);
     }
-    choices.given.push_back(special ? *special : read_choice(entry, kind, known));
-    ChoiceConfig resolved = choices.given.back();
-    if (!special)
-      resolved.options = options_for_comparison(known.at(resolved.id), resolved.options);
-    reject_repeated(choices.complete, resolved, list, kind);
-    choices.complete.push_back(std::move(resolved));
+    const auto read =
+        special ? std::vector{*special} : read_choice(entry, kind, known, !plans.empty());
+    const std::size_t first = entries.size();
+    if (read.size() > 1 && first + read.size() > kMaxChoices)
+      entry.fail(
+          fmt::format("the lists make more than {} strategies; split the config", kMaxChoices));
+    for (const ChoiceConfig& given : read) {
+      ChoiceConfig resolved = given;
+      if (!special) resolved.options = options_for_comparison(known.at(given.id), given.options);
+      const auto twin = static_cast<std::size_t>(std::ranges::find(choices.complete, resolved) -
+                                                 choices.complete.begin());
+      if (twin < first && (swept[twin] || read.size() > 1)) continue;
+      if (twin >= first && twin < entries.size())
+        entry.fail("a list here has a value twice; keep one of them");
+      entries.push_back(entry);
+      swept.push_back(read.size() > 1);
+      reject_repeated(choices.complete, resolved, entries, kind);
+      choices.given.push_back(given);
+      choices.complete.push_back(std::move(resolved));
+    }
   }
   return choices;
 }
@@ -209,9 +234,9 @@ std::vector<ChoiceConfig> read_strategies(const Node& node, const std::filesyste
     for (const auto& [id, specs] : known) all.push_back(id);
   }
   std::vector<ChoiceConfig> strategies;
-  for (std::size_t i = 0; i < list.size(); ++i) {
-    if (!is_all(list[i])) {
-      strategies.push_back(listed.given[i]);
+  for (const ChoiceConfig& given : listed.given) {
+    if (given.id != "all") {
+      strategies.push_back(given);
       continue;
     }
     for (const std::string& id : all) {

@@ -39,7 +39,7 @@ void read_accelerators(const Node& root, const std::filesystem::path& directory,
   }
 }
 
-HardwareConfig read_hardware(const Node& node) {
+HardwareConfig read_hardware(const Node& node, std::vector<double>& latencies_us) {
   node.allow_keys({"gpus_per_node", "node_gbps", "network_latency_us", "transport", "node_link"});
   HardwareConfig hardware;
   if (const auto gpus = node.find("gpus_per_node")) {
@@ -48,7 +48,11 @@ HardwareConfig read_hardware(const Node& node) {
   if (const auto gbps = node.find("node_gbps"))
     hardware.node_gbps = gbps->as_number(kMinGbps, kMaxGbps);
   if (const auto latency = node.find("network_latency_us")) {
-    hardware.network_latency_us = latency->as_number(0, 1e9);
+    const auto read = [](const Node& entry) { return entry.as_number(0, 1e9); };
+    const auto all = latency->is_list() ? detail::read_distinct(*latency, "latency", read)
+                                        : std::vector{read(*latency)};
+    hardware.network_latency_us = all.front();
+    if (all.size() > 1) latencies_us = all;
   }
   if (const auto kind = node.find("transport"))
     hardware.transport = one_of(*kind, "transport", transport_names());
@@ -76,7 +80,8 @@ void read_clusters_and_ranks(const Node& root, const std::filesystem::path& dire
       return detail::id_or_file(entry, "cluster", vocabulary.clusters, directory);
     });
   }
-  if (const auto node = root.find("hardware")) config.hardware = read_hardware(*node);
+  if (const auto node = root.find("hardware"))
+    config.hardware = read_hardware(*node, config.latencies_us);
   if (!config.uses_own_costs()) {
     if (const auto node = root.find("measured")) config.measured = read_measured_steps(*node);
     const auto own_ranks = root.find("simulated_ranks");
@@ -193,6 +198,7 @@ nlohmann::json to_json(const SimulateConfig& config) {
   if (!config.clusters.empty()) object["clusters"] = config.clusters;
   if (!config.uses_own_costs()) object["ranks"] = config.ranks;
   if (config.hardware) object["hardware"] = to_json(*config.hardware);
+  if (!config.latencies_us.empty()) object["hardware"]["network_latency_us"] = config.latencies_us;
   if (config.measured != MeasuredSteps{}) object["measured"] = to_json(config.measured);
   if (!config.bandwidths_gbps.empty()) object["bandwidths_gbps"] = config.bandwidths_gbps;
   if (config.memory != MemoryConfig{}) object["memory"] = to_json(config.memory);
@@ -211,11 +217,11 @@ void check_case_count(const SimulateConfig& config) {
   // A model is a workload on each accelerator. Each list is far below 2^20 long, as the file is.
   const std::size_t workloads =
       config.workloads.size() + count_models(config) * (config.accelerators.size() - 1);
-  const double cases = static_cast<double>(workloads) * at_least_one(config.clusters.size()) *
-                       at_least_one(config.bandwidths_gbps.size()) *
-                       at_least_one(config.ranks.size()) *
-                       static_cast<double>(config.compressors.size()) *
-                       static_cast<double>(config.strategies.size());
+  const double cases =
+      static_cast<double>(workloads) * at_least_one(config.clusters.size()) *
+      at_least_one(config.bandwidths_gbps.size()) * at_least_one(config.latencies_us.size()) *
+      at_least_one(config.ranks.size()) * static_cast<double>(config.compressors.size()) *
+      static_cast<double>(config.strategies.size());
   if (cases > kMaxSimulatedCases) {
     throw InputError(
         fmt::format("workloads x accelerators x clusters x bandwidths x ranks x compressors "

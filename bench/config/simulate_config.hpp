@@ -80,6 +80,9 @@ struct SimulateConfig {
   DataParallelism parallelism = DataParallelism::kDdp;
   /// The user's words for `accelerators`, such as "NVIDIA H100 PCIe". It is empty for the default.
   std::vector<std::string> accelerator_names{};
+  /// Every network is simulated with each of these latencies, in microseconds. It is empty unless
+  /// there are several, and `hardware` then has the first.
+  std::vector<double> latencies_us{};
 
   /// Returns whether the profiles' own collective costs are used.
   [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }

@@ -20,37 +20,6 @@
 namespace mergewise {
 namespace {
 
-LoadedWorkload from_profile(const std::filesystem::path& file) {
-  Profile profile = load_profile_of_one_type(file);
-  const TimeModel times(profile);
-  LoadedWorkload loaded;
-  loaded.costs = {profile.all_reduce, profile.all_gather, profile.reduce_scatter,
-                  profile.all_to_all};
-  loaded.accumulation = profile.accumulation;
-  Workload& workload = loaded.workload;
-  workload.name = profile.name;
-  workload.batch = profile.batch.value_or(1);
-  workload.times_from = "profile " + file.filename().string();
-  workload.forward_ns = profile.forward_ns;
-  workload.grad_dtype = profile.grad_dtype;
-  workload.measured_on_cpu = profile.measured_on_cpu;
-  for (std::size_t i = 0; i < profile.tensors.size(); ++i) {
-    const ProfileTensor& tensor = profile.tensors[i];
-    if (tensor.bytes % size_of(profile.grad_dtype) != 0) {
-      throw InputError(fmt::format(
-          "{}: tensor '{}' has {} bytes, but gradients are replayed as {}: expected a multiple "
-          "of {}",
-          file.string(), tensor.name, tensor.bytes, name_of(profile.grad_dtype),
-          size_of(profile.grad_dtype)));
-    }
-    workload.tensors.push_back({tensor.name, tensor.layer, tensor.shape, tensor.bytes,
-                                times.forward(i), tensor.backward_ns, tensor.registered});
-  }
-  loaded.profile = std::move(profile);
-  loaded.profile.tensors = std::vector<ProfileTensor>();
-  return loaded;
-}
-
 // Rejects strategies that can only be simulated, before any rank starts.
 void check_replayable(const RunConfig& config, const std::vector<ChoiceConfig>& strategies) {
   for (const ChoiceConfig& choice : strategies) {
@@ -179,7 +148,8 @@ void keep_plannable(ProfileCases& cases, const Profile& profile) {
 
 LoadedWorkload load_as_given(const WorkloadConfig& config, const std::string& accelerator) {
   if (!config.file.empty()) return {load_user_model(config.file).workload, {}};
-  if (!config.profile.empty()) return from_profile(config.profile);
+  if (!config.profile.empty())
+    return workload_of_profile(load_profile_of_one_type(config.profile), config.profile);
   return {modeled_workload(config, load_model(config),
                            load_accelerator(accelerator, accelerators_directory())),
           {}};
@@ -332,6 +302,49 @@ Workload modeled_workload(const WorkloadConfig& config, const Model& model,
   }
   if (!config.arithmetic.empty()) workload.name += " in " + config.arithmetic;
   return workload;
+}
+
+LoadedWorkload workload_of_profile(Profile profile, const std::filesystem::path& file) {
+  const TimeModel times(profile);
+  LoadedWorkload loaded;
+  loaded.costs = {profile.all_reduce, profile.all_gather, profile.reduce_scatter,
+                  profile.all_to_all};
+  loaded.accumulation = profile.accumulation;
+  Workload& workload = loaded.workload;
+  workload.name = profile.name;
+  workload.batch = profile.batch.value_or(1);
+  workload.times_from = "profile " + file.filename().string();
+  workload.forward_ns = profile.forward_ns;
+  workload.grad_dtype = profile.grad_dtype;
+  workload.measured_on_cpu = profile.measured_on_cpu;
+  for (std::size_t i = 0; i < profile.tensors.size(); ++i) {
+    const ProfileTensor& tensor = profile.tensors[i];
+    if (tensor.bytes % size_of(profile.grad_dtype) != 0) {
+      throw InputError(fmt::format(
+          "{}: tensor '{}' has {} bytes, but gradients are replayed as {}: expected a multiple "
+          "of {}",
+          file.string(), tensor.name, tensor.bytes, name_of(profile.grad_dtype),
+          size_of(profile.grad_dtype)));
+    }
+    workload.tensors.push_back({tensor.name, tensor.layer, tensor.shape, tensor.bytes,
+                                times.forward(i), tensor.backward_ns, tensor.registered});
+  }
+  loaded.profile = std::move(profile);
+  loaded.profile.tensors = std::vector<ProfileTensor>();
+  return loaded;
+}
+
+const StoredSet* LoadedWorkload::stored_set(int ranks, const ChoiceConfig& compressor) const {
+  const auto found = stored.find({ranks, label_of(compressor)});
+  return found == stored.end() ? nullptr : &found->second;
+}
+
+std::size_t count_plans(const RunConfig& config, const LoadedWorkload& loaded, int ranks,
+                        const ChoiceConfig& compressor) {
+  const StoredSet* const stored = loaded.stored_set(ranks, compressor);
+  return loaded.commands.size() + (stored != nullptr
+                                       ? stored->plans.size()
+                                       : strategies_of(config, loaded, compressor).size());
 }
 
 }  // namespace mergewise

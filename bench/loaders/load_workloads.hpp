@@ -6,6 +6,7 @@
 #include "bench/config/run_config.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/loaders/profile_cases.hpp"
+#include "bench/loaders/strategy_command.hpp"
 #include "workloads/workload.hpp"
 
 #include <map>
@@ -14,6 +15,12 @@
 #include <vector>
 
 namespace mergewise {
+
+/// The costs and plans of a result's cases that differ only in their strategy.
+struct StoredSet {
+  Profile profile;
+  std::vector<ReadyPlan> plans{};
+};
 
 struct LoadedWorkload {
   Workload workload;
@@ -28,6 +35,16 @@ struct LoadedWorkload {
   /// The config's member of this name, with the profile's options.
   std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor{};
   WorkloadConfig source{};  ///< what load_workload() was given; empty for any other workload
+  std::vector<StrategyCommand> commands{};  ///< They join the strategies of every compressor.
+  /// The sets of a result that is repeated, by their ranks and their compressor's label. Nothing
+  /// else is measured then.
+  std::map<std::pair<int, std::string>, StoredSet> stored{};
+
+  /// Returns null if there is no such set.
+  [[nodiscard]] const StoredSet* stored_set(int ranks, const ChoiceConfig& compressor) const;
+  [[nodiscard]] bool measures(int ranks, const ChoiceConfig& compressor) const {
+    return stored.empty() || stored_set(ranks, compressor) != nullptr;
+  }
 
   [[nodiscard]] std::vector<Bytes> tensor_bytes() const;
   [[nodiscard]] bool has_copy_costs() const {
@@ -83,5 +100,14 @@ void check_workload(const RunConfig& config, const LoadedWorkload& workload);
 /// results.
 [[nodiscard]] Workload modeled_workload(const WorkloadConfig& config, const Model& model,
                                         const Accelerator& device);
+
+/// Returns the workload of a profile from `file`. Throws InputError unless its tensors have whole
+/// elements.
+[[nodiscard]] LoadedWorkload workload_of_profile(Profile profile,
+                                                 const std::filesystem::path& file);
+
+/// Returns the number of plans in a set, with those of commands and of a repeated result.
+[[nodiscard]] std::size_t count_plans(const RunConfig& config, const LoadedWorkload& loaded,
+                                      int ranks, const ChoiceConfig& compressor);
 
 }  // namespace mergewise

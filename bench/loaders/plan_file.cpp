@@ -6,6 +6,7 @@
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -28,7 +29,10 @@ std::size_t end_of_names(const Node& names, std::size_t begin,
   return begin;
 }
 
-std::string bucket_ends_in(const Node& root, const std::vector<ProfileTensor>& tensors) {
+}  // namespace
+
+std::vector<std::size_t> bucket_ends_in(const Node& root,
+                                        const std::vector<ProfileTensor>& tensors) {
   reject_other_kind(root, "plan");
   if (root.find("sends") || root.find("chunking")) {
     root.fail(
@@ -37,7 +41,7 @@ std::string bucket_ends_in(const Node& root, const std::vector<ProfileTensor>& t
   }
   if (const auto names = root.find("tensors")) end_of_names(*names, 0, tensors);
   const Node buckets = root.at("groups");
-  std::string ends;
+  std::vector<std::size_t> ends;
   std::size_t covered = 0;
   for (const Node& bucket : buckets.as_list()) {
     const auto end = bucket.is_list() ? end_of_names(bucket, covered, tensors)
@@ -49,14 +53,12 @@ std::string bucket_ends_in(const Node& root, const std::vector<ProfileTensor>& t
                       end, covered, tensors.size()));
     }
     covered = end;
-    ends += fmt::format("{} ", end);
+    ends.push_back(end);
   }
   if (covered == tensors.size()) return ends;
   buckets.fail(fmt::format("the buckets cover {} tensors, expected all {} of the workload", covered,
                            tensors.size()));
 }
-
-}  // namespace
 
 Options options_of_plan_file(const ChoiceConfig& choice, const std::vector<ChoiceConfig>& all,
                              const std::vector<ProfileTensor>& tensors) {
@@ -66,11 +68,13 @@ Options options_of_plan_file(const ChoiceConfig& choice, const std::vector<Choic
   const auto namesakes = std::count_if(all.begin(), all.end(), [&](const ChoiceConfig& other) {
     return plan_file_of(other).filename() == file.filename();
   });
-  Options options;
-  options.set("file",
-              (namesakes > 1 ? std::filesystem::proximate(file) : file.filename()).string());
-  options.set("groups", bucket_ends_in(parse_file(file, kDataLimits), tensors));
-  return options;
+  return given_plan_options(
+      (namesakes > 1 ? std::filesystem::proximate(file) : file.filename()).string(),
+      bucket_ends_in(parse_file(file, kDataLimits), tensors));
+}
+
+Options given_plan_options(const std::string& source, const std::vector<std::size_t>& ends) {
+  return Options({{"file", source}, {"groups", fmt::format("{}", fmt::join(ends, " "))}});
 }
 
 std::filesystem::path plan_file_of(const ChoiceConfig& choice) {

@@ -19,4 +19,13 @@ namespace mergewise {
 /// Returns the choice's option `file`, or an empty path if it has none.
 [[nodiscard]] std::filesystem::path plan_file_of(const ChoiceConfig& choice);
 
+/// Returns the number of tensors that are covered at the end of each bucket of a parsed plan.
+/// Throws InputError with the position unless the buckets cover these tensors.
+[[nodiscard]] std::vector<std::size_t> bucket_ends_in(const Node& root,
+                                                      const std::vector<ProfileTensor>& tensors);
+
+/// Returns the options with which the strategy `plan` makes these buckets.
+[[nodiscard]] Options given_plan_options(const std::string& source,
+                                         const std::vector<std::size_t>& ends);
+
 }  // namespace mergewise

@@ -36,6 +36,17 @@ struct PlannedCase {
   [[nodiscard]] std::optional<double> gap() const;
 };
 
+/// A plan that no built-in strategy has to make, because a command printed it or a result stored
+/// it.
+struct ReadyPlan {
+  std::string strategy;
+  MergePlan plan{};  ///< It has no buckets if there is a `reason` for that.
+  std::string reason{};
+  bool failed = false;  ///< whether the reason is an error
+  Options options{};
+  bool within_optimal = true;
+};
+
 /// Predicts the iteration time of a strategy with its default options.
 [[nodiscard]] Nanoseconds iteration_by(const std::string& strategy, const TimeModel& model);
 

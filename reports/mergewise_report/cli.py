@@ -116,6 +116,8 @@ def _add_export(commands: argparse._SubParsersAction) -> None:
     )
     for form, what in _FORMS.items():
         export.add_argument(f"--{form}", action="store_true", help=what)
+    export.add_argument("--paper", action="store_true",
+                        help="write only the overview figures, at a column's width and without captions")
     _add_measured(export)
     export.add_argument(
         "-o", "--output", "--out", metavar="DIR", help="directory (default: export, next to the first result)"
@@ -125,11 +127,11 @@ def _add_export(commands: argparse._SubParsersAction) -> None:
 def _export(options: argparse.Namespace) -> int:
     results = [load(path) for path in options.results]
     errors = _errors(results, options.measured)
-    forms = [form for form in _FORMS if getattr(options, form)] or list(_FORMS)
+    forms = [form for form in _FORMS if getattr(options, form)] or (["svg", "pdf"] if options.paper else list(_FORMS))
     folder = Path(options.output or Path(options.results[0]).parent / "export")
     from mergewise_report.export.directory import write  # It needs matplotlib, which errors should not wait for.
 
-    names = write(results, forms, folder, [*options.results, *options.measured], errors)
+    names = write(results, forms, folder, [*options.results, *options.measured], errors, options.paper)
     print(f"Export: {folder} ({len(names)} {'file' if len(names) == 1 else 'files'})")
     return 0
 

@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 
 from mergewise_report import advice, advice_view, buckets, compression, conclusion_view, conditions, doubts, exposure, fields, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
 from mergewise_report.exposure import Table
-from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, overlap_slowdown, overview, prediction, samples, strategy_steps, time_against_memory, timeline
+from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, option_sweep, overlap_slowdown, overview, prediction, samples, strategy_steps, time_against_memory, timeline
+from mergewise_report.option_sweeps import option_sweeps
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
@@ -17,6 +18,7 @@ MOST_SECTIONS_WITH_FIGURES = 20
 MOST_SIMULATED_SECTIONS = 24  # of more, only maps and curves are shown
 MOST_SIMULATED_SECTIONS_WITH_FIGURES = 4  # drawing them takes far longer than simulating does
 MOST_SETTINGS_WITH_TIMELINES = 24
+MOST_OPTION_SWEEPS = 8
 _FIGURES = {
     "bars": (bars, canvas.WIDE),
     "timeline": (timeline, canvas.WIDE),
@@ -110,6 +112,7 @@ class RunView:
     conclusion: list = field(default_factory=list)  # conclusion_view.CompressorTable
     winner: str = ""
     conditions: str = ""
+    option_sweeps: list = field(default_factory=list)
 
 
 def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
@@ -129,16 +132,16 @@ def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
     }
     return render(
         "page.html.j2", filters, runs=runs, most_rows=MOST_ROWS_IN_A_FIGURE, DASH=units.DASH,
-        most_buckets=buckets.MAX_DRAWN,
+        most_buckets=buckets.MAX_DRAWN, most_sweeps=MOST_OPTION_SWEEPS,
     )
 
 
 def run_view(result: Result, ident: str, errors: Errors | None = None) -> RunView:
     """What a page shows of the result, with figures for all of its sections."""
-    return _run(result, ident, len(result.cases), errors)
+    return _run(result, ident, len(result.cases), errors, exported=True)
 
 
-def _run(whole, ident, left, errors):
+def _run(whole, ident, left, errors, exported=False):
     timed = untimed.timed_part(whole)
     result = overlap.unswept(timed)
     views = []
@@ -157,7 +160,7 @@ def _run(whole, ident, left, errors):
     advised = advice_view.by_setting(whole)
     is_large = result.simulated and len(settings) > simulation.MOST_SETTINGS
     groups = {} if is_large else _groups(whole, advised, views, compressions, settings, ident)
-    chart = _overview(settings, ident, result.simulated, groups)
+    chart = _overview(settings, ident, result.simulated, groups, exported)
     mapped = [one for one in fields.fields(result) if is_large or one.has_two_axes] if result.simulated else []
     return RunView(
         ident=ident,
@@ -165,6 +168,8 @@ def _run(whole, ident, left, errors):
         started=tables.moment(result.started),
         banners=words.banners(whole),
         sweeps=list(_sweeps(timed, ident)),
+        option_sweeps=[canvas.Drawing(option_sweep, one, f"{ident}w{number}-sweep", canvas.WIDE)
+                       for number, one in enumerate(option_sweeps(result), 1)],
         verdicts=untimed.verdicts(whole),
         sections=views,
         calibrations=_calibrations(result, ident),
@@ -173,7 +178,7 @@ def _run(whole, ident, left, errors):
         config=json.dumps(result.config, indent=2, ensure_ascii=False),
         compression=compressions,
         groups=groups,
-        simulation=simulation.view(result, ident, errors, settings) if result.simulated else None,
+        simulation=simulation.view(result, ident, errors, settings, exported) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
         headline=_headline(whole, advised) if result.cases else "",
         gains_most=next(iter(_by_saving(advised)), None),
@@ -227,11 +232,12 @@ def _one_of_each_model_first(sections):
     return sorted(range(len(names)), key=lambda index: names[:index].count(names[index]))
 
 
-def _overview(settings, ident, simulated, groups):
+def _overview(settings, ident, simulated, groups, exported=False):
     """A single ranking needs no overview, and measured compressors of one setting have a figure of their own."""
     if not (len(settings) > 1 or (simulated and settings and settings[0].compressed)):
         return None
-    chart = overview.overview(settings, {key: one.ident for key, one in groups.items() if len(groups) > 1})
+    chart = overview.overview(settings, {key: one.ident for key, one in groups.items() if len(groups) > 1},
+                              overview.MAX_EXPORTED_ROWS if exported else overview.MAX_ROWS)
     return chart and Figure(
         canvas.Drawing(overview, chart, f"{ident}-overview", canvas.WIDE), overview.legend(chart, simulated), False
     )

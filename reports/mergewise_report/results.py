@@ -9,6 +9,7 @@ from mergewise_report.document import Node
 from mergewise_report.host_records import HostRecords, host_records
 from mergewise_report.options import differences
 from mergewise_report.predicted_parts import PredictedParts, predicted_parts
+from mergewise_report.sent_bytes import sent_bytes
 from mergewise_report.spans import Span, spans_from
 
 SCHEMA = "mergewise/result/1"
@@ -133,6 +134,8 @@ class Case:
     other_plan: judgements.OtherPlan | None = None
     memory: judgements.Shortfall | None = None
     predicted_parts: PredictedParts | None = None
+    latency_us: float | None = None
+    sent_bytes: float | None = None
     index: int = field(default=0, compare=False)  # It is the case's place in the file.
     # These are the result's verdicts against other cases, by their index. An older result has None.
     verdicts: dict[int, str] | None = field(default=None, compare=False, repr=False)
@@ -209,6 +212,7 @@ class Result:
     pairs: tuple[tuple[int, str], ...] = ()  # Each comparison of two plans has its first case and its verdict.
     distrust_remedy: str = ""
     conclusions: tuple[judgements.Conclusion, ...] = ()
+    repeats: str = ""
 
 
 def load(path):
@@ -237,6 +241,7 @@ def result_from(root: Node):
         distrust_text=judgements.distrust_text(root),
         distrust_remedy=judgements.distrust_remedy(root),
         conclusions=judgements.conclusions(root.get("conclusion"), len(root["cases"].items())),
+        repeats=_optional(root.get("setup"), lambda setup: setup.get("repeats").text()) or "",
         low_power=root.get("low_power").text(),
         pairs=judgements.pairs(root.get("comparisons")),
     )
@@ -289,6 +294,8 @@ def _case(node):
         flags=tuple(n.text() for n in node["flags"].items()),
         cluster=node.get("cluster").text(),  # these are younger than the schema
         accelerator=node.get("accelerator").text(),
+        latency_us=node.get("latency_us").number(),
+        sent_bytes=sent_bytes(node),
         gbps=node.get("gbps").number(),
         one_node=node.get("one_node").flag(),
         probes=tuple(_probe(n) for n in node.get("probes").items()),

@@ -63,17 +63,17 @@ class SimulationView:
     is_large: bool
 
 
-def view(result, ident, errors=None, settings=None):
+def view(result, ident, errors=None, settings=None, exported=False):
     """`settings` are the result's gains.scenarios(), where the caller has them."""
     settings = gains.scenarios(result) if settings is None else settings
     found = fields.fields(result)
     marks = marks_of(name for one in found for name in one.strategies)
-    left = MOST_CHARTS
+    left = len(result.cases) if exported else MOST_CHARTS
     views = []
     for index, one in enumerate(found):
         if len(one.ranks) == 1 and len(settings) <= MOST_SETTINGS:
             continue  # It has neither curves nor maps, and the opening table has all of its settings.
-        made = _field(one, f"{ident}f{index + 1}", marks, errors, left)
+        made = _field(one, f"{ident}f{index + 1}", marks, errors, left, exported)
         left -= len(made.charts)
         views.append(made)
     return SimulationView(
@@ -88,9 +88,9 @@ def view(result, ident, errors=None, settings=None):
     )
 
 
-def _field(one, ident, marks, errors, left):
+def _field(one, ident, marks, errors, left, exported):
     rest = simulation_words.outcome(one, errors)
-    drawn = chosen(one.networks)
+    drawn = one.networks if exported else chosen(one.networks)
     charts = []
     for compressor in one.compressors:
         for network in drawn:

@@ -268,6 +268,8 @@ def banners(result):
 
 
 def _pinned_banner(result: Result) -> list[Banner]:
+    if result.repeats:
+        return [Banner("caution", "Plans are repeated.", f"The plans and costs are those of the run of {result.repeats}. The times are new.")]
     calibrated = {calibration.profile for calibration in result.calibrations}
     given = {case.profile for case in result.cases if case.workload.times_from.startswith("profile ")}
     pinned = any(

@@ -138,12 +138,16 @@ def _baseline(options: argparse.Namespace) -> int:
     """Set the baseline of all or some cases, and list what that accepts."""
     with store.editing(options.db) as history, baselines.accepting(history, options.threshold) as accepted:
         label = lookup.entry(history, options.label)
+        latest = lookup.latest_like(history, label)
+        label = latest if options.latest else label
         names = list(dict.fromkeys(name for text in options.case for name in lookup.cases(history, text, True)))
         before = history.baseline_of(names[0]) if names else history.baseline
         baselines.move(history, label, names)
     whose = printable(f" of {listed(names, 3)}") * bool(names)
     lines = [f"The baseline{whose} is now {label}; before, " + (f"it was {before}." if before else "there was none.")]
     lines += _accepted(accepted) or ["No regression was found, so none was accepted."]
+    if label != latest:
+        lines.append(f"The label was measured again as {latest}. To accept that entry, add --latest.")
     if len(accepted) > 1 and not names:
         lines.append("To accept only some, move the baseline back and use `baseline --case` or `rename`.")
     if history.case_anchors and not names:
@@ -285,6 +289,8 @@ def declare(parser: argparse.ArgumentParser) -> None:
     below["show"].add_argument("case", metavar="CASE", help="case name, or words from it")
     for name in ("baseline", "move"):
         below[name].add_argument("label", metavar="LABEL", help=_LABEL)
+    below["baseline"].add_argument("--latest", action="store_true",
+                                   help="of several entries with this label, take the newest instead of the first")
     below["remove"].add_argument("label", nargs="?", metavar="LABEL", help=_LABEL)
     for name, verb in (("baseline", "move the baseline of"), ("remove", "remove")):
         below[name].add_argument("--case", action="append", default=[], metavar="CASE",

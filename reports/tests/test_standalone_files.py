@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import pytest
 import sample_results
 import sample_simulation
-from mergewise_report import cli, page
+from mergewise_report import cli, page, simulation
 from mergewise_report.export.figure_export import render_file
 from mergewise_report.export.standalone_figures import standalone_figures
 from mergewise_report.figures import canvas
@@ -72,6 +72,8 @@ def test_every_figure_of_the_page_has_a_file(read, monkeypatch, make):
     monkeypatch.setattr(canvas, "renditions", lambda *_: [])  # Figures need not be drawn to be counted.
     result = read(advised(make()))
     idents = {standalone.drawing.ident for standalone in standalone_figures(page.run_view(result, "r1"))}
+    # An export has the curves of all networks.
+    monkeypatch.setattr(simulation, "MOST_NETWORKS_WITH_CURVES", 100)
     assert len(idents) == page.build([result]).count("<figure>")
 
 

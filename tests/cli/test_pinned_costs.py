@@ -1,19 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A run says which costs it planned with, and its advice pins them."""
-
-import shlex
+"""A run says which costs it planned with, and a profile pins them."""
 
 from processes import result_of
 
 
-def test_the_printed_command_makes_a_profile_that_pins_the_costs(program, make_config, tmp_path, monkeypatch):
+def test_a_measured_profile_pins_the_costs(program, make_config, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     config = make_config(strategies=["optimal"], workloads=[{"file": "it's mine.yaml"}])
     (tmp_path / "small.model.yaml").rename("it's mine.yaml")
     said = program.run("run", config).stdout
     assert "calibrated in this run; an all-reduce on 2 ranks" in said
-    (command,) = (shlex.split(line) for line in said.splitlines() if "mergewise calibrate" in line)
-    done = program.run(*command[1:], "--largest", "1KiB", "--collectives", "all_reduce")
+    done = program.run("calibrate", "--file", "it's mine.yaml", "--ranks", 2, "--variants", "back_to_back",
+                       "--out", "profile.json", "--largest", "1KiB", "--collectives", "all_reduce")
     assert [line.split()[0] for line in done.stdout.splitlines()[-3:]] == ["Verdict:", "Profile:", "Record:"]
     said = program.run("run", make_config(strategies=["optimal"], workloads=[{"profile": "profile.json"}])).stdout
     assert "pinned by the profile" in said and "calibrate" not in said

@@ -89,7 +89,7 @@ def test_a_note_on_several_tables_is_printed_once(program):
 def test_a_run_fits_a_terminal_and_ends_with_its_conclusion(program, make_config):
     text = in_terminal([str(program.path), "run", str(make_config())], 80, CUDA_VISIBLE_DEVICES="")
     assert too_wide(text, 80) == []
-    assert re.search(r"(?m)^ +mergewise calibrate .* --out profile.json$", text)
+    assert re.search(r"(?m)^ +mergewise run \S+/result.json$", text)
     *_, conclusion, paths = text.split("\n\n")
     assert re.search(r"(?m)^(Keep the default: |To decide it, |    model = )", conclusion)
     assert paths.startswith("Hosts:") and all(map(PATH_LINE.match, paths[paths.index("Result:"):].splitlines()))

@@ -176,3 +176,11 @@ def test_a_wrong_correction_is_one_sentence_and_changes_nothing(mergewise, add, 
     before = DB.read_bytes()
     done = mergewise(f"history {words}")
     assert (done.code, done.err.count("\n"), DB.read_bytes()) == (2, 1, before) and said in done.err
+
+
+def test_a_slower_machine_can_be_accepted_on_an_unchanged_commit(mergewise, add):
+    for night in range(12):
+        add(COMMIT[:8], ddp=1.3 if night >= 9 else 1)
+    assert "add --latest" in mergewise("history baseline", COMMIT).out and failing(mergewise)
+    mergewise("history baseline --latest", COMMIT)
+    assert store.read(DB).baseline == f"{COMMIT[:8]} (12)" and not failing(mergewise)

@@ -154,6 +154,7 @@ CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) 
   if (scenario.network != nullptr) {
     record.cluster = scenario.network->cluster.name;
     record.gbps = scenario.network->gbps;
+    if (record.gbps > 0) record.latency_us = scenario.network->cluster.network.alpha_ns / 1e3;
     record.one_node = scenario.ranks <= scenario.network->cluster.gpus_per_node;
   }
   if (const KernelDevice* device = modeled_on(scenario)) {

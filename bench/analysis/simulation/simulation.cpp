@@ -3,15 +3,18 @@
 
 #include "bench/analysis/sharding/mesh_costs.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
+#include "bench/analysis/simulation/sent_bytes.hpp"
 #include "bench/analysis/simulation/sharded_case.hpp"
 #include "bench/analysis/simulation/simulated_advice.hpp"
 #include "bench/core/error.hpp"
 #include "bench/cost/measured_cluster.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/measure/result/environment.hpp"
+#include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
@@ -20,6 +23,7 @@
 #include <algorithm>
 #include <atomic>
 #include <exception>
+#include <mutex>
 #include <thread>
 #include <tuple>
 
@@ -174,6 +178,7 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
     record.compute_alone_ns = model.accumulating() + model.forward() +
                               model.ready(model.tensor_count() - 1) +
                               update_time(model, planned.plan);
+    record.sent_bytes = sent_bytes(planned.plan, model, scenario, record.traffic);
     record.status = CaseStatus::kOk;
     record.options = std::move(planned.options);
     record.predicted = std::move(planned.timeline);
@@ -202,6 +207,38 @@ bool keeps_all(const std::vector<Scenario>& scenarios, std::size_t strategies) {
   return scenarios.size() * strategies <= kMaxFullCases && tensors <= kMaxFullTensors;
 }
 
+// Runs the user's commands for all threads. A command may keep files, so only one runs at a time.
+class CommandRunner {
+ public:
+  ReadyPlan plan(const StrategyCommand& command, const Profile& profile) {
+    const std::scoped_lock lock(mutex_);
+    if (const auto hung = timed_out_.find(command.name); hung != timed_out_.end())
+      return hung->second;
+    const Stamp begin = now();
+    ReadyPlan own = plan_by_command(command, profile);
+    if (own.failed && static_cast<double>(now() - begin) >= command.timeout_ns)
+      timed_out_.emplace(command.name, own);
+    return own;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::map<std::string, ReadyPlan> timed_out_;
+};
+
+void add_own_plan(CaseRecord& record, const ReadyPlan& own, const Scenario& scenario,
+                  const TimeModel& model, Optima& optima, bool compact) {
+  if (own.failed) {
+    record.status = CaseStatus::kFailed;
+    record.reason = own.reason;
+    return;
+  }
+  record.strategy = kGivenPlan;
+  plan(record, given_plan_options("", own.plan.ends()), scenario, model, optima, compact);
+  record.strategy = record.plan.strategy = own.strategy;
+  record.options = {};
+}
+
 struct SimulatedScenario {
   std::vector<CaseRecord> records;
   std::optional<Profile> profile;  // where the result keeps it
@@ -218,13 +255,17 @@ void drop_plans(SimulatedScenario& simulated) {
 
 SimulatedScenario simulate_scenario(const Scenario& scenario,
                                     const std::vector<ChoiceConfig>& strategies, bool compact,
-                                    const Simulation& simulation) {
+                                    const Simulation& simulation, CommandRunner& runner) {
   SimulatedScenario simulated;
-  for (const ChoiceConfig& strategy : strategies) {
+  for (const ChoiceConfig& strategy : strategies)
     simulated.records.push_back(blank_record(scenario, strategy));
-    simulated.records.back().profile =
-        compact ? workload_key(*scenario.workload) : scenario_key(scenario);
+  for (const StrategyCommand& command : simulation.commands) {
+    CaseRecord& record = simulated.records.emplace_back(blank_record(scenario, {kGivenPlan, {}}));
+    record.strategy = command.name;
+    record.options = {};
   }
+  for (CaseRecord& record : simulated.records)
+    record.profile = compact ? workload_key(*scenario.workload) : scenario_key(scenario);
   Profile profile;
   try {
     profile = profile_of(scenario);
@@ -235,9 +276,14 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
   }
   const TimeModel model(profile);
   Optima optima(model);
-  for (std::size_t i = 0; i < strategies.size(); ++i) {
+  for (std::size_t i = 0; i < simulated.records.size(); ++i) {
     CaseRecord& record = simulated.records[i];
-    plan(record, strategies[i].options, scenario, model, optima, compact);
+    if (i < strategies.size()) {
+      plan(record, strategies[i].options, scenario, model, optima, compact);
+    } else {
+      add_own_plan(record, runner.plan(simulation.commands[i - strategies.size()], profile),
+                   scenario, model, optima, compact);
+    }
     if (record.status == CaseStatus::kOk && record.traffic.empty()) {
       record.topology = topology_of(scenario, profile);
     }
@@ -293,7 +339,7 @@ nlohmann::json advice_of(const Simulation& simulation, const std::vector<Scenari
         known.try_emplace({scenario.workload, scenario.network, scenario.ranks}, settings.size());
     SimulatedSetting& setting = is_new ? settings.emplace_back() : settings[entry->second];
     setting.scenarios.push_back(scenario);
-    for (std::size_t k = 0; k < scenario.strategies->size(); ++k)
+    for (std::size_t k = 0; k < scenario.strategies->size() + simulation.commands.size(); ++k)
       setting.cases.push_back(next_case++);
     std::ranges::move(simulated[i].candidates, std::back_inserter(setting.candidates));
     simulated[i] = {};
@@ -322,10 +368,13 @@ Result simulate(const Simulation& simulation, int threads) {
     cases.push_back(cases_of(workload.profile, simulation.strategies, simulation.compressors));
   }
   const std::vector<Scenario> scenarios = scenarios_of(simulation, cases);
-  const bool compact = !keeps_all(scenarios, simulation.strategies.size());
+  const bool compact =
+      !keeps_all(scenarios, simulation.strategies.size() + simulation.commands.size());
+  CommandRunner runner;
   std::vector<SimulatedScenario> simulated(scenarios.size());
   in_parallel(scenarios.size(), threads, [&](std::size_t i) {
-    simulated[i] = simulate_scenario(scenarios[i], *scenarios[i].strategies, compact, simulation);
+    simulated[i] =
+        simulate_scenario(scenarios[i], *scenarios[i].strategies, compact, simulation, runner);
   });
   Result result;
   result.name = simulation.name;

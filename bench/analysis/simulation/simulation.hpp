@@ -10,6 +10,7 @@
 #include "bench/config/simulate_config.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/profile.hpp"
+#include "bench/loaders/strategy_command.hpp"
 #include "bench/measure/result/result.hpp"
 #include "workloads/model.hpp"
 
@@ -102,6 +103,8 @@ struct SimulatedNetwork {
   /// Fitted slowdowns of compute, which replace those of the links' kinds.
   std::optional<double> network_slowdown{};
   std::optional<double> node_slowdown{};
+  std::string
+      nodes{};  ///< the cluster's name without the latency, which it has if several are simulated
   std::optional<Cluster> with_rdma{};  ///< the cluster at its line rate, if TCP is only assumed
 
   [[nodiscard]] std::optional<double> slowdown(int ranks) const {
@@ -131,6 +134,9 @@ struct Simulation {
   bool tries_compressors = true;  ///< whether the advice adds 16 bits and int8 to `compressors`
   std::optional<Framework> framework{};  ///< the one that the advice is for
   StepFit fit{};
+  /// Their cases follow those of `strategies`. They run one at a time, and none again after its
+  /// timeout.
+  std::vector<StrategyCommand> commands{};
 };
 
 /// Loads everything that the config names, and fits it to the measured steps. Throws an InputError

@@ -31,7 +31,7 @@ bool has_scaled_costs(const CaseRecord& record) {
 std::string skipped_text(SimulatedCases cases) {
   std::map<std::string, std::size_t> reasons;
   for (const CaseRecord& record : cases) {
-    if (record.predicted_ns) continue;
+    if (record.status != CaseStatus::kSkipped) continue;
     // A reason that holds for all workloads is then given once.
     const std::string own = fmt::format("profile '{}'", record.workload);
     ++reasons[record.reason.starts_with(own) ? "the workload" + record.reason.substr(own.size())

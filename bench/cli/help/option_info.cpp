@@ -51,12 +51,23 @@ std::vector<std::string> choices_in(std::string_view text) {
 }
 
 std::string value_name(const CLI::Option& option) {
-  static const std::map<std::string, std::string> kNames{
-      {"--out", "PATH"},          {"--profile", "FILE"},   {"--profile-out", "FILE"},
-      {"--reference", "DIR"},     {"--budget", "TIME"},    {"--timeout", "TIME"},
-      {"--largest", "SIZE"},      {"--link", "A_US,GBPS"}, {"--option", "NAME=VALUE"},
-      {"--nvtx", "LEVEL"},        {"--variants", "LIST"},  {"--collectives", "LIST"},
-      {"--network-gbps", "GBPS"}, {"--node-gbps", "GBPS"}, {"--network-latency-us", "US"}};
+  static const std::map<std::string, std::string> kNames{{"--out", "PATH"},
+                                                         {"--profile", "FILE"},
+                                                         {"--profile-out", "FILE"},
+                                                         {"--reference", "DIR"},
+                                                         {"--budget", "TIME"},
+                                                         {"--timeout", "TIME"},
+                                                         {"--largest", "SIZE"},
+                                                         {"--link", "A_US,GBPS"},
+                                                         {"--option", "NAME=VALUE"},
+                                                         {"--nvtx", "LEVEL"},
+                                                         {"--variants", "LIST"},
+                                                         {"--collectives", "LIST"},
+                                                         {"--network-gbps", "GBPS"},
+                                                         {"--node-gbps", "GBPS"},
+                                                         {"--network-latency-us", "US"},
+                                                         {"--strategy-command", "NAME=COMMAND"},
+                                                         {"--strategy-timeout", "TIME"}};
   if (option.get_items_expected_max() == 0) return "";
   std::string name = option.get_name();
   if (const auto found = kNames.find(name); found != kNames.end()) return found->second;

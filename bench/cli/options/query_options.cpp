@@ -51,8 +51,9 @@ void add_hardware_options(CLI::App& command, SimulationQuery& query) {
           "Kind of network (default: the cluster's, else tcp below 100 Gbit/s and rdma from there)")
       ->check(CLI::IsMember(transport_names()));
   command
-      .add_option("--network-latency-us", hardware.network_latency_us,
+      .add_option("--network-latency-us", query.latencies_us,
                   "Latency of one message (default: the cluster's, else the transport's)")
+      ->delimiter(',')
       ->check(CLI::Range(0.0, 1e9));
   command
       .add_option("--node-gbps", hardware.node_gbps,

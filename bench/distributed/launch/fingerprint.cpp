@@ -53,6 +53,9 @@ ConfigFingerprint run_fingerprint(const std::string& command, const RunConfig& c
     models.push_back(model_fingerprint(loaded.workload) +
                      (loaded.costs.all_reduce ? " with costs" : ""));
   }
+  std::vector<std::string> names;
+  for (const StrategyCommand& own : workloads.front().commands) names.push_back(own.name);
+  fingerprint["the names of --strategy-command"] = names.empty() ? "none" : join(names);
   fingerprint["the models"] = abbreviate_value(join(models));
   return fingerprint;
 }

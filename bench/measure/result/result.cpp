@@ -255,6 +255,8 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
   if (!record.topology.empty()) out["topology"] = record.topology;
   if (record.compute) out["compute"] = *record.compute;
   if (record.clocks.readings > 0) out["clocks"] = record.clocks;
+  if (record.latency_us) out["latency_us"] = *record.latency_us;
+  if (record.sent_bytes) out["sent_bytes"] = number(*record.sent_bytes);
   if (record.one_node) out["one_node"] = true;
   if (!record.sweep.empty()) out["sweep"] = record.sweep;
   if (!record.not_used.empty()) out["not_used"] = record.not_used;

@@ -192,6 +192,8 @@ struct CaseRecord {
   /// How int8 or int4 exchanged their blocks: "flat" or "hierarchical". Otherwise it is "".
   std::string topology{};
   bool one_node = false;  ///< Simulated: all ranks share a node, so `gbps` has no effect.
+  std::optional<double> latency_us{};  ///< Simulated: of one message on that network.
+  std::optional<double> sent_bytes{};  ///< Simulated: by one rank in a step.
 };
 
 struct Result {

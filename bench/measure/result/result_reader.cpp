@@ -24,20 +24,6 @@ double number_or_nan(const json& object, const char* key) {
   return optional_number(object, key).value_or(std::numeric_limits<double>::quiet_NaN());
 }
 
-Options options_from(const json& object) {
-  Options options;
-  for (const auto& [name, value] : object.items()) {
-    if (value.is_number_integer()) {
-      options.set(name, value.get<std::int64_t>());
-    } else if (value.is_number()) {
-      options.set(name, value.get<double>());
-    } else {
-      options.set(name, value.get<std::string>());
-    }
-  }
-  return options;
-}
-
 Summary summary_from(const json& object) {
   Summary summary;
   summary.count = object.at("count");
@@ -107,8 +93,8 @@ void read_measurements(CaseRecord& record, const json& document) {
   }
 }
 
-// Reads enough of the plan to identify each span. A plan that overlaps with the next forward pass
-// is not read in full, and cannot be predicted again.
+// The chunks and the sharding of a plan that can only be simulated are not read, so it cannot be
+// predicted again.
 MergePlan stored_plan(const json& plan, const std::string& strategy) {
   if (!plan.contains("sends")) {
     return plan_from_ends(strategy, plan.at("groups").get<std::vector<std::size_t>>(),
@@ -121,9 +107,13 @@ MergePlan stored_plan(const json& plan, const std::string& strategy) {
     const json& release = send.at("release");
     if (release.contains("not_before_ns")) {
       group.release = NotBefore{release.at("not_before_ns")};
+    } else if (release.contains("before_forward")) {
+      group.release =
+          BeforeForward{release["before_forward"].at("issued_with_group").get<std::size_t>()};
     } else if (release != "when_ready") {
       group.release = BeforeForward{};
     }
+    group.padding = send.value("padding_bytes", Bytes{0});
     group.again_in_backward = send.value("again_in_backward", false);
     read.groups.push_back(group);
   }
@@ -239,6 +229,20 @@ CaseRecord case_with_timeline(json& document, bool simulated) {
     record.spans = stored_spans(document.at("spans"), record.plan);
   }
   return record;
+}
+
+Options options_from(const json& object) {
+  Options options;
+  for (const auto& [name, value] : object.items()) {
+    if (value.is_number_integer()) {
+      options.set(name, value.get<std::int64_t>());
+    } else if (value.is_number()) {
+      options.set(name, value.get<double>());
+    } else {
+      options.set(name, value.get<std::string>());
+    }
+  }
+  return options;
 }
 
 }  // namespace mergewise

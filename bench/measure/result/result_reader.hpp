@@ -21,4 +21,7 @@ namespace mergewise {
 /// case_from_json(), or InputError if the spans do not fit the plan.
 [[nodiscard]] CaseRecord case_with_timeline(nlohmann::json& document, bool simulated);
 
+/// Reads stored options. Throws like case_from_json().
+[[nodiscard]] Options options_from(const nlohmann::json& object);
+
 }  // namespace mergewise

@@ -104,6 +104,11 @@ std::optional<Change> change_since(const json& earlier, const Result& result) {
   const json layout = earlier_ranks_per_host(earlier);
   if (!layout.is_null() && layout != now.value("ranks_per_host", layout))
     return Change{"the number of ranks on each host", layout, now["ranks_per_host"]};
+  for (const auto& [key, field] : {std::pair("strategy_commands", "--strategy-command"),
+                                   std::pair("repeats", "the repeated run")}) {
+    if (before.value(key, json()) != now.value(key, json()))
+      return Change{field, before.value(key, json()), now.value(key, json())};
+  }
   auto change =
       first_change("", comparable_config(earlier.at("config")), comparable_config(*result.config));
   if (change) return change;

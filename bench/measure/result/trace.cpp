@@ -6,7 +6,9 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <cmath>
 #include <fstream>
+#include <map>
 #include <set>
 
 namespace mergewise {
@@ -28,7 +30,9 @@ class TraceWriter {
   }
 
   /// Starts a process; events that follow belong to it.
-  void process(const std::string& name) {
+  void process(const std::string& name, Nanoseconds origin) {
+    place_slices();
+    origin_ = origin;
     ++process_;
     meta("process_name", 0, {{"name", name}});
     meta("process_sort_index", 0, {{"sort_index", process_}});
@@ -39,6 +43,10 @@ class TraceWriter {
   void span(Lane lane, const std::string& activity, std::size_t group, Nanoseconds begin,
             Nanoseconds end) {
     const bool whole_pass = activity == "forward";
+    // Perfetto rounds a start and a length separately, which could make neighbors overlap.
+    begin = std::round(begin - origin_);
+    end = std::max(std::round(end - origin_), begin);
+    slices_.push_back({begin, end, events_.size()});
     json event{{"ph", "X"},
                {"pid", process_},
                {"tid", thread_of(lane)},
@@ -50,9 +58,42 @@ class TraceWriter {
     events_.push_back(std::move(event));
   }
 
-  json take() { return {{"displayTimeUnit", "ms"}, {"traceEvents", std::move(events_)}}; }
+  json take() {
+    place_slices();
+    return {{"displayTimeUnit", "ms"}, {"traceEvents", std::move(events_)}};
+  }
 
  private:
+  struct Slice {
+    Nanoseconds begin;
+    Nanoseconds end;
+    std::size_t event;
+  };
+
+  // Perfetto drops a slice that partly overlaps another of its thread, so such a slice gets a
+  // further thread.
+  void place_slices() {
+    constexpr int kLanes = 2;
+    std::ranges::stable_sort(slices_, {},
+                             [](const Slice& one) { return std::pair(one.begin, -one.end); });
+    std::map<int, std::vector<Nanoseconds>> open_ends;
+    for (const Slice& slice : slices_) {
+      const int lane = events_[slice.event]["tid"];
+      for (int thread = lane;; thread += kLanes) {
+        if (thread != lane && !open_ends.contains(thread))
+          meta("thread_name", thread,
+               {{"name", lane == thread_of(Lane::kCompute) ? "compute" : "communication"}});
+        std::vector<Nanoseconds>& ends = open_ends[thread];
+        while (!ends.empty() && ends.back() <= slice.begin) ends.pop_back();
+        if (!ends.empty() && ends.back() < slice.end) continue;
+        ends.push_back(slice.end);
+        events_[slice.event]["tid"] = thread;
+        break;
+      }
+    }
+    slices_.clear();
+  }
+
   void meta(const char* what, int thread, json arguments) {
     events_.push_back({{"ph", "M"},
                        {"pid", process_},
@@ -63,6 +104,8 @@ class TraceWriter {
 
   json events_ = json::array();
   int process_ = 0;
+  Nanoseconds origin_ = 0;
+  std::vector<Slice> slices_;  // of the current process
 };
 
 }  // namespace
@@ -82,8 +125,12 @@ json to_chrome_trace(const std::vector<TraceCase>& cases, const json& earlier) {
   for (const TraceCase& one : cases) {
     std::set<int> ranks;
     for (const MeasuredSpan& span : one.spans) ranks.insert(span.rank);
+    // A rank can begin before rank 0 does, and Perfetto drops negative times.
+    Nanoseconds origin = 0;
+    for (const MeasuredSpan& span : one.spans) origin = std::min(origin, span.begin);
+    for (const Span& span : one.predicted.spans) origin = std::min(origin, span.begin);
     for (const int rank : ranks) {
-      trace.process(fmt::format("{}, rank {}", one.title, rank));
+      trace.process(fmt::format("{}, rank {}", one.title, rank), origin);
       for (const MeasuredSpan& span : one.spans) {
         if (span.rank != rank) continue;
         trace.span(span.lane, span.activity, span.group, span.begin, span.end);
@@ -93,7 +140,7 @@ json to_chrome_trace(const std::vector<TraceCase>& cases, const json& earlier) {
       }
     }
     if (one.predicted.spans.empty()) continue;
-    trace.process(fmt::format("{}, predicted", one.title));
+    trace.process(fmt::format("{}, predicted", one.title), origin);
     for (const Span& span : one.predicted.spans) {
       trace.span(span.lane, name_of(span.activity), span.index, span.begin, span.end);
     }

@@ -3,7 +3,7 @@ mergewise_library(session
   SOURCES calibration_session.cpp case_set.cpp dry_run.cpp
           check_session.cpp plan_sensitivity.cpp shutdown.cpp measured_evaluator.cpp
           records.cpp result_writer.cpp resume_session.cpp run_session.cpp session.cpp
-          session_costs.cpp stop_signals.cpp sweep.cpp workload_compute.cpp
-          budget.cpp memory_need.cpp session_budget.cpp
+          session_costs.cpp stop_signals.cpp sweep.cpp
+          budget.cpp memory_need.cpp session_budget.cpp shared_command.cpp
   DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check mergewise::ranking mergewise::terminal
   PRIVATE fmt::fmt mergewise::advice mergewise::diagnose)

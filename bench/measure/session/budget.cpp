@@ -38,7 +38,7 @@ Nanoseconds guessed_need(const RunConfig& config, const LoadedWorkload& loaded, 
     step += std::max(transfer / 2, transfer - workload.backward_ns());
   }
   return case_need(config, step) *
-         static_cast<double>(strategies_of(config, loaded, compressor).size());
+         static_cast<double>(count_plans(config, loaded, ranks, compressor));
 }
 
 void BudgetShares::add(Nanoseconds guess_ns) { guesses_.push_back(std::max(guess_ns, 1.0)); }

@@ -15,10 +15,10 @@
 #include "bench/measure/result/utc_now.hpp"
 #include "bench/measure/session/shutdown.hpp"
 #include "bench/measure/session/stop_signals.hpp"
-#include "bench/measure/session/workload_compute.hpp"
 #include "bench/measure/terminal/device_line.hpp"
 #include "bench/measure/terminal/progress.hpp"
 #include "bench/runtime/backend/machines.hpp"
+#include "bench/runtime/backend/workload_compute.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 #include "kernels/compute/background_load.hpp"
 

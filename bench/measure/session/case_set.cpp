@@ -48,6 +48,7 @@ SkippedStrategy leave_out(const ChoiceConfig& choice, const std::string& reason)
   PlannedStrategy strategy;
   strategy.strategy = choice.id;
   strategy.planned.options = make_strategy(choice.id)->recorded(choice.options);
+  strategy.within_optimal = make_strategy(choice.id)->within_optimal(strategy.planned.options);
   return {std::move(strategy), reason};
 }
 
@@ -80,12 +81,31 @@ void plan_strategies(CaseSet& set, const std::vector<ChoiceConfig>& strategies,
     try {
       PlannedStrategy planned = plan_one(choice, model, optima, search);
       planned.choice = i;
+      planned.within_optimal = make_strategy(choice.id)->within_optimal(planned.planned.options);
       planned.hash = hash_of(set, planned.planned.plan);
       set.strategies.push_back(std::move(planned));
     } catch (const UnsupportedError& reason) {
       if (model.wire().dense() || !model.has_transfer_cost()) throw;
       set.left_out.push_back(leave_out(choice, reason.what()));
     }
+  }
+}
+
+void add_ready_plans(CaseSet& set, const std::vector<ReadyPlan>& plans) {
+  const TimeModel model(set.profile);
+  Optima optima(model);
+  for (const ReadyPlan& ready : plans) {
+    PlannedStrategy strategy;
+    strategy.strategy = ready.strategy;
+    strategy.within_optimal = ready.within_optimal;
+    strategy.planned.options = ready.options;
+    if (ready.plan.groups.empty()) {
+      set.left_out.push_back({std::move(strategy), ready.reason, ready.failed});
+      continue;
+    }
+    strategy.planned = evaluate_plan(ready.plan, ready.options, model, optima);
+    strategy.hash = hash_of(set, ready.plan);
+    set.strategies.push_back(std::move(strategy));
   }
 }
 
@@ -160,13 +180,17 @@ std::vector<Collective> collectives_of(const std::vector<ChoiceConfig>& strategi
   return all;
 }
 
-std::vector<BenchmarkCase> benchmark_cases_of(const CaseSet& set) {
+std::vector<std::string> labels_of(const CaseSet& set) {
   std::vector<CaseRecord> named;
   for (const PlannedStrategy& strategy : set.strategies) {
     named.emplace_back().strategy = strategy.label();
     named.back().options = strategy.planned.options;
   }
-  const std::vector<std::string> labels = labels_of(named);
+  return labels_of(named);
+}
+
+std::vector<BenchmarkCase> benchmark_cases_of(const CaseSet& set) {
+  const std::vector<std::string> labels = labels_of(set);
   std::vector<BenchmarkCase> cases;
   for (const PlannedStrategy& strategy : set.strategies) {
     cases.push_back(

@@ -45,6 +45,7 @@ struct PlannedStrategy {
   std::optional<SweptCase> swept{};
   std::size_t choice = 0;                 ///< its index in the list of strategies that was planned
   std::optional<OtherPlan> other_plan{};  ///< Only rank 0 looks for it.
+  bool within_optimal = true;
 
   /// Returns the strategy's id for display, followed by the settings that a sweep changes.
   [[nodiscard]] std::string label() const {
@@ -56,6 +57,7 @@ struct PlannedStrategy {
 struct SkippedStrategy {
   PlannedStrategy strategy;
   std::string reason;
+  bool failed = false;
 };
 
 /// The result of a search that times candidate plans.
@@ -71,6 +73,7 @@ using Searcher = std::function<SearchOutcome(const Strategy& strategy, const Opt
 struct CaseSet {
   std::string workload;
   std::int64_t batch = 1;
+  bool has_namesake = false;  ///< The run has the same model with another batch too.
   std::string times;
   std::string times_from;
   ChoiceConfig compressor{"none", {}};
@@ -118,6 +121,9 @@ void compress_set(CaseSet& set, const ChoiceConfig& compressor, const Compressor
 void plan_strategies(CaseSet& set, const std::vector<ChoiceConfig>& strategies,
                      const Searcher& search = {});
 
+/// Predicts these plans, and adds them to the set. Those without buckets go to `left_out`.
+void add_ready_plans(CaseSet& set, const std::vector<ReadyPlan>& plans);
+
 /// Keeps the `max_count` distinct plans with the shortest predicted iterations. It also keeps the
 /// best plan that a training job can use, and those of `ddp`, `wfbp`, `optimal` and `robust`. Among
 /// strategies with equal plans or predictions, the first one wins. The others go to `left_out`,
@@ -133,5 +139,8 @@ void keep_best(CaseSet& set, std::size_t max_count);
 
 /// Converts the set's strategies into the cases that the plan benchmark runs.
 [[nodiscard]] std::vector<BenchmarkCase> benchmark_cases_of(const CaseSet& set);
+
+/// Names each measured strategy, with the options that tell it from the others.
+[[nodiscard]] std::vector<std::string> labels_of(const CaseSet& set);
 
 }  // namespace mergewise

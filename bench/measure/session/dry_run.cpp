@@ -63,7 +63,16 @@ CaseSet plan_without_calibrating(const RunConfig& config, const LoadedWorkload& 
   const auto pinned = loaded.profile.compressors.find(compressor.id);
   const bool is_pinned = loaded.costs.all_reduce && pinned != loaded.profile.compressors.end();
   compress_set(set, compressor, is_pinned ? pinned->second : CompressorCost{}, config.seed);
-  plan_strategies(set, strategies_of(config, loaded, compressor));
+  if (loaded.stored.empty()) plan_strategies(set, strategies_of(config, loaded, compressor));
+  if (const StoredSet* stored = loaded.stored_set(ranks, compressor)) {
+    set.profile = stored->profile;
+    add_ready_plans(set, stored->plans);
+  }
+  // No command is started, so one bucket stands in for its plan.
+  for (const StrategyCommand& command : loaded.commands) {
+    add_ready_plans(set, {{command.name, plan_from_ends(command.name, {set.profile.tensors.size()},
+                                                        TimeModel(set.profile).collective())}});
+  }
   return set;
 }
 
@@ -113,8 +122,10 @@ DryRun work_out(const RunConfig& config, const std::vector<LoadedWorkload>& work
   DryRun run;
   for (const int ranks : config.ranks) {
     for (const LoadedWorkload& loaded : workloads) {
-      for (const auto& compressor : compressors_of(config, loaded))
-        run.groups.push_back(dry_group(config, loaded, ranks, compressor));
+      for (const auto& compressor : compressors_of(config, loaded)) {
+        if (loaded.measures(ranks, compressor))
+          run.groups.push_back(dry_group(config, loaded, ranks, compressor));
+      }
     }
   }
   Nanoseconds passes_ns = 0;

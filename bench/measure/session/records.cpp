@@ -10,7 +10,6 @@
 #include "bench/measure/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/stats/drift.hpp"
-#include "bench/strategies/registry.hpp"
 #include "kernels/compress/host_compressor.hpp"
 
 #include <fmt/format.h>
@@ -180,7 +179,7 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   record.predicted = strategy.planned.timeline;
   record.predicted_ns = strategy.planned.timeline.iteration_ns;
   record.optimal_ns = strategy.planned.optimal_ns;
-  record.within_optimal = make_strategy(strategy.strategy)->within_optimal(record.options);
+  record.within_optimal = strategy.within_optimal;
   record.probes = strategy.probes;
   record.other_plan = strategy.other_plan;
   record.not_used = set.not_used;
@@ -196,7 +195,7 @@ CaseRecord skipped_record(const CaseSet& set, const SkippedStrategy& left_out) {
     record.predicted_ns.reset();
     record.compression.reset();
   }
-  record.status = CaseStatus::kSkipped;
+  record.status = left_out.failed ? CaseStatus::kFailed : CaseStatus::kSkipped;
   record.reason = left_out.reason;
   record.flags = set.flags;
   return record;
@@ -272,9 +271,11 @@ std::vector<CaseRecord> make_records(const CaseSet& set, const BenchmarkResult& 
 std::vector<TraceCase> make_traces(const CaseSet& set, const BenchmarkResult& benchmark) {
   std::vector<TraceCase> traces;
   const auto untimed = why_untimed(set.flags);
+  const std::vector<std::string> labels = labels_of(set);
+  const std::string batch = set.has_namesake ? fmt::format(", batch {}", set.batch) : "";
   for (std::size_t i = 0; i < set.strategies.size(); ++i) {
     if (benchmark.cases[i].spans.empty()) continue;
-    traces.push_back({fmt::format("{} {}, {}{}", title_of(set), set.strategies[i].label(),
+    traces.push_back({fmt::format("{} {}{}, {}{}", title_of(set), labels[i], batch,
                                   counted(set.ranks, "rank"), untimed ? ": " + *untimed : ""),
                       benchmark.cases[i].spans, set.strategies[i].planned.timeline});
   }

@@ -12,13 +12,15 @@
 
 namespace mergewise {
 
-void record_setup(ControlPlane& control, const Backend& backend,
-                  const std::vector<std::string>& model_fingerprints, ResultWriter* writer) {
+void record_setup(ControlPlane& control, const Backend& backend, const SessionOptions& options,
+                  ResultWriter* writer) {
   const PlacedRanks placed(control, Placement::kPacked);
-  const nlohmann::json setup{{"ranks", control.size()},
-                             {"ranks_per_host", ranks_per_host(placed.chosen_places())},
-                             {"networks", model_fingerprints},
-                             {"machines", gather_machines(control, environment_of(backend))}};
+  nlohmann::json setup{{"ranks", control.size()},
+                       {"ranks_per_host", ranks_per_host(placed.chosen_places())},
+                       {"networks", options.model_fingerprints},
+                       {"machines", gather_machines(control, environment_of(backend))}};
+  if (!options.strategy_commands.empty()) setup["strategy_commands"] = options.strategy_commands;
+  if (!options.repeats.empty()) setup["repeats"] = options.repeats;
   if (writer != nullptr) writer->set_setup(setup);
 }
 

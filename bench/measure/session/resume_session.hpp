@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/measure/session/result_writer.hpp"
+#include "bench/measure/session/run_session.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
 #include <set>
@@ -14,8 +15,8 @@ namespace mergewise {
 
 /// Stores the rank count, the models' fingerprints and the hardware in the result. A resumed run
 /// must match them.
-void record_setup(ControlPlane& control, const Backend& backend,
-                  const std::vector<std::string>& model_fingerprints, ResultWriter* writer);
+void record_setup(ControlPlane& control, const Backend& backend, const SessionOptions& options,
+                  ResultWriter* writer);
 
 struct ResumeState {
   std::set<std::string> finished;  ///< the ids of the finished case sets

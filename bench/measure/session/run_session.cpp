@@ -8,6 +8,7 @@
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/measure/result/result_directory.hpp"
+#include "bench/measure/result/resume.hpp"
 #include "bench/measure/result/utc_now.hpp"
 #include "bench/measure/session/result_writer.hpp"
 #include "bench/measure/session/resume_session.hpp"
@@ -19,6 +20,7 @@
 #include "bench/runtime/backend/backend.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 #include <unistd.h>
 
@@ -48,7 +50,7 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     fmt::print(standard_output(), "{}\n", to_json(result).dump(2));
   } else {
     const std::string details = placement_summary(result.cases) +
-                                costs_text(config, workloads, result, options.local_launch);
+                                costs_text(config, workloads, result, writer.file("result"));
     fmt::print("{}\n{}\n{}{}{}{}", fit_to_terminal(device_line(result)), ranking(result.cases),
                conclusion_text(result.cases), advice_text(*result.advice, AdviceLength::kBrief),
                fit_to_terminal(details), writer.files_text());
@@ -103,9 +105,17 @@ ResumeState start_or_resume(const RunConfig& config, ControlPlane& control, Back
                             ResultWriter* writer, const SessionOptions& options) {
   ResumeState state;
   state.error = unsupported_topology(config, control);
+  if (!options.ranks_per_host.empty()) {
+    const auto layout = ranks_per_host(PlacedRanks(control, Placement::kPacked).chosen_places());
+    if (layout != options.ranks_per_host)
+      state.error = fmt::format(
+          "cannot repeat {}: its hosts had {} ranks, but these have {}: start the ranks as they "
+          "were",
+          config.source.string(), fmt::join(options.ranks_per_host, " + "),
+          fmt::join(layout, " + "));
+  }
   if (!state.error.empty()) return state;
-  if (!options.model_fingerprints.empty())
-    record_setup(control, backend, options.model_fingerprints, writer);
+  if (!options.model_fingerprints.empty()) record_setup(control, backend, options, writer);
   return options.resume ? resume(control, writer) : state;
 }
 

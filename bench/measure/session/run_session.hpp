@@ -36,6 +36,9 @@ struct SessionOptions {
   /// be resumed.
   std::vector<std::string> model_fingerprints{};
   AdviceRequest advice{};
+  std::vector<std::string> strategy_commands{};  ///< as they were typed, only for the record
+  std::string repeats{};              ///< when the run began whose plans are repeated, or ""
+  std::vector<int> ranks_per_host{};  ///< what that run had, if it is known
 };
 
 /// Returns ExitCode::kOk if every case is ok or skipped, and ExitCode::kRunFailed otherwise.

@@ -19,9 +19,10 @@
 #include "bench/measure/session/memory_need.hpp"
 #include "bench/measure/session/plan_sensitivity.hpp"
 #include "bench/measure/session/records.hpp"
+#include "bench/measure/session/shared_command.hpp"
 #include "bench/measure/session/stop_signals.hpp"
-#include "bench/measure/session/workload_compute.hpp"
 #include "bench/runtime/backend/machines.hpp"
+#include "bench/runtime/backend/workload_compute.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
@@ -134,6 +135,9 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   CaseSet set;
   set.workload = workload.name;
   set.batch = workload.batch;
+  set.has_namesake = std::ranges::count(workloads_, workload.name, [](const LoadedWorkload& one) {
+                       return one.workload.name;
+                     }) > 1;
   set.times = name_of(workload.times);
   set.times_from = workload.times_from;
   set.ranks = ranks;
@@ -147,8 +151,15 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   set.profile.update = loaded.profile.update;
   // A profile's slowdown is left out, because nothing slows down simulated compute.
   set.profile.bucket_overhead_ns = loaded.profile.bucket_overhead_ns;
+  const StoredSet* const stored = loaded.stored_set(ranks, compressor);
+  if (stored != nullptr) {
+    Profile timed_now = std::exchange(set.profile, stored->profile);
+    set.profile.forward_ns = timed_now.forward_ns;
+    set.profile.tensors = std::move(timed_now.tensors);
+  }
+  const Profile& pinned = stored != nullptr ? stored->profile : loaded.profile;
   CompressorCost cost;  // zero without a compressor
-  const auto& known = own ? loaded.profile.compressors : group.compressors;
+  const auto& known = own ? pinned.compressors : group.compressors;
   const auto found = known.find(own ? compressor.id : label_of(compressor));
   if (found != known.end()) cost = found->second;
   compress_set(set, compressor, cost, config_.seed);
@@ -256,7 +267,8 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
                                          set.compute->precision);
     }
   }
-  if (!loaded.has_copy_costs() && !add_packing(set.profile, ranks, loaded.total_bytes()))
+  if (loaded.stored.empty() && !loaded.has_copy_costs() &&
+      !add_packing(set.profile, ranks, loaded.total_bytes()))
     return false;
   if (!loaded.costs.all_reduce && !add_overlap_costs(set, replayer, just_timed)) return false;
   const bool by_model = shortlist_ > 0 || config_.search == "model";
@@ -265,14 +277,33 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
   plan_strategies(set, strategies, by_model ? Searcher{} : searcher(set, replayer, strategies));
   if (stopped_searching_) return false;
   if (shortlist_ > 0) keep_best(set, shortlist_);
-  measure_errors(set);
   const auto calibrations =
       loaded.costs.all_reduce ? std::vector<Calibration>{} : group.calibrations;
   if (writer_ != nullptr && !why_untimed(set.flags))
     find_other_plans(set, strategies, calibrations);
+  if (!add_given_plans(set, loaded)) return false;
+  measure_errors(set);
   const std::vector<Replay> swept = add_swept_cases(set, sweep_, replay_over);
   add_to_result(set, calibrations);
   return measure_set(set, replayer);
+}
+
+bool Session::add_given_plans(CaseSet& set, const LoadedWorkload& loaded) {
+  const StoredSet* const stored = loaded.stored_set(set.ranks, set.compressor);
+  std::vector<ReadyPlan> plans = stored != nullptr ? stored->plans : std::vector<ReadyPlan>();
+  for (const StrategyCommand& command : loaded.commands) {
+    announce(fmt::format("{}: running the command of {}", title_of(set), command.name));
+    std::optional<ReadyPlan> own = plan_on_rank0(control_, command, set.profile);
+    if (!own) return false;
+    if (own->failed && writer_ != nullptr) {
+      progress_.end_line();
+      fmt::print(stderr, "mergewise: {}, {}: {}\n", title_of(set), counted(set.ranks, "rank"),
+                 own->reason);
+    }
+    plans.push_back(std::move(*own));
+  }
+  if (!plans.empty()) add_ready_plans(set, plans);
+  return true;
 }
 
 bool Session::measure_set(CaseSet& set, Replayer* replayer) {

@@ -77,6 +77,7 @@ class Session {
   [[nodiscard]] CaseSet describe_set(const LoadedWorkload& loaded, const Workload& workload,
                                      int ranks, const ChoiceConfig& compressor) const;
   [[nodiscard]] bool measure_set(CaseSet& set, Replayer* replayer);
+  [[nodiscard]] bool add_given_plans(CaseSet& set, const LoadedWorkload& loaded);
   void measure_errors(CaseSet& set) const;
   [[nodiscard]] bool add_packing(Profile& profile, int ranks, Bytes largest);
   // If the layers were timed for this set, `just_timed` is its workload, and their sum is refined.

@@ -4,7 +4,7 @@
 #include "bench/measure/result/resume.hpp"
 #include "bench/measure/session/records.hpp"
 #include "bench/measure/session/session.hpp"
-#include "bench/measure/session/workload_compute.hpp"
+#include "bench/runtime/backend/workload_compute.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 
 #include <algorithm>
@@ -16,7 +16,8 @@ std::vector<Session::OpenSet> Session::open_sets(const std::set<std::string>& do
   for (const int ranks : config_.ranks) {
     for (const LoadedWorkload& loaded : workloads_) {
       for (const ChoiceConfig& compressor : compressors_of(config_, loaded)) {
-        if (!done.contains(
+        if (loaded.measures(ranks, compressor) &&
+            !done.contains(
                 set_id(loaded.workload.name, loaded.workload.batch, ranks, label_of(compressor))))
           sets.push_back({ranks, &loaded, &compressor});
       }
@@ -59,7 +60,7 @@ bool Session::run(const std::set<std::string>& done, const std::function<void()>
   }
   for (; next < sets.size(); ++next) {
     shortfall_.unstarted_cases +=
-        strategies_of(config_, *sets[next].loaded, *sets[next].compressor).size() *
+        count_plans(config_, *sets[next].loaded, sets[next].ranks, *sets[next].compressor) *
         (1 + config_.nccl_sweep.size());
   }
   progress_.end_line();
@@ -72,6 +73,10 @@ void Session::record_unmeasured(const OpenSet& open) {
   CaseSet set = describe_set(*open.loaded, workload, open.ranks, *open.compressor);
   if (writer_ == nullptr) return;
   plan_strategies(set, strategies_of(config_, *open.loaded, *open.compressor));
+  if (const StoredSet* stored = open.loaded->stored_set(open.ranks, *open.compressor))
+    add_ready_plans(set, stored->plans);
+  for (const StrategyCommand& command : open.loaded->commands)
+    add_ready_plans(set, {{command.name, {}, "the budget ran out before its command was started"}});
   add_to_result(set, open.loaded->costs.all_reduce ? std::vector<Calibration>{}
                                                    : groups_.at(open.ranks).calibrations);
   BenchmarkResult nothing;

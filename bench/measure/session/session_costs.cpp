@@ -11,7 +11,7 @@
 #include "bench/measure/result/untimed.hpp"
 #include "bench/measure/session/session.hpp"
 #include "bench/measure/session/stop_signals.hpp"
-#include "bench/measure/session/workload_compute.hpp"
+#include "bench/runtime/backend/workload_compute.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 #include "kernels/compute/background_load.hpp"
 

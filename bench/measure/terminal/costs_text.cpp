@@ -13,39 +13,6 @@
 namespace mergewise {
 namespace {
 
-std::string model_options(const RunConfig& config, const WorkloadConfig& workload) {
-  if (!workload.file.empty()) return "--file " + shell_word(workload.file);
-  if (workload.model.empty() || workload.image_size > 0 || workload.sequence_length > 0 ||
-      !workload.arithmetic.empty())
-    return "--file MODEL.yaml";
-  std::string options =
-      fmt::format("--model {} --batch {}", shell_word(workload.model), workload.batch);
-  if (workload.lora > 0) options += fmt::format(" --lora {}", workload.lora);
-  return config.compute.mode == "timed"
-             ? options + " --accelerator " + shell_word(config.compute.accelerator)
-             : options;
-}
-
-std::string calibrate_line(const RunConfig& config, const WorkloadConfig& workload,
-                           const LoadedWorkload& loaded, bool local) {
-  std::string line = "mergewise calibrate " + model_options(config, workload);
-  if (local)
-    line += fmt::format(" --ranks {}", *std::max_element(config.ranks.begin(), config.ranks.end()));
-  if (config.device != "cpu") line += " --device " + config.device;
-  if (config.device != "cpu" && config.compute.mode == "gemm")
-    line += " --arithmetic " + config.compute.precision;
-  if (config.link) line += fmt::format(" --link {},{}", config.link->a_us, config.link->gbps);
-  if (loaded.converted_from) line += fmt::format(" --grad-dtype {}", name_of(config.grad_dtype));
-  if (config.buffers == "copy") line += " --buffers copy";
-  std::set<std::string> ids{"none"};  // A profile has one cost for each id.
-  for (const ChoiceConfig& compressor : config.compressors) {
-    std::string label = label_of(compressor);
-    std::replace(label.begin(), label.end(), ' ', ',');
-    if (ids.insert(compressor.id).second) line += " --compressor " + label;
-  }
-  return line + " --variants back_to_back --out profile.json";
-}
-
 // A line for each number of ranks.
 std::string calibrated_text(const Result& result) {
   std::string text;
@@ -73,28 +40,26 @@ std::string calibrated_text(const Result& result) {
 }  // namespace
 
 std::string costs_text(const RunConfig& config, const std::vector<LoadedWorkload>& workloads,
-                       const Result& result, bool local) {
+                       const Result& result, const std::filesystem::path& file) {
   const auto untimed = [](const CaseRecord& record) {
     return why_untimed(record.flags).has_value();
   };
   if (std::any_of(result.cases.begin(), result.cases.end(), untimed)) return "";
+  if (!workloads.front().stored.empty())
+    return fmt::format("Costs:  those of {}, as are the plans\n", config.source.string());
   std::string pinned;
-  std::string example;
   for (std::size_t i = 0; i < workloads.size(); ++i) {
     if (workloads[i].costs.all_reduce) {
       pinned +=
           fmt::format("Costs:  pinned by the profile {}\n", config.workloads[i].profile.string());
-    } else if (example.empty()) {
-      example = calibrate_line(config, config.workloads[i], workloads[i], local);
     }
   }
   const std::string calibrated = calibrated_text(result);
-  // `calibrate` has no emulated link for GPUs.
-  if (calibrated.empty() || (config.link && config.device != "cpu")) return pinned + calibrated;
+  if (calibrated.empty()) return pinned;
   return pinned + calibrated +
-         "        The next run's plans may differ. To pin the costs, use `workloads: [{profile: "
-         "profile.json}]` of\n        " +
-         example + "\n";
+         "        The next run's plans may differ. To measure these again, start the same ranks "
+         "with\n        mergewise run " +
+         shell_word(file) + "\n";
 }
 
 }  // namespace mergewise

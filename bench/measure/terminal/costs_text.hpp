@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Formats the "Costs:" lines of a run's output. They tell where the communication costs came from,
-// and how to pin them so that every run makes the same plans.
+// and how to measure the same plans again.
 #pragma once
 
 #include "bench/config/run_config.hpp"
@@ -13,9 +13,9 @@
 namespace mergewise {
 
 /// Returns complete lines, or "" if nothing was sent or the times are meaningless. `workloads` are
-/// the config's workloads, in order. `local` is true if mergewise started the ranks itself.
+/// the config's workloads, in order. `file` is where the result is saved.
 [[nodiscard]] std::string costs_text(const RunConfig& config,
                                      const std::vector<LoadedWorkload>& workloads,
-                                     const Result& result, bool local);
+                                     const Result& result, const std::filesystem::path& file);
 
 }  // namespace mergewise

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(backend
-  SOURCES backend.cpp end_process.cpp gpu_module.cpp host_backend.cpp link_speed.cpp machines.cpp
+  SOURCES backend.cpp workload_compute.cpp end_process.cpp gpu_module.cpp host_backend.cpp link_speed.cpp machines.cpp
           connectivity_findings.cpp connectivity_check.cpp python_libraries.cpp vendor_libraries.cpp
           cuda_build.cpp gpu_probe.cpp nvml.cpp optional_libraries.cpp
   DEPENDS mergewise::loaders mergewise::replay mergewise::result

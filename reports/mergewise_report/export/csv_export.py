@@ -9,6 +9,8 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from mergewise_report import metrics, untimed
 from mergewise_report.results import Case, Result
+from mergewise_report.sent_bytes import all_reduce_bytes
+from mergewise_report.units import ratio
 
 Row = dict[str, object]
 
@@ -20,14 +22,15 @@ _CASE_COLUMNS = (
     "reason", "verified", "groups", "gradient_bytes", "sent_bytes", "dense_sent_bytes", "samples", "median_ns",
     "low_ns", "high_ns", "confidence_fraction", "mean_ns", "min_ns", "p95_ns", "p99_ns", "compute_alone_ns",
     "communication_cost_ns", "tax_ns", "hidden_fraction", "predicted_ns", "optimal_ns", "gap_fraction",
-    "prediction_error_fraction", "grad_dtype",
+    "prediction_error_fraction", "grad_dtype", "network_latency_us", "exposed_ns", "hidden_ns",
 )
 # A spreadsheet takes these for a formula, a number or a date.
 _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
 
 
 def cases(results: Sequence[Result]) -> str:
-    rows = (identity | _facts(case) | _predicted(case) | _measured(case) for identity, case in _identified(results))
+    rows = (identity | _facts(case) | _predicted(case) | (_simulated if identity["simulated"] else _measured)(case)
+            for identity, case in _identified(results))
     return _csv_text((*_IDENTITY_COLUMNS, *_CASE_COLUMNS), rows)
 
 
@@ -37,7 +40,7 @@ def samples(results: Sequence[Result]) -> str:
         for identity, case in _identified(results) if metrics.is_timed(case)
         for index, ns in enumerate(case.samples_ns)
     )
-    return _csv_text((*_IDENTITY_COLUMNS, "sample", "iteration_ns"), rows)
+    return _csv_text((*_IDENTITY_COLUMNS, "sample", "iteration_ns", "network_latency_us"), rows)
 
 
 def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
@@ -47,18 +50,21 @@ def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
                 "file": result.file, "run": result.name, "case": index, "simulated": result.simulated,
                 "workload": case.workload.name, "batch": case.workload.batch, "label": case.label,
                 "network_gbps": case.link.gbps if case.link else case.gbps, "flags": " ".join(case.flags),
+                "network_latency_us": case.link.a_us if case.link else case.latency_us,
                 "options": json.dumps(case.options, ensure_ascii=False),
                 **_take(case, "accelerator", "cluster", "ranks", "compressor", "strategy", "sweep", "status"),
             }, case
 
 
 def _facts(case: Case) -> Row:
+    ranks = (case.link.ranks if case.link else None) or case.ranks
     return {
         "groups": len(case.plan.groups) if case.plan else None,
         "gradient_bytes": case.workload.bytes,
         "grad_dtype": case.workload.grad_dtype,
-        **_take(case, "reason", "verified"),
-        **_take(case.compression, "sent_bytes", "dense_sent_bytes"),
+        "dense_sent_bytes": all_reduce_bytes(case.workload.bytes, ranks) if ranks and case.workload.bytes else None,
+        **_take(case, "reason", "verified", "sent_bytes"),
+        **_take(case.compression, "dense_sent_bytes"),
     }
 
 
@@ -66,6 +72,13 @@ def _predicted(case: Case) -> Row:
     if untimed.is_untimed(case):
         return {}
     return {"gap_fraction": case.gap, **_take(case, "predicted_ns", "optimal_ns", "compute_alone_ns")}
+
+
+def _simulated(case: Case) -> Row:
+    if (parts := case.predicted_parts) is None:
+        return {}
+    hidden = max(parts.busy_ns - parts.exposed_ns, 0)
+    return {"exposed_ns": parts.exposed_ns, "hidden_ns": hidden, "hidden_fraction": ratio(hidden, parts.busy_ns)}
 
 
 def _measured(case: Case) -> Row:
@@ -79,6 +92,7 @@ def _measured(case: Case) -> Row:
         "prediction_error_fraction": case.prediction_error,
         **_take(summary, "median_ns", "mean_ns", "min_ns", "p95_ns", "p99_ns"),
         **_take(case, "communication_cost_ns", "tax_ns"),
+        **_take(case.breakdown, "exposed_ns", "hidden_ns"),
         **(interval if metrics.has_interval(summary) else {}),
     }
 

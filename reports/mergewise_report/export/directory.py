@@ -25,6 +25,7 @@ def write(
     directory: Path,
     inputs: Sequence[str],
     errors: Errors | None = None,
+    paper: bool = False,
 ) -> list[str]:
     """Writes the files and returns their names. Nothing is written if one of them would overwrite an input."""
     tables = _CSV_FILES if "csv" in forms else {}
@@ -32,7 +33,7 @@ def write(
         f"{_stem(standalone)}.{form}": standalone
         for form in forms if form != "csv"
         for index, result in enumerate(results, 1)
-        for standalone in standalone_figures(run_view(result, f"r{index}", errors))
+        for standalone in standalone_figures(run_view(result, f"r{index}", errors), paper)
     }
     names = [*tables, *figures]
     reject_input_as_output(directory, inputs)
@@ -42,7 +43,10 @@ def write(
     for name, make_csv in tables.items():
         write_atomically(directory / name, make_csv(results))
     for name, standalone in figures.items():
-        _write_figure(directory / name, standalone)
+        _write_figure(directory / name, standalone, paper)
+    # A caption also says what is simulated or left out, which the paper's own caption must not lose.
+    for stem, caption in {_stem(one): one.caption for one in figures.values() if paper}.items():
+        print(f"{stem}: {caption}")
     return names
 
 
@@ -61,8 +65,8 @@ def _make(directory: Path) -> None:
         ) from None
 
 
-def _write_figure(path: Path, standalone: StandaloneFigure) -> None:
-    content, lacks_letters = render_file(standalone, path.suffix[1:])
+def _write_figure(path: Path, standalone: StandaloneFigure, paper: bool) -> None:
+    content, lacks_letters = render_file(standalone, path.suffix[1:], paper)
     write_atomically(path, content)
     if lacks_letters:
         print(f"mergewise-report: {path}: shows boxes for letters that its font lacks; use --svg", file=sys.stderr)

@@ -9,16 +9,20 @@ from importlib import resources
 
 import matplotlib
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
+from matplotlib.text import Annotation, Text
 from matplotlib.transforms import Bbox
 
 from mergewise_report.export.standalone_figures import StandaloneFigure
 from mergewise_report.figures import canvas, footer
 
 _UNDATED = {"svg": {"Date": None}, "pdf": {"CreationDate": None}}
+_COLUMN_INCHES = 3.25  # The columns of ICML, ACM, USENIX and IEEE are at least this wide.
 _TRUETYPE = 42  # Publishers refuse matplotlib's default, fonts of Type 3.
 
 
-def render_file(standalone: StandaloneFigure, form: str) -> tuple[bytes, bool]:
+def render_file(standalone: StandaloneFigure, form: str, paper: bool = False) -> tuple[bytes, bool]:
     """Returns the file's content, and whether the PDF font lacks some characters. An SVG uses its viewer's fonts."""
     content = io.BytesIO()
     with (
@@ -30,11 +34,31 @@ def render_file(standalone: StandaloneFigure, form: str) -> tuple[bytes, bool]:
         warnings.catch_warnings(record=True) as caught,
     ):
         warnings.filterwarnings("always", message="Glyph .* missing")
-        figure = standalone.drawing.module.draw(standalone.drawing.data, standalone.drawing.wide)
+        drawing = standalone.drawing
+        figure = drawing.module.draw(drawing.data, canvas.NARROW if paper else drawing.wide)
         footer.legend(figure, standalone.legend)
-        footer.notes(figure, [standalone.caption])
-        figure.savefig(content, format=form, metadata=_UNDATED[form], facecolor="white", bbox_inches=_bounds(figure))
+        footer.notes(figure, [] if paper else [standalone.caption])
+        bounds = _shrunk_to_a_column(figure) if paper else _bounds(figure)
+        figure.savefig(content, format=form, metadata=_UNDATED[form], facecolor="white", bbox_inches=bounds)
     return content.getvalue(), form == "pdf" and any(str(one.message).startswith("Glyph") for one in caught)
+
+
+def _shrunk_to_a_column(figure: Figure) -> Bbox:
+    """Scales the figure with its text and lines, and returns its new bounds."""
+    bounds = _bounds(figure).padded(-0.07)
+    scale = _COLUMN_INCHES / bounds.width
+    width, height = figure.get_size_inches()
+    figure.set_size_inches(width * scale, height * scale)
+    for artist in set(figure.findobj()):
+        if isinstance(artist, Text):
+            artist.set_fontsize(float(artist.get_fontsize()) * scale)
+        if isinstance(artist, Annotation) and artist.anncoords == "offset points":
+            artist.xyann = (artist.xyann[0] * scale, artist.xyann[1] * scale)
+        if isinstance(artist, Line2D | Patch):
+            artist.set_linewidth(artist.get_linewidth() * scale)
+        if isinstance(artist, Line2D):
+            artist.set_markersize(artist.get_markersize() * scale)
+    return Bbox(bounds.get_points() * scale)
 
 
 def _bounds(figure: Figure) -> Bbox:

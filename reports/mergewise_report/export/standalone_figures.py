@@ -21,6 +21,7 @@ _CAPTIONS = {
     "prediction": "Predicted / median − 1; shaded: within 10 %.",
     "labels": "Where the time of a step goes.",
     "samples": "Deviation from the median; grey: warm-up; shaded: its interval; triangles: beyond the axis.",
+    "sweep": "Step time; dashed: the other strategies; whiskers: the confidence interval of a measured median.",
     "time": "Step time; dotted black: the optimum.",
     "efficiency": "Scaling efficiency; dotted black: the optimum.",
     "winners": "The fastest strategy and its lead over the second.",
@@ -48,16 +49,28 @@ class StandaloneFigure:
         return " ".join(f"{self.title}. {reading} {self.remark}".split())
 
 
-def standalone_figures(run: RunView) -> list[StandaloneFigure]:
+def standalone_figures(run: RunView, only_overviews: bool = False) -> list[StandaloneFigure]:
     """Returns all figures of a run. Their captions repeat the page's warnings, such as that times are simulated."""
-    cautions = " ".join(banner.title.rstrip(":.") + "." for banner in run.banners)
-    return [replace(standalone, remark=f"{standalone.remark} {cautions}") for standalone in _of_run(run)]
+    cautions = " ".join([*(banner.title.rstrip(":.") + "." for banner in run.banners), run.conditions])
+    return [replace(standalone, remark=f"{standalone.remark} {cautions}") for standalone in _of_run(run)
+            if not only_overviews or any(standalone.drawing is one for one in _overviews(run))]
+
+
+def _overviews(run: RunView) -> list[canvas.Drawing]:
+    """Returns the sweeps, and the most condensed comparison of the strategies that the run has."""
+    levels = ([run.overview], [view.figure for view in run.compression],
+              [view.figures["bars"] for view in run.sections])
+    best = next(filter(any, levels), [])
+    return [*(figure.renditions for figure in best if figure), *run.option_sweeps,
+            *(drawing for _, _, drawing in run.sweeps)]
 
 
 def _of_run(run: RunView) -> Iterator[StandaloneFigure]:
     if run.overview and isinstance(chart := run.overview.renditions.data, overview.Overview):
-        remark = f"{chart.left_out} more jobs are left out." if chart.left_out else ""
+        remark = f"{chart.left_out} more jobs are left out, which cases.csv has." if chart.left_out else ""
         yield _of_figure(run.overview, f"Every strategy against {chart.against}", remark)
+    for curve in run.option_sweeps:
+        yield StandaloneFigure(curve, curve.data.title)
     for group in run.groups.values():
         yield from (_of_figure(figure, group.title) for _, figure in group.answers if figure)
         if group.memory:

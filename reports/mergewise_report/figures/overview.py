@@ -15,7 +15,7 @@ from mergewise_report.figures.names import fitted
 from mergewise_report.gains import DENSE, Candidate, Scenario, key_of
 from mergewise_report.units import DASH, MINUS, duration, longer_by, number
 
-MAX_ROWS = 48
+MAX_ROWS, MAX_EXPORTED_ROWS = 48, 200
 _SHADES = (0.03, 0.10, 0.30)  # The shade changes at these differences in time.
 _SIGNS = {
     "compression_modelled": ("*", "* The compression costs are modeled, not measured."),
@@ -52,13 +52,14 @@ class Overview:
                 for block in self.blocks for row in block.rows.values() for name in self.strategies]
 
 
-def overview(found: Sequence[Scenario], sections: Mapping[Hashable, str] | None = None) -> Overview | None:
+def overview(found: Sequence[Scenario], sections: Mapping[Hashable, str] | None = None,
+             max_rows: int = MAX_ROWS) -> Overview | None:
     """Builds the chart's data. If no scenario has DDP's default, each is compared with its own fastest plan.
 
     `sections` maps the key of a scenario to the id of its details on the page.
     """
     has_default = any(one.default for one in found)
-    shown = _thinned([one for one in found if one.default or not has_default])
+    shown = _thinned([one for one in found if one.default or not has_default], max_rows)
     ids = sections or {}
     blocks = [_block(one, one.default or one.candidates[0], ids.get(key_of(one.cases[0]), "")) for one in shown]
     order = {case.name: None for one in shown for case in one.cases}
@@ -69,15 +70,15 @@ def overview(found: Sequence[Scenario], sections: Mapping[Hashable, str] | None 
     return Overview("DDP's default" if has_default else "the fastest", strategies, blocks, len(found) - len(shown))
 
 
-def _thinned(found: Sequence[Scenario]) -> list[Scenario]:
-    """Selects about MAX_ROWS rows: each model's first and last scenario, and as many between them as fit."""
+def _thinned(found: Sequence[Scenario], max_rows: int) -> list[Scenario]:
+    """Selects about `max_rows` rows: each model's first and last scenario, and as many between them as fit."""
     models: dict[str, list[Scenario]] = {}
     for one in found:
         models.setdefault(one.model, []).append(one)
     compressors = max((len({other.compressor for other in one.candidates}) for one in found), default=1)
-    if len(found) * compressors <= MAX_ROWS:
+    if len(found) * compressors <= max_rows:
         return list(found)
-    each = max(2, MAX_ROWS // compressors // len(models))
+    each = max(2, max_rows // compressors // len(models))
     return [
         own[index] for own in models.values()
         for index in sorted({round(step * (len(own) - 1) / (each - 1)) for step in range(each)})

@@ -2,6 +2,7 @@
 """Nothing favours a strategy on GPUs by accident. The emulated NCCL rejects every misaligned collective."""
 
 import json
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -87,3 +88,15 @@ def test_a_transposed_convolution_swaps_the_roles_of_cudnn(machine: Any) -> None
     assert roles == {"cudnnConvolutionBackwardData", "cudnnConvolutionBackwardFilter"}
     assert "3-D" in run(axes=3)
     assert "expected 8 x 8 pixels" in run(2, convolution=geometry | {"stride": 1})
+
+
+def test_a_result_is_repeated_with_real_gemms_and_a_sweep(machine: Any) -> None:
+    machine.run("--strategy-command", f"mine={sys.executable} {ROOT}/examples/my_rule.py", compute=GEMM, ranks=[2],
+                strategies=["optimal"], nccl_sweep=[{"max_ctas": 2}])
+    first = machine.result()
+    (machine.directory / "result.json").rename(machine.directory / "first.json")
+    machine.call(machine.program, "run", "first.json", "-o", ".")
+    again = machine.result()
+    assert again["calibrations"] == [] and [case["verified"] for case in again["cases"]] == [True] * 4
+    for key in ("strategy", "sweep", "plan", "compute"):
+        assert [case[key] for case in again["cases"]] == [case[key] for case in first["cases"]]

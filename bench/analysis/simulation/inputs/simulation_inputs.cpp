@@ -356,7 +356,7 @@ std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config) {
   for (std::size_t i = 0; i < config.clusters.size(); ++i) {
     const Cluster cluster = load_cluster(config.clusters[i], clusters_directory());
     for (SimulatedNetwork& network : networks_of(cluster, config)) {
-      const auto [before, is_new] = known.try_emplace({cluster.name, network.gbps}, i);
+      const auto [before, is_new] = known.try_emplace({network.cluster.name, network.gbps}, i);
       if (!is_new) {
         reject_duplicate(config, "clusters", i, before->second,
                          fmt::format("this cluster is called '{}'", cluster.name));

@@ -173,6 +173,8 @@ SimulateConfig config_of(SimulationQuery query) {
   check_flag("--ranks", query.ranks, "64");
   check_flag("--nodes", query.nodes, "2");
   check_flag("--network-gbps", query.network_gbps, "100");
+  check_flag("--network-latency-us", query.latencies_us, "50");
+  if (!query.latencies_us.empty()) query.hardware.network_latency_us = query.latencies_us.front();
   if (query.clusters.empty() && query.model.accelerator.empty() && query.network_gbps.empty() &&
       query.nodes.empty() && query.hardware == HardwareConfig{}) {
     throw InputError(
@@ -200,6 +202,7 @@ SimulateConfig config_of(SimulationQuery query) {
   for (const std::string& id : query.clusters)
     config.clusters.push_back(id_or_path(id, "cluster", words.clusters));
   config.ranks = query.ranks;
+  if (query.latencies_us.size() > 1) config.latencies_us = query.latencies_us;
   config.bandwidths_gbps = query.network_gbps;
   if (query.hardware != HardwareConfig{}) config.hardware = query.hardware;
   if (query.model.accumulation > 0) config.accumulation = query.model.accumulation;

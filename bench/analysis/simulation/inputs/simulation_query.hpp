@@ -26,6 +26,7 @@ struct SimulationQuery {
   MeasuredSteps measured{};
   ModelFlags model{};
   bool checkpointing = false;
+  std::vector<double> latencies_us{};
   friend bool operator==(const SimulationQuery&, const SimulationQuery&) = default;
 
   /// Returns whether no flag was given.

@@ -276,7 +276,7 @@ class StepFitter {
     }
     // The entries of a list of bandwidths share their nodes.
     for (SimulatedNetwork& network : simulation_.networks) {
-      if (&network == &network_ || (link == Link::kNode && network.cluster.name == given_.name))
+      if (&network == &network_ || (link == Link::kNode && network.nodes == network_.nodes))
         network = at_rate(network, link, gbps);
     }
     if (link == Link::kNetwork) {

@@ -81,5 +81,21 @@ TEST(ChromeTrace, OfNothingIsAnEmptyTrace) {
   EXPECT_EQ(to_chrome_trace({TraceCase{}}, nullptr)["traceEvents"], json::array());
 }
 
+TEST(ChromeTrace, HasNoSliceThatPerfettoDrops) {
+  TraceCase one;
+  one.spans = {{0, Lane::kCommunication, "wait", 0, -10, 0.6},
+               {0, Lane::kCommunication, "transfer", 0, 0.6, 2.2},
+               {0, Lane::kCommunication, "transfer", 1, 2.2, 9},
+               {0, Lane::kCommunication, "transfer", 2, 5, 20}};
+  const json trace = to_chrome_trace({one}, nullptr);
+  json slices;
+  for (const json& event : trace["traceEvents"]) {
+    if (event["ph"] == "X") slices.push_back({event["tid"], event["ts"], event["dur"]});
+  }
+  EXPECT_EQ(
+      slices,
+      json::parse("[[2, 0, 0.011], [2, 0.011, 0.001], [2, 0.012, 0.007], [4, 0.015, 0.015]]"));
+}
+
 }  // namespace
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/session/workload_compute.hpp"
+#include "bench/runtime/backend/workload_compute.hpp"
 
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/session/case_set.hpp"

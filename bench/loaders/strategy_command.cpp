@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/loaders/strategy_command.hpp"
+
+#include "bench/core/child_process.hpp"
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/loaders/plan_file.hpp"
+#include "bench/plan/time_model.hpp"
+#include "bench/strategies/given_plan.hpp"
+#include "bench/strategies/registry.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <cctype>
+#include <cstring>
+
+namespace mergewise {
+namespace {
+
+void check_command_name(const std::string& name, const std::vector<StrategyCommand>& earlier) {
+  constexpr std::size_t kLongest = 40;
+  const auto is_allowed = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '_' || c == '-' || c == '.';
+  };
+  if (name.empty() || name.size() > kLongest || !std::ranges::all_of(name, is_allowed)) {
+    throw InputError(
+        fmt::format("--strategy-command: '{}' is no name, expected up to {} letters, digits, '_', "
+                    "'-' and '.' before the '='",
+                    excerpt(name), kLongest));
+  }
+  std::vector<std::string> taken = strategy_ids();
+  taken.insert(taken.end(), {kGivenPlan, "all"});
+  for (const StrategyCommand& one : earlier) taken.push_back(as_id(one.name));
+  if (std::ranges::count(taken, as_id(name)) > 0)
+    throw InputError(fmt::format(
+        "--strategy-command: another strategy is called '{}': choose another name", name));
+}
+
+std::string how_it_ended(const ChildResult& child, Nanoseconds timeout_ns) {
+  switch (child.kind) {
+    case ChildResult::Kind::kExited:
+      return fmt::format("failed with exit code {}", child.code);
+    case ChildResult::Kind::kCrashed:
+      return fmt::format("was killed by signal {}", child.code);
+    case ChildResult::Kind::kTimedOut:
+      return fmt::format("timed out after {} (--strategy-timeout)", human_time(timeout_ns));
+    case ChildResult::Kind::kInterrupted:
+      return "was interrupted";
+    case ChildResult::Kind::kTooMuchOutput:
+      return fmt::format("printed more than {}", human_bytes(kMaxChildOutput));
+    case ChildResult::Kind::kNotStarted:
+      break;
+  }
+  return fmt::format("could not be started ({})", std::strerror(child.code));
+}
+
+std::string last_output(const ChildResult& child) {
+  std::vector<std::string> lines = last_lines(child.output, 1);
+  std::ranges::move(last_lines(child.errors, 4), std::back_inserter(lines));
+  for (std::string& line : lines) line = excerpt(line.substr(line.find_first_not_of(' ')), 200);
+  return lines.empty() ? "it printed nothing" : "its last output was `" + join(lines, " | ") + "`";
+}
+
+}  // namespace
+
+std::vector<StrategyCommand> parse_strategy_commands(const std::vector<std::string>& texts,
+                                                     Nanoseconds timeout_ns) {
+  std::vector<StrategyCommand> commands;
+  for (const std::string& text : texts) {
+    const std::size_t equals = text.find('=');
+    if (equals == std::string::npos ||
+        text.find_first_not_of(' ', equals + 1) == std::string::npos) {
+      throw InputError(fmt::format(
+          "--strategy-command: got '{}', expected NAME=COMMAND, such as 'mine=python3 my_rule.py'",
+          excerpt(text)));
+    }
+    std::string name = text.substr(0, equals);
+    name.erase(name.find_last_not_of(' ') + 1);
+    check_command_name(name, commands);
+    commands.push_back({name, text.substr(equals + 1), timeout_ns});
+  }
+  return commands;
+}
+
+ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile,
+                          const std::function<bool()>& stop_requested) {
+  std::string input =
+      to_json(profile).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+  const ChildResult child = run_program_as_child(
+      {"/bin/sh", "-c", command.command},
+      {now() + static_cast<Stamp>(command.timeout_ns), stop_requested, std::move(input)});
+  const auto failure = [&](const std::string& what) {
+    return ReadyPlan{
+        command.name,
+        {},
+        fmt::format("the command of strategy '{}' {}; {}", command.name, what, last_output(child)),
+        true};
+  };
+  if (!child.succeeded()) return failure(how_it_ended(child, command.timeout_ns));
+  const Collective collective = TimeModel(profile).collective();
+  try {
+    const Node plan = parse_text(child.output, "stdout", kDataLimits);
+    return {command.name,
+            plan_from_ends(command.name, bucket_ends_in(plan, profile.tensors), collective)};
+  } catch (const InputError& error) {
+    return failure(
+        fmt::format("printed no valid plan ({}), expected only one such as {{\"groups\": [{}]}} on "
+                    "its standard output",
+                    error.what(), profile.tensors.size()));
+  }
+}
+
+}  // namespace mergewise

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs a user's own strategy, which is a shell command that reads a profile and prints a plan.
+#pragma once
+
+#include "bench/cost/profile.hpp"
+#include "bench/loaders/planning.hpp"
+
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// Only the command line makes these, so that opening a config or a result never runs anything.
+struct StrategyCommand {
+  std::string name;
+  std::string command;
+  Nanoseconds timeout_ns = 60e9;
+};
+
+/// Parses each NAME=COMMAND. Throws InputError for a name that is invalid, repeated or built in.
+[[nodiscard]] std::vector<StrategyCommand> parse_strategy_commands(
+    const std::vector<std::string>& texts, Nanoseconds timeout_ns);
+
+/// Runs the command with /bin/sh in the current directory. Its failure is returned and not thrown,
+/// and quotes its last output. `stop_requested` is called every few milliseconds.
+[[nodiscard]] ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile,
+                                        const std::function<bool()>& stop_requested = {});
+
+}  // namespace mergewise

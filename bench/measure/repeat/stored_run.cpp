@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/repeat/stored_run.hpp"
+
+#include "bench/config/choices.hpp"
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/vocabulary.hpp"
+#include "bench/measure/result/result_reader.hpp"
+#include "bench/plan/time_model.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+using nlohmann::json;
+
+std::vector<ChoiceConfig> stored_choices(const json& list) {
+  std::vector<ChoiceConfig> choices;
+  for (const json& one : list) {
+    choices.push_back(one.is_object() && one.size() == 1
+                          ? ChoiceConfig{one.begin().key(), options_from(one.front())}
+                          : ChoiceConfig{one, {}});
+  }
+  return choices;
+}
+
+// The config's reader would look for files that a repetition does not need, so it gets stand-ins
+// for the keys that can name one.
+RunConfig stored_config(const json& stored, const std::filesystem::path& file) {
+  json plain = stored;
+  plain["workloads"] = json::array({{{"model", "resnet50"}, {"batch", 1}}});
+  plain["strategies"] = "all";
+  plain.erase("strategies_by_compressor");
+  plain.at("compute").erase("accelerator");
+  RunConfig config =
+      run_config_from(parse_text(plain.dump(), "its config", kConfigLimits), file, vocabulary());
+  config.compute.accelerator = stored.at("compute").at("accelerator");
+  config.strategies = stored_choices(stored.at("strategies"));
+  const json pairs = stored.value("strategies_by_compressor", json::object());
+  for (const auto& [id, list] : pairs.items())
+    config.strategies_by_compressor[id] = stored_choices(list);
+  config.workloads.clear();
+  for (const json& one : stored.at("workloads")) {
+    config.workloads.push_back({one.value("model", ""), one.value("batch", 0),
+                                one.value("image_size", 0), one.value("sequence_length", 0),
+                                one.value("profile", ""), one.value("file", ""),
+                                one.value("arithmetic", ""), one.value("lora", 0)});
+  }
+  return config;
+}
+
+ReadyPlan plan_to_repeat(const CaseRecord& record, const json& stored, const Profile& profile) {
+  ReadyPlan ready{record.strategy, {},
+                  record.reason,   false,
+                  record.options,  stored.value("within_optimal", true)};
+  if (record.status == CaseStatus::kSkipped || record.plan.groups.empty()) return ready;
+  check(record.plan, profile.tensors.size());
+  const TimeModel model(profile);
+  const auto can_be_sent = [&](const Group& group) {
+    return model.wire().dense() ? group.collective != Collective::kAllToAll
+                                : group.collective == model.collective();
+  };
+  if (record.plan.sharded || stored.at("plan").contains("chunking") ||
+      !std::ranges::all_of(record.plan.groups, can_be_sent))
+    throw InputError(fmt::format("the plan of '{}' cannot be replayed", excerpt(record.strategy)));
+  (void)predict_iteration(model, record.plan);  // A missing cost must show before any rank starts.
+  ready.plan = record.plan;
+  return ready;
+}
+
+LoadedWorkload stored_workload(const json& described, const Profile& profile,
+                               const std::filesystem::path& file) {
+  LoadedWorkload loaded = workload_of_profile(profile, file);
+  loaded.cases.emplace();
+  loaded.workload.name = described.at("name");
+  loaded.workload.batch = described.at("batch");
+  loaded.workload.times_from = described.value("times_from", "");
+  for (const TimesKind kind : {TimesKind::kModeled, TimesKind::kMeasured}) {
+    if (described.value("times", "") == name_of(kind)) loaded.workload.times = kind;
+  }
+  return loaded;
+}
+
+// A run measures its workloads in the order of its config, so they appear in that order.
+void add_stored_case(json& stored, const json& profiles, StoredRun& run) {
+  const CaseRecord record = case_with_timeline(stored, false);
+  if (!record.sweep.empty() && record.sweep != kUnswept)
+    return;  // The config's sweep adds it again.
+  const auto read_profile = [&] {
+    return profile_from(parse_text(profiles.at(record.profile).dump(), "its profile", kDataLimits));
+  };
+  auto loaded = std::ranges::find_if(run.workloads, [&](const LoadedWorkload& one) {
+    return one.workload.name == record.workload && one.workload.batch == record.batch;
+  });
+  if (loaded == run.workloads.end())
+    loaded = run.workloads.insert(
+        loaded, stored_workload(stored.at("workload"), read_profile(), run.config.source));
+  std::string label = record.compressor;
+  std::ranges::replace(label, ' ', ',');
+  const ChoiceConfig compressor = parse_compressor(label);
+  if (std::ranges::count(loaded->cases->compressors, compressor) == 0)
+    loaded->cases->compressors.push_back(compressor);
+  const auto [set, is_new] = loaded->stored.try_emplace({record.ranks, label_of(compressor)});
+  Profile& profile = set->second.profile;
+  if (is_new) profile = read_profile();
+  if (!profile.all_reduce || profile.compressor != compressor.id ||
+      profile.grad_dtype != run.config.grad_dtype ||
+      !std::ranges::equal(profile.tensors, loaded->tensor_bytes(), {}, &ProfileTensor::bytes) ||
+      std::ranges::count(run.config.ranks, record.ranks) == 0 ||
+      run.workloads.size() > run.config.workloads.size())
+    throw InputError(
+        "its cases do not fit its config and its profiles: give the file as the run wrote it");
+  set->second.plans.push_back(plan_to_repeat(record, stored, profile));
+}
+
+// Returns "" if there is none.
+std::string first_difference(const Workload& stored, const Workload& model) {
+  if (stored.tensors.size() != model.tensors.size())
+    return fmt::format("{} instead of {}", counted(std::ssize(model.tensors), "tensor"),
+                       stored.tensors.size());
+  for (std::size_t i = 0; i < stored.tensors.size(); ++i) {
+    const WorkloadTensor& before = stored.tensors[i];
+    const WorkloadTensor& now = model.tensors[i];
+    if (before.name != now.name || before.bytes != now.bytes ||
+        (!before.shape.empty() && before.shape != now.shape))
+      return fmt::format("another tensor in place of '{}'", excerpt(before.name));
+  }
+  if (stored.batch != model.batch)
+    return fmt::format("batch {} instead of {}", model.batch, stored.batch);
+  return model.layers.empty() ? "no layers" : "";
+}
+
+void add_stored_layers(const RunConfig& config, WorkloadConfig& source, LoadedWorkload& loaded) {
+  const std::filesystem::path named = source.file.empty() ? source.model : source.file.string();
+  const bool is_file = !source.file.empty() || named.is_absolute();
+  const auto directory = std::filesystem::absolute(config.source).parent_path();
+  std::vector<std::filesystem::path> places{named};
+  if (is_file)
+    places.insert(places.end(), {directory / named.filename(),
+                                 directory / named.parent_path().filename() / named.filename()});
+  std::error_code ignored;
+  const std::string& gpu = config.compute.accelerator;
+  const bool has_gpu = !names_a_file(gpu) || std::filesystem::exists(gpu, ignored);
+  std::string problem = fmt::format(
+      "real GEMMs need the model {}, which does not exist: put its file beside the result",
+      named.string());
+  for (const std::filesystem::path& place : places) {
+    if (is_file && !std::filesystem::exists(place, ignored)) continue;
+    if (source.file.empty()) {
+      source.model = place;
+    } else {
+      source.file = place;
+    }
+    Workload model =
+        load_workload(source, has_gpu ? gpu : RunConfig().compute.accelerator, config.grad_dtype)
+            .workload;
+    if (const std::string difference = first_difference(loaded.workload, model);
+        !difference.empty()) {
+      problem = fmt::format(
+          "the model {} now has {}: put the measured one beside the result, or run the config",
+          place.string(), difference);
+      continue;
+    }
+    loaded.workload.layers = std::move(model.layers);
+    loaded.workload.backward_layers = std::move(model.backward_layers);
+    loaded.source = source;
+    return;
+  }
+  throw InputError(problem);
+}
+
+StoredRun stored_run(const std::filesystem::path& file) {
+  json document = read_result_document(file);
+  if (document.value("simulated", false))
+    throw InputError("it is a simulation, expected the result of `mergewise run`");
+  StoredRun run;
+  run.config = stored_config(document.at("config"), file);
+  const json setup = document.value("setup", json::object());
+  run.ranks = setup.value("ranks", std::ranges::max(run.config.ranks));
+  run.ranks_per_host = setup.value("ranks_per_host", std::vector<int>());
+  run.started = setup.value("repeats", document.at("started").get<std::string>());
+  for (json& stored : document.at("cases")) add_stored_case(stored, document.at("profiles"), run);
+  if (run.workloads.empty()) throw InputError("it has no cases: run its config instead");
+  if (!document.value("complete", true))
+    run.notes.emplace_back(
+        "the stored run is not complete, so only the cases that it planned are measured");
+  run.config.workloads.resize(run.workloads.size());
+  for (std::size_t i = 0; i < run.workloads.size() && run.config.compute.mode == "gemm"; ++i)
+    add_stored_layers(run.config, run.config.workloads[i], run.workloads[i]);
+  return run;
+}
+
+}  // namespace
+
+StoredRun load_stored_run(const std::filesystem::path& file) {
+  try {
+    return stored_run(file);
+  } catch (const json::exception& error) {
+    throw InputError(
+        fmt::format("cannot repeat {}: it is damaged ({}): give the file as the run wrote it",
+                    file.string(), excerpt(error.what(), 200)));
+  } catch (const InputError& error) {
+    throw InputError(fmt::format("cannot repeat {}: {}", file.string(), error.what()));
+  }
+}
+
+}  // namespace mergewise

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A user's own strategy, as a command that reads a profile and prints a plan."""
+
+import json
+import sys
+import time
+from pathlib import Path
+
+import pytest
+from processes import ROOT, result_of
+from schemas import validator
+
+JOB = ["--model", "resnet50", "--cluster", "ethernet_10g", "--ranks", 8]
+EXAMPLE = ["--strategy-command", f"mine={sys.executable} {ROOT}/examples/my_rule.py"]
+
+
+@pytest.fixture(autouse=True)
+def in_its_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def cases_of(out="out/small", strategy="mine"):
+    result = result_of(Path(out))
+    validator("result").validate(result)
+    return [case for case in result["cases"] if case["strategy"] == strategy]
+
+
+def test_the_example_has_one_plan_in_plan_simulate_and_an_export(program):
+    plan = program.json("plan", *JOB, *EXAMPLE, "--json")
+    assert plan["strategy"] == "mine" and len(plan["groups"]) > 2
+    assert plan["group_bytes"][:-1] == sorted(plan["group_bytes"][:-1], reverse=True)
+    assert program.json("plan", *JOB, *EXAMPLE, "--export", "ddp")["bucket_bytes"] == plan["group_bytes"]
+    assert "mine" in program.run("simulate", *JOB, *EXAMPLE, "-o", "simulated").stdout
+    (case,) = cases_of("simulated")
+    assert (case["plan"]["groups"], case["predicted_ns"]) == (plan["groups"], plan["iteration_ns"])
+
+
+@pytest.mark.sanitized
+def test_rank_0_starts_it_once_for_each_set_and_a_result_never_does(program, make_config):
+    config = make_config(strategies=["ddp"], compressors=["none", "topk"])
+    rule = ["--strategy-command", "mine=cat >> seen; echo 'groups: [1, 3]'"]
+    assert "ddp, mine" in program.run("run", *rule, config, "--dry-run").stdout
+    assert program.run("run", *rule, config).returncode == 0
+    assert program.run("run", "out/small/result.json").returncode == 0
+    seen = [json.loads(line) for line in Path("seen").read_text().splitlines()]
+    assert seen == list(result_of(Path("out/small"))["profiles"].values())
+    for out in ("out/small", "out/small-repeat"):
+        assert [(case["status"], case["verified"], case["plan"]["groups"]) for case in cases_of(out)] == [
+            ("ok", True, [1, 3])] * 2
+    assert "--strategy-command was" in program.run("run", config, "--resume").stderr
+
+
+@pytest.mark.sanitized
+@pytest.mark.parametrize(("command", "said"), [
+    ("echo sorry >&2; exit 7", "exit code 7; its last output was `sorry`"), ("kill -9 $$", "signal 9"),
+    ("no_such_program", "not found"), ("true", "it printed nothing"), ("echo 'groups: [2]'", "cover 2 tensors"),
+    ("echo 'groups: [9, 4, 161]'", "no valid plan"), (r"printf '\377\033'", r"\xff\x1b"), ("yes", "more than 256")])
+def test_a_failure_is_one_line_with_the_last_output(program, command, said):
+    done = program.run("plan", *JOB, "--strategy-command", f"mine={command}")
+    assert (done.returncode, done.stdout) == (3, "") and said in done.stderr.splitlines()[-1]
+
+
+def test_a_failure_costs_no_other_case(program, make_config):
+    config = make_config(strategies=["ddp"], compressors=["none", "topk"])
+    done = program.run("run", config, "--strategy-command", "mine=mkdir once && echo 'groups: [3]'")
+    assert done.returncode == 3 and done.stderr.count("File exists") == 1
+    assert [case["status"] for case in cases_of() + cases_of(strategy="ddp")] == ["ok", "failed", "ok", "ok"]
+
+
+def test_a_timeout_ends_all_of_its_processes_and_is_waited_for_once(program):
+    done = program.run("simulate", *JOB, "--network-gbps", "1,10,100", "--strategy-timeout", "1s", "-o", "out/small",
+                       "--strategy-command", "mine=sleep 100 & echo $! >> ids; echo thinking; wait")
+    assert done.returncode == 3 and "timed out" in done.stderr and "thinking" in done.stderr
+    assert [case["status"] for case in cases_of() + cases_of(strategy="ddp")] == ["failed"] * 3 + ["ok"] * 3
+    status = Path(f"/proc/{int(Path('ids').read_text())}/status")
+    assert not status.exists() or "zombie" in status.read_text()
+
+
+@pytest.mark.slow
+def test_the_other_ranks_wait_longer_than_their_timeout(program, make_config):
+    done = program.run("run", make_config(strategies=["ddp"]), "--timeout", "4s", "--strategy-timeout", "1m",
+                       "--strategy-command", "mine=sleep 6; echo 'groups: [3]'")
+    assert done.returncode == 0, done.stderr
+
+
+def test_a_signal_ends_a_run_that_waits_for_the_command(program, make_config):
+    with program.start("run", make_config(), "--strategy-command", "mine=touch begun; sleep 100") as run:
+        while not Path("begun").exists() and run.poll() is None:
+            time.sleep(0.05)
+        run.terminate()
+        assert run.wait(40) == 3
+
+
+@pytest.mark.parametrize("given", ["true", "=true", "mine=", "DDP=true", "plan=true", "a b=true", "<b>=true"])
+def test_a_bad_name_is_refused(program, given):
+    done = program.run("run", "demo", "--strategy-command", given)
+    assert done.returncode == 2 and done.stderr.startswith("mergewise: --strategy-command: ")
