@@ -12,8 +12,8 @@ from pathlib import Path
 DEVICE, COLLECTIVE, BACKEND, REPLAY, NVTX = (
     f"bench/runtime/{name}" for name in ("device", "collective", "backend", "replay", "nvtx"))
 NET, CONTROL, LAUNCH = (f"bench/distributed/{name}" for name in ("net", "control", "launch"))
-SESSION, CALIBRATION, CLUSTER_CHECK, RESULT = (
-    f"bench/measure/{name}" for name in ("session", "calibration", "cluster_check", "result"))
+SESSION, CALIBRATION, CLUSTER_CHECK = (f"bench/measure/{name}" for name in ("session", "calibration", "cluster_check"))
+RESULT = "bench/result"
 TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE = (
     f"bench/analysis/{name}" for name in ("torch_trace/reader", "torch_trace/steps", "framework_export", "diagnose"))
 ADVICE, TIMING, TERMINAL = "bench/analysis/advice", "bench/runtime/timing", "bench/measure/terminal"
@@ -105,7 +105,7 @@ VENDORS = {
     "NCCL": (r"nccl\w*\.h", r"nccl", ["bench/runtime/collective/nccl"]),
     "Gloo": (r"gloo/", r"mergewise_gloo$|gloo$", ["bench/runtime/collective/gloo", "bench/micro"]),
     "OpenBLAS": (r"(openblas/)?cblas|openblas", r"BLAS::|openblas", ["kernels/compute"]),
-    "hwloc": (r"hwloc(/|\.h)", r"PkgConfig::HWLOC|hwloc", ["bench/measure/result"]),
+    "hwloc": (r"hwloc(/|\.h)", r"PkgConfig::HWLOC|hwloc", ["bench/result"]),
     "yaml-cpp": (r"yaml-cpp/", r"yaml-cpp", ["bench/config"]),
     "CLI11": (r"CLI/", r"CLI11", ["bench/cli"]),
     "Google Benchmark": (r"benchmark/benchmark\.h", r"benchmark::", ["bench/micro"]),

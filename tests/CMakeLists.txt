@@ -25,7 +25,7 @@ if(TARGET mergewise_nvtx_headers)
   add_subdirectory(emulation/nvtx)
 endif()
 foreach(directory core stats config workloads analysis/torch_trace cost plan strategies runtime/device runtime/nvtx
-               distributed/control runtime/collective kernels runtime/replay measure/result loaders analysis/simulation
+               distributed/control runtime/collective kernels runtime/replay result loaders analysis/simulation
                analysis/papers analysis/framework_export analysis/recommend analysis/diagnose distributed/launch
                runtime/backend measure/cluster_check measure/calibration measure/session cli emulation/simt
                emulation/ptx distributed/net analysis/advice)

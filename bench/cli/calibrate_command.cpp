@@ -15,8 +15,8 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/loaders/unit_notes.hpp"
-#include "bench/measure/result/output_checks.hpp"
 #include "bench/measure/session/calibration_session.hpp"
+#include "bench/result/output_checks.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
 #include <CLI/CLI.hpp>

@@ -12,7 +12,7 @@
 #include "bench/core/version.hpp"
 #include "bench/distributed/launch/launcher.hpp"
 #include "bench/loaders/resolve_model.hpp"
-#include "bench/measure/result/output_checks.hpp"
+#include "bench/result/output_checks.hpp"
 
 #include <CLI/CLI.hpp>
 

@@ -9,9 +9,9 @@
 #include "bench/cli/help/diagnose_footer.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/loaders/data_directory.hpp"
-#include "bench/measure/result/output_checks.hpp"
-#include "bench/measure/result/report_page.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/output_checks.hpp"
+#include "bench/result/report_page.hpp"
+#include "bench/result/result.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>

@@ -4,9 +4,9 @@
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/units.hpp"
-#include "bench/measure/result/result.hpp"
-#include "bench/measure/result/result_directory.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/result.hpp"
+#include "bench/result/result_directory.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -2,7 +2,7 @@
 // This extends the plan's own JSON with the tensors, the options and the predicted times.
 #include "bench/cli/plan_document.hpp"
 
-#include "bench/measure/result/json_values.hpp"
+#include "bench/result/json_values.hpp"
 
 #include <nlohmann/json.hpp>
 

@@ -6,7 +6,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
 #include "bench/loaders/exporter.hpp"
-#include "bench/measure/result/report_page.hpp"
+#include "bench/result/report_page.hpp"
 
 #include <CLI/CLI.hpp>
 

@@ -20,11 +20,11 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/device_rules.hpp"
 #include "bench/loaders/unit_notes.hpp"
-#include "bench/measure/result/output_checks.hpp"
-#include "bench/measure/result/untimed.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/measure/terminal/device_line.hpp"
 #include "bench/measure/terminal/placement_summary.hpp"
+#include "bench/result/output_checks.hpp"
+#include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/strategies/registry.hpp"
 

@@ -7,10 +7,10 @@
 #include "bench/config/node.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
-#include "bench/measure/result/output_checks.hpp"
-#include "bench/measure/result/report_page.hpp"
-#include "bench/measure/result/result.hpp"
-#include "bench/measure/result/result_directory.hpp"
+#include "bench/result/output_checks.hpp"
+#include "bench/result/report_page.hpp"
+#include "bench/result/result.hpp"
+#include "bench/result/result_directory.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>

@@ -15,8 +15,8 @@
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
-#include "bench/measure/result/environment.hpp"
-#include "bench/measure/result/result_directory.hpp"
+#include "bench/result/environment.hpp"
+#include "bench/result/result_directory.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>

@@ -7,8 +7,8 @@
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
 #include "bench/loaders/data_directory.hpp"
-#include "bench/measure/result/environment.hpp"
-#include "bench/measure/result/git_revision.hpp"
+#include "bench/result/environment.hpp"
+#include "bench/result/git_revision.hpp"
 #include "bench/runtime/backend/cuda_build.hpp"
 
 #include <CLI/CLI.hpp>

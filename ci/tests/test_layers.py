@@ -22,7 +22,7 @@ def problems(root, name, text):
 
 
 FORBIDDEN = [
-    ("bench/measure/result/x.hpp", "#include <nlohmann/json.hpp>"),
+    ("bench/result/x.hpp", "#include <nlohmann/json.hpp>"),
     ("bench/core/x.cpp", '#include "bench/stats/summary.hpp"'),
     ("bench/stats/x.cpp", '#include "bench/config/node.hpp"'),
     ("bench/config/x.cpp", '#include "workloads/model.hpp"'),
@@ -34,7 +34,7 @@ FORBIDDEN = [
     ("kernels/compute/x.cpp", '#include "bench/plan/merge_plan.hpp"'),
     ("bench/runtime/replay/x.cpp", '#include "bench/strategies/registry.hpp"'),
     ("bench/runtime/replay/x.cpp", '#include "bench/config/node.hpp"'),
-    ("bench/measure/result/x.cpp", '#include "bench/runtime/replay/replayer.hpp"'),
+    ("bench/result/x.cpp", '#include "bench/runtime/replay/replayer.hpp"'),
     ("workloads/x.cpp", '  #  include "bench/cli/run.hpp"'),
     ("bench/plan/x.cpp", '#include "time_model.hpp"'),
     ("bench/runtime/replay/x.cpp", "#include <gloo/context.h>"),
@@ -58,7 +58,7 @@ FORBIDDEN = [
     ("bench/runtime/replay/x.cpp", '#include "bench/runtime/backend/backend.hpp"'),
     ("bench/strategies/x.cpp", '#include "bench/loaders/planning.hpp"'),
     ("bench/loaders/x.cpp", '#include "bench/runtime/replay/replayer.hpp"'),
-    ("bench/loaders/x.cpp", '#include "bench/measure/result/result.hpp"'),
+    ("bench/loaders/x.cpp", '#include "bench/result/result.hpp"'),
     ("bench/analysis/simulation/x.cpp", '#include "bench/distributed/control/rank.hpp"'),
     ("bench/analysis/simulation/x.cpp", '#include "bench/cli/commands.hpp"'),
     ("bench/analysis/papers/x.cpp", '#include "bench/measure/session/case_set.hpp"'),
@@ -74,7 +74,7 @@ FORBIDDEN = [
 ALLOWED = [
     ("bench/plan/x.cpp", '#include "bench/plan/merge_plan.hpp"'),
     ("bench/strategies/x.cpp", '#include "bench/cost/profile.hpp"'),
-    ("bench/measure/result/x.hpp", '#include "bench/plan/measurement.hpp"'),
+    ("bench/result/x.hpp", '#include "bench/plan/measurement.hpp"'),
     ("bench/cli/x.cpp", '#include "bench/strategies/registry.hpp"'),
     ("bench/runtime/collective/gloo/x.cpp", '#include <gloo/context.h>\n#include "bench/runtime/device/device.hpp"'),
     ("bench/micro/x.cpp", "#include <gloo/context.h>\n#include <benchmark/benchmark.h>"),

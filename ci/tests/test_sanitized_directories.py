@@ -7,7 +7,7 @@ from .conftest import SOURCE
 
 # These need CUDA or NVTX, or test pure computations that the sanitized binary also runs.
 NOT_SANITIZED = {"contract/strategies", "unit/config", "unit/core", "unit/cost", "unit/plan", "unit/stats",
-                 "unit/strategies", "unit/measure/result", "unit/runtime/activity", "unit/runtime/nvtx",
+                 "unit/strategies", "unit/result", "unit/runtime/activity", "unit/runtime/nvtx",
                  "unit/emulation/ptx"}
 
 

@@ -3,8 +3,8 @@
 #include "bench/analysis/advice/advice.hpp"
 #include "bench/analysis/advice/bucket_caps.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/json_values.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/json_values.hpp"
+#include "bench/result/result.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

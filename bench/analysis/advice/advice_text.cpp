@@ -6,7 +6,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

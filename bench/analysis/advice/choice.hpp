@@ -4,8 +4,8 @@
 
 #include "bench/analysis/advice/setting.hpp"
 #include "bench/core/units.hpp"
-#include "bench/measure/result/result.hpp"
 #include "bench/plan/timeline.hpp"
+#include "bench/result/result.hpp"
 
 #include <cstddef>
 #include <functional>

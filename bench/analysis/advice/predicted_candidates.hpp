@@ -4,7 +4,7 @@
 
 #include "bench/analysis/advice/bucket_caps.hpp"
 #include "bench/analysis/advice/choice.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <span>
 #include <string>

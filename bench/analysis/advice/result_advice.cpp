@@ -6,10 +6,10 @@
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
-#include "bench/measure/result/case_labels.hpp"
-#include "bench/measure/result/comparisons.hpp"
-#include "bench/measure/result/trust.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/comparisons.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/analysis/advice/advice.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <span>
 #include <vector>

@@ -3,8 +3,8 @@
 
 #include "bench/analysis/advice/strategy_names.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/comparisons.hpp"
-#include "bench/measure/result/trust.hpp"
+#include "bench/result/comparisons.hpp"
+#include "bench/result/trust.hpp"
 
 #include <fmt/format.h>
 

@@ -4,7 +4,7 @@
 #include "bench/analysis/advice/predicted_candidates.hpp"
 #include "bench/analysis/diagnose/case_remedy.hpp"
 #include "bench/loaders/planning.hpp"
-#include "bench/measure/result/json_values.hpp"
+#include "bench/result/json_values.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

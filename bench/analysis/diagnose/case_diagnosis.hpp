@@ -3,7 +3,7 @@
 // It fills the `diagnosis` field of each case in result.json, and formats it for the terminal.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <map>
 #include <span>

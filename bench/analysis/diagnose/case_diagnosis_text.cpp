@@ -5,7 +5,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/case_labels.hpp"
+#include "bench/result/case_labels.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/diagnose/case_exposure.hpp"
 
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <algorithm>
 #include <string_view>

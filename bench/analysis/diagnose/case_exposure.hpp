@@ -5,8 +5,8 @@
 
 #include "bench/analysis/diagnose/causes.hpp"
 #include "bench/cost/profile.hpp"
-#include "bench/measure/result/result.hpp"
 #include "bench/plan/time_model.hpp"
+#include "bench/result/result.hpp"
 
 namespace mergewise {
 

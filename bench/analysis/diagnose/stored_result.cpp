@@ -9,9 +9,9 @@
 #include "bench/core/error.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/environment.hpp"
-#include "bench/measure/result/result_reader.hpp"
-#include "bench/measure/result/trust.hpp"
+#include "bench/result/environment.hpp"
+#include "bench/result/result_reader.hpp"
+#include "bench/result/trust.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

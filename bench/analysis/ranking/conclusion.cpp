@@ -5,9 +5,9 @@
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/ranking/sweep_table.hpp"
 #include "bench/loaders/planning.hpp"
-#include "bench/measure/result/case_labels.hpp"
-#include "bench/measure/result/trust.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <algorithm>
 #include <cmath>

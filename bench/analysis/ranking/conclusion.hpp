@@ -3,7 +3,7 @@
 // one model on one number of ranks. Every index refers to the result's cases.
 #pragma once
 
-#include "bench/measure/result/comparisons.hpp"
+#include "bench/result/comparisons.hpp"
 
 #include <cstddef>
 #include <optional>

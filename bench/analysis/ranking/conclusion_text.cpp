@@ -6,8 +6,8 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
-#include "bench/measure/result/case_labels.hpp"
-#include "bench/measure/result/trust.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/trust.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -2,7 +2,7 @@
 // Puts the conclusion of a run into sentences, for the terminal and for the result file.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 

@@ -8,9 +8,9 @@
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/case_labels.hpp"
-#include "bench/measure/result/trust.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
 

@@ -2,7 +2,7 @@
 // Formats the tables that `mergewise run` prints, which rank the strategies by iteration time.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <string>
 #include <vector>

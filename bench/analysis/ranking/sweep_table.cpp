@@ -3,8 +3,8 @@
 
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/case_labels.hpp"
-#include "bench/measure/result/comparisons.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/comparisons.hpp"
 
 #include <fmt/format.h>
 

@@ -3,7 +3,7 @@
 // time for each setting.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <string>
 #include <vector>

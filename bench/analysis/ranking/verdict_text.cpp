@@ -2,7 +2,7 @@
 #include "bench/analysis/ranking/verdict_text.hpp"
 
 #include "bench/core/text.hpp"
-#include "bench/measure/result/trust.hpp"
+#include "bench/result/trust.hpp"
 
 #include <fmt/format.h>
 

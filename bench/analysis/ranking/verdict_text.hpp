@@ -2,7 +2,7 @@
 // Formats the result's verdicts for a table of `mergewise run`.
 #pragma once
 
-#include "bench/measure/result/comparisons.hpp"
+#include "bench/result/comparisons.hpp"
 
 #include <cstddef>
 #include <span>

@@ -2,9 +2,9 @@
 #include "bench/analysis/recommend/recommendation.hpp"
 
 #include "bench/loaders/planning.hpp"
-#include "bench/measure/result/comparisons.hpp"
-#include "bench/measure/result/trust.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/comparisons.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <nlohmann/json.hpp>
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "bench/config/json_member.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 #include "bench/stats/comparison.hpp"
 
 #include <nlohmann/json_fwd.hpp>

@@ -5,8 +5,8 @@
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
-#include "bench/measure/result/json_values.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/json_values.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "bench/cost/profile.hpp"
-#include "bench/measure/result/result.hpp"
 #include "bench/plan/merge_plan.hpp"
+#include "bench/result/result.hpp"
 #include "workloads/activations.hpp"
 
 #include <optional>

@@ -14,7 +14,7 @@
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/planning.hpp"
-#include "bench/measure/result/case_labels.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/strategies/ddp.hpp"
 
 #include <fmt/format.h>

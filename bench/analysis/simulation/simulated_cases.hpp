@@ -2,7 +2,7 @@
 // Groups and ranks the cases of a simulation for its tables.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <span>
 #include <string>

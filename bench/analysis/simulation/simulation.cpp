@@ -13,7 +13,7 @@
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/profile_cases.hpp"
-#include "bench/measure/result/environment.hpp"
+#include "bench/result/environment.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
 

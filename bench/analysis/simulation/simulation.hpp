@@ -11,7 +11,7 @@
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/strategy_command.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 #include "workloads/model.hpp"
 
 #include <cstddef>

@@ -2,7 +2,7 @@
 // Ranks the strategies of a small simulation for the terminal.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <string>
 #include <vector>

@@ -9,7 +9,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/loaders/planning.hpp"
-#include "bench/measure/result/case_labels.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>

@@ -2,7 +2,7 @@
 // Summarizes a simulation for the terminal.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <string>
 #include <vector>

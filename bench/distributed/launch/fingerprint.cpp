@@ -4,7 +4,7 @@
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
 #include "bench/distributed/launch/digest.hpp"
-#include "bench/measure/result/git_revision.hpp"
+#include "bench/result/git_revision.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -5,7 +5,7 @@
 #include "bench/cost/cost_model.hpp"
 #include "bench/cost/wire.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <optional>
 #include <string>

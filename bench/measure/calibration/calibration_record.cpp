@@ -4,7 +4,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
-#include "bench/measure/result/json_values.hpp"
+#include "bench/result/json_values.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

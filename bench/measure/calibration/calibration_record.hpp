@@ -6,7 +6,7 @@
 #include "bench/config/json_member.hpp"
 #include "bench/measure/calibration/overlap_costs.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
 
 #include <nlohmann/json_fwd.hpp>

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "bench/core/compressor_spec.hpp"
-#include "bench/measure/result/result.hpp"
 #include "bench/plan/merge_plan.hpp"
+#include "bench/result/result.hpp"
 
 #include <cstddef>
 #include <optional>

@@ -5,7 +5,7 @@
 #include "bench/cost/cluster.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
 #include <map>

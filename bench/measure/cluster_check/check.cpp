@@ -7,9 +7,9 @@
 #include "bench/measure/cluster_check/link_survey.hpp"
 #include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
-#include "bench/measure/result/json_values.hpp"
-#include "bench/measure/result/untimed.hpp"
-#include "bench/measure/result/utc_now.hpp"
+#include "bench/result/json_values.hpp"
+#include "bench/result/untimed.hpp"
+#include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/connectivity_check.hpp"
 
 #include <fmt/format.h>

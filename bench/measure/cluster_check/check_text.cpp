@@ -7,7 +7,7 @@
 #include "bench/measure/cluster_check/host_transport.hpp"
 #include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
-#include "bench/measure/result/cpu_info.hpp"
+#include "bench/result/cpu_info.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -4,7 +4,7 @@
 
 #include "bench/measure/cluster_check/host_list.hpp"
 #include "bench/measure/cluster_check/probe_rounds.hpp"
-#include "bench/measure/result/host_records.hpp"
+#include "bench/result/host_records.hpp"
 
 #include <vector>
 

@@ -5,7 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/measure/cluster_check/cpu_need.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
-#include "bench/measure/result/cpu_info.hpp"
+#include "bench/result/cpu_info.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

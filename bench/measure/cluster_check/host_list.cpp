@@ -2,7 +2,7 @@
 #include "bench/measure/cluster_check/host_list.hpp"
 
 #include "bench/core/text.hpp"
-#include "bench/measure/result/cpu_info.hpp"
+#include "bench/result/cpu_info.hpp"
 
 #include <fmt/format.h>
 

@@ -6,7 +6,7 @@
 #include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/slow_links.hpp"
 #include "bench/measure/cluster_check/two_rank_control_plane.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/untimed.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 
 #include <fmt/format.h>

@@ -6,7 +6,7 @@
 #include "bench/measure/cluster_check/host_list.hpp"
 #include "bench/measure/cluster_check/pair_probe.hpp"
 #include "bench/measure/cluster_check/probe_rounds.hpp"
-#include "bench/measure/result/host_records.hpp"
+#include "bench/result/host_records.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
 #include <functional>

@@ -3,7 +3,7 @@
 
 #include "bench/measure/cluster_check/host_transport.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
-#include "bench/measure/result/text_file.hpp"
+#include "bench/result/text_file.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "bench/measure/cluster_check/host_list.hpp"
-#include "bench/measure/result/host_records.hpp"
+#include "bench/result/host_records.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
 #include <nlohmann/json_fwd.hpp>

@@ -2,9 +2,9 @@
 #include "bench/measure/cluster_check/rank_facts.hpp"
 
 #include "bench/core/text.hpp"
-#include "bench/measure/result/cpu_info.hpp"
-#include "bench/measure/result/json_values.hpp"
-#include "bench/measure/result/text_file.hpp"
+#include "bench/result/cpu_info.hpp"
+#include "bench/result/json_values.hpp"
+#include "bench/result/text_file.hpp"
 #include "bench/runtime/backend/link_speed.hpp"
 
 #include <fmt/format.h>

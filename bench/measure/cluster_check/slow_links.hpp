@@ -3,7 +3,7 @@
 // at fault. The functions are pure.
 #pragma once
 
-#include "bench/measure/result/host_records.hpp"
+#include "bench/result/host_records.hpp"
 
 #include <cstddef>
 #include <vector>

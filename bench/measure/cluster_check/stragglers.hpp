@@ -6,7 +6,7 @@
 #pragma once
 
 #include "bench/measure/cluster_check/host_list.hpp"
-#include "bench/measure/result/host_records.hpp"
+#include "bench/result/host_records.hpp"
 #include "bench/runtime/replay/spans.hpp"
 
 #include <optional>

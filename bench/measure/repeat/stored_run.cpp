@@ -6,8 +6,8 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/vocabulary.hpp"
-#include "bench/measure/result/result_reader.hpp"
 #include "bench/plan/time_model.hpp"
+#include "bench/result/result_reader.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

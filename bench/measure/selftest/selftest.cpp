@@ -4,9 +4,9 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
-#include "bench/measure/result/git_revision.hpp"
 #include "bench/measure/selftest/anonymous.hpp"
 #include "bench/measure/selftest/steps.hpp"
+#include "bench/result/git_revision.hpp"
 #include "bench/runtime/backend/cuda_build.hpp"
 
 #include <fmt/format.h>

@@ -3,8 +3,8 @@
 
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
-#include "bench/measure/result/result.hpp"
 #include "bench/measure/selftest/in_child.hpp"
+#include "bench/result/result.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

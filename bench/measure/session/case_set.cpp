@@ -5,8 +5,8 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/result/case_labels.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/untimed.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>

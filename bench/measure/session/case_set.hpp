@@ -9,7 +9,7 @@
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
 #include "bench/runtime/timing/plan_benchmark.hpp"
 #include "bench/strategies/strategy.hpp"

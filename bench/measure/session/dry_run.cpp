@@ -5,11 +5,11 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/result/json_values.hpp"
 #include "bench/measure/session/budget.hpp"
 #include "bench/measure/session/case_set.hpp"
 #include "bench/measure/session/memory_need.hpp"
 #include "bench/measure/session/sweep.hpp"
+#include "bench/result/json_values.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -7,7 +7,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
 #include "bench/measure/cluster_check/stragglers.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/stats/drift.hpp"
 #include "kernels/compress/host_compressor.hpp"

@@ -2,9 +2,9 @@
 // Converts the measurements of one case set into the records of result.json and trace.json.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
-#include "bench/measure/result/trace.hpp"
 #include "bench/measure/session/case_set.hpp"
+#include "bench/result/result.hpp"
+#include "bench/result/trace.hpp"
 
 #include <cstdint>
 #include <string>

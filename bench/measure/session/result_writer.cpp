@@ -7,8 +7,8 @@
 #include "bench/analysis/ranking/conclusion_text.hpp"
 #include "bench/core/error.hpp"
 #include "bench/distributed/net/host_name.hpp"
-#include "bench/measure/result/resume.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/resume.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <nlohmann/json.hpp>
 

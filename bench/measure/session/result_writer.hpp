@@ -4,9 +4,9 @@
 #pragma once
 
 #include "bench/analysis/advice/framework.hpp"
-#include "bench/measure/result/result.hpp"
-#include "bench/measure/result/result_directory.hpp"
-#include "bench/measure/result/trace.hpp"
+#include "bench/result/result.hpp"
+#include "bench/result/result_directory.hpp"
+#include "bench/result/trace.hpp"
 
 #include <filesystem>
 #include <mutex>

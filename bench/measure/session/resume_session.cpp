@@ -3,7 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/distributed/control/placement.hpp"
-#include "bench/measure/result/resume.hpp"
+#include "bench/result/resume.hpp"
 #include "bench/runtime/backend/machines.hpp"
 
 #include <nlohmann/json.hpp>

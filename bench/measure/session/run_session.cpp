@@ -7,9 +7,6 @@
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"
-#include "bench/measure/result/result_directory.hpp"
-#include "bench/measure/result/resume.hpp"
-#include "bench/measure/result/utc_now.hpp"
 #include "bench/measure/session/result_writer.hpp"
 #include "bench/measure/session/resume_session.hpp"
 #include "bench/measure/session/session.hpp"
@@ -17,6 +14,9 @@
 #include "bench/measure/terminal/costs_text.hpp"
 #include "bench/measure/terminal/device_line.hpp"
 #include "bench/measure/terminal/placement_summary.hpp"
+#include "bench/result/result_directory.hpp"
+#include "bench/result/resume.hpp"
+#include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
 #include <fmt/format.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Implements the order in which a Session measures its case sets, and their shares of the budget.
 #include "bench/loaders/compressor_choice.hpp"
-#include "bench/measure/result/resume.hpp"
 #include "bench/measure/session/records.hpp"
 #include "bench/measure/session/session.hpp"
+#include "bench/result/resume.hpp"
 #include "bench/runtime/backend/workload_compute.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 

@@ -2,8 +2,8 @@
 #include "bench/measure/session/workload_compute.hpp"
 
 #include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/result/untimed.hpp"
 #include "bench/plan/time_model.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <algorithm>
 #include <map>

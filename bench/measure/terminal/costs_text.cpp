@@ -3,7 +3,7 @@
 
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
 

@@ -5,7 +5,7 @@
 
 #include "bench/config/run_config.hpp"
 #include "bench/loaders/load_workloads.hpp"
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <string>
 #include <vector>

@@ -2,9 +2,9 @@
 #include "bench/measure/terminal/device_line.hpp"
 
 #include "bench/measure/cluster_check/rank_facts.hpp"
-#include "bench/measure/result/comparisons.hpp"
-#include "bench/measure/result/trust.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/comparisons.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

@@ -3,7 +3,7 @@
 // collective library, so that times of CPUs are never taken for times of GPUs.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 

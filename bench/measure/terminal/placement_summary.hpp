@@ -2,7 +2,7 @@
 // Formats the "Hosts:" lines of a run's output, which show where the ranks ran.
 #pragma once
 
-#include "bench/measure/result/result.hpp"
+#include "bench/result/result.hpp"
 
 #include <string>
 #include <vector>

@@ -3,7 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/loaders/device_rules.hpp"
-#include "bench/measure/result/environment.hpp"
+#include "bench/result/environment.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
 
 #include <fmt/format.h>

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "bench/distributed/control/control_plane.hpp"
-#include "bench/measure/result/host_records.hpp"
+#include "bench/result/host_records.hpp"
 
 #include <string>
 #include <utility>

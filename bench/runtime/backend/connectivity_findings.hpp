@@ -2,7 +2,7 @@
 // Turns the raw results of the connectivity check into findings that name a likely cause and a fix.
 #pragma once
 
-#include "bench/measure/result/host_records.hpp"
+#include "bench/result/host_records.hpp"
 
 #include <string>
 #include <vector>

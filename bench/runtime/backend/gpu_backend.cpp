@@ -2,8 +2,8 @@
 // Implements the GPU backend with CUDA and NCCL. It is the entry point of mergewise_gpu.so.
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
-#include "bench/measure/result/json_values.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/json_values.hpp"
+#include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/cuda_build.hpp"
 #include "bench/runtime/backend/end_process.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"

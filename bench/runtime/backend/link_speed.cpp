@@ -2,7 +2,7 @@
 #include "bench/runtime/backend/link_speed.hpp"
 
 #include "bench/distributed/net/interfaces.hpp"
-#include "bench/measure/result/text_file.hpp"
+#include "bench/result/text_file.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 
 #include <algorithm>

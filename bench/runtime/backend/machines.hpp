@@ -4,7 +4,7 @@
 #pragma once
 
 #include "bench/distributed/control/control_plane.hpp"
-#include "bench/measure/result/gpu_records.hpp"
+#include "bench/result/gpu_records.hpp"
 #include "kernels/compute/compute.hpp"
 
 #include <nlohmann/json_fwd.hpp>

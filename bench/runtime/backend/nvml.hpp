@@ -2,7 +2,7 @@
 // Reads a GPU's clocks, power limit and throttling with NVML, which comes with the driver.
 #pragma once
 
-#include "bench/measure/result/gpu_records.hpp"
+#include "bench/result/gpu_records.hpp"
 
 #include <string>
 

@@ -2,10 +2,10 @@
 #include "bench/analysis/recommend/recommendation.hpp"
 
 #include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/result/comparisons.hpp"
 #include "bench/measure/session/case_set.hpp"
 #include "bench/measure/session/records.hpp"
 #include "bench/measure/session/run_session.hpp"
+#include "bench/result/comparisons.hpp"
 #include "bench/stats/random.hpp"
 
 #include <gmock/gmock.h>

@@ -2,7 +2,7 @@
 #include "bench/analysis/ranking/conclusion.hpp"
 
 #include "bench/analysis/ranking/conclusion_text.hpp"
-#include "bench/measure/result/untimed.hpp"
+#include "bench/result/untimed.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

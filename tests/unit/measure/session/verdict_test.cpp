@@ -2,10 +2,10 @@
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/ranking/ranking.hpp"
 #include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/result/comparisons.hpp"
-#include "bench/measure/result/result_reader.hpp"
 #include "bench/measure/session/plan_sensitivity.hpp"
 #include "bench/measure/session/records.hpp"
+#include "bench/result/comparisons.hpp"
+#include "bench/result/result_reader.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <gmock/gmock.h>

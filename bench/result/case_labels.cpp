@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/case_labels.hpp"
+
+#include "bench/core/text.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace mergewise {
+
+std::vector<std::string> labels_of(std::span<const CaseRecord> set) {
+  std::vector<std::string> labels;
+  for (const CaseRecord& record : set) {
+    labels.push_back(record.strategy);
+    for (const auto& [name, value] : record.options.values()) {
+      const auto differs = [&, &key = name, &own = value](const CaseRecord& other) {
+        return other.strategy == record.strategy &&
+               (!other.options.contains(key) || other.options.values().at(key) != own);
+      };
+      if (std::any_of(set.begin(), set.end(), differs))
+        labels.back() += " " + name + "=" + to_string(value);
+    }
+  }
+  return labels;
+}
+
+std::string workload_label(const CaseRecord& record) {
+  std::string label = record.workload + ", batch " + std::to_string(record.batch);
+  if (record.grad_dtype == DType::kFloat32) return label;
+  return label + ", " + name_of(record.grad_dtype) + " gradients";
+}
+
+std::string setting_label(const CaseRecord& record) {
+  std::string text = workload_label(record);
+  if (!record.accelerator.empty()) text += ", on " + record.accelerator;
+  text += ", " + counted(record.ranks, "rank");
+  if (!record.cluster.empty()) text += ", " + record.cluster;
+  if (record.gbps > 0 && !record.one_node) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
+  return text;
+}
+
+std::string median_text(const Summary& summary, int digits) {
+  const auto shown = [&](Nanoseconds time) { return fixed(time / 1e6, digits); };
+  if (summary.count < kMinSamplesForInterval) {
+    return shown(summary.median) + " (" +
+           counted(static_cast<std::int64_t>(summary.count), "sample") + ")";
+  }
+  return shown(summary.median) + " [" + shown(summary.interval.low) + ", " +
+         shown(summary.interval.high) + "]";
+}
+
+std::string change_text(double fraction) {
+  const std::string number = fixed(100 * fraction, 1);
+  return (number.starts_with('-') ? "" : "+") + number + " %";
+}
+
+}  // namespace mergewise

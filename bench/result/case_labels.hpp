@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// Formats the names and times of benchmark cases for terminal tables.
+#pragma once
+
+#include "bench/result/result.hpp"
+
+#include <span>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// Returns each case's strategy, followed by the options that distinguish it from other cases of
+/// that strategy, as in "ddp cap_bytes=1000".
+[[nodiscard]] std::vector<std::string> labels_of(std::span<const CaseRecord> set);
+
+/// Returns a label such as "resnet50, batch 64". A dtype other than fp32 adds ", bf16 gradients" or
+/// the like.
+[[nodiscard]] std::string workload_label(const CaseRecord& record);
+
+/// Names the model, GPU, ranks and cluster, as in "gpt2, batch 8, on a100, 8 ranks, ethernet_10g at
+/// 10 Gbit/s".
+[[nodiscard]] std::string setting_label(const CaseRecord& record);
+
+/// Formats the median and its confidence interval in milliseconds, as in "7.0 [6.9, 7.2]". With too
+/// few samples for an interval it gives "7.0 (4 samples)".
+[[nodiscard]] std::string median_text(const Summary& summary, int digits = 1);
+
+/// Formats a relative change, as in "-15.9 %". One that rounds to 0 is "+0.0 %".
+[[nodiscard]] std::string change_text(double fraction);
+
+}  // namespace mergewise

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/comparisons.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <map>
+#include <tuple>
+
+namespace mergewise {
+namespace {
+
+using CaseIndices = std::vector<std::size_t>;
+
+// A case with too few samples counts only if no other case ran its plan with enough.
+CaseIndices with_intervals(std::span<const CaseRecord> cases, const CaseIndices& indices) {
+  CaseIndices kept = indices;
+  std::erase_if(kept,
+                [&](std::size_t i) { return cases[i].summary->count < kMinSamplesForInterval; });
+  return kept.empty() ? indices : kept;
+}
+
+// The cases of one job are interleaved only if they have the same compressor.
+Ratio case_ratio(const CaseRecord& over, const CaseRecord& under) {
+  const auto times = [](const CaseRecord& one) {
+    return MeasuredTimes{*one.summary, split_rounds(one.samples_ns, one.block, one.rounds)};
+  };
+  return time_ratio(times(over), times(under), over.block, over.compressor == under.compressor);
+}
+
+std::string pair_text(const CaseRecord& one, const CaseRecord& other) {
+  const std::array pair{one, other};
+  std::vector<std::string> labels = labels_of(pair);
+  for (std::size_t i = 0; i < pair.size(); ++i) {
+    if (pair[i].compressor != "none") labels[i] += " with " + pair[i].compressor;
+    if (one.sweep != other.sweep) labels[i] += " " + pair[i].sweep;
+  }
+  return join(labels, " against ");
+}
+
+}  // namespace
+
+bool ran_same_plan(const CaseRecord& a, const CaseRecord& b) {
+  return a.compressor == b.compressor && a.sweep == b.sweep && a.plan.groups == b.plan.groups &&
+         *a.stored_sends == *b.stored_sends;
+}
+
+std::size_t typical_case(std::span<const CaseRecord> cases, const CaseIndices& of_plan) {
+  CaseIndices indices = with_intervals(cases, of_plan);
+  std::ranges::sort(indices, {},
+                    [&](std::size_t i) { return std::pair(cases[i].summary->median, i); });
+  return indices[(indices.size() - 1) / 2];
+}
+
+PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices& ones,
+                            const CaseIndices& others) {
+  const CaseIndices over = with_intervals(cases, ones);
+  const CaseIndices under = with_intervals(cases, others);
+  Ratio ratio = case_ratio(cases[typical_case(cases, over)], cases[typical_case(cases, under)]);
+  std::size_t samples = std::numeric_limits<std::size_t>::max();
+  for (const std::size_t i : over) {
+    for (const std::size_t j : under) {
+      const Interval interval = case_ratio(cases[i], cases[j]).interval;
+      ratio.interval.low = std::min(ratio.interval.low, interval.low);
+      ratio.interval.high = std::max(ratio.interval.high, interval.high);
+      samples = std::min({samples, cases[i].summary->count, cases[j].summary->count});
+    }
+  }
+  return {ones, others, ratio, ordering_of(ratio, samples)};
+}
+
+PlanComparison compare_cases(const CaseRecord& one, const CaseRecord& other) {
+  const Ratio ratio = case_ratio(one, other);
+  return {{}, {}, ratio, ordering_of(ratio, std::min(one.summary->count, other.summary->count))};
+}
+
+std::vector<PlanComparison> compare_plans(std::span<const CaseRecord> cases) {
+  std::map<std::tuple<std::string, std::int64_t, int>, std::vector<CaseIndices>> settings;
+  for (std::size_t i = 0; i < cases.size(); ++i) {
+    if (!is_timed(cases[i])) continue;
+    std::vector<CaseIndices>& plans = settings[{cases[i].workload, cases[i].batch, cases[i].ranks}];
+    const auto same = std::find_if(plans.begin(), plans.end(), [&](const CaseIndices& plan) {
+      return ran_same_plan(cases[plan.front()], cases[i]);
+    });
+    (same == plans.end() ? plans.emplace_back() : *same).push_back(i);
+  }
+  std::vector<PlanComparison> comparisons;
+  for (const auto& [setting, plans] : settings) {
+    for (std::size_t later = 1; later < plans.size(); ++later) {
+      for (std::size_t earlier = 0; earlier < later; ++earlier) {
+        comparisons.push_back(compare_pair(cases, plans[later], plans[earlier]));
+      }
+    }
+  }
+  return comparisons;
+}
+
+std::string low_power_text(std::span<const CaseRecord> cases,
+                           std::span<const PlanComparison> comparisons) {
+  const auto width = [](const PlanComparison& one) {
+    return one.ratio.interval.high / one.ratio.interval.low;
+  };
+  const PlanComparison* widest = nullptr;
+  std::size_t count = 0;
+  for (const PlanComparison& comparison : comparisons) {
+    if (comparison.ordering != Ordering::kInconclusive) continue;
+    if (sends_nothing(cases[comparison.cases.front()].flags)) continue;
+    ++count;
+    if (widest == nullptr || width(comparison) > width(*widest)) widest = &comparison;
+  }
+  if (widest == nullptr) return "";
+  return fmt::format(
+      "Too noisy to rank {} of {} of plans: the time of {} may be anything from {:+.1f} to {:+.1f} "
+      "%, so measure more iterations on an idle machine.",
+      count, counted(std::ssize(comparisons), "pair"),
+      pair_text(cases[widest->cases.front()], cases[widest->against.front()]),
+      100 * (widest->ratio.interval.low - 1), 100 * (widest->ratio.interval.high - 1));
+}
+
+nlohmann::json to_json(const PlanComparison& comparison) {
+  const Ratio& ratio = comparison.ratio;
+  return {{"cases", comparison.cases},
+          {"against", comparison.against},
+          {"verdict", name_of(comparison.ordering)},
+          {"ratio", ratio.value},
+          {"low", ratio.interval.low},
+          {"high", ratio.interval.high}};
+}
+
+}  // namespace mergewise

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/gpu_records.hpp"
+
+#include "bench/core/text.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <utility>
+
+namespace mergewise {
+
+void GpuClocks::add(const GpuClocks& other) {
+  for (const auto value : {&GpuClocks::sm_mhz, &GpuClocks::max_sm_mhz, &GpuClocks::memory_mhz,
+                           &GpuClocks::power_limit_mw}) {
+    const unsigned theirs = other.*value;
+    if (theirs != 0 && (this->*value == 0 || theirs < this->*value)) this->*value = theirs;
+  }
+  events |= other.events;
+  readings += other.readings;
+}
+
+std::vector<std::string> GpuClocks::throttled_by() const {
+  // These are the bits of nvml.h, with the names of nvidia-smi.
+  constexpr std::pair<std::uint64_t, const char*> kReasons[]{{0x4, "sw_power_cap"},
+                                                             {0x8, "hw_slowdown"},
+                                                             {0x20, "sw_thermal_slowdown"},
+                                                             {0x40, "hw_thermal_slowdown"},
+                                                             {0x80, "hw_power_brake_slowdown"}};
+  std::vector<std::string> names;
+  for (const auto& [bit, name] : kReasons) {
+    if ((events & bit) != 0) names.emplace_back(name);
+  }
+  return names;
+}
+
+void to_json(nlohmann::json& out, const GpuCompute& compute) {
+  out = {{"precision", compute.precision},
+         {"cudnn_convolutions", compute.cudnn_convolutions},
+         {"gemm_convolutions", compute.gemm_convolutions},
+         {"gemm_reason", compute.gemm_reason}};
+  if (compute.eager_ns > 0) out["eager_ns"] = compute.eager_ns;
+}
+
+void from_json(const nlohmann::json& in, GpuCompute& compute) {
+  compute = {in.at("precision"), in.at("cudnn_convolutions"), in.at("gemm_convolutions"),
+             in.at("gemm_reason"), in.value("eager_ns", 0.0)};
+}
+
+void to_json(nlohmann::json& out, const GpuClocks& clocks) {
+  const auto known = [](auto value) {
+    return value > 0 ? nlohmann::json(value) : nlohmann::json();
+  };
+  out = {{"sm_mhz", known(clocks.sm_mhz)},
+         {"max_sm_mhz", known(clocks.max_sm_mhz)},
+         {"memory_mhz", known(clocks.memory_mhz)},
+         {"power_limit_w", known(clocks.power_limit_mw / 1e3)},
+         {"throttled_by", clocks.throttled_by()},
+         {"readings", clocks.readings}};
+}
+
+std::string compute_text(const GpuCompute& compute) {
+  const std::string layers = "The layers ran in " + compute.precision;
+  const int all = compute.cudnn_convolutions + compute.gemm_convolutions;
+  if (all == 0) return layers + ".";
+  if (compute.gemm_convolutions == 0) {
+    return fmt::format("{}, and {} of {} with cuDNN.", layers, all, counted(all, "convolution"));
+  }
+  return fmt::format(
+      "{}, and {} of {} as GEMMs, because {}. GEMMs are often slower than cuDNN, and then hide "
+      "more communication.",
+      layers, compute.gemm_convolutions, counted(all, "convolution"), compute.gemm_reason);
+}
+
+}  // namespace mergewise

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+// Defines the result of a run or simulation, and writes it as result.json.
+// docs/reference/formats.md describes the schema, mergewise/result/1.
+#pragma once
+
+#include "bench/config/json_member.hpp"
+#include "bench/core/options.hpp"
+#include "bench/core/units.hpp"
+#include "bench/cost/fit.hpp"
+#include "bench/cost/profile.hpp"
+#include "bench/plan/fsdp_schedule.hpp"
+#include "bench/plan/measurement.hpp"
+#include "bench/plan/merge_plan.hpp"
+#include "bench/plan/timeline.hpp"
+#include "bench/result/gpu_records.hpp"
+#include "bench/result/host_records.hpp"
+#include "bench/stats/summary.hpp"
+
+#include <nlohmann/json_fwd.hpp>
+
+#include <cstdint>
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace mergewise {
+
+inline constexpr const char* kResultSchema = "mergewise/result/1";
+
+/// Counts the releases that changed what a run plans or executes for the same config. Comparisons
+/// need it to tell such a change from a regression.
+inline constexpr int kResultMethod = 4;
+/// In an NCCL sweep, this labels the cases that use the config's own `nccl` settings.
+inline constexpr const char* kUnswept = "unchanged";
+
+enum class CaseStatus { kOk, kPartial, kFailed, kSkipped };
+[[nodiscard]] const char* name_of(CaseStatus status);  ///< "ok", "partial", "failed", "skipped"
+
+/// What the emulated link did in a case.
+struct LinkRecord {
+  double a_us = 0;
+  double gbps = 0;
+  int ranks = 1;  ///< The ranks on the link. One GPU may emulate several.
+  std::int64_t collectives = 0;
+  std::int64_t overran = 0;
+  /// At most this much of the median step is due to collectives that ended late.
+  std::optional<Nanoseconds> overrun_ns{};
+};
+
+/// The measurements and fits behind one cost model of a profile.
+struct Calibration {
+  std::string profile;  ///< key of Result::profiles
+  /// The measured operation, such as "all_reduce" or "compress topk density=0.01". "copy" occurs
+  /// only in the record of `mergewise calibrate`.
+  std::string collective;
+  std::string variant;  ///< "isolated", "back_to_back", "beside_compute"
+  std::vector<CalibrationPoint> points;
+  LineFit fit;
+  bool used_line = false;     ///< the profile uses the fitted line
+  std::string used = "line";  ///< What the profile uses: "line", "segments", "points" or "nothing".
+  std::string why{};          ///< the reason for that choice, as a clause
+  std::optional<SegmentedFit> segments{};  ///< nothing for a single size
+  std::optional<double> bus_gbps{};     ///< the link rate that the line's slope implies; 1e9 bit/s
+  std::vector<std::string> warnings{};  ///< whole sentences
+};
+
+/// The relative error of the decompressed mean, ||mean - exact|| / ||exact||.
+struct CompressionError {
+  double whole = 0;         ///< of all elements
+  double worst_tensor = 0;  ///< of the tensor where it is largest
+};
+
+/// The effects of compression on a case. Bytes and times are per rank and iteration.
+struct CompressionRecord {
+  std::string id;
+  Options options;                      ///< including defaults
+  Bytes memory_bytes = 0;               ///< size of the error-feedback or momentum state
+  Bytes dense_bytes = 0;                ///< size of the uncompressed gradients
+  Bytes planned_bytes = 0;              ///< message size according to docs/compressors.md
+  Nanoseconds planned_compress_ns = 0;  ///< predicted from the profile's costs
+  Nanoseconds planned_decompress_ns = 0;
+  std::optional<double> message_bytes;  ///< as measured
+  /// The bytes that a rank sends (and receives) in a ring, for each byte of compressed messages and
+  /// for each byte of uncompressed gradients.
+  double copies = 0;
+  double dense_copies = 0;
+  std::optional<std::uint64_t> nans;  ///< elements, of all ranks and iterations
+  std::optional<std::uint64_t> infinities;
+  std::optional<CompressionError> error;  ///< nothing for majority-vote compressors
+  /// Only the hierarchical exchange of int8 and int4 has these. They are the uncompressed bytes
+  /// that a rank sends within its host, on average, and the bytes that a host sends to other hosts
+  /// for each byte of messages.
+  double uncompressed_sent_bytes = 0;
+  std::optional<double> host_copies{};
+
+  /// Returns all that a rank sends for messages of this size.
+  [[nodiscard]] double sent_bytes(double messages) const {
+    return copies * messages + uncompressed_sent_bytes;
+  }
+};
+
+/// Another plan that a strategy makes within the uncertainty of the calibrated costs.
+struct OtherPlan {
+  std::string costs;  ///< "low" or "high" for the ends of the intervals, "link" for nominal costs
+  std::vector<std::size_t> ends;
+  Nanoseconds predicted_ns = 0;  ///< with the calibrated costs, like the case's own prediction
+};
+
+/// The bytes that a rank of a simulated case holds at the peak of its step.
+struct PeakMemory {
+  double state = 0;  ///< the fp32 weights, Adam's moments, and gradients that are sharded
+  double gathered_parameters = 0;  ///< or the copies that autocast makes
+  double unsharded_gradients = 0;  ///< with the buffers in which they are sent
+  double activations = 0;
+  double logits = 0;
+  bool lower_bound = false;          ///< whether the activations are unknown
+  std::optional<Bytes> available{};  ///< the GPU's memory, if it is known
+  [[nodiscard]] double needed() const {
+    return state + gathered_parameters + unsharded_gradients + activations + logits;
+  }
+  [[nodiscard]] bool exceeds_gpu() const {
+    return available && needed() > static_cast<double>(*available);
+  }
+};
+
+struct CaseRecord {
+  std::string workload;
+  std::int64_t batch = 0;
+  DType grad_dtype = DType::kFloat32;
+  std::string times = "given";  ///< modelled | measured | given: what the layer times are
+  std::string times_from;       ///< the source of the layer times
+  std::string strategy;
+  Options options;
+  std::string compressor = "none";  ///< its label: id and the options that are not the defaults
+  int ranks = 1;
+  std::vector<std::string> hosts;  ///< host names by rank; empty in a simulation
+  std::string communicator;        ///< a description for display; "" in a simulation
+  std::string cluster;             ///< the simulated cluster's id; "" for a run
+  std::string accelerator;  ///< whose layer times these are; "" where no accelerator was modeled
+  double gbps = 0;          ///< simulated: bandwidth of the cluster's network; 0 where unknown
+  /// Simulated: the accelerator for which the compressor's costs were modeled; "" for given ones.
+  std::string compression_modelled_on;
+  CaseStatus status = CaseStatus::kSkipped;
+  std::string reason;  ///< why not ok; "" when ok
+  bool verified = false;
+  MergePlan plan;
+  /// The stored `sends` of a case that was read back, whose `plan` has only bucket boundaries.
+  JsonMember stored_sends;
+  std::optional<OtherPlan> other_plan;
+  std::optional<PeakMemory> memory;  ///< of a simulated case; a lower bound only if it is too much
+  std::map<Collective, Traffic> traffic;  ///< only for a plan with a Sharding
+  std::string plan_hash;                  ///< 16 hex digits
+  std::string profile;                    ///< key of Result::profiles
+  std::vector<Nanoseconds> samples_ns;    ///< per iteration the maximum over ranks
+  std::vector<std::size_t> rounds{};      ///< the number of samples in each; empty if unknown
+  std::vector<Nanoseconds> warmup_ns;
+  std::optional<Summary> summary;
+  std::size_t block = 1;  ///< The samples in a block of the summary's bootstrap. It is not written.
+  std::string stopped;    ///< "target", "max", "budget", "signal"
+  std::optional<Nanoseconds> predicted_ns;
+  std::optional<Nanoseconds> optimal_ns;  ///< the performance model's optimum
+  bool within_optimal = true;             ///< `optimal_ns` is a lower bound for this strategy.
+  std::vector<Probe> probes;              ///< the candidate plans that a search timed
+  std::optional<Nanoseconds> compute_alone_ns;  ///< measured without communication
+  /// The compute slowdown from overlap. It is null with simulated compute.
+  std::optional<Nanoseconds> tax_ns;
+  /// On GPUs, the longest time that a rank's host thread needs to enqueue a step.
+  std::optional<Nanoseconds> enqueue_ns;
+  std::optional<Breakdown> breakdown;
+  std::optional<LaunchTimes> launches;  ///< only with CUDA graphs
+  std::optional<Account> account;       ///< only with CUPTI's records
+  std::optional<GpuCompute> compute{};  ///< only with real GEMMs on GPUs
+  GpuClocks clocks{};                   ///< of all ranks, during its measured blocks
+  std::optional<LinkRecord> link;
+  std::optional<CompressionRecord> compression;  ///< nothing without compression
+  std::vector<MeasuredSpan> spans;  ///< of one iteration, rank 0 (all ranks in trace.json)
+  Timeline predicted;
+  std::optional<Arrivals> arrivals;  ///< where several ranks recorded spans
+  std::vector<LinkRate> neighbours;  ///< the links between the hosts of neighbours in the ring
+  std::vector<Finding> findings;     ///< slow links and stragglers of its whole case set
+  std::vector<std::string> flags;    ///< see docs/reference/formats.md
+  /// In an NCCL sweep, this is kUnswept or the changed settings. Otherwise it is "".
+  std::string sweep;
+  std::string not_used;  ///< a setting that had no effect, and why; else ""
+  JsonMember diagnosis;  ///< why communication is exposed; null until it is diagnosed
+  /// The buckets of the profile's optimum where they are known, so that the diagnosis need not
+  /// search again. They are not written.
+  std::vector<std::size_t> optimal_ends;
+  /// How int8 or int4 exchanged their blocks: "flat" or "hierarchical". Otherwise it is "".
+  std::string topology{};
+  bool one_node = false;  ///< Simulated: all ranks share a node, so `gbps` has no effect.
+  std::optional<double> latency_us{};  ///< Simulated: of one message on that network.
+  std::optional<double> sent_bytes{};  ///< Simulated: by one rank in a step.
+};
+
+struct Result {
+  std::string name;
+  bool simulated = false;
+  JsonMember environment;  ///< the software and hardware of the run
+  JsonMember config;       ///< the parsed config, including defaults
+  std::string started;     ///< UTC, ISO 8601
+  std::uint64_t seed = 0;
+  bool complete = false;  ///< all cases that were asked for are here
+  std::map<std::string, Profile> profiles;
+  std::vector<Calibration> calibrations;
+  std::vector<CaseRecord> cases;
+  std::vector<std::string> order;  ///< the recorded random order in which blocks ran
+  JsonMember setup;  ///< what a resumed run must have in common with this one; else null
+  /// This is null unless the run was resumed. It then holds started, environment, resumed,
+  /// profiles, calibrations and cases from the earlier file. Those cases are also the first ones in
+  /// `cases`, but they are written from this JSON.
+  JsonMember earlier;
+  JsonMember conclusion;  ///< which strategies won the finished case sets; null in a simulation
+  JsonMember advice;      ///< which setting to train with; null until the run has ended
+};
+
+/// Returns whether the layers ran as real GEMMs, instead of waiting for their times.
+[[nodiscard]] bool has_real_compute(const Result& result);
+
+/// These convert to JSON. NaN and infinity become null.
+[[nodiscard]] nlohmann::json to_json(const Calibration& calibration);
+[[nodiscard]] nlohmann::json to_json(const PeakMemory& memory);
+[[nodiscard]] nlohmann::json to_json(const std::map<Collective, Traffic>& traffic);
+[[nodiscard]] nlohmann::json to_json(const Result& result);
+[[nodiscard]] nlohmann::json predicted_json(const Timeline& timeline);  ///< as `predicted_spans`
+/// Writes a file atomically, with a temporary file in the same directory, fsync and rename. It
+/// follows a symbolic link, and writes directly to devices and pipes. Throws BackendError with the
+/// path, for example if the directory is read-only or the disk is full.
+void write_file(const std::filesystem::path& file, const std::string& content);
+void write_result(const std::filesystem::path& file, const Result& result);
+
+}  // namespace mergewise

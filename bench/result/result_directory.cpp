@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/result_directory.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/result/output_checks.hpp"
+#include "bench/result/report_page.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <ctime>
+#include <fstream>
+
+namespace mergewise {
+namespace {
+
+namespace fs = std::filesystem;
+
+// Returns the earliest possible time for a missing file.
+fs::file_time_type written_at(const fs::path& file) {
+  std::error_code ignored;
+  return fs::last_write_time(file, ignored);
+}
+
+// "-20261225T061500Z": without colons, which some file systems and CI's artifacts reject.
+std::string time_suffix(fs::file_time_type time) {
+  const std::time_t seconds =
+      std::chrono::system_clock::to_time_t(std::chrono::file_clock::to_sys(time));
+  std::tm parts{};
+  char text[32];
+  return {text, std::strftime(text, sizeof text, "-%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &parts))};
+}
+
+nlohmann::json config_in(const fs::path& file) {
+  const auto only_config = [](int depth, nlohmann::json::parse_event_t event, nlohmann::json& key) {
+    return depth != 1 || event != nlohmann::json::parse_event_t::key || key == "config";
+  };
+  const auto document = nlohmann::json::parse(std::ifstream(file), only_config, false);
+  return document.contains("config") ? document["config"] : nlohmann::json();
+}
+
+// PyTorch's profiler is often told to write a trace.json too.
+bool is_foreign_trace(const fs::path& file) {
+  const std::string ours = R"({"displayTimeUnit":"ms","traceEvents":[)";
+  std::string head(ours.size(), ' ');
+  if (!fs::is_regular_file(file)) return false;
+  std::ifstream(file).read(head.data(), std::ssize(head));
+  return head != ours;
+}
+
+}  // namespace
+
+bool has_measurements(const std::vector<CaseRecord>& cases) {
+  return std::any_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
+    return !record.samples_ns.empty() || record.status == CaseStatus::kOk ||
+           record.status == CaseStatus::kFailed;
+  });
+}
+
+std::ptrdiff_t count_partial(const std::vector<CaseRecord>& cases) {
+  return std::count_if(cases.begin(), cases.end(), [](const CaseRecord& record) {
+    return record.status == CaseStatus::kPartial;
+  });
+}
+
+bool all_fine(const std::vector<CaseRecord>& cases) {
+  return std::all_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
+    return record.status == CaseStatus::kOk || record.status == CaseStatus::kSkipped;
+  });
+}
+
+std::vector<fs::path> back_up_with_timestamp(std::vector<fs::path> files) {
+  std::erase_if(files, [](const fs::path& file) { return !fs::is_regular_file(file); });
+  if (files.empty()) return {};
+  const std::string time = time_suffix(written_at(files[0]));
+  std::string suffix = time;
+  const auto backup_path = [&](const fs::path& file) {
+    return file.parent_path() / (file.stem().string() + suffix + file.extension().string());
+  };
+  const auto taken = [&](const fs::path& file) { return fs::exists(backup_path(file)); };
+  for (int number = 2; std::any_of(files.begin(), files.end(), taken); ++number) {
+    suffix = fmt::format("{}-{}", time, number);
+  }
+  std::vector<fs::path> backups;
+  for (const fs::path& file : files) {
+    backups.push_back(backup_path(file));
+    // A hard link needs no space, and leaves the original in place until the new file is complete.
+    std::error_code error;
+    fs::create_hard_link(fs::canonical(file), backups.back(), error);
+    if (error) fs::copy_file(file, backups.back(), error);
+    if (!error) continue;
+    remove_backups(backups);
+    throw BackendError(fmt::format("cannot keep the older '{}': {}; choose another directory",
+                                   file.string(), error.message()));
+  }
+  return backups;
+}
+
+void remove_backups(std::vector<fs::path>& backups) {
+  std::error_code ignored;
+  for (const fs::path& file : backups) fs::remove(file, ignored);
+  backups.clear();
+}
+
+ResultDirectory::ResultDirectory(fs::path directory) : directory_(std::move(directory)) {
+  prepare_output_directory(directory_);
+  lock_ = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (::flock(lock_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) use_unique_names();
+  known_ = written_at(file("result"));
+}
+
+ResultDirectory::~ResultDirectory() {
+  if (lock_ >= 0) ::close(lock_);
+}
+
+fs::path ResultDirectory::file(const std::string& stem) const {
+  return directory_ / (stem + suffix_ + ".json");
+}
+
+void ResultDirectory::use_unique_names() {
+  suffix_ = fmt::format("{}-{}", time_suffix(fs::file_time_type::clock::now()), ::getpid());
+  saved_ = false;
+}
+
+void ResultDirectory::back_up_older(const Result& result) {
+  same_config_ = config_in(file("result")) == *result.config &&
+                 (result.simulated || !is_foreign_trace(file("trace")));
+  std::vector<fs::path> files{file("result"), report_file(file("result"))};
+  if (!result.simulated) files.push_back(file("trace"));
+  backups_ = back_up_with_timestamp(files);
+}
+
+void ResultDirectory::save(const Result& result) {
+  std::error_code ignored;
+  const auto taken = [&] { return fs::is_regular_file(file("result"), ignored); };
+  // A run on another host may not see the lock, but its writes change the file's time.
+  if (suffix_.empty() && taken() && written_at(file("result")) != known_) use_unique_names();
+  const bool replaces = !saved_ && taken();
+  if (replaces && !has_measurements(result.cases)) return;
+  try {
+    if (replaces) back_up_older(result);
+    write_result(file("result"), result);
+    // A report or trace without a result belongs to someone else, so it is backed up.
+    if (!saved_ && !replaces)
+      back_up_with_timestamp({report_file(file("result")), result.simulated ? "" : file("trace")});
+  } catch (const BackendError&) {
+    if (replaces) remove_backups(backups_);
+    throw;
+  }
+  if (replaces) fs::remove(report_file(file("result")), ignored);  // It shows the older result.
+  saved_ = true;
+  known_ = written_at(file("result"));
+  if (same_config_ && result.complete && all_fine(result.cases)) remove_backups(backups_);
+}
+
+}  // namespace mergewise

@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/result_reader.hpp"
+
+#include "bench/config/node.hpp"
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <limits>
+
+namespace mergewise {
+namespace {
+
+using nlohmann::json;
+
+std::optional<double> optional_number(const json& object, const char* key) {
+  const json& value = object.at(key);
+  return value.is_null() ? std::nullopt : std::optional(value.get<double>());
+}
+
+double number_or_nan(const json& object, const char* key) {
+  return optional_number(object, key).value_or(std::numeric_limits<double>::quiet_NaN());
+}
+
+Summary summary_from(const json& object) {
+  Summary summary;
+  summary.count = object.at("count");
+  summary.median = number_or_nan(object, "median_ns");
+  summary.interval = {number_or_nan(object, "low_ns"), number_or_nan(object, "high_ns"),
+                      number_or_nan(object, "confidence")};
+  return summary;
+}
+
+CompressionRecord compression_from(const json& object) {
+  CompressionRecord record;
+  record.dense_bytes = object.at("dense_bytes");
+  record.planned_bytes = object.at("planned_bytes");
+  record.copies =
+      number_or_nan(object, "planned_sent_bytes") / number_or_nan(object, "planned_bytes");
+  record.dense_copies =
+      number_or_nan(object, "dense_sent_bytes") / number_or_nan(object, "dense_bytes");
+  return record;
+}
+
+Account account_from(const json& object) {
+  Account account;
+  if (const json& device = object.at("device"); !device.is_null()) {
+    account.device = {number_or_nan(device, "iteration_ns"), number_or_nan(device, "compute_ns"),
+                      number_or_nan(device, "busy_ns"), number_or_nan(device, "exposed_ns")};
+  }
+  if (!object.at("objection").is_null()) account.objection = object["objection"];
+  return account;
+}
+
+void read_measurements(CaseRecord& record, const json& document) {
+  record.samples_ns = document.at("samples_ns").get<std::vector<Nanoseconds>>();
+  record.rounds = document.value("rounds", std::vector<std::size_t>());
+  record.predicted_ns = optional_number(document, "predicted_ns");
+  record.optimal_ns = optional_number(document, "optimal_ns");
+  record.compute_alone_ns = optional_number(document, "compute_alone_ns");
+  if (document.contains("enqueue_ns")) record.enqueue_ns = optional_number(document, "enqueue_ns");
+  record.tax_ns = optional_number(document, "tax_ns");
+  if (const json& part = document.at("summary"); !part.is_null())
+    record.summary = summary_from(part);
+  if (const json& part = document.at("account"); !part.is_null())
+    record.account = account_from(part);
+  if (const json& part = document.at("compression"); !part.is_null())
+    record.compression = compression_from(part);
+  if (const json& part = document.at("breakdown"); !part.is_null()) {
+    Breakdown& breakdown = record.breakdown.emplace();
+    breakdown.iteration_ns = number_or_nan(part, "iteration_ns");
+    for (const auto& label : part.at("labels_ns").items())
+      breakdown.labels_ns.emplace_back(label.key(),
+                                       number_or_nan(part["labels_ns"], label.key().c_str()));
+    breakdown.busy_ns = number_or_nan(part, "busy_ns");
+    breakdown.hidden_ns = number_or_nan(part, "hidden_ns");
+    // Method 1 counted communication during compression as exposed. The labels never did.
+    if (const json& labels = part["labels_ns"]; labels.value("pack", json()) > 0) {
+      const Nanoseconds hidden =
+          breakdown.busy_ns - number_or_nan(labels, "transfer") - number_or_nan(labels, "wait");
+      if (hidden > breakdown.hidden_ns + 1) breakdown.hidden_ns = hidden;
+    }
+    breakdown.exposed_ns = breakdown.busy_ns - breakdown.hidden_ns;
+  }
+  if (const json& part = document.at("launches"); !part.is_null())
+    record.launches =
+        LaunchTimes{number_or_nan(part, "graph_ns"), number_or_nan(part, "pieces_ns")};
+  if (const json& part = document.at("link"); !part.is_null()) {
+    record.link = LinkRecord{number_or_nan(part, "a_us"), number_or_nan(part, "gbps"),
+                             part.at("ranks"), part.at("collectives"), part.at("overran")};
+  }
+}
+
+// The chunks and the sharding of a plan that can only be simulated are not read, so it cannot be
+// predicted again.
+MergePlan stored_plan(const json& plan, const std::string& strategy) {
+  if (!plan.contains("sends")) {
+    return plan_from_ends(strategy, plan.at("groups").get<std::vector<std::size_t>>(),
+                          collective_from(plan.value("collective", "all_reduce")));
+  }
+  MergePlan read{strategy, {}, {}, plan.value("sharded", false)};
+  if (plan.contains("sharding")) read.sharding.emplace();
+  for (const json& send : plan.at("sends")) {
+    Group group{send.at("begin"), send.at("end"), collective_from(send.at("collective")), {}};
+    const json& release = send.at("release");
+    if (release.contains("not_before_ns")) {
+      group.release = NotBefore{release.at("not_before_ns")};
+    } else if (release.contains("before_forward")) {
+      group.release =
+          BeforeForward{release["before_forward"].at("issued_with_group").get<std::size_t>()};
+    } else if (release != "when_ready") {
+      group.release = BeforeForward{};
+    }
+    group.padding = send.value("padding_bytes", Bytes{0});
+    group.again_in_backward = send.value("again_in_backward", false);
+    read.groups.push_back(group);
+  }
+  return read;
+}
+
+std::vector<MeasuredSpan> stored_spans(const json& spans, const MergePlan& plan) {
+  std::vector<MeasuredSpan> read;
+  for (const json& span : spans) {
+    Lane lane = span.at("lane") == "compute" ? Lane::kCompute : Lane::kCommunication;
+    if (span.at("lane") == "replicas") lane = Lane::kReplicas;
+    const MeasuredSpan one{span.at("rank"),     lane,
+                           span.at("activity"), span.at("group"),
+                           span.at("begin_ns"), span.at("end_ns")};
+    const bool work = one.activity == "forward" || one.activity == "backward";
+    if (!work && one.group >= plan.groups.size()) {
+      throw InputError(fmt::format("a span refers to bucket {}, which its plan lacks", one.group));
+    }
+    if (one.rank == 0) read.push_back(one);
+  }
+  return read;
+}
+
+Span predicted_span(const MeasuredSpan& span) {
+  for (const Activity activity : {Activity::kForward, Activity::kBackward, Activity::kPack,
+                                  Activity::kTransfer, Activity::kUnpack, Activity::kUpdate}) {
+    if (span.activity == name_of(activity)) {
+      return {span.lane, activity, span.group, span.begin, span.end};
+    }
+  }
+  throw InputError(fmt::format("a span has the unknown activity '{}'", excerpt(span.activity)));
+}
+
+}  // namespace
+
+json read_result_document(const std::filesystem::path& file) {
+  const auto shallow = [](int depth, json::parse_event_t, const json&) {
+    if (depth > kDataLimits.max_depth) throw InputError("it is nested too deeply");
+    return true;
+  };
+  json document;
+  try {
+    document = json::parse(read_file(file, kDataLimits), shallow);
+  } catch (const json::exception& error) {
+    throw InputError(excerpt(error.what(), 200));
+  }
+  if (!document.is_object() || document.value("schema", json()) != kResultSchema) {
+    throw InputError(fmt::format("its schema is not {}", kResultSchema));
+  }
+  return document;
+}
+
+CaseRecord case_from_json(const json& document) {
+  CaseRecord record;
+  const json& workload = document.at("workload");
+  record.workload = workload.at("name");
+  record.batch = workload.at("batch");
+  for (const DType dtype : {DType::kBfloat16, DType::kFloat16}) {
+    if (workload.value("grad_dtype", "") == name_of(dtype)) record.grad_dtype = dtype;
+  }
+  record.strategy = document.at("strategy");
+  record.options = options_from(document.at("options"));
+  record.compressor = document.at("compressor");
+  record.ranks = document.at("ranks");
+  record.hosts = document.value("hosts", std::vector<std::string>{});
+  for (const CaseStatus status : {CaseStatus::kOk, CaseStatus::kPartial, CaseStatus::kFailed}) {
+    if (document.at("status") == name_of(status)) record.status = status;
+  }
+  record.reason = document.at("reason");
+  record.stopped = document.at("stopped");
+  record.profile = document.at("profile");
+  record.flags = document.at("flags").get<std::vector<std::string>>();
+  record.topology = document.value("topology", "");
+  if (document.contains("compute")) record.compute = document["compute"].get<GpuCompute>();
+  record.one_node = document.value("one_node", false);
+  record.sweep = document.value("sweep", "");
+  record.not_used = document.value("not_used", "");
+  *record.diagnosis = document.value("diagnosis", json());
+  if (const json& plan = document.at("plan"); !plan.is_null()) {
+    record.plan =
+        plan_from_ends(record.strategy, plan.at("groups").get<std::vector<std::size_t>>());
+    *record.stored_sends = plan.value("sends", json());
+  }
+  if (const json other = document.value("other_plan", json()); !other.is_null()) {
+    record.other_plan = OtherPlan{other.at("costs"), other.at("groups"), other.at("predicted_ns")};
+  }
+  for (const json& found : document.value("findings", json::array())) {
+    record.findings.push_back({found.at("kind"), found.at("mend"),
+                               found.at("hosts").get<std::vector<std::string>>(), found.at("text"),
+                               found.at("remedy")});
+  }
+  read_measurements(record, document);
+  return record;
+}
+
+CaseRecord case_with_timeline(json& document, bool simulated) {
+  // Older files of the same schema lack these keys.
+  for (const char* key : {"account", "compression", "launches", "cluster", "accelerator", "gbps"}) {
+    document.emplace(key, nullptr);
+  }
+  document.erase("diagnosis");
+  CaseRecord record = case_from_json(document);
+  if (!document["cluster"].is_null()) record.cluster = document["cluster"];
+  if (!document["accelerator"].is_null()) record.accelerator = document["accelerator"];
+  if (!document["gbps"].is_null()) record.gbps = document["gbps"];
+  if (record.plan.groups.empty()) return record;
+  record.plan = stored_plan(document.at("plan"), record.strategy);
+  if (simulated) {
+    for (const MeasuredSpan& span : stored_spans(document.at("predicted_spans"), record.plan)) {
+      record.predicted.spans.push_back(predicted_span(span));
+    }
+  } else {
+    record.spans = stored_spans(document.at("spans"), record.plan);
+  }
+  return record;
+}
+
+Options options_from(const json& object) {
+  Options options;
+  for (const auto& [name, value] : object.items()) {
+    if (value.is_number_integer()) {
+      options.set(name, value.get<std::int64_t>());
+    } else if (value.is_number()) {
+      options.set(name, value.get<double>());
+    } else {
+      options.set(name, value.get<std::string>());
+    }
+  }
+  return options;
+}
+
+}  // namespace mergewise

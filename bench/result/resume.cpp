@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/resume.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/result/result_reader.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+
+namespace mergewise {
+namespace {
+
+using nlohmann::json;
+
+// Hosts of one kind differ by what their firmware and kernel keep for themselves.
+constexpr double kMemoryTolerance = 0.05;
+
+struct Change {
+  std::string field;
+  json before;
+  json now;
+};
+
+// The innermost key whose values differ.
+std::optional<Change> first_change(const std::string& path, const json& before, const json& now) {
+  if (before == now) return std::nullopt;
+  if (!before.is_object() || !now.is_object()) {
+    return Change{fmt::format("the config's `{}`", path), before, now};
+  }
+  for (const json* side : {&now, &before}) {
+    for (const auto& [key, ignored] : side->items()) {
+      auto change = first_change(path.empty() ? key : fmt::format("{}.{}", path, key),
+                                 before.value(key, json()), now.value(key, json()));
+      if (change) return change;
+    }
+  }
+  return std::nullopt;
+}
+
+// Removes the config keys that affect no measurement. File paths are reduced to their names,
+// because the model fingerprints already cover the contents.
+json comparable_config(json config) {
+  config.erase("budget");
+  config.erase("deadline");
+  for (json& workload : config.at("workloads")) {
+    for (const char* key : {"file", "profile"}) {
+      if (!workload.contains(key)) continue;
+      workload[key] = std::filesystem::path(workload[key].get<std::string>()).filename().string();
+    }
+  }
+  return config;
+}
+
+std::optional<Change> change_of_machines(const json& before, const json& now) {
+  const std::pair<const char*, const char*> fields[]{{"processor", "the CPU"},
+                                                     {"cores", "the number of cores"},
+                                                     {"gpu", "the GPU"},
+                                                     {"memory_bytes", "the memory in bytes"},
+                                                     {"link_gbps", "the network speed in Gbit/s"}};
+  for (const auto& field : fields) {
+    const std::string key = field.first;
+    const auto find_unmatched = [&](const json& machines, const json& known) {
+      return std::find_if(machines.begin(), machines.end(), [&](const json& machine) {
+        return std::none_of(known.begin(), known.end(), [&](const json& other) {
+          const json& a = machine.at(key);
+          const json& b = other.at(key);
+          if (key != "memory_bytes" || !a.is_number() || !b.is_number()) return a == b;
+          return std::abs(a.get<double>() / b.get<double>() - 1) <= kMemoryTolerance;
+        });
+      });
+    };
+    if (const auto added = find_unmatched(now, before); added != now.end())
+      return Change{field.second, before.at(0).at(key), added->at(key)};
+    if (const auto removed = find_unmatched(before, now); removed != before.end())
+      return Change{field.second, removed->at(key), now.at(0).at(key)};
+  }
+  return std::nullopt;
+}
+
+// Older results do not record it, but a case on all ranks names their hosts. Null means unknown.
+json earlier_ranks_per_host(const json& earlier) {
+  const json& setup = earlier.at("setup");
+  if (setup.contains("ranks_per_host")) return setup["ranks_per_host"];
+  for (const json& record : earlier.at("cases")) {
+    if (record.at("ranks") == setup.at("ranks") && record.contains("hosts"))
+      return ranks_per_host(record["hosts"].get<std::vector<std::string>>());
+  }
+  return nullptr;
+}
+
+std::optional<Change> change_since(const json& earlier, const Result& result) {
+  const json& before = earlier.at("setup");
+  const json& now = *result.setup;
+  if (before.at("ranks") != now.at("ranks"))
+    return Change{"the number of ranks", before.at("ranks"), now.at("ranks")};
+  const json layout = earlier_ranks_per_host(earlier);
+  if (!layout.is_null() && layout != now.value("ranks_per_host", layout))
+    return Change{"the number of ranks on each host", layout, now["ranks_per_host"]};
+  for (const auto& [key, field] : {std::pair("strategy_commands", "--strategy-command"),
+                                   std::pair("repeats", "the repeated run")}) {
+    if (before.value(key, json()) != now.value(key, json()))
+      return Change{field, before.value(key, json()), now.value(key, json())};
+  }
+  auto change =
+      first_change("", comparable_config(earlier.at("config")), comparable_config(*result.config));
+  if (change) return change;
+  for (std::size_t i = 0; i < now.at("networks").size(); ++i) {
+    if (before.at("networks").at(i) != now["networks"][i])
+      return Change{"the model", before["networks"][i], now["networks"][i]};
+  }
+  return change_of_machines(before.at("machines"), now.at("machines"));
+}
+
+std::string set_of(const json& record) {
+  const json& workload = record.at("workload");
+  return set_id(workload.at("name"), workload.at("batch"), record.at("ranks"),
+                record.at("compressor"));
+}
+
+void take_finished_sets(Result& result, const json& earlier) {
+  std::set<std::string> unfinished;
+  for (const json& record : earlier.at("cases")) {
+    if (record.at("status") == "partial") unfinished.insert(set_of(record));
+  }
+  json kept{
+      {"cases", json::array()}, {"profiles", json::object()}, {"calibrations", json::array()}};
+  std::vector<CaseRecord> cases;
+  std::set<std::string> blocks;  // as `order` names them
+  for (const json& document : earlier.at("cases")) {
+    if (unfinished.contains(set_of(document))) continue;
+    CaseRecord& record = cases.emplace_back(case_from_json(document));
+    record.block = earlier.at("config").at("iterations").at("block");
+    kept["cases"].push_back(document);
+    kept["profiles"][record.profile] = earlier.at("profiles").at(record.profile);
+    blocks.insert(fmt::format("{}/{}/{}/{}{}", record.workload, record.strategy, record.compressor,
+                              record.ranks, record.sweep.empty() ? "" : "/" + record.sweep));
+  }
+  if (cases.empty()) return;
+  for (const json& calibration : earlier.at("calibrations")) {
+    if (kept["profiles"].contains(calibration.at("profile").get<std::string>()))
+      kept["calibrations"].push_back(calibration);
+  }
+  kept["started"] = earlier.at("started");
+  kept["environment"] = earlier.at("environment");
+  kept["resumed"] = earlier.value("resumed", json::array());
+  std::vector<std::string> order = earlier.at("order");
+  std::erase_if(order, [&](const std::string& block) { return !blocks.contains(block); });
+  // The result changes only here, so that an error above cannot leave it half loaded and have it
+  // overwrite the complete file.
+  result.order = std::move(order);
+  result.cases = std::move(cases);
+  *result.earlier = std::move(kept);
+}
+
+}  // namespace
+
+std::string set_id(const std::string& workload, std::int64_t batch, int ranks,
+                   const std::string& compressor) {
+  return fmt::format("{}/{}/{}/{}", batch, ranks, compressor, workload);
+}
+
+std::vector<int> ranks_per_host(const std::vector<std::string>& hosts) {
+  std::map<std::string, int> by_host;
+  for (const std::string& host : hosts) ++by_host[host];
+  std::vector<int> counts;
+  for (const auto& [host, count] : by_host) counts.push_back(count);
+  std::sort(counts.rbegin(), counts.rend());
+  return counts;
+}
+
+void check_same_convolutions(const Result& result, const std::string& workload, std::int64_t batch,
+                             const GpuCompute& compute) {
+  const std::size_t kept = result.earlier->is_null() ? 0 : result.earlier->at("cases").size();
+  for (const CaseRecord& record : std::span(result.cases).first(kept)) {
+    const int before = record.compute ? record.compute->cudnn_convolutions : 0;
+    if (record.workload != workload || record.batch != batch ||
+        before == compute.cudnn_convolutions)
+      continue;
+    throw InputError(
+        fmt::format("cannot resume: cuDNN ran {} of '{}' and now runs {}, so the cases are not "
+                    "comparable; leave out --resume to start anew",
+                    counted(before, "convolution"), workload, compute.cudnn_convolutions));
+  }
+}
+
+void resume_from(Result& result, const std::filesystem::path& file) {
+  const auto reject = [&](const std::string& why, const char* advice) {
+    return InputError(fmt::format("cannot resume {}: {}; {}leave out --resume to start anew",
+                                  file.string(), why, advice));
+  };
+  json earlier;
+  try {
+    earlier = read_result_document(file);
+  } catch (const InputError& error) {
+    throw reject(fmt::format("it is not a valid result ({})", error.what()), "");
+  }
+  if (!earlier.contains("setup"))
+    throw reject("it has no `setup`, which `mergewise run` of this version writes", "");
+  try {
+    if (const auto change = change_since(earlier, result)) {
+      throw reject(
+          fmt::format("{} was {} and is now {}", change->field, excerpt(change->before.dump(), 200),
+                      excerpt(change->now.dump(), 200)),
+          "run it as it was, or ");
+    }
+    take_finished_sets(result, earlier);
+  } catch (const json::exception& error) {
+    throw reject(fmt::format("it is damaged ({})", excerpt(error.what(), 200)), "");
+  }
+}
+
+}  // namespace mergewise

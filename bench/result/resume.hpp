@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// Loads the finished cases of an earlier result.json for `mergewise run --resume`, after checking
+// that the two runs are comparable.
+#pragma once
+
+#include "bench/result/result.hpp"
+
+#include <cstdint>
+#include <filesystem>
+#include <string>
+
+namespace mergewise {
+
+/// Returns the id of a case set. Within a run, exactly the cases that are compared with each other
+/// share an id.
+[[nodiscard]] std::string set_id(const std::string& workload, std::int64_t batch, int ranks,
+                                 const std::string& compressor);
+
+/// Copies the finished case sets of `file`, which are those without a partial case, into a result
+/// that has no cases yet. Throws InputError if the file is not a result, or if the setup or config
+/// differs; the message names the field. The budget and the timeout may differ.
+void resume_from(Result& result, const std::filesystem::path& file);
+
+/// Returns how many ranks each host has, in descending order. `hosts` is indexed by rank.
+[[nodiscard]] std::vector<int> ranks_per_host(const std::vector<std::string>& hosts);
+
+/// Throws InputError if the resumed cases of this workload ran its convolutions in another way.
+void check_same_convolutions(const Result& result, const std::string& workload, std::int64_t batch,
+                             const GpuCompute& compute);
+
+}  // namespace mergewise

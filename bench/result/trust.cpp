@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/trust.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/result/untimed.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <string_view>
+
+namespace mergewise {
+namespace {
+
+using TimedCases = std::vector<const CaseRecord*>;
+
+TimedCases with_flag(TimedCases cases, std::string_view flag) {
+  std::erase_if(cases, [flag](const CaseRecord* record) {
+    return std::find(record->flags.begin(), record->flags.end(), flag) == record->flags.end();
+  });
+  return cases;
+}
+
+bool any_stopped_by(const TimedCases& cases, std::string_view reason) {
+  return std::any_of(cases.begin(), cases.end(),
+                     [reason](const CaseRecord* record) { return record->stopped == reason; });
+}
+
+std::string sample_count_text(const TimedCases& cases) {
+  const auto [fewest, largest] =
+      std::minmax_element(cases.begin(), cases.end(), [](const CaseRecord* a, const CaseRecord* b) {
+        return a->summary->count < b->summary->count;
+      });
+  const std::size_t low = (*fewest)->summary->count;
+  const std::size_t high = (*largest)->summary->count;
+  return (low == high ? "" : fmt::format("{} to ", low)) +
+         counted(static_cast<std::int64_t>(high), "sample");
+}
+
+TimedCases timed_cases(std::span<const CaseRecord> cases) {
+  TimedCases timed;
+  for (const CaseRecord& record : cases) {
+    if (is_timed(record)) timed.push_back(&record);
+  }
+  return timed;
+}
+
+nlohmann::json level_and_causes(const TimedCases& cases) {
+  std::vector<std::string> causes;
+  for (const char* flag : {"drift", "few_samples", "machine_bound", "unstable"}) {
+    if (!with_flag(cases, flag).empty()) causes.emplace_back(flag);
+  }
+  return {{"level", causes.empty() ? "trusted" : "distrusted"}, {"causes", causes}};
+}
+
+std::string distrust_remedy(const TimedCases& timed) {
+  const TimedCases few = with_flag(timed, "few_samples");
+  const TimedCases unstable = with_flag(timed, "unstable");
+  std::vector<std::string> changes;
+  // The budget also cuts the warm-up short.
+  if (any_stopped_by(few, "budget") || any_stopped_by(unstable, "budget")) {
+    changes.emplace_back("a larger --budget");
+  }
+  if (any_stopped_by(few, "max") || any_stopped_by(few, "target")) {
+    changes.emplace_back("iterations.max of 10 or more in the config");
+  }
+  return fmt::format("run again on an idle machine{}{}",
+                     changes.empty() ? "" : " with " + join_with_and(changes),
+                     with_flag(timed, "machine_bound").empty() ? "" : ", or emulate a slower link");
+}
+
+}  // namespace
+
+bool is_timed(const CaseRecord& record) {
+  return record.summary && record.status != CaseStatus::kFailed && !why_untimed(record.flags);
+}
+
+nlohmann::json trust_json(const CaseRecord& record) { return level_and_causes({&record}); }
+
+nlohmann::json trust_json(std::span<const CaseRecord> cases) {
+  nlohmann::json trust = level_and_causes(timed_cases(cases));
+  trust["text"] = distrust_text(cases);
+  if (!trust["causes"].empty()) trust["remedy"] = distrust_remedy(timed_cases(cases));
+  return trust;
+}
+
+std::string distrust_text(std::span<const CaseRecord> cases) {
+  const TimedCases timed = timed_cases(cases);
+  std::vector<std::string> causes;
+  const auto add_cause = [&](const TimedCases& some, const std::string& what) {
+    const auto all = static_cast<std::int64_t>(timed.size());
+    const std::string of_all = causes.empty() ? " of " + counted(all, "case") : "";
+    causes.push_back(fmt::format("{}{} {}", some.size(), of_all, what));
+  };
+  const TimedCases few = with_flag(timed, "few_samples");
+  const TimedCases bound = with_flag(timed, "machine_bound");
+  const TimedCases unstable = with_flag(timed, "unstable");
+  if (!few.empty()) add_cause(few, "got only " + sample_count_text(few));
+  if (!bound.empty()) add_cause(bound, "measured this machine instead of the emulated link");
+  if (const TimedCases drifted = with_flag(timed, "drift"); !drifted.empty())
+    add_cause(drifted, "drifted during the measurement");
+  if (!unstable.empty()) add_cause(unstable, "did not settle during warm-up");
+  if (causes.empty()) return "";
+  return fmt::format("Do not trust these times: {}, so {}.", join_with_and(causes),
+                     distrust_remedy(timed));
+}
+
+}  // namespace mergewise
