@@ -63,6 +63,7 @@ RULES: dict[str, list[str]] = {
     "bench/result/*": [*MEASURING, *PAGES, *PACKAGES],
     "bench/measure/*": [*MEASURING, *PAGES, *PACKAGES],
     "bench/runtime/backend/*": [*MEASURING, *PACKAGES],
+    "bench/device/*": [*MEASURING, *PACKAGES, "tsan"],
     "bench/runtime/*": [*MEASURING, "tsan"],
     "bench/distributed/*": [*MEASURING, "tsan"],
     "bench/cli/*": [*MEASURING, *PAGES, *PACKAGES, *MODELS, *PLANS_IN_TRAINING],

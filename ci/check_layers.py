@@ -9,11 +9,10 @@ import re
 import sys
 from pathlib import Path
 
-DEVICE, COLLECTIVE, BACKEND, REPLAY, NVTX = (
-    f"bench/runtime/{name}" for name in ("device", "collective", "backend", "replay", "nvtx"))
+COLLECTIVE, BACKEND, REPLAY, NVTX = (f"bench/runtime/{name}" for name in ("collective", "backend", "replay", "nvtx"))
 NET, CONTROL, LAUNCH = (f"bench/distributed/{name}" for name in ("net", "control", "launch"))
 SESSION, CALIBRATION, CLUSTER_CHECK = (f"bench/measure/{name}" for name in ("session", "calibration", "cluster_check"))
-RESULT = "bench/result"
+DEVICE, RESULT = "bench/device", "bench/result"
 TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE = (
     f"bench/analysis/{name}" for name in ("torch_trace/reader", "torch_trace/steps", "framework_export", "diagnose"))
 ADVICE, TIMING, TERMINAL = "bench/analysis/advice", "bench/runtime/timing", "bench/measure/terminal"
@@ -35,16 +34,13 @@ ALLOWED = {
     "bench/cost": ["bench/core", "bench/config"],
     "bench/plan": ["bench/core", "bench/config", "bench/cost"],
     "bench/strategies": ["bench/core", "bench/config", "bench/cost", "bench/plan"],
-    DEVICE: ["bench/core", "kernels/cuda/launch.cuh", "kernels/cuda/requirements.hpp", "kernels/cuda/timer.cuh"],
+    DEVICE: ["bench/core"],
     NVTX: ["bench/core", DEVICE],
     NET: ["bench/core"],
     CONTROL: ["bench/core", NET],
-    COLLECTIVE: [
-        "bench/core", NET, CONTROL, DEVICE, "kernels/primitives/half.hpp", "kernels/cuda/launch.cuh",
-        "kernels/cuda/timer.cuh",
-    ],
+    COLLECTIVE: ["bench/core", NET, CONTROL, DEVICE, "kernels/primitives/half.hpp"],
     "kernels": ["bench/core", DEVICE, "workloads"],
-    "kernels/capi": ["bench/core", "kernels"],
+    "kernels/capi": ["bench/core", "kernels", *(f"{DEVICE}/cuda/{name}" for name in ("launch.cuh", "requirements.hpp"))],
     REPLAY: ["bench/core", "bench/stats", "bench/cost", "bench/plan", DEVICE, NVTX, CONTROL, COLLECTIVE, "kernels"],
     TIMING: ["bench/core", "bench/stats", "bench/plan", *REPLAYING],
     RESULT: ["bench/core", "bench/config", "bench/stats", "bench/cost", "bench/plan"],
@@ -98,7 +94,7 @@ MOST_LINES_OF_APP = 3500
 VENDORS = {
     "CUDA": (
         r"(cuda|cublas|cudnn|cupti|nvml)\w*(/|\.h)", r"CUDA::",
-        ["bench/runtime/device/cuda", "bench/runtime/collective/nccl", "bench/runtime/collective/cuda_link", "kernels/cuda", "kernels/compute/cuda",
+        ["bench/device/cuda", "bench/runtime/collective/nccl", "bench/runtime/collective/cuda_link", "kernels/cuda", "kernels/compute/cuda",
          "kernels/capi/cuda"],
     ),
     "NVTX": (r"nvtx3/", r"mergewise_nvtx_headers$", ["bench/runtime/nvtx"]),

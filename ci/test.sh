@@ -20,12 +20,12 @@ source ci/support/background.sh
 declare -A sanitized_directories=(
   [asan]="multirank contract/blocks contract/communicator contract/compressors contract/device unit/cli unit/kernels
           unit/loaders unit/emulation/simt
-          unit/runtime/backend unit/runtime/collective unit/runtime/device unit/runtime/replay
+          unit/runtime/backend unit/runtime/collective unit/device unit/runtime/replay
           unit/distributed/control unit/distributed/launch unit/distributed/net
           unit/measure/calibration unit/measure/cluster_check unit/measure/session unit/analysis/torch_trace"
   [asan_long]="unit/analysis/diagnose unit/analysis/framework_export unit/analysis/papers unit/analysis/recommend
                unit/analysis/advice unit/analysis/simulation unit/workloads"
-  [tsan]="contract/device unit/runtime/collective unit/runtime/device unit/runtime/replay unit/distributed/control
+  [tsan]="contract/device unit/runtime/collective unit/device unit/runtime/replay unit/distributed/control
           unit/measure/calibration unit/analysis/simulation unit/emulation/simt"
 )
 

@@ -2,9 +2,9 @@
 // Measures the overhead of our communicator by comparing its all-reduce with bare Gloo calls. A
 // second bare Gloo context shows the noise. Two ranks run on one core each, and the three variants
 // are interleaved block by block.
+#include "bench/device/host/host_device.hpp"
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
 #include "bench/runtime/collective/gloo/gloo_ring.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 
 #include <benchmark/benchmark.h>
 #include <fmt/format.h>

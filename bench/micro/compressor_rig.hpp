@@ -3,7 +3,7 @@
 // gradient, split into tensors of equal size.
 #pragma once
 
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
 
 #include <cstddef>

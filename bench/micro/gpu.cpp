@@ -2,9 +2,9 @@
 // Measures a GPU's peak GEMM and copy rates, and compares the compressors with them. A benchmark's
 // argument is the side of a square GEMM, or else the number of fp32 elements. Small sizes show the
 // launch overhead. Each rate is that of the fastest repetition, timed on the GPU.
+#include "bench/device/cuda/cuda_device.hpp"
 #include "bench/micro/block_rig.hpp"
 #include "bench/micro/compressor_rig.hpp"
-#include "bench/runtime/device/cuda/cuda_device.hpp"
 #include "kernels/compute/ceilings.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 

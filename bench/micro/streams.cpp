@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Measures the overhead of the CPU device's streams: hand-offs between threads, enqueueing, and how
 // much an iteration of simulated compute exceeds the sum of its layer times.
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "kernels/compute/compute.hpp"
 
 #include <benchmark/benchmark.h>

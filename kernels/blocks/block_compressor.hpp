@@ -5,7 +5,7 @@
 
 #include "bench/core/compressor_spec.hpp"
 #include "bench/core/dtype.hpp"
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 #include "kernels/blocks/block_calls.hpp"
 #include "kernels/blocks/block_layout.hpp"
 

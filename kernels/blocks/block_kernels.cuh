@@ -4,9 +4,9 @@
 // elements apart, so that each access of a team covers whole sectors.
 #pragma once
 
+#include "bench/device/cuda/runtime.cuh"
 #include "kernels/blocks/block_calls.hpp"
 #include "kernels/blocks/block_code.hpp"
-#include "kernels/cuda/runtime.cuh"
 #include "kernels/primitives/cuda/halves.cuh"
 #include "kernels/primitives/cuda/tiles.cuh"
 

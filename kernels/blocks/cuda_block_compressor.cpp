@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/runtime/device/cuda/cuda_call.hpp"
+#include "bench/device/cuda/cuda_call.hpp"
 #include "kernels/blocks/block_compressor.hpp"
 #include "kernels/blocks/cuda_blocks.hpp"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/device/cuda/launch.cuh"
 #include "kernels/blocks/block_kernels.cuh"
 #include "kernels/blocks/cuda_blocks.hpp"
-#include "kernels/cuda/launch.cuh"
 
 namespace mergewise {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "kernels/blocks/block_compressor.hpp"
 #include "kernels/blocks/host_blocks.hpp"
 

@@ -3,7 +3,7 @@
 // built only if nvcc was found.
 #pragma once
 
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "kernels/compress/compressor.hpp"
 #include "kernels/compress/stream_compressor.hpp"
 

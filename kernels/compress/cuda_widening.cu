@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/device/cuda/launch.cuh"
 #include "kernels/compress/cuda_widening.hpp"
-#include "kernels/cuda/launch.cuh"
 #include "kernels/primitives/bytes.hpp"
 #include "kernels/primitives/cuda/elements.cuh"
 #include "kernels/primitives/half.hpp"

@@ -2,7 +2,7 @@
 // Declares an asynchronous compressor, which enqueues its work on a stream of the CPU or of a GPU.
 #pragma once
 
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 #include "kernels/compress/compressor.hpp"
 
 #include <cstddef>

@@ -3,7 +3,7 @@
 // ceilings.
 #pragma once
 
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 #include "kernels/compute/compute.hpp"
 #include "workloads/layer_work.hpp"
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "bench/core/units.hpp"
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 
 #include <cstddef>
 #include <memory>

@@ -2,7 +2,7 @@
 #include "kernels/compute/gemm_buffers.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_memory.hpp"
+#include "bench/device/host/host_memory.hpp"
 #include "kernels/compute/gemm_elements.hpp"
 #include "kernels/compute/openblas.hpp"
 

@@ -3,7 +3,7 @@
 // fit into memory, and sets OpenBLAS's default number of threads.
 #pragma once
 
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 #include "kernels/compute/gemm_plan.hpp"
 
 #include <memory>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kernels/compute/gemm_compute.hpp"
 
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "kernels/compute/gemm_buffers.hpp"
 #include "kernels/compute/gemm_pass.hpp"
 #include "kernels/compute/openblas.hpp"

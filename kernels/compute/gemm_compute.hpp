@@ -3,7 +3,7 @@
 // operations.
 #pragma once
 
-#include "bench/runtime/device/host/host_memory.hpp"
+#include "bench/device/host/host_memory.hpp"
 #include "kernels/compute/compute.hpp"
 #include "workloads/layer_work.hpp"
 

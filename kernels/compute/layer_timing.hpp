@@ -4,7 +4,7 @@
 #pragma once
 
 #include "bench/core/units.hpp"
-#include "bench/runtime/device/host/host_memory.hpp"
+#include "bench/device/host/host_memory.hpp"
 #include "workloads/layer_work.hpp"
 
 #include <string>

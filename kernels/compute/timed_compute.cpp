@@ -2,7 +2,7 @@
 #include "kernels/compute/timed_compute.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 
 #include <cmath>
 #include <utility>

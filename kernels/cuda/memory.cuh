@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/core/error.hpp"
-#include "kernels/cuda/runtime.cuh"
+#include "bench/device/cuda/runtime.cuh"
 
 #include <cstddef>
 #include <string>

@@ -3,10 +3,10 @@
 // prints the error, and exits as the mergewise binary would.
 //   collective_rank RANK SIZE RENDEZVOUS TIMEOUT_SECONDS reduce|idle|finish|flat|hierarchical
 #include "bench/core/error.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/runtime/collective/communicator.hpp"
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 #include "bench/runtime/replay/two_rounds.hpp"
 
 #include <fmt/format.h>

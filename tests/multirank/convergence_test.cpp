@@ -3,8 +3,8 @@
 // bucketing. Four ranks train on their own data with real collectives, and the layers' gradients
 // differ a hundredfold in scale.
 #include "bench/core/compressor_spec.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "tests/multirank/models.hpp"
 #include "tests/unit/distributed/control/rank_threads.hpp"

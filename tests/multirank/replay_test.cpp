@@ -2,8 +2,8 @@
 // Every strategy that can be replayed is replayed over Gloo: all ranks end with the exact sums, and
 // all instants of an iteration have a label.
 #include "bench/core/error.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 #include "bench/runtime/timing/plan_benchmark.hpp"
 #include "bench/strategies/registry.hpp"
 #include "kernels/compute/compute.hpp"

@@ -4,10 +4,10 @@
 #pragma once
 
 #include "bench/cost/wire.hpp"
+#include "bench/device/device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/plan/measurement.hpp"
 #include "bench/runtime/collective/communicator.hpp"
-#include "bench/runtime/device/device.hpp"
 #include "bench/runtime/replay/replayer.hpp"
 
 #include <cstdint>

@@ -3,8 +3,8 @@
 // gradients.
 #pragma once
 
+#include "bench/device/device.hpp"
 #include "bench/runtime/collective/communicator.hpp"
-#include "bench/runtime/device/device.hpp"
 
 #include <functional>
 

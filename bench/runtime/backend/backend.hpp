@@ -5,14 +5,14 @@
 #pragma once
 
 #include "bench/config/run_config.hpp"
+#include "bench/device/activity.hpp"
+#include "bench/device/device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/distributed/control/rank.hpp"
 #include "bench/result/gpu_records.hpp"
 #include "bench/result/host_records.hpp"
 #include "bench/runtime/collective/communicator.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
-#include "bench/runtime/device/activity.hpp"
-#include "bench/runtime/device/device.hpp"
 #include "bench/runtime/replay/replayer.hpp"
 #include "kernels/blocks/block_compressor.hpp"
 #include "kernels/compress/stream_compressor.hpp"

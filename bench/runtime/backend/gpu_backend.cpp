@@ -2,6 +2,7 @@
 // Implements the GPU backend with CUDA and NCCL. It is the entry point of mergewise_gpu.so.
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/cuda_build.hpp"
@@ -15,7 +16,6 @@
 #include "bench/runtime/collective/nccl/nccl_choices.hpp"
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
 #include "bench/runtime/collective/nccl/nccl_transport.hpp"
-#include "bench/runtime/device/cuda/cuda_device.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
 #include "kernels/compute/cuda/convolution_check.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"

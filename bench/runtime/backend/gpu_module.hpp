@@ -4,9 +4,9 @@
 // (lib/mergewise_cupti.so), because fewer machines have CUPTI.
 #pragma once
 
+#include "bench/device/cuda/activity/activity_recorder.hpp"
 #include "bench/distributed/control/rank.hpp"
 #include "bench/runtime/backend/backend.hpp"
-#include "bench/runtime/device/cuda/activity/activity_recorder.hpp"
 
 #include <filesystem>
 #include <memory>

@@ -2,11 +2,11 @@
 // Implements the CPU backend, which communicates with Gloo.
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/runtime/backend/connectivity_check.hpp"
 #include "bench/runtime/backend/link_speed.hpp"
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "kernels/compute/gemm_compute.hpp"
 

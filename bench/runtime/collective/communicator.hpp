@@ -5,7 +5,7 @@
 
 #include "bench/core/dtype.hpp"
 #include "bench/core/units.hpp"
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 
 #include <algorithm>
 #include <cstddef>

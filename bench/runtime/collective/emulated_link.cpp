@@ -2,8 +2,8 @@
 #include "bench/runtime/collective/emulated_link.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/runtime/collective/arrival_table.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 
 #include <fmt/format.h>
 

@@ -4,7 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/core/nvtx_levels.hpp"
 #include "bench/core/text.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/runtime/nvtx/nvtx.hpp"
 
 #include <fmt/format.h>

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "bench/core/units.hpp"
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 
 #include <cstddef>
 #include <functional>

@@ -3,9 +3,9 @@
 // that with one message for each rank, and two_round_compressor.hpp for int8 and int4.
 #pragma once
 
+#include "bench/device/device.hpp"
 #include "bench/plan/measurement.hpp"
 #include "bench/plan/merge_plan.hpp"
-#include "bench/runtime/device/device.hpp"
 #include "bench/runtime/replay/two_rounds.hpp"
 #include "kernels/compress/stream_compressor.hpp"
 

@@ -3,7 +3,7 @@
 
 #include "bench/core/compressor_table.hpp"
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_memory.hpp"
+#include "bench/device/host/host_memory.hpp"
 #include "bench/runtime/replay/gradients.hpp"
 #include "bench/runtime/replay/local_collective.hpp"
 #include "kernels/compress/host_compressor.hpp"

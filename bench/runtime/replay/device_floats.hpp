@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/core/dtype.hpp"
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -4,9 +4,9 @@
 // communicator.
 #pragma once
 
+#include "bench/device/device.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/runtime/collective/communicator.hpp"
-#include "bench/runtime/device/device.hpp"
 #include "bench/runtime/nvtx/ranges.hpp"
 #include "bench/runtime/replay/bucket_compressor.hpp"
 #include "bench/runtime/replay/device_floats.hpp"

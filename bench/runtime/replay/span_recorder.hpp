@@ -2,8 +2,8 @@
 // Records events around the work on an iteration's two streams, to build its timeline.
 #pragma once
 
+#include "bench/device/device.hpp"
 #include "bench/plan/timeline.hpp"
-#include "bench/runtime/device/device.hpp"
 #include "bench/runtime/replay/stage.hpp"
 
 #include <array>

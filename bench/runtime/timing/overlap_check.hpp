@@ -3,8 +3,8 @@
 // device's activity records (CUPTI), and checks that they agree.
 #pragma once
 
+#include "bench/device/activity.hpp"
 #include "bench/plan/measurement.hpp"
-#include "bench/runtime/device/activity.hpp"
 #include "bench/runtime/replay/span_recorder.hpp"
 #include "bench/runtime/timing/lockstep.hpp"
 

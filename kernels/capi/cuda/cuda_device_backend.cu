@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/device/cuda/requirements.hpp"
 #include "kernels/blocks/cuda_blocks.hpp"
 #include "kernels/capi/carry_over.hpp"
 #include "kernels/capi/device_backend.hpp"
 #include "kernels/compress/arguments.hpp"
 #include "kernels/compress/cuda_workspace.hpp"
-#include "kernels/cuda/requirements.hpp"
 #include "kernels/primitives/cuda/cuda_primitives.cuh"
 
 #include <algorithm>

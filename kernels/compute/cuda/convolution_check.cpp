@@ -2,7 +2,7 @@
 #include "kernels/compute/cuda/convolution_check.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/cuda/cuda_call.hpp"
+#include "bench/device/cuda/cuda_call.hpp"
 #include "kernels/compress/widening.hpp"
 #include "kernels/compute/cuda/memory_work.hpp"
 #include "kernels/compute/gemm_elements.hpp"

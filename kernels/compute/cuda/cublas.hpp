@@ -2,7 +2,7 @@
 // Wraps a cuBLAS handle and its workspace, to enqueue the GEMMs of a replayed layer on a stream.
 #pragma once
 
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 #include "kernels/compute/gemm_plan.hpp"
 

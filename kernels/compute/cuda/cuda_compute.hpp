@@ -2,7 +2,7 @@
 // Creates the replay of a model's layers on a GPU, with real GEMMs or with simulated compute.
 #pragma once
 
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "kernels/compute/compute.hpp"
 #include "kernels/compute/gemm_precision.hpp"
 #include "workloads/layer_work.hpp"

@@ -2,7 +2,7 @@
 // Runs the forward pass and the two gradients of convolutions with cuDNN.
 #pragma once
 
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "kernels/compute/convolution_plan.hpp"
 #include "kernels/compute/cuda/cudnn_api.hpp"
 #include "kernels/compute/gemm_precision.hpp"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/cuda/cuda_call.hpp"
+#include "bench/device/cuda/cuda_call.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 #include "kernels/compute/cuda/cudnn.hpp"
 #include "kernels/compute/cuda/gemm_pass.hpp"

@@ -2,7 +2,7 @@
 #include "kernels/compute/cuda/gemm_pass.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/cuda/cuda_call.hpp"
+#include "bench/device/cuda/cuda_call.hpp"
 #include "kernels/compute/cuda/memory_work.hpp"
 
 #include <fmt/format.h>

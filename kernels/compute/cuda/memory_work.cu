@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/core/error.hpp"
+#include "bench/device/cuda/launch.cuh"
 #include "kernels/compute/cuda/memory_work.hpp"
 #include "kernels/compute/gemm_elements.hpp"
-#include "kernels/cuda/launch.cuh"
 #include "kernels/primitives/bytes.hpp"
 #include "kernels/primitives/cuda/tiles.cuh"
 #include "kernels/primitives/half.hpp"

@@ -2,8 +2,8 @@
 #include "kernels/compute/timed_compute.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/cuda/cuda_call.hpp"
-#include "bench/runtime/device/cuda/timer_kernels.hpp"
+#include "bench/device/cuda/cuda_call.hpp"
+#include "bench/device/cuda/timer_kernels.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 
 #include <cstdint>

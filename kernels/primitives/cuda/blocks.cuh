@@ -3,7 +3,7 @@
 // rounds.
 #pragma once
 
-#include "kernels/cuda/runtime.cuh"
+#include "bench/device/cuda/runtime.cuh"
 #include "kernels/primitives/block_share.hpp"
 
 #include <cstdint>

@@ -5,8 +5,8 @@
 // and it does not compile without nvcc.
 #pragma once
 
-#include "kernels/cuda/launch.cuh"
-#include "kernels/cuda/runtime.cuh"
+#include "bench/device/cuda/launch.cuh"
+#include "bench/device/cuda/runtime.cuh"
 #include "kernels/primitives/bucket_layout.hpp"
 #include "kernels/primitives/bytes.hpp"
 #include "kernels/primitives/compress_stats.hpp"

@@ -3,7 +3,7 @@
 // in a histogram. It replaces cub::BlockScan, which does not compile without nvcc.
 #pragma once
 
-#include "kernels/cuda/runtime.cuh"
+#include "bench/device/cuda/runtime.cuh"
 
 #include <cstdint>
 

@@ -4,7 +4,7 @@
 // and its tensor is looked up only once.
 #pragma once
 
-#include "kernels/cuda/runtime.cuh"
+#include "bench/device/cuda/runtime.cuh"
 #include "kernels/primitives/bucket_layout.hpp"
 #include "kernels/primitives/bytes.hpp"
 

@@ -2,7 +2,7 @@
 // Runs the kernels in a device's memory, as the replay does and as the C interface's caller does.
 #pragma once
 
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "kernels/blocks/block_compressor.hpp"
 #include "kernels/capi/mergewise.h"
 #include "tests/contract/blocks/exchange.hpp"

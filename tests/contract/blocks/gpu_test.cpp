@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the contract and the C interface on a GPU, where there is one.
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "tests/contract/blocks/device_kernels.hpp"
 
 #include <gtest/gtest.h>

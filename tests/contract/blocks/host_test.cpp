@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the contract with every instruction set, and checks the CPU's streams and C interface.
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "kernels/primitives/host/host_tools.hpp"
 #include "tests/contract/blocks/device_kernels.hpp"

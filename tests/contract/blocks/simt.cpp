@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the contract with the CUDA kernels as the host compiler compiled them
 // (tests/emulation/simt).
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "tests/contract/blocks/device_kernels.hpp"
 #include "tests/emulation/simt/executor.hpp"
 

@@ -3,10 +3,10 @@
 // own file, with its factories and numbers of ranks.
 #pragma once
 
+#include "bench/device/device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/runtime/collective/communicator.hpp"
-#include "bench/runtime/device/device.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 
 #include <gtest/gtest.h>
 

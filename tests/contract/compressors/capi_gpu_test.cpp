@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Checks that the C interface for CUDA gives the CPU's bits, on the caller's streams and in its
 // memory.
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "tests/contract/compressors/gpu_caller.hpp"
 
 #include <gtest/gtest.h>

@@ -2,8 +2,8 @@
 // Lends a GPU's memory and streams to the C interface, as PyTorch does.
 #pragma once
 
-#include "bench/runtime/device/cuda/cuda_device.hpp"
-#include "bench/runtime/device/cuda/handles.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/handles.hpp"
 #include "tests/contract/compressors/capi_ranks.hpp"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The compressors on a GPU, where there is one, give the host's bits.
-#include "bench/runtime/device/cuda/cuda_device.hpp"
-#include "bench/runtime/device/cuda/handles.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/handles.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "tests/contract/compressors/hard_selections.hpp"

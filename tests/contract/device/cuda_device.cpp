@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the device contract on the mock CUDA runtime. The mock always has a GPU, so the suite fails
 // if none is found.
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 
 #include "device_contract.hpp"
 

@@ -3,7 +3,7 @@
 // file such as host_device.cpp, and add that file to CMakeLists.txt.
 #pragma once
 
-#include "bench/runtime/device/device.hpp"
+#include "bench/device/device.hpp"
 
 #include <gtest/gtest.h>
 

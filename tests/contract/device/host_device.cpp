@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 
 #include "device_contract.hpp"
 

@@ -2,7 +2,7 @@
 // These tests link the real CUDA runtime. On a machine without a driver, the program must still
 // start and report why there is no GPU.
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "device_contract.hpp"
 
 #include <gmock/gmock.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Implements CUDA's language extensions on the executor, for kernels that g++ or clang compiles.
-// Kernels include it through kernels/cuda/runtime.cuh.
+// Kernels include it through bench/device/cuda/runtime.cuh.
 #pragma once
 
 #include "tests/emulation/simt/executor.hpp"

@@ -2,12 +2,12 @@
 #include "kernels/compute/gemm_compute.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "kernels/compute/gemm_buffers.hpp"
 #include "kernels/compute/gemm_pass.hpp"
 #include "layer_samples.hpp"
 #include "recording_stream.hpp"
-#include "tests/unit/runtime/device/allocation_counter.hpp"
+#include "tests/unit/device/allocation_counter.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -7,8 +7,8 @@
 #include "kernels/primitives/half.hpp"
 #include "kernels/primitives/host/host_tools.hpp"
 #include "tests/contract/compressors/cases.hpp"
+#include "tests/unit/device/allocation_counter.hpp"
 #include "tests/unit/kernels/scalar_primitives.hpp"
-#include "tests/unit/runtime/device/allocation_counter.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

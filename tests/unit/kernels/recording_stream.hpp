@@ -2,7 +2,7 @@
 // A stream that keeps its tasks until the test runs them, on the test's own thread.
 #pragma once
 
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 
 #include <vector>
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kernels/compute/timed_compute.hpp"
 
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "recording_stream.hpp"
-#include "tests/unit/runtime/device/allocation_counter.hpp"
+#include "tests/unit/device/allocation_counter.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -4,7 +4,7 @@
 #include "kernels/primitives/host/top_k.hpp"
 
 #include "bench/core/error.hpp"
-#include "tests/unit/runtime/device/allocation_counter.hpp"
+#include "tests/unit/device/allocation_counter.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

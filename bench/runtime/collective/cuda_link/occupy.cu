@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/device/cuda/launch.cuh"
+#include "bench/device/cuda/timer.cuh"
 #include "bench/runtime/collective/cuda_link/occupy.hpp"
-#include "kernels/cuda/launch.cuh"
-#include "kernels/cuda/timer.cuh"
 
 namespace mergewise {
 namespace {

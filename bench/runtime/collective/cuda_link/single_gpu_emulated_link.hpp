@@ -3,8 +3,8 @@
 // communication slows down overlapped compute without a cluster.
 #pragma once
 
+#include "bench/device/cuda/cuda_device.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
-#include "bench/runtime/device/cuda/cuda_device.hpp"
 
 #include <memory>
 

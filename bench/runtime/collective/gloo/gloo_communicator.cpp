@@ -2,8 +2,8 @@
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/runtime/collective/gloo/gloo_ring.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 
 #include <fmt/format.h>
 

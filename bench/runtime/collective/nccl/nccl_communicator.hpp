@@ -2,9 +2,9 @@
 // Implements Communicator for GPUs, with NCCL on CUDA streams.
 #pragma once
 
+#include "bench/device/cuda/cuda_device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/runtime/collective/communicator.hpp"
-#include "bench/runtime/device/cuda/cuda_device.hpp"
 
 #include <functional>
 #include <memory>

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "bench/core/units.hpp"
+#include "bench/device/cuda/handles.hpp"
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
-#include "bench/runtime/device/cuda/handles.hpp"
 
 #include <nccl.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Provides CUDA's language extensions and runtime without a GPU. kernels/cuda/runtime.cuh includes
-// this header in tests.
+// Provides CUDA's language extensions and runtime without a GPU. bench/device/cuda/runtime.cuh
+// includes this header in tests.
 #pragma once
 
 #include "tests/emulation/simt/simt.hpp"

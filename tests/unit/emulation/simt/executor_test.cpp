@@ -2,7 +2,7 @@
 // Checks that correct kernels give CUDA's results in every thread order.
 #include "tests/emulation/simt/executor.hpp"
 
-#include "kernels/cuda/launch.cuh"
+#include "bench/device/cuda/launch.cuh"
 #include "tests/unit/emulation/simt/orders.hpp"
 
 #include <gmock/gmock.h>

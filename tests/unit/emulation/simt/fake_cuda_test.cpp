@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/core/error.hpp"
-#include "kernels/cuda/launch.cuh"
+#include "bench/device/cuda/launch.cuh"
 #include "tests/emulation/mocks/cuda/fake_gpus.hpp"
 
 #include <gmock/gmock.h>

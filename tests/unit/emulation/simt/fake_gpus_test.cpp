@@ -2,7 +2,7 @@
 // Tests what the mock CUDA runtime reports, and that it enforces CUDA's rules.
 #include "tests/emulation/mocks/cuda/fake_gpus.hpp"
 
-#include "kernels/cuda/launch.cuh"
+#include "bench/device/cuda/launch.cuh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each kernel here has one typical bug. The executor must detect it and must not hang.
 #include "bench/core/error.hpp"
-#include "kernels/cuda/launch.cuh"
+#include "bench/device/cuda/launch.cuh"
 #include "tests/unit/emulation/simt/orders.hpp"
 
 #include <gmock/gmock.h>

@@ -2,7 +2,7 @@
 #include "bench/measure/calibration/compute_load.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "kernels/compute/background_load.hpp"
 #include "kernels/compute/gemm_compute.hpp"
 

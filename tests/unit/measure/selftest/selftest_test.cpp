@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Plants the faults that emulated GPUs cannot have, because their streams never run at once.
 #include "bench/core/error.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/measure/selftest/device_checks.hpp"
 #include "bench/measure/selftest/steps.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/runtime/device/cuda/activity/activity_recorder.hpp"
+#include "bench/device/cuda/activity/activity_recorder.hpp"
 
 #include "bench/core/error.hpp"
 #include "tests/emulation/mocks/cupti/fake_cupti.hpp"

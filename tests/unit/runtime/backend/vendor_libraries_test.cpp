@@ -2,7 +2,7 @@
 #include "bench/runtime/backend/vendor_libraries.hpp"
 
 #include "bench/core/error.hpp"
-#include "kernels/cuda/requirements.hpp"
+#include "bench/device/cuda/requirements.hpp"
 #include "tests/temporary_directory.hpp"
 
 #include <gmock/gmock.h>

@@ -2,7 +2,7 @@
 #include "bench/runtime/nvtx/ranges.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "tests/support/paths.hpp"
 #include "tests/temporary_directory.hpp"
 

@@ -4,9 +4,9 @@
 #pragma once
 
 #include "bench/core/error.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/runtime/collective/communicator.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 #include "bench/runtime/replay/gradients.hpp"
 #include "kernels/compute/compute.hpp"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/core/error.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
+#include "bench/device/host/host_device.hpp"
 
 #include <sys/mman.h>
 

@@ -2,7 +2,7 @@
 #include "bench/runtime/replay/replayer.hpp"
 
 #include "bench/core/error.hpp"
-#include "tests/unit/runtime/device/allocation_counter.hpp"
+#include "tests/unit/device/allocation_counter.hpp"
 #include "tests/unit/runtime/replay/fakes.hpp"
 #include "tests/unit/runtime/replay/far_device.hpp"
 

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "bench/core/error.hpp"
+#include "bench/device/host/host_device.hpp"
 #include "bench/runtime/collective/communicator.hpp"
 #include "bench/runtime/collective/half_sum.hpp"
-#include "bench/runtime/device/host/host_device.hpp"
 
 #include <algorithm>
 #include <array>

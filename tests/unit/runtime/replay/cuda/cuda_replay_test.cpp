@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs whole iterations of every strategy with the CUDA device, NCCL and the CUDA compressors, on
 // mocks of NVIDIA's libraries. It compares the order of the work on both streams with the plan.
+#include "bench/device/cuda/cuda_device.hpp"
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
-#include "bench/runtime/device/cuda/cuda_device.hpp"
 #include "bench/runtime/replay/replayer.hpp"
 #include "bench/strategies/registry.hpp"
 #include "kernels/compress/cuda_compressor.hpp"

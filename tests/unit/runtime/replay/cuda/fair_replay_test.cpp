@@ -2,8 +2,8 @@
 // Checks on the mocks what could favour a plan on GPUs: the calls of a step, a slow host, and a
 // verification that misses faults.
 #include "bench/core/error.hpp"
+#include "bench/device/cuda/cuda_device.hpp"
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
-#include "bench/runtime/device/cuda/cuda_device.hpp"
 #include "bench/runtime/replay/replayer.hpp"
 #include "bench/runtime/replay/spans.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
