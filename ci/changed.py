@@ -57,7 +57,7 @@ RULES: dict[str, list[str]] = {
     "bench/analysis/framework_export/*": [*ANALYSIS, *PLANS_IN_TRAINING],
     "bench/analysis/papers/*": BINARY,
     "bench/analysis/simulation/*": [*ANALYSIS, *ADVISED_CODE, "*/test_kernel_costs.py", "tsan"],
-    "bench/analysis/torch_trace/*": [*ANALYSIS, "asan"],
+    "bench/traces/*": [*ANALYSIS, "asan"],
     "bench/analysis/*": [*ANALYSIS, *ADVISED_CODE, "*/test_measuring_commands.py"],
     "bench/measure/calibration/*": [*MEASURING, "tsan"],
     "bench/result/*": [*MEASURING, *PAGES, *PACKAGES],

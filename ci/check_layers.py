@@ -13,8 +13,8 @@ COLLECTIVE, BACKEND, REPLAY, NVTX = (f"bench/runtime/{name}" for name in ("colle
 NET, CONTROL, LAUNCH = (f"bench/distributed/{name}" for name in ("net", "control", "launch"))
 SESSION, CALIBRATION, CLUSTER_CHECK = (f"bench/measure/{name}" for name in ("session", "calibration", "cluster_check"))
 DEVICE, RESULT = "bench/device", "bench/result"
-TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE = (
-    f"bench/analysis/{name}" for name in ("torch_trace/reader", "torch_trace/steps", "framework_export", "diagnose"))
+TRACE_READER, TRACE_STEPS = "bench/traces/reader", "bench/traces/steps"
+FRAMEWORK_EXPORT, DIAGNOSE = "bench/analysis/framework_export", "bench/analysis/diagnose"
 ADVICE, TIMING, TERMINAL = "bench/analysis/advice", "bench/runtime/timing", "bench/measure/terminal"
 SIMULATION, SIMULATION_INPUTS = "bench/analysis/simulation", "bench/analysis/simulation/inputs"
 PLANNING = ["bench/core", "bench/config", "workloads", "bench/cost", "bench/plan", "bench/strategies"]
@@ -30,7 +30,7 @@ ALLOWED = {
     "workloads/models": ["bench/core", "bench/config", "workloads"],
     TRACE_READER: ["bench/core", "bench/stats", "workloads"],
     TRACE_STEPS: ["bench/core", "bench/stats", TRACE_READER],
-    "bench/analysis/torch_trace/run": ["bench/core", "bench/stats", TRACE_READER, TRACE_STEPS],
+    "bench/traces/run": ["bench/core", "bench/stats", TRACE_READER, TRACE_STEPS],
     "bench/cost": ["bench/core", "bench/config"],
     "bench/plan": ["bench/core", "bench/config", "bench/cost"],
     "bench/strategies": ["bench/core", "bench/config", "bench/cost", "bench/plan"],
@@ -55,12 +55,12 @@ ALLOWED = {
     "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     "bench/analysis/ranking": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE, SIMULATION, SIMULATION_INPUTS],
-    "bench/analysis/torch_trace/fsdp": [
+    "bench/traces/fsdp": [
         *PLANNING, "bench/stats", TRACE_READER, TRACE_STEPS, ADVICE, "bench/analysis/sharding",
     ],
-    "bench/analysis/torch_trace/diagnosis": [
+    "bench/traces/diagnosis": [
         *PLANNING, "bench/stats", "bench/loaders", TRACE_READER, TRACE_STEPS, FRAMEWORK_EXPORT, DIAGNOSE, ADVICE,
-        "bench/analysis/sharding", "bench/analysis/torch_trace/fsdp", "bench/analysis/torch_trace/run",
+        "bench/analysis/sharding", "bench/traces/fsdp", "bench/traces/run",
     ],
     LAUNCH: [*PLANNING, NET, CONTROL, "bench/loaders", RESULT],
     BACKEND: ["bench/core", "bench/config", "bench/plan", "workloads", *REPLAYING, "bench/loaders", RESULT],

@@ -22,7 +22,7 @@ declare -A sanitized_directories=(
           unit/loaders unit/emulation/simt
           unit/runtime/backend unit/runtime/collective unit/device unit/runtime/replay
           unit/distributed/control unit/distributed/launch unit/distributed/net
-          unit/measure/calibration unit/measure/cluster_check unit/measure/session unit/analysis/torch_trace"
+          unit/measure/calibration unit/measure/cluster_check unit/measure/session unit/traces"
   [asan_long]="unit/analysis/diagnose unit/analysis/framework_export unit/analysis/papers unit/analysis/recommend
                unit/analysis/advice unit/analysis/simulation unit/workloads"
   [tsan]="contract/device unit/runtime/collective unit/device unit/runtime/replay unit/distributed/control

@@ -33,9 +33,9 @@ endfunction()
 file(CONFIGURE OUTPUT empty.cpp CONTENT "")
 # Building the models is a third of a short `simulate`.
 target_compile_options(mergewise_workloads PRIVATE $<$<CONFIG:Release>:-O1>)
-mergewise_merge_libraries(files -Og simulation loaders result torch_trace_reader torch_trace_steps)
-mergewise_merge_libraries(analysis -Og advice sharding papers framework_export recommend diagnose torch_trace_run
-                          torch_trace_fsdp torch_trace_diagnosis)
+mergewise_merge_libraries(files -Og simulation loaders result traces_reader traces_steps)
+mergewise_merge_libraries(analysis -Og advice sharding papers framework_export recommend diagnose traces_run
+                          traces_fsdp traces_diagnosis)
 mergewise_merge_libraries(sessions -Og launch backend cluster_check ranking terminal session selftest layers)
 mergewise_merge_libraries(commands -Og describe repeat cli)
 
@@ -53,7 +53,7 @@ endif()
 
 # The linker keeps the first copy of a template that several libraries use, and that copy must be optimized. From an
 # archive it would also leave out an edited source that only the GPU module calls.
-foreach(library kernels strategies plan cost stats collective replay timing torch_trace_reader device control config
+foreach(library kernels strategies plan cost stats collective replay timing traces_reader device control config
                 calibration net core nvtx workloads merged_files merged_sessions)
   foreach(program mergewise_program mergewise_installed)
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)

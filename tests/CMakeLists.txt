@@ -24,7 +24,7 @@ add_subdirectory(emulation/ptx)
 if(TARGET mergewise_nvtx_headers)
   add_subdirectory(emulation/nvtx)
 endif()
-foreach(directory core stats config workloads analysis/torch_trace cost plan strategies device runtime/nvtx
+foreach(directory core stats config workloads traces cost plan strategies device runtime/nvtx
                distributed/control runtime/collective kernels runtime/replay result loaders analysis/simulation
                analysis/papers analysis/framework_export analysis/recommend analysis/diagnose distributed/launch
                runtime/backend measure/cluster_check measure/calibration measure/session cli emulation/simt

@@ -34,7 +34,7 @@ mergewise_library(cli
     version_command.cpp
   DEPENDS mergewise::advice mergewise::describe mergewise::layers mergewise::repeat mergewise::selftest
           mergewise::framework_export mergewise::launch mergewise::papers mergewise::session mergewise::simulation
-          mergewise::recommend mergewise::diagnose mergewise::torch_trace_diagnosis mergewise::torch_trace_reader
+          mergewise::recommend mergewise::diagnose mergewise::traces_diagnosis mergewise::traces_reader
   PRIVATE fmt::fmt CLI11::CLI11)
 
 # The binary is linked twice, because the installed one must not contain the checkout's path.

@@ -2,9 +2,6 @@
 // `mergewise diagnose` reads profiler traces or a result, and explains how much time communication
 // costs, why, and what would help.
 #include "bench/analysis/diagnose/stored_result.hpp"
-#include "bench/analysis/torch_trace/diagnosis/diagnose_arguments.hpp"
-#include "bench/analysis/torch_trace/diagnosis/trace_diagnosis.hpp"
-#include "bench/analysis/torch_trace/run/trace_files.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/help/diagnose_footer.hpp"
 #include "bench/cli/options/report_option.hpp"
@@ -12,6 +9,9 @@
 #include "bench/result/output_checks.hpp"
 #include "bench/result/report_page.hpp"
 #include "bench/result/result.hpp"
+#include "bench/traces/diagnosis/diagnose_arguments.hpp"
+#include "bench/traces/diagnosis/trace_diagnosis.hpp"
+#include "bench/traces/run/trace_files.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>

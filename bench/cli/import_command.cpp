@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise import` creates a model file from a profiler trace or from measured layer times.
-#include "bench/analysis/torch_trace/reader/torch_trace.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/result/output_checks.hpp"
 #include "bench/result/result.hpp"
+#include "bench/traces/reader/torch_trace.hpp"
 #include "workloads/timings.hpp"
 
 #include <CLI/CLI.hpp>

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/traces/reader/file.hpp"
+
+#include "bench/core/error.hpp"
+
+#include <fmt/format.h>
+#include <zlib.h>
+
+#include <cstring>
+#include <system_error>
+
+namespace mergewise::detail {
+
+TraceFile::TraceFile(const std::filesystem::path& path)
+    : name_(path.string()), stream_(nullptr, gzclose) {
+  std::error_code failed;
+  if (std::filesystem::is_regular_file(path, failed)) stream_.reset(gzopen(name_.c_str(), "rb"));
+  if (!stream_) {
+    throw InputError(name_ + ": cannot be read, expected a trace file (is the path right?)");
+  }
+}
+
+void TraceFile::skip_blanks() {
+  while (peek() != kEnd) {
+    const char* const begin = &window_[at_];
+    const char* const end = begin + std::strspn(begin, " \t\r\n");
+    if (begin == end) return;
+    for (const char* at = begin; at != end; ++at) line_ += *at == '\n' ? 1 : 0;
+    at_ += static_cast<std::size_t>(end - begin);
+  }
+}
+
+void TraceFile::reject_beyond_limit(const std::string& what) const {
+  throw InputError(
+      fmt::format("{}: has {} (line {}), which is beyond the limit for a trace: give the file as "
+                  "torch.profiler wrote it",
+                  name_, what, line_));
+}
+
+bool TraceFile::fill(std::size_t ahead) {
+  constexpr unsigned kPiece = 1U << 16;
+  window_.erase(0, at_);
+  before_ += at_;
+  at_ = 0;
+  while (window_.size() <= ahead) {
+    const std::size_t kept = window_.size();
+    window_.resize(kept + kPiece);
+    const int read = gzread(stream_.get(), &window_[kept], kPiece);
+    int status = Z_OK;
+    gzerror(stream_.get(), &status);
+    if (read < 0 || status != Z_OK) {
+      throw InputError(
+          name_ + (status == Z_ERRNO
+                       ? ": cannot be read to its end: copy it again"
+                       : ": is damaged or cut off, expected a whole gzip file: copy it again"));
+    }
+    window_.resize(kept + static_cast<std::size_t>(read));
+    if (read == 0) return false;
+  }
+  return true;
+}
+
+}  // namespace mergewise::detail
