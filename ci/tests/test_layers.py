@@ -122,3 +122,14 @@ def test_the_rules_have_no_cycle():
 
     for folder in check_layers.ALLOWED:
         visit(folder, [])
+
+
+def test_the_rules_follow_the_order_of_the_readme():
+    readme = (Path(__file__).resolve().parents[2] / "bench/README.md").read_text()
+    order = [line.split("`")[1].removeprefix("../") for line in readme.splitlines() if line.startswith(("| `", "| [`"))]
+
+    def place(path):
+        return order.index(path.removeprefix("bench/").partition("/")[0])
+
+    assert [(user, used) for user, allowed in check_layers.ALLOWED.items() if allowed != "*"
+            for used in allowed if place(used) > place(user)] == []
