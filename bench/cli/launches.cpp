@@ -3,6 +3,7 @@
 
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
+#include "bench/core/text.hpp"
 #include "bench/core/units.hpp"
 #include "bench/result/result.hpp"
 #include "bench/result/result_directory.hpp"
@@ -47,11 +48,10 @@ std::string spread_table(const nlohmann::json& comparison) {
     if (entry["compressor"] != "none")
       strategy += " with " + entry["compressor"].get<std::string>();
     if (entry.contains("sweep")) strategy += " " + entry["sweep"].get<std::string>();
-    rows.push_back(
-        {entry["workload"].get<std::string>(), strategy,
-         fmt::format("{}", entry["ranks"].get<int>()), fmt::format("{}", fmt::join(medians, "  ")),
-         entry["spread"].is_null() ? "-"
-                                   : fmt::format("{:.2f} %", entry["spread"].get<double>() * 100)});
+    rows.push_back({entry["workload"].get<std::string>(), strategy,
+                    fmt::format("{}", entry["ranks"].get<int>()),
+                    fmt::format("{}", fmt::join(medians, "  ")),
+                    entry["spread"].is_null() ? "-" : percent_text(entry["spread"], 2)});
   }
   return format_table({"workload", "strategy", "ranks", "median of each run, ms", "spread"}, rows,
                       2);

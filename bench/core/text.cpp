@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <cmath>
 #include <numeric>
 #include <vector>
 
@@ -48,6 +49,15 @@ std::string fixed(double number, int digits) {
   std::string text = fmt::format("{:.{}f}", number, digits);
   const bool zero = text.find_first_not_of("-0.") == std::string::npos;
   return zero && text.front() == '-' ? text.substr(1) : text;
+}
+
+std::string percent_text(double fraction, int digits) {
+  return std::isfinite(fraction) ? fixed(100 * fraction, digits) + " %" : "-";
+}
+
+std::string change_text(double fraction, int digits) {
+  const std::string text = percent_text(fraction, digits);
+  return text.starts_with('-') ? text : "+" + text;
 }
 
 std::size_t utf8_length(std::string_view text) {

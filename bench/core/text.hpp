@@ -26,6 +26,11 @@ namespace mergewise {
 /// Formats a number with `digits` decimal places. A result of zero has no minus sign.
 [[nodiscard]] std::string fixed(double number, int digits);
 
+/// Formats a fraction, as in "69.4 %". One that is not finite gives "-".
+[[nodiscard]] std::string percent_text(double fraction, int digits = 1);
+/// Does the same with a sign, as in "+15.9 %". A change that rounds to 0 has a plus.
+[[nodiscard]] std::string change_text(double fraction, int digits = 1);
+
 /// Returns the length in bytes of the UTF-8 character at the start of `text`, or 0 if no valid
 /// character starts there.
 [[nodiscard]] std::size_t utf8_length(std::string_view text);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chooses the cost model that a calibration stores in a profile: the simplest one that fits the
 // points well.
+#include "bench/core/text.hpp"
 #include "bench/cost/fit.hpp"
 
 #include <fmt/format.h>
@@ -12,8 +13,6 @@
 
 namespace mergewise {
 namespace {
-
-std::string percent(double part) { return fmt::format("{:.1f} %", 100 * part); }
 
 // Returns the non-decreasing table that minimizes the squares of log(table / point). A run of
 // decreasing times becomes its geometric mean (isotonic regression by pooling adjacent violators,
@@ -61,19 +60,21 @@ FittedCost fit_cost(const MeasuredPoints& points) {
   if (line_error <= kLineIsGood) {
     fitted.form = "line";
     fitted.cost = CostModel(fitted.line->line);
-    fitted.why = fmt::format("the line is within {} of every point", percent(line_error));
+    fitted.why = fmt::format("the line is within {} of every point", percent_text(line_error));
   } else if (fitted.segments->segments.size() > 1 && error <= kSegmentsAreGood) {
     fitted.form = "segments";
     fitted.cost = fitted.segments->cost();
     fitted.why = fmt::format("the line is off by up to {}, {} segments by up to {}",
-                             percent(line_error), fitted.segments->segments.size(), percent(error));
+                             percent_text(line_error), fitted.segments->segments.size(),
+                             percent_text(error));
   } else {
     fitted.cost = CostModel(isotonic_fit(points));
-    fitted.why = fmt::format("the line is off by up to {}{}", percent(line_error),
-                             fitted.segments->segments.size() > 1
-                                 ? fmt::format(", {} segments by up to {}",
-                                               fitted.segments->segments.size(), percent(error))
-                                 : ", and the points support no more segments");
+    fitted.why =
+        fmt::format("the line is off by up to {}{}", percent_text(line_error),
+                    fitted.segments->segments.size() > 1
+                        ? fmt::format(", {} segments by up to {}", fitted.segments->segments.size(),
+                                      percent_text(error))
+                        : ", and the points support no more segments");
   }
   return fitted;
 }

@@ -50,9 +50,4 @@ std::string median_text(const Summary& summary, int digits) {
          shown(summary.interval.high) + "]";
 }
 
-std::string change_text(double fraction) {
-  const std::string number = fixed(100 * fraction, 1);
-  return (number.starts_with('-') ? "" : "+") + number + " %";
-}
-
 }  // namespace mergewise

@@ -26,7 +26,4 @@ namespace mergewise {
 /// few samples for an interval it gives "7.0 (4 samples)".
 [[nodiscard]] std::string median_text(const Summary& summary, int digits = 1);
 
-/// Formats a relative change, as in "-15.9 %". One that rounds to 0 is "+0.0 %".
-[[nodiscard]] std::string change_text(double fraction);
-
 }  // namespace mergewise

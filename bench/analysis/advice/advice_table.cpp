@@ -170,8 +170,6 @@ std::string three_digits(double number) {
   return fixed(std::round(number / unit) * unit, std::max(decimals, 0));
 }
 
-std::string percent_text(double fraction) { return fixed(100 * fraction, 1) + " %"; }
-
 double saving(Nanoseconds step, Nanoseconds baseline) {
   return baseline > 0 ? 1 - step / baseline : 0;
 }

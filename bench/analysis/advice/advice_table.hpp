@@ -49,8 +49,7 @@ struct TableContent {
 [[nodiscard]] std::string step_text(Nanoseconds time, bool predicted);
 /// Rounds a number that is not negative to three significant digits, without an exponent.
 [[nodiscard]] std::string three_digits(double number);
-/// Formats a fraction, as in "69.4 %".
-[[nodiscard]] std::string percent_text(double fraction);
+
 /// Returns the fraction of the baseline's step that `step` saves.
 [[nodiscard]] double saving(Nanoseconds step, Nanoseconds baseline);
 

@@ -23,10 +23,6 @@ namespace {
 
 std::string milliseconds(Nanoseconds time) { return fixed(time / 1e6, 1); }
 
-std::string share(Nanoseconds part, Nanoseconds whole) {
-  return whole > 0 ? fmt::format("{:.0f} %", part / whole * 100) : std::string("-");
-}
-
 // Returns the bytes that a rank sends in the ring, relative to those without compression. Returns 0
 // if it sends nothing.
 double relative_sent_bytes(const CompressionRecord& record) {
@@ -42,7 +38,8 @@ void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
   if (!record.not_used.empty()) remarks.push_back(record.not_used);
   if (record.account && record.account->device.iteration_ns > 0) {
     const Overlap& device = record.account->device;
-    remarks.push_back(share(device.hidden_ns(), device.busy_ns) + " hidden by the GPU's records");
+    remarks.push_back(percent_text(device.hidden_ns() / device.busy_ns, 0) +
+                      " hidden by the GPU's records");
   }
   if (record.account && !record.account->objection.empty()) {
     remarks.push_back(record.account->objection);
@@ -107,11 +104,11 @@ std::vector<TimeColumn> time_columns(const std::vector<CaseRecord>& job) {
                        return one.compute_alone_ns ? milliseconds(step - *one.compute_alone_ns)
                                                    : "-";
                      }});
-  columns.push_back({"hidden", [](const CaseRecord& one, Nanoseconds) {
-                       return one.breakdown
-                                  ? share(one.breakdown->hidden_ns, one.breakdown->busy_ns)
-                                  : "-";
-                     }});
+  columns.push_back(
+      {"hidden", [](const CaseRecord& one, Nanoseconds) {
+         return one.breakdown ? percent_text(one.breakdown->hidden_ns / one.breakdown->busy_ns, 0)
+                              : "-";
+       }});
   columns.push_back({"predicted", [](const CaseRecord& one, Nanoseconds) {
                        return one.predicted_ns ? milliseconds(*one.predicted_ns) : "-";
                      }});

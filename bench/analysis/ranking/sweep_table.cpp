@@ -18,7 +18,7 @@ using SweptRecords = std::vector<const CaseRecord*>;
 std::vector<std::string> setting_row(const CaseRecord& record, bool sends) {
   std::vector<std::string> row{record.sweep, "-"};
   if (record.tax_ns && record.compute_alone_ns > 0) {
-    row[1] = fmt::format("{:+.1f} %", 100 * *record.tax_ns / *record.compute_alone_ns);
+    row[1] = change_text(*record.tax_ns / *record.compute_alone_ns);
   }
   if (sends) {
     const auto& summary = record.summary;

@@ -28,8 +28,6 @@ std::string interval_text(const Difference& difference) {
                      fixed(difference.interval.high * 100, 1));
 }
 
-std::string percent(double part) { return fixed(part * 100, 1) + " %"; }
-
 const CaseRecord& wfbp_case(const Recommendation& found) {
   return *std::find_if(found.measured.begin(), found.measured.end(), [](const CaseRecord& record) {
     return record.strategy == kPerTensorBaseline;
@@ -54,7 +52,7 @@ std::string no_difference_text(const Recommendation& found) {
       "sending "
       "every tensor alone, {}",
       found.saved->ordering == Ordering::kInconclusive ? "undecided" : "it makes no difference",
-      merged.strategy, bucket_count_text(merged), percent(found.saved->part),
+      merged.strategy, bucket_count_text(merged), percent_text(found.saved->part),
       interval_text(*found.saved), why);
 }
 
@@ -66,14 +64,14 @@ std::string verdict_text(const Recommendation& found) {
           "merge as {}: {}, saves {} {} of the iteration compared with sending every tensor alone "
           "({})",
           found.measured[0].strategy, bucket_count_text(found.measured[0]),
-          percent(found.saved->part), interval_text(*found.saved),
+          percent_text(found.saved->part), interval_text(*found.saved),
           times_text(found.measured[0], wfbp_case(found)));
     case Verdict::kDoNotMerge: {
       const Difference lost = found.saved->negated();
       return fmt::format(
           "do not merge: sending every tensor alone is the fastest; merging as {} ({}) loses {} {} "
           "({})",
-          found.measured[1].strategy, bucket_count_text(found.measured[1]), percent(lost.part),
+          found.measured[1].strategy, bucket_count_text(found.measured[1]), percent_text(lost.part),
           interval_text(lost), times_text(found.measured[1], found.measured[0]));
     }
     case Verdict::kNoDifference:
@@ -88,7 +86,7 @@ std::string runner_up_text(const Recommendation& found) {
   if (!found.runner_up_slower) return "";
   const Difference& slower = *found.runner_up_slower;
   return fmt::format("Runner-up: {} ({}), {} slower {}: {}.\n", found.measured[1].strategy,
-                     bucket_count_text(found.measured[1]), percent(slower.part),
+                     bucket_count_text(found.measured[1]), percent_text(slower.part),
                      interval_text(slower),
                      slower.matters() ? "the difference is significant"
                                       : "the difference is below 1 % or within the noise");
@@ -115,8 +113,8 @@ std::string predictions_text(const Recommendation& found) {
   return fmt::format(
       "Predictions: {} for {} ({:+.1f} %); off by at most {} over the {} plans that were "
       "measured.\n",
-      human_time(*best.predicted_ns), best.strategy, *error * 100, percent(largest_error(found)),
-      found.measured.size());
+      human_time(*best.predicted_ns), best.strategy, *error * 100,
+      percent_text(largest_error(found)), found.measured.size());
 }
 
 std::string meaning_of(const std::string& flag) {

@@ -3,6 +3,7 @@
 
 #include "bench/analysis/sharding/peak_memory.hpp"
 #include "bench/analysis/simulation/memory_fit.hpp"
+#include "bench/core/text.hpp"
 #include "bench/stats/comparison.hpp"
 
 #include <fmt/format.h>

@@ -8,6 +8,7 @@
 #include "bench/analysis/simulation/memory_fit.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/quantity.hpp"
+#include "bench/core/text.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/strategies/fsdp.hpp"
 

@@ -48,8 +48,4 @@ Nanoseconds fastest_time(SimulatedCases set) {
 
 std::string time_cell(Nanoseconds time) { return fmt::format("{:.2f}", time / 1e6); }
 
-std::string percent_cell(double part) {
-  return std::isfinite(part) ? fmt::format("{:+.1f} %", part * 100) : "-";
-}
-
 }  // namespace mergewise

@@ -25,6 +25,5 @@ using SimulatedCases = std::span<const CaseRecord>;
 [[nodiscard]] Nanoseconds fastest_time(SimulatedCases set);
 
 [[nodiscard]] std::string time_cell(Nanoseconds time);  ///< in milliseconds, without the unit
-[[nodiscard]] std::string percent_cell(double part);    ///< signed; "-" unless it is finite
 
 }  // namespace mergewise

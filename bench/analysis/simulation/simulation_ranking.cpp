@@ -29,17 +29,16 @@ std::vector<std::string> row_of(const CaseRecord& record, const std::string& lab
   const Timeline& timeline = record.predicted;
   const Nanoseconds time = timeline.iteration_ns;
   const bool sends = timeline.comm_busy_ns > 0;
-  return {label,
-          record.plan.groups.empty() ? "-" : fmt::format("{}", record.plan.ends().size()),
-          time_cell(time),
-          time_cell(time - record.compute_alone_ns.value_or(0)),
-          sends ? fmt::format("{:.0f} %",
-                              100 * std::max(0.0, 1 - timeline.exposed_ns / timeline.comm_busy_ns))
-                : "-",
-          percent_cell(ranked_time(record) / least - 1),
-          record.optimal_ns && *record.optimal_ns > 0 ? percent_cell(time / *record.optimal_ns - 1)
-                                                      : "-",
-          case_remarks(record)};
+  return {
+      label,
+      record.plan.groups.empty() ? "-" : fmt::format("{}", record.plan.ends().size()),
+      time_cell(time),
+      time_cell(time - record.compute_alone_ns.value_or(0)),
+      sends ? percent_text(std::max(0.0, 1 - timeline.exposed_ns / timeline.comm_busy_ns), 0) : "-",
+      change_text(ranked_time(record) / least - 1),
+      record.optimal_ns && *record.optimal_ns > 0 ? change_text(time / *record.optimal_ns - 1)
+                                                  : "-",
+      case_remarks(record)};
 }
 
 }  // namespace

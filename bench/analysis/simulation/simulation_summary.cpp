@@ -8,6 +8,7 @@
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
+#include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/strategies/registry.hpp"
@@ -84,8 +85,8 @@ struct StrategyStats {
     const bool known = !over_fastest.empty();
     return {label,
             fastest.text(),
-            known ? percent_cell(median(over_fastest)) : "-",
-            known ? percent_cell(*std::max_element(over_fastest.begin(), over_fastest.end())) : "-",
+            known ? change_text(median(over_fastest)) : "-",
+            known ? change_text(*std::max_element(over_fastest.begin(), over_fastest.end())) : "-",
             slower_than_wfbp.text(),
             slower_than_single.text()};
   }
@@ -177,7 +178,7 @@ std::string gains_table(const std::vector<SimulatedCases>& scenarios) {
     rows.push_back(
         {workload_text(*ddp), ddp->compressor, network, fmt::format("{}", ddp->ranks),
          time_cell(ranked_time(*ddp)) + (exceeds_memory(*ddp) ? " (exceeds memory)" : ""),
-         time_cell(least), percent_cell(times_as_long(ranked_time(*ddp), least) - 1)});
+         time_cell(least), change_text(times_as_long(ranked_time(*ddp), least) - 1)});
   }
   if (rows.empty()) return "";
   return wrapped_line("DDP's default against the fastest strategy:") +

@@ -30,8 +30,6 @@ json overlap_json(const std::optional<OverlapCosts>& costs) {
   return {{"slowdown", costs->slowdown}, {"bucket_overhead_ns", costs->bucket_overhead_ns}};
 }
 
-std::string percent(double part) { return fmt::format("{:.1f} %", 100 * part); }
-
 std::string slope(double ns_per_byte) { return fmt::format("{:.4g}", ns_per_byte); }
 
 std::string name_of(const Calibration& calibration) {
@@ -56,7 +54,7 @@ std::optional<double> typical_width(const Calibration& calibration) {
 
 std::string typical_interval(const Calibration& calibration) {
   const auto width = typical_width(calibration);
-  return width ? percent(*width) : "-";
+  return width ? percent_text(*width) : "-";
 }
 
 // Returns the all-reduce's calibration, on which most plans depend, or else the first one.
@@ -116,10 +114,10 @@ std::vector<std::string> fit_row(const Calibration& calibration) {
   } else {
     row.insert(row.end(), {human_time(fit.line.a_ns), slope(fit.line.b_ns_per_byte),
                            rate(calibration.bus_gbps), fmt::format("{:.4f}", fit.r_squared),
-                           percent(fit.largest_error),
+                           percent_text(fit.largest_error),
                            fmt::format("{}", calibration.segments->segments.size()),
                            fmt::format("{:.4f}", calibration.segments->r_squared),
-                           percent(calibration.segments->largest_error)});
+                           percent_text(calibration.segments->largest_error)});
   }
   return row;
 }
@@ -210,7 +208,7 @@ std::string calibration_text(const CalibrationRecord& record) {
   if (record.overlap) {
     text += fmt::format(
         "Overlap: a bucket costs compute {}, and a collective slows it down by {}\n",
-        human_time(record.overlap->bucket_overhead_ns), percent(record.overlap->slowdown));
+        human_time(record.overlap->bucket_overhead_ns), percent_text(record.overlap->slowdown));
   }
   text +=
       "\n" + format_table({"collective", "variant", "sizes", "interval", "a", "b ns/B",

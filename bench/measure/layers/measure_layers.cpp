@@ -5,6 +5,7 @@
 #include "bench/core/standard_output.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
+#include "bench/core/text.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -79,7 +80,7 @@ std::vector<std::string> cells(const Row& row, const LayerMeasurement& measured)
                                  layer_ms(row.time.backward_ns)};
   const auto add_rate = [&](double rate, double ceiling) {
     cells.push_back(rate > 0 ? fmt::format("{:.1f}", rate / 1e9) : "");
-    cells.push_back(rate > 0 ? fmt::format("{:.0f} %", 100 * rate / ceiling) : "");
+    cells.push_back(rate > 0 ? percent_text(rate / ceiling, 0) : "");
   };
   add_rate(row.flops_per_s(), measured.gemm_flops_per_s);
   add_rate(row.bytes_per_s(), measured.copy_bytes_per_s);

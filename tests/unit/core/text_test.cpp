@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <limits>
 #include <vector>
 
 namespace mergewise {
@@ -118,6 +119,13 @@ TEST(Utf8Length, IsZeroForWhatIsNoCharacter) {
         "\xed\xa0\x80", "\xf0\x8f\xbf\xbf", "\xf4\x90\x80\x80", "\xf5\x80\x80\x80", "\xff"}) {
     EXPECT_EQ(utf8_length(text), 0U) << excerpt(text);
   }
+}
+
+TEST(Text, PercentagesHaveNoNegativeZeroAndNoInfinity) {
+  EXPECT_EQ(percent_text(0.6944), "69.4 %");
+  EXPECT_EQ(change_text(-1e-5), "+0.0 %");
+  EXPECT_EQ(change_text(-0.159, 0), "-16 %");
+  EXPECT_EQ(change_text(std::numeric_limits<double>::infinity()), "-");
 }
 
 }  // namespace
