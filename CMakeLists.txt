@@ -4,11 +4,18 @@ project(mergewise VERSION 0.1.0 LANGUAGES CXX
         DESCRIPTION "Benchmark suite for gradient bucketing and compression in data-parallel training")
 
 option(MERGEWISE_TESTS "Build the tests" ON)
+option(MERGEWISE_ALL_TESTS "Build and register the later tiers of tests too (ci/README.md)" OFF)
 option(MERGEWISE_BENCHMARKS "Build the Google Benchmark programs in bench/micro" ON)
-option(MERGEWISE_WERROR "Treat warnings as errors" ON)
+option(MERGEWISE_WERROR "Treat warnings as errors" OFF)
 option(MERGEWISE_QUICK_BUILD "In a unity build, merge the libraries that no benchmark times, and optimize them less" OFF)
 set(MERGEWISE_EDITED_SOURCES "" CACHE STRING "Sources that a quick build compiles alone, relative to the checkout")
 set(MERGEWISE_SANITIZE "" CACHE STRING "Sanitizers to build with, e.g. address,undefined or thread")
+
+# A target's sources share most of their templates, so they compile several times faster together.
+if(PROJECT_IS_TOP_LEVEL)
+  option(CMAKE_UNITY_BUILD "Compile each target as one unit" ON)
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 0 CACHE STRING "The most sources in a unit; 0 for no limit")
+endif()
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
@@ -27,7 +34,7 @@ if(MERGEWISE_TESTS)
 endif()
 
 # This target builds the binary with all that it and the Python packages load.
-add_custom_target(mergewise)
+add_custom_target(mergewise ALL)
 
 # In layer order: a directory may use only those above it (checked by ci/check_layers.py).
 add_subdirectory(bench/core)
@@ -81,6 +88,7 @@ if(MERGEWISE_BENCHMARKS)
 endif()
 if(MERGEWISE_TESTS)
   add_subdirectory(tests)
+  mergewise_select_tiers()
 endif()
 
 include(MergewiseEditedSources)

@@ -32,18 +32,17 @@ declare -A sanitized_directories=(
 export MERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-ON}
 # The second tier's wheel and bundle then come from the compiler cache. The portable wheel is always fully optimized.
 export MERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-ON}
-export MERGEWISE_REPORT=off
+export MERGEWISE_REPORT=off MERGEWISE_BUILD=$PWD/build/release
 unset PYTHONDONTWRITEBYTECODE # Otherwise each of thousands of processes compiles our modules again.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1:strict_string_checks=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-suppressions=$PWD/ci/support/tsan.supp:second_deadlock_stack=1}
 
 jobs=$(nproc)
-pytest=(env "PATH=$PWD/.venv/bin:$PATH" .venv/bin/python -m pytest -c pytest.ini -q -rfEs)
+pytest=(.venv/bin/python -m pytest -c pytest.ini -q -rfEs)
 # The program's tests mostly wait for budgets and timeouts, so more of them run at once than there are cores. A file
 # stays in one worker, which shares its fixtures.
 overlapped=(-n 4 --dist loadfile)
-first_tier=(-m 'not slow and not extended and not nightly')
 not_nightly=(-m 'not nightly')
 pytest_verdict='(passed|failed|error|skipped).* in '
 ctest_verdict='% tests passed'
@@ -94,9 +93,10 @@ selected_python_tests() {
 }
 asan_python_tests() { MERGEWISE_PROGRAM=$PWD/build/asan/bin/mergewise python_tests "$@"; }
 
-# cpp_tests PART PRESET ARGUMENT...: only ctest's own log has the reasons for which tests were skipped.
+# cpp_tests PART PRESET ARGUMENT...: a test preset's name begins with that of its build.
+# Only ctest's own log has the reasons for which tests were skipped.
 cpp_tests() {
-  local whole=build/$2/Testing/Temporary/LastTest.log
+  local whole=build/${2%%-*}/Testing/Temporary/LastTest.log
   rm -f "$whole"
   run "$1" "$ctest_verdict" ctest --preset "$2" -j "$jobs" --no-label-summary "${@:3}"
   if [ -f "$whole" ]; then cp "$whole" "$logs/${#summary[@]}.ctest"; fi
@@ -131,9 +131,9 @@ sanitized() {
 cpu_part() {
   built cpu ci/build.sh release mergewise micro_planners || return
   background cpu.build ci/build.sh release cpu_tests
-  python_tests cpu "${first_tier[@]}" "${overlapped[@]}" tests/cli tests/tracking
-  background cpu.reports "${pytest[@]}" "${first_tier[@]}" python/tests reports/tests
-  if built cpu await cpu.build; then cpp_tests cpu release -L '^cpu\.'; fi
+  python_tests cpu -m first_tier "${overlapped[@]}" tests/cli tests/tracking
+  background cpu.reports "${pytest[@]}" -m first_tier python/tests reports/tests
+  if built cpu await cpu.build; then cpp_tests cpu release-cpu; fi
   run cpu "$pytest_verdict" await cpu.reports
 }
 sample_part() {
@@ -151,22 +151,22 @@ slow_part() {
   if selects_cpp slow; then background slow.build ci/build.sh release slow_tests; fi
   selected_python_tests slow -m 'slow and not extended and not nightly' "${overlapped[@]}" \
     tests/{cli,tracking} {python,reports}/tests
-  if selects_cpp slow && built slow await slow.build; then cpp_tests slow release -L '^slow\.'; fi
+  if selects_cpp slow && built slow await slow.build; then cpp_tests slow release-slow; fi
 }
 gpu_part() {
   if selects_cpp gpu; then
     built gpu ci/build.sh release all emulated || return
-    cpp_tests gpu release -L '^extended\.'
+    cpp_tests gpu release-gpu
   else
     built gpu ci/build.sh release mergewise emulated || return
   fi
-  selected_python_tests gpu "${not_nightly[@]}" tests/emulation/cli
+  selected_python_tests gpu -m second_tier tests/emulation/cli
 }
 integration_part() {
   built integration ci/build.sh release mergewise micro_planners emulated_program || return
   selected_python_tests integration -m 'extended and not nightly' tests/cli tests/tracking python/tests reports/tests
   # PyTorch's second thread would mostly spin.
-  OMP_NUM_THREADS=1 selected_python_tests integration "${not_nightly[@]}" tests ci/tests \
+  OMP_NUM_THREADS=1 selected_python_tests integration -m second_tier tests ci/tests \
     --ignore=tests/{cli,tracking,emulation/cli}
 }
 # The sanitized program reads people's files, which no sanitized unit test does, and goes once through each kind of session.
@@ -192,7 +192,7 @@ commands_part() {
 }
 kernels_part() {
   built kernels ci/build.sh release mergewise emulated nightly_tests || return
-  cpp_tests kernels release -L '^nightly\.'
+  cpp_tests kernels release-nightly
   python_tests kernels -m nightly tests/contract tests/emulation/cli
 }
 training_part() { nightly_python_tests training tests/torch --ignore=tests/torch/{test_tune_sequences.py,shapes}; }
@@ -234,7 +234,7 @@ portable_wheel_part() { python_tests portable_wheel ci/tests/test_wheel_portable
 cuda12_part() {
   built cuda12 ci/conda.sh build/cuda12-env ci/environment-cuda.yml || return
   built cuda12 ci/build.sh cuda12 mergewise mergewise_capi emulated || return
-  cpp_tests cuda12 cuda12 -L '^extended\.emulated'
+  cpp_tests cuda12 cuda12-emulated
   MERGEWISE_EMULATED_BUILD=$PWD/build/cuda12 python_tests cuda12 "${not_nightly[@]}" \
     tests/emulation/cli/test_{older_gpus,one_gpu,setup}.py
 }
@@ -270,7 +270,7 @@ arm_part() {
 no_cuda_part() { run no_cuda '^(test: (took|FAILED)|without_cuda:)' ci/without_cuda.sh ci/test.sh cpu slow; }
 release_part() {
   built release ci/build.sh release || return
-  cpp_tests release release -LE '^nightly\.'
+  cpp_tests release release-not-nightly
 }
 python_part() {
   built python ci/build.sh release mergewise micro_planners emulated || return
@@ -280,13 +280,13 @@ python_part() {
 }
 emulated_part() {
   built emulated ci/build.sh release emulated || return
-  cpp_tests emulated release -L '^extended\.emulated'
+  cpp_tests emulated release-emulated
   python_tests emulated "${not_nightly[@]}" tests/emulation/cli
 }
 quick_part() {
   built quick ci/build.sh release mergewise cpu_tests slow_tests || return
-  cpp_tests quick release -L '^(cpu|slow)\.unit'
-  python_tests quick "${first_tier[@]}" tests/cli/test_{commands,manual,plan_export,simulate}.py
+  cpp_tests quick release-quick
+  python_tests quick -m first_tier tests/cli/test_{commands,manual,plan_export,simulate}.py
 }
 
 extended=(slow gpu integration asan tsan headers)

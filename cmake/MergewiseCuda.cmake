@@ -4,7 +4,8 @@
 set(MERGEWISE_CUDA AUTO CACHE STRING "Compile the CUDA kernels: AUTO (where nvcc is found), ON, OFF")
 set_property(CACHE MERGEWISE_CUDA PROPERTY STRINGS AUTO ON OFF)
 set(MERGEWISE_CUDA_ARCHITECTURES "" CACHE STRING "As CMAKE_CUDA_ARCHITECTURES; empty for all that nvcc knows from sm_70 on")
-option(MERGEWISE_ONE_GPU_TARGET "Compile for this machine's GPU alone, or for 80-virtual where it has none" OFF)
+# A build without tests is one for installing, whose GPUs are often in other machines.
+option(MERGEWISE_ONE_GPU_TARGET "Compile for this machine's GPU alone, or for 80-virtual where it has none" ${MERGEWISE_TESTS})
 include(MergewiseNvcc)
 
 # Reports that something installed cannot be used for GPUs. pip hides the warning, so the binary repeats the reason when
@@ -69,7 +70,7 @@ if(mergewise_cuda)
   message(STATUS "CUDA kernels: ${MERGEWISE_NVCC} for ${CMAKE_CUDA_ARCHITECTURES}")
   if(MERGEWISE_ONE_GPU_TARGET AND NOT MERGEWISE_CUDA_ARCHITECTURES)
     message(STATUS "Building for one GPU target (${CMAKE_CUDA_ARCHITECTURES}), which older GPUs and drivers may not run: "
-                   "ci/build.sh without MERGEWISE_ONE_GPU_TARGET builds for all GPUs")
+                   "MERGEWISE_ONE_GPU_TARGET=OFF builds for all GPUs")
   endif()
 else()
   message(STATUS "CUDA kernels: left out (no usable nvcc, or MERGEWISE_CUDA=OFF)")
@@ -125,6 +126,7 @@ function(mergewise_cuda_library name)
     endforeach()
     mergewise_library(${name}_mocked SOURCES ${sources} DEPENDS ${depends} mergewise::fake_cuda PRIVATE ${arg_PRIVATE})
     mergewise_untimed(mergewise_${name}_mocked)
+    set_target_properties(mergewise_${name}_mocked PROPERTIES EXCLUDE_FROM_ALL $<NOT:$<BOOL:${MERGEWISE_ALL_TESTS}>>)
   endif()
 endfunction()
 

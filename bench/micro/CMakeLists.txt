@@ -6,7 +6,7 @@ function(mergewise_benchmark name)
   cmake_parse_arguments(arg "" "SMOKE" "SOURCES;DEPENDS" ${ARGN})
   add_executable(${name} ${arg_SOURCES})
   target_link_libraries(${name} PRIVATE mergewise_options ${arg_DEPENDS} benchmark::benchmark)
-  if(MERGEWISE_TESTS AND arg_SMOKE)
+  if(MERGEWISE_TESTS AND MERGEWISE_ALL_TESTS AND arg_SMOKE)
     add_test(NAME Benchmarks.Run.${name}
              COMMAND ${name} --benchmark_min_time=0.001 "--benchmark_filter=${arg_SMOKE}")
     math(EXPR timeout "60 * ${mergewise_timeout_factor}")

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 import pytest
-from needs import need_gpu_module
+from needs import BUILD, need_gpu_module
 from processes import ROOT
 
 TINY = ROOT / "configs/models/tiny.yaml"
@@ -54,8 +54,8 @@ def test_version_describes_the_build(program):
 
 @pytest.mark.parametrize("words", [["version"], ["list", "devices"]])
 def test_the_demos_binary_says_how_to_build_its_module_for_gpus(tmp_path, words):
-    need_gpu_module(ROOT / "build/release/lib/mergewise_gpu.so")
+    need_gpu_module(BUILD / "lib/mergewise_gpu.so")
     (tmp_path / "bin").mkdir()
-    alone = shutil.copy(ROOT / "build/release/bin/mergewise", tmp_path / "bin")
+    alone = shutil.copy(BUILD / "bin/mergewise", tmp_path / "bin")
     said = subprocess.run([alone, *words], capture_output=True, text=True, check=True).stdout
     assert "ci/build.sh release mergewise" in " ".join(said.split())

@@ -9,6 +9,7 @@ from typing import NoReturn
 
 import pytest
 
+BUILD = Path(os.environ.get("MERGEWISE_BUILD", Path(__file__).resolve().parents[2] / "build/release"))
 # The distribution's, which python3-torchvision is for.
 TORCH_PYTHON = os.environ.get("MERGEWISE_TORCH_PYTHON", "/usr/bin/python3")
 # One with PyTorch 2.11 or later, which ci/setup.sh --tests makes.
@@ -29,7 +30,7 @@ def need_gpu_module(module: Path) -> None:
     """Skips where the release build has no nvcc or NCCL. With both, a missing module is a loss, not a choice."""
     if module.exists():
         return
-    cache = (Path(__file__).resolve().parents[2] / "build/release/CMakeCache.txt").read_text()
+    cache = (BUILD / "CMakeCache.txt").read_text()
     if all(re.search(rf"^MERGEWISE_{name}:\w+=/", cache, re.MULTILINE) for name in ("NVCC", "NCCL")):
         skip_or_fail(f"nvcc and NCCL were found, but there is no {module}: see what ci/build.sh release says")
     pytest.skip("the program was built without nvcc or NCCL")

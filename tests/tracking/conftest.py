@@ -11,6 +11,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / directory) for directory in ("reports", "tests/tracking", "tests/support")]
 
+from needs import BUILD  # noqa: E402
 from mergewise_track.cli import main  # noqa: E402
 
 
@@ -36,7 +37,7 @@ def empty_directory(tmp_path, monkeypatch):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("PYTHONPATH", str(ROOT / "reports"))
     monkeypatch.setenv("MERGEWISE_REPORT", "off")
-    monkeypatch.setenv("PATH", str(ROOT / "build/release/bin"), prepend=":")
+    monkeypatch.setenv("PATH", str(BUILD / "bin"), prepend=":")
 
 
 @pytest.fixture

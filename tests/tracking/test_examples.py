@@ -42,7 +42,7 @@ def install(prefix, forward_ms=5):
         "tensors": [{"name": "t", "bytes": 4, "backward_ns": 0}],
         "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}}))
     program.parent.mkdir()
-    shutil.copy(ROOT / "build/release/bin/mergewise", program)
+    shutil.copy(needs.BUILD / "bin/mergewise", program)
     script(program.with_name("mergewise-report"), f'exec {sys.executable} -m mergewise_report "$@"')
     return program
 

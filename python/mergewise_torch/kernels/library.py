@@ -61,7 +61,8 @@ def directories() -> list[Path]:
     modules = Path(__file__).resolve().parents[2]
     programs = [next(binaries_at([name]), None) for name in (os.environ.get("MERGEWISE_PROGRAM"), "mergewise") if name]
     return [modules / "mergewise/lib", modules.parent / "build/release/lib",
-            *(Path(binary).resolve().parent.parent / "lib" for binary in programs if binary)]
+            *(Path(binary).resolve().parent.parent / "lib" for binary in programs if binary),
+            modules.parent / "build/lib"]
 
 
 def check_device(device: torch.device) -> None:

@@ -13,10 +13,10 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli"))
-from needs import need_gpu_module
+from needs import BUILD, need_gpu_module
 
 ROOT = Path(__file__).resolve().parents[3]
-EMULATED_DIRECTORY = Path(os.environ.get("MERGEWISE_EMULATED_BUILD", ROOT / "build/release"), "emulated")
+EMULATED_DIRECTORY = Path(os.environ.get("MERGEWISE_EMULATED_BUILD", BUILD), "emulated")
 
 
 class Machine:
