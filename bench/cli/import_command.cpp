@@ -17,15 +17,8 @@ namespace mergewise {
 namespace {
 
 constexpr const char* kTraceFooter =
-    "Record the trace in your training script, after a few warm-up steps:\n"
-    "  from torch.profiler import ProfilerActivity, profile, schedule\n"
-    "  with profile(activities=[ProfilerActivity.CPU, ProfilerActivity.CUDA],\n"
-    "               schedule=schedule(wait=1, warmup=2, active=5, repeat=1),\n"
-    "               record_shapes=True) as p:\n"
-    "      for batch in ...:\n"
-    "          ...  # one training step\n"
-    "          p.step()\n"
-    "  p.export_chrome_trace(\"trace.json\")\n"
+    "Record the trace with torch.profiler and record_shapes=True, after a few warm-up steps.\n"
+    "`mergewise diagnose --help` has the code.\n"
     "Use the model in a run config as {file: my_model.yaml}.\n"
     "With with_stack=True, tensors are named after their modules.\n"
     "Ready times come from the GPU's events if the trace has them.\n"

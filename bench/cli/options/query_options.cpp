@@ -73,7 +73,8 @@ void add_query_options(CLI::App& command, SimulationQuery& query) {
   command.add_option("--model", query.models, kModelHelp)->delimiter(',')->group(kModelTopic);
   add_model_flags(command, query.model,
                   "One of `mergewise list gpus`, a name of nvidia-smi, or an accelerator file "
-                  "(default: the cluster's; v100 if you describe other hardware)");
+                  "(default: that of --cluster, or v100 with flags that describe the nodes or the "
+                  "network; there is none otherwise)");
   add_accumulation_option(command, query.model);
   command
       .add_flag("--checkpointing", query.checkpointing,
