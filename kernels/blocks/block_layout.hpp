@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Cuts a bucket into the blocks of int8 and int4, and deals the blocks out in equal shares, one for
-// each rank. docs/compressors.md specifies the bytes of a share.
+// each rank. kernels/README.md specifies the bytes of a share.
 #pragma once
 
 #include <cstdint>

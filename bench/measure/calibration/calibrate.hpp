@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Measures the inputs of the performance model on the real ranks and devices: the times of
-// collectives, copies, compressors and layers. docs/performance-model.md describes the method.
+// collectives, copies, compressors and layers. docs/methodology.md describes the method.
 #pragma once
 
 #include "bench/cost/wire.hpp"
