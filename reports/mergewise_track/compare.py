@@ -32,7 +32,6 @@ GAIN_ADVICE = "check that it still does the same work"
 FROM_ZERO_ADVICE = f"it was {TOO_SHORT} before"
 _MIN_ASSUMED_NOISE = 0.01
 _FAR_FROM_ZERO_NS = 1e3  # No benchmark with a clock of its own reports this time as 0.
-_LACKING, _ONLY_NEW = "the new side lacks it", "only the new side has it"
 
 
 def by_case(measurements: list[Measurement]) -> dict[str, list[Measurement]]:
@@ -135,13 +134,13 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
     if old and new and all_skipped(one.problem for one in old + new):
         return replace(row, verdict="skipped", advice=f"on both sides, {printable(new[0].problem)}", due=False)
     if not new or not pooled_measurement(new).value:
-        why = f"on the new side, {printable(pooled_measurement(new).problem)}" if new else _LACKING
+        why = f"on the new side, {printable(pooled_measurement(new).problem)}" if new else "the new side lacks it"
         return replace(row, verdict="missing", fails=bool(row.base), advice=why,
                        due=bool(row.base) or any(one.failed for one in new), low_power=_is_zero(old))
     if _is_zero(old) and row.unit == "ns" and (row.new or 0) >= _FAR_FROM_ZERO_NS:
         return replace(row, verdict="slower", fails=True, base=0, advice=FROM_ZERO_ADVICE)
     if not row.base or not row.new:
-        why = f"on the base side, {printable(pooled_measurement(old).problem)}" if old else _ONLY_NEW
+        why = f"on the base side, {printable(pooled_measurement(old).problem)}" if old else "only the new side has it"
         return replace(row, verdict="missing", advice=why, due=any(one.failed for one in old),
                        low_power=_is_zero(old))
     row.changed = changes(*(merge_fields(one.software for one in side) for side in (old, new)))
@@ -171,9 +170,8 @@ def _advice(row: Row, threshold: float) -> str:
     return advice.strip()
 
 
-def _advise_match(rows: list[Row]) -> None:
+def _advise_match(gone: list[Row], come: list[Row]) -> None:
     """Suggests --match if one case disappeared and another appeared, since it may have been renamed."""
-    gone, come = ([row for row in rows if row.advice == advice] for advice in (_LACKING, _ONLY_NEW))
     for row in gone if come else []:
         partner = f"it is now {come[0].name}" if len(come) == 1 else "a new case replaces it"
         row.advice += f"; if {partner}, pair them with --match"
@@ -221,6 +219,6 @@ def compare(base: list[Measurement], new: list[Measurement], threshold: float, r
                   for (side, launch), names in outliers.items()]
     for row, measurements in cases:
         _finish(row, *measurements)
-    rows = [row for row, _ in cases]
-    _advise_match(rows)
-    return rows
+    _advise_match([row for row, (_, now) in cases if not now],
+                  [row for row, (old, now) in cases if not old and pooled_measurement(now).value])
+    return [row for row, _ in cases]
