@@ -44,11 +44,11 @@ def advice_html(path: str | Path) -> str:
 
 
 def by_setting(result: Result) -> dict[Hashable, list[SettingAdvice]]:
-    """Returns the advice by gains.key_of() of its cases. Times that say nothing about speed have none."""
+    """Returns the advice by metrics.job_of() of its cases. Times that say nothing about speed have none."""
     found: dict[Hashable, list[SettingAdvice]] = {}
     for one in result.advice.settings if result.advice else ():
         if timed := [result.cases[index] for index in one.cases if not untimed.is_untimed(result.cases[index])]:
-            found.setdefault(gains.key_of(timed[0]), []).append(one)
+            found.setdefault(metrics.job_of(timed[0]), []).append(one)
     return found
 
 

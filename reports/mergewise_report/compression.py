@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What compressing costs and saves: compressors against each other; defined in docs/report.md."""
+"""What compressing costs and saves: compressors against each other; defined in docs/methodology.md."""
 
 from dataclasses import dataclass
 

@@ -28,7 +28,7 @@ class CompressorTable:
 
 
 def tables(result: Result, jobs: Sequence[Scenario]) -> list[CompressorTable]:
-    """Returns a table for each compressor, if several jobs were measured. An older result has no sentences."""
+    """Returns a table for each compressor, if several jobs were measured."""
     jobs = [job for job in jobs if "one_rank" not in job.cases[0].flags]
     if result.simulated or len(jobs) < 2:
         return []

@@ -32,7 +32,7 @@ class Table:
 
 
 def table(section: Section) -> Table | None:
-    """Returns the table, or None if no case has a diagnosis. Results of older releases have none."""
+    """Returns the table, or None if no case has a diagnosis."""
     found = [(row.name, row.case.diagnosis) for row in section.timed if row.case.diagnosis]
     if not found:
         return None

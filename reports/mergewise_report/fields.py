@@ -7,7 +7,7 @@ A field is one network to train on one accelerator; its axes are clusters or ban
 from dataclasses import dataclass, field
 from statistics import median
 
-from mergewise_report import gains
+from mergewise_report import gains, metrics
 from mergewise_report.metrics import BOUND, SAME, differs, display_names, facts, ratio
 from mergewise_report.units import NBSP, longer_by, plural
 
@@ -50,7 +50,7 @@ class Field:
     networks: tuple[Network, ...]  # slowest first
     ranks: tuple[int, ...]
     compressors: tuple[str, ...]  # dense first
-    settings: dict  # (network, ranks) -> gains.key_of()
+    settings: dict  # (network, ranks) -> metrics.job_of()
     strategies: dict  # display name -> strategy, in the order of the file
     cells: dict = field(repr=False)  # (compressor, network, ranks) -> Cell
 
@@ -123,7 +123,7 @@ def _field(cases, where):
         networks=tuple(sorted(networks, key=lambda n: n.gbps or 0.0)),
         ranks=tuple(sorted({ranks for _, _, ranks in groups})),
         compressors=tuple(sorted(compressors, key=lambda c: c != DENSE)),
-        settings={(Network(c.cluster, c.gbps), c.ranks): gains.key_of(c) for c in cases},
+        settings={(Network(c.cluster, c.gbps), c.ranks): metrics.job_of(c) for c in cases},
         strategies=strategies,
         cells=cells,
     )

@@ -15,7 +15,7 @@ from mergewise_report.units import NBSP, plural
 
 DENSE = "none"
 MEBIBYTE = 2**20
-# Older results give the first cap as a number instead of "auto".
+# With the default cap, "auto" means a first cap of 1 MiB.
 _DDP_DEFAULTS: dict[str, tuple[object, ...]] = {
     "cap_bytes": (25 * MEBIBYTE,), "first_cap_bytes": ("auto", MEBIBYTE), "unit": ("tensor",), "caps": ("none",),
     "find_unused_parameters": ("false", False),
@@ -75,12 +75,9 @@ class Scenario:
         stored = metrics.stored_verdict(one.cases[0], base.cases[0])
         if stored in _PRESENTED:
             return _PRESENTED[stored]
-        found = "different" if self.simulated else metrics.compare_plans(one.cases, base.cases)
-        if found == "unclear":
-            return "unclear"
         if not metrics.differs(one.time_ns, base.time_ns):
             return "within"
-        if found == "same":
+        if not self.simulated:
             return "overlap"
         return "faster" if one.time_ns < base.time_ns else "slower"
 
@@ -89,16 +86,11 @@ def is_default(case: Case) -> bool:
     return case.strategy == "ddp" and all(given in _DDP_DEFAULTS.get(key, ()) for key, given in case.options.items())
 
 
-def key_of(case: Case) -> Hashable:
-    work = case.workload
-    return work.name, work.batch, work.times, work.times_from, case.accelerator, case.cluster, case.gbps, case.ranks
-
-
 def scenarios(result: Result) -> list[Scenario]:
     """Returns the scenarios that have at least one timed case, in the order of the file."""
     grouped: dict[Hashable, list[list[Case]]] = {}
     for cases in metrics.settings(result):
-        grouped.setdefault(key_of(cases[0]), []).append(cases)
+        grouped.setdefault(metrics.job_of(cases[0]), []).append(cases)
     firsts = [groups[0][0] for groups in grouped.values()]
     found = [
         _scenario(groups, model, place, result.simulated)
@@ -119,8 +111,6 @@ def _scenario(groups: list[list[Case]], model: str, place: str, simulated: bool)
             times = sorted(metrics.time_of(case, simulated) for case in same_plan)
             time = times[(len(times) - 1) // 2]
             ran = any(case is ddp for case in same_plan)
-            if ran and ddp and metrics.stored_verdict(ddp, ddp) is None:  # Stored verdicts rest on the middle one.
-                time = metrics.time_of(ddp, simulated)
             candidates.append(Candidate(tuple(same_plan), tuple(names[id(case)] for case in same_plan), time))
             # `recommend` measures a plan once, and skips ddp if an earlier strategy made its plan.
             if ran or (ddp and ddp.status == "skipped" and metrics.same_plan(ddp, same_plan[0], simulated)):

@@ -76,13 +76,11 @@ def distrust_remedy(root: Node) -> str:
     return "" if trust.is_null() else str(trust.get("remedy").text())
 
 
-def verdicts(comparisons: Node, count: int) -> Sequence[dict[int, str] | None]:
+def verdicts(comparisons: Node, count: int) -> Sequence[dict[int, str]]:
     """Returns, for each of `count` cases, its verdict against other cases by their index.
 
-    A case has no entry for the cases with its own plan. It has None if the result is too old to have comparisons.
+    A case has no entry for the cases with its own plan.
     """
-    if comparisons.is_null():
-        return [None] * count
     found: list[dict[int, str]] = [{} for _ in range(count)]
     for node in comparisons.items():
         verdict = node["verdict"].text()

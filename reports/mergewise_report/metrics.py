@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sections, rankings and derived numbers: pure functions of a result; defined in docs/report.md.
+"""Sections, rankings and derived numbers: pure functions of a result; defined in docs/methodology.md.
 
 Medians and intervals come from the result file; they are recomputed only to check the file.
 """
 
+from collections.abc import Hashable
 from dataclasses import dataclass, field
 from statistics import median
 
 from mergewise_report.options import options_text as options_text
-from mergewise_report.results import Case
+from mergewise_report.result_types import Case
 from mergewise_report.step_parts import parts as parts, stands_for_several as stands_for_several
 from mergewise_report.units import duration, plural, ratio, size
 from mergewise_report.untimed import is_untimed
@@ -82,19 +83,15 @@ def differs(a, b):
     return a != b and not (min(a, b) > 0 and max(a, b) / min(a, b) - 1 < SAME)
 
 
-def stored_verdict(a: Case, b: Case) -> str | None:
-    """Returns the result's verdict on `a` against `b`, or None if the result is too old to have one."""
-    return None if a.verdicts is None else a.verdicts.get(b.index, "no_difference")
+def stored_verdict(a: Case, b: Case) -> str:
+    """Returns the result's verdict on `a` against `b`."""
+    return a.verdicts.get(b.index, "no_difference")
 
 
 def compare(a: Case, b: Case):
-    """`same`, `different` or `unclear`, as the result says. In an older one, overlapping intervals are `same`."""
-    if stored := stored_verdict(a, b):
-        return {"faster": "different", "slower": "different", "too_few_samples": "unclear"}.get(stored, "same")
-    if not (has_interval(a.summary) and has_interval(b.summary)):
-        return "unclear"
-    apart = a.summary.low_ns > b.summary.high_ns or b.summary.low_ns > a.summary.high_ns
-    return "different" if apart else "same"
+    """`same`, `different` or `unclear`, as the result says."""
+    verdict = stored_verdict(a, b)
+    return {"faster": "different", "slower": "different", "too_few_samples": "unclear"}.get(verdict, "same")
 
 
 def same_plan(a: Case, b: Case, simulated: bool = False) -> bool:
@@ -119,17 +116,6 @@ def by_plan(cases, simulated=False):
     return found
 
 
-def compare_plans(ones, others):
-    """As compare(), of plans that ran under several names. A plan's interval spans those of all its cases."""
-    if stored_verdict(ones[0], others[0]):
-        return compare(ones[0], others[0])
-    verdicts = [(compare(a, b), a.summary.median_ns < b.summary.median_ns) for a in ones for b in others]
-    known = {verdict for verdict in verdicts if verdict[0] != "unclear"}
-    if not known:
-        return "unclear"
-    return known.pop()[0] if len(known) == 1 else "same"
-
-
 def hidden_share(case):
     """hidden / busy: the share of communication time that ran beside compute."""
     if "one_rank" in case.flags:
@@ -137,14 +123,17 @@ def hidden_share(case):
     return ratio(case.breakdown.hidden_ns, case.breakdown.busy_ns) if case.breakdown else None
 
 
+def job_of(case: Case) -> Hashable:
+    """Returns what cases must share to be compared. Their compressors may differ."""
+    work = case.workload
+    return work.name, work.batch, work.times, work.times_from, case.accelerator, case.cluster, case.gbps, case.ranks
+
+
 def settings(result):
     """The result's cases by (workload, ranks, compressor), in the order of the file."""
     found = {}
     for case in result.cases:
-        work = case.workload
-        key = (work.name, work.batch, work.times, work.times_from, case.ranks, case.compressor)
-        key += (case.accelerator, case.cluster, case.gbps)
-        found.setdefault(key, []).append(case)
+        found.setdefault((job_of(case), case.compressor), []).append(case)
     return list(found.values())
 
 
@@ -197,14 +186,14 @@ def _ranked(timed, simulated):
     """
     names = {id(case): name for case, name in timed}
     plans = by_plan([case for case, _ in timed], simulated)
-    plans.sort(key=lambda twins: (not twins[0].fits, _time_of_plan(twins, simulated)))
+    plans.sort(key=lambda twins: (not twins[0].fits, time_of_plan(twins, simulated)))
     places, leader, above = [], None, 0
     for twins in plans:
         if leader is None or _verdict(leader, twins, simulated) != "same":
             leader, place = twins, above + 1
         places += [place] * len(twins)
         above += len(twins)
-    best = _time_of_plan(plans[0], simulated) if timed else None
+    best = time_of_plan(plans[0], simulated) if timed else None
     for index, (twins, case) in enumerate((twins, case) for twins in plans for case in twins):
         verdict = "same" if twins is plans[0] else _verdict(plans[0], twins, simulated)
         standing = {"same": "tied", "different": "slower", "unclear": "unclear"}[verdict]
@@ -214,22 +203,22 @@ def _ranked(timed, simulated):
             place=places[index],
             shared=places.count(places[index]) > 1,
             standing="fastest" if index == 0 else standing,
-            longer=ratio(_time_of_plan(twins, simulated) - best, best),
+            longer=ratio(time_of_plan(twins, simulated) - best, best),
             same_plan_as=None if case is twins[0] else names[id(twins[0])],
             simulated=simulated,
         )
 
 
-def _time_of_plan(twins: list[Case], simulated: bool) -> float:
+def time_of_plan(twins: list[Case], simulated: bool) -> float:
     """Stored verdicts rest on the middle one of a plan's medians, so a ranking by the lowest could reverse them."""
-    return time_of(twins[0 if simulated or twins[0].verdicts is None else (len(twins) - 1) // 2], simulated)
+    return time_of(twins[0 if simulated else (len(twins) - 1) // 2], simulated)
 
 
 def _verdict(ones, others, simulated):
     if simulated:
         apart = ones[0].fits != others[0].fits or differs(ones[0].predicted_ns, others[0].predicted_ns)
         return "different" if apart else "same"
-    return compare_plans(ones, others)
+    return compare(ones[0], others[0])
 
 
 def display_names(cases):

@@ -108,7 +108,7 @@ class RunView:
     overview: Figure | None = None
     phrases: list = field(default_factory=list)  # (strategy, phrase); without them the rankings have the phrases
     maps: list = field(default_factory=list)  # advice_view.AdviceMap
-    groups: dict = field(default_factory=dict)  # gains.key_of() -> SettingView
+    groups: dict = field(default_factory=dict)  # metrics.job_of() -> SettingView
     conclusion: list = field(default_factory=list)  # conclusion_view.CompressorTable
     winner: str = ""
     conditions: str = ""
@@ -203,10 +203,10 @@ def _headline(result: Result, advised: dict) -> str:
 
 def _groups(whole, advised, views, compressions, settings, ident):
     """A SettingView for each setting that has advice or sections, by its key."""
-    scenarios = {gains.key_of(one.cases[0]): one for one in settings}
+    scenarios = {metrics.job_of(one.cases[0]): one for one in settings}
     sections = {}
     for view in views:
-        sections.setdefault(gains.key_of(view.section.rows[0].case), []).append(view)
+        sections.setdefault(metrics.job_of(view.section.rows[0].case), []).append(view)
     groups, drawn = {}, set(map(id, _by_saving(advised)[:MOST_SETTINGS_WITH_TIMELINES]))
     for number, key in enumerate({**advised, **sections}, 1):
         named = scenarios.get(key) or (advised[key][0] if key in advised else sections[key][0].section)
@@ -222,7 +222,7 @@ def _groups(whole, advised, views, compressions, settings, ident):
                 drawing = canvas.Drawing(time_against_memory, one, f"{group.ident}-memory", canvas.WIDE)
                 group.memory = Figure(drawing, time_against_memory.legend(one), False)
     for view in compressions:
-        groups[gains.key_of(next(iter(view.field.cases.values()))[0])].compression.append(view)
+        groups[metrics.job_of(next(iter(view.field.cases.values()))[0])].compression.append(view)
     return groups
 
 

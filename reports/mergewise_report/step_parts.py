@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass
 
-from mergewise_report.results import Case
+from mergewise_report.result_types import Case
 from mergewise_report.spans import PACKING, time_of
 
 

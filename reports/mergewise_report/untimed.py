@@ -6,7 +6,7 @@ A report shows only whether such cases passed verification.
 
 from dataclasses import replace
 
-from mergewise_report.results import Case, Result
+from mergewise_report.result_types import Case, Result
 
 # Maps a result flag to the title and text of its warning.
 _REASONS = {

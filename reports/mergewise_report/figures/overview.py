@@ -12,7 +12,8 @@ from matplotlib.figure import Figure
 from mergewise_report import doubts
 from mergewise_report.figures import canvas, footer
 from mergewise_report.figures.names import fitted
-from mergewise_report.gains import DENSE, Candidate, Scenario, key_of
+from mergewise_report.gains import DENSE, Candidate, Scenario
+from mergewise_report.metrics import job_of
 from mergewise_report.units import DASH, MINUS, duration, longer_by, number
 
 MAX_ROWS, MAX_EXPORTED_ROWS = 48, 200
@@ -61,7 +62,7 @@ def overview(found: Sequence[Scenario], sections: Mapping[Hashable, str] | None 
     has_default = any(one.default for one in found)
     shown = _thinned([one for one in found if one.default or not has_default], max_rows)
     ids = sections or {}
-    blocks = [_block(one, one.default or one.candidates[0], ids.get(key_of(one.cases[0]), "")) for one in shown]
+    blocks = [_block(one, one.default or one.candidates[0], ids.get(job_of(one.cases[0]), "")) for one in shown]
     order = {case.name: None for one in shown for case in one.cases}
     names = {name: None for block in blocks for row in block.rows.values() for name in row}
     strategies = [name for name in order | names if name in names]

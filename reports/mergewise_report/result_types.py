@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Holds a result as immutable values, which are the same for files of every release."""
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from mergewise_report import causes, gpu, judgements, strategy_names, wire
+from mergewise_report.advice import Advice
+from mergewise_report.host_records import HostRecords
+from mergewise_report.predicted_parts import PredictedParts
+from mergewise_report.spans import Span
+
+
+@dataclass(frozen=True)
+class Workload:
+    name: str
+    batch: int | None
+    times: str
+    times_from: str
+    tensors: int | None
+    bytes: int | None
+    forward_ns: float | None
+    backward_ns: float | None
+    grad_dtype: str = "fp32"
+
+
+@dataclass(frozen=True)
+class Summary:
+    count: int | None
+    median_ns: float | None
+    low_ns: float | None
+    high_ns: float | None
+    confidence: float | None
+    mean_ns: float | None
+    min_ns: float | None
+    p95_ns: float | None
+    p99_ns: float | None
+
+
+@dataclass(frozen=True)
+class Breakdown:
+    iteration_ns: float | None
+    labels_ns: dict[str, float | None]
+    busy_ns: float | None
+    exposed_ns: float | None
+    hidden_ns: float | None
+    observer_ns: float | None
+    clock_error_ns: float | None = None
+
+
+@dataclass(frozen=True)
+class Link:
+    a_us: float | None
+    gbps: float | None
+    collectives: int | None
+    overran: int | None
+    ranks: int | None = None  # that it joins
+    overrun_ns: float | None = None
+
+
+@dataclass(frozen=True)
+class Plan:
+    groups: tuple[int, ...]
+    group_bytes: tuple[int | None, ...]
+    hash: str
+    collectives: tuple[str, ...] = ()  # in the order in which they are first sent
+    schedule: str = ""  # its `sends` and `chunking`; "" if each bucket is sent whole when it is ready
+
+    @property
+    def is_plain(self) -> bool:
+        return not self.schedule and "reduce_scatter" not in self.collectives
+
+
+@dataclass(frozen=True)
+class Probe:
+    """A plan that a searching strategy tried, and its time, measured or predicted."""
+
+    ends: tuple[int, ...]
+    iteration_ns: float | None
+
+
+@dataclass(frozen=True)
+class Case:
+    workload: Workload
+    strategy: str
+    options: dict[str, Any]
+    compressor: str
+    ranks: int | None
+    status: str
+    reason: str
+    verified: bool
+    plan: Plan | None
+    profile: str
+    samples_ns: tuple[float, ...]
+    warmup_ns: tuple[float, ...]
+    summary: Summary | None
+    stopped: str
+    predicted_ns: float | None
+    optimal_ns: float | None
+    gap: float | None
+    prediction_error: float | None
+    compute_alone_ns: float | None
+    communication_cost_ns: float | None
+    tax_ns: float | None
+    breakdown: Breakdown | None
+    link: Link | None
+    spans: tuple[Span, ...]
+    predicted_spans: tuple[Span, ...]
+    flags: tuple[str, ...]
+    cluster: str = ""
+    accelerator: str = ""
+    gbps: float | None = None
+    one_node: bool = False  # Such a case does not use the network, whose rate it keeps in `gbps`.
+    probes: tuple[Probe, ...] = ()
+    compression: wire.Compression | None = None
+    account: gpu.Account | None = None
+    launches: gpu.Launches | None = None
+    gemm_convolutions: int | None = None
+    within_optimal: bool = True  # else it may end in the next forward pass, and beat `optimal`
+    sweep: str = ""  # its setting in a sweep of NCCL's
+    not_used: str = ""
+    topology: str = ""  # It is "flat" or "hierarchical" for int8 and int4.
+    host_records: HostRecords = HostRecords()
+    diagnosis: causes.Diagnosis | None = None
+    variant: str = ""  # the options that tell it from the result's other cases of its strategy
+    distrust: tuple[str, ...] = ()  # The times are not trusted for these causes.
+    other_plan: judgements.OtherPlan | None = None
+    memory: judgements.Shortfall | None = None
+    predicted_parts: PredictedParts | None = None
+    latency_us: float | None = None
+    sent_bytes: float | None = None
+    index: int = field(default=0, compare=False)  # It is the case's place in the file.
+    # These are the result's verdicts against other cases, by their index.
+    verdicts: dict[int, str] = field(default_factory=dict, compare=False, repr=False)
+
+    @property
+    def label(self) -> str:
+        return f"{self.strategy} ({self.variant})" if self.variant else self.strategy
+
+    @property
+    def name(self) -> str:
+        return strategy_names.of(self.strategy) + (f" ({self.variant})" if self.variant else "")
+
+    @property
+    def full_name(self) -> str:
+        return self.name if self.compressor == "none" else f"{self.name} with {self.compressor}"
+
+    @property
+    def fits(self) -> bool:
+        return "exceeds_memory" not in self.flags
+
+    @property
+    def is_ranked(self) -> bool:
+        """It is false if the time leaves out communication that the case's memory depends on."""
+        return "gather_not_counted" not in self.flags
+
+
+@dataclass(frozen=True)
+class Point:
+    bytes: int
+    ns: float | None
+    low_ns: float | None
+    high_ns: float | None
+    repetitions: int | None
+
+
+@dataclass(frozen=True)
+class Fit:
+    a_ns: float | None
+    b_ns_per_byte: float | None
+    r_squared: float | None
+    largest_error: float | None
+    negative_intercept: bool
+    gigabits_per_s: float | None
+
+
+@dataclass(frozen=True)
+class Calibration:
+    profile: str
+    collective: str
+    variant: str
+    points: tuple[Point, ...]
+    fit: Fit | None
+    used_line: bool
+    used: str  # "line", "segments", "points", "nothing"
+
+
+@dataclass(frozen=True)
+class Result:
+    file: str
+    name: str
+    started: str
+    seed: int | None
+    simulated: bool
+    complete: bool
+    environment: dict[str, Any]
+    config: dict[str, Any]
+    profiles: dict[str, Any]
+    calibrations: tuple[Calibration, ...]
+    order: tuple[str, ...]
+    cases: tuple[Case, ...]
+    advice: Advice | None = None
+    distrust_text: str = ""
+    low_power: str = ""
+    pairs: tuple[tuple[int, str], ...] = ()  # Each comparison of two plans has its first case and its verdict.
+    distrust_remedy: str = ""
+    conclusions: tuple[judgements.Conclusion, ...] = ()
+    repeats: str = ""
