@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The configs, results, profiles and model files of the commits d3b4bf1 and 900433b work as they did then."""
+"""The configs, results, profiles and model files of earlier releases work as they did then."""
 
 import json
 import shutil
@@ -15,6 +15,7 @@ from processes import ROOT, result_of
 GOLDEN = ROOT / "tests/golden/d3b4bf1"
 OLD = result_of(GOLDEN)
 LATER = ROOT / "tests/golden/900433b"
+LATEST = ROOT / "tests/golden/b025aeb5"
 
 
 def scaled(fields: dict[str, Any], factor: float) -> dict[str, Any]:
@@ -54,26 +55,32 @@ def test_its_profile_gives_the_same_plan_and_prediction(program: Any, tmp_path: 
     assert plan["iteration_ns"] == pytest.approx(case["predicted_ns"], rel=1e-12)
 
 
-def test_its_result_becomes_a_report_with_every_case(tmp_path: Path) -> None:
+@pytest.mark.parametrize("release", [GOLDEN, LATEST], ids=lambda release: release.name)
+def test_its_result_becomes_a_report_with_every_case(tmp_path: Path, release: Path) -> None:
     page = tmp_path / "report.html"
-    done = subprocess.run([sys.executable, "-m", "mergewise_report", "html", GOLDEN / "result.json", "-o", page],
+    done = subprocess.run([sys.executable, "-m", "mergewise_report", "html", release / "result.json", "-o", page],
                           cwd=ROOT / "reports", capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stderr
     text = page.read_text().replace(",", "")
-    for case in OLD["cases"]:
+    for case in result_of(release)["cases"]:
         assert case["strategy"] in text
-        assert f"{case['summary']['median_ns'] / 1e6:.4g}" in text
+        if case["status"] != "skipped":
+            median = case["summary"]["median_ns"]
+            assert f"{median / (1e6 if median >= 1e6 else 1e3):.4g}" in text
 
 
-def test_a_model_file_of_900433b_is_described_as_then(program: Any) -> None:
-    then = json.loads((LATER / "described.json").read_text())
-    assert then.items() <= program.json("describe", LATER / "exported.yaml", "--json").items()
+@pytest.mark.parametrize("file", [LATER / "exported.yaml", LATEST / "shapes.json"], ids=lambda file: file.name)
+def test_a_model_file_is_described_as_then(program: Any, file: Path) -> None:
+    then = json.loads(file.with_name("described.json").read_text())
+    assert then.items() <= program.json("describe", file, "--json").items()
 
 
-def test_a_simulation_of_900433b_keeps_its_advice_its_plans_and_its_times(program: Any, tmp_path: Path) -> None:
-    then = json.loads((LATER / "simulated.json").read_text())
-    assert program.json("diagnose", LATER / "simulated.json", "--advice", "--json") == then["advice"]
-    assert then["advice"]["settings"][0]["headline"] in page_of(Path(shutil.copy(LATER / "simulated.json", tmp_path)))
+@pytest.mark.parametrize("release", [LATER, LATEST], ids=lambda release: release.name)
+def test_a_simulation_keeps_its_advice_its_plans_and_its_times(program: Any, tmp_path: Path, release: Path) -> None:
+    file = release / "simulated.json"
+    then = json.loads(file.read_text())
+    assert program.json("diagnose", file, "--advice", "--json") == then["advice"]
+    assert then["advice"]["settings"][0]["headline"] in page_of(Path(shutil.copy(file, tmp_path)))
     for case in then["cases"]:
         (tmp_path / "profile.json").write_text(json.dumps(then["profiles"][case["profile"]]))
         plan = program.json("plan", "--profile", tmp_path / "profile.json", "--strategy", case["strategy"], "--json")

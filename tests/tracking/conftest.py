@@ -11,8 +11,8 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / directory) for directory in ("reports", "tests/tracking", "tests/support")]
 
-from needs import BUILD  # noqa: E402
 from mergewise_track.cli import main  # noqa: E402
+from needs import BUILD  # noqa: E402
 
 
 @dataclass
