@@ -40,7 +40,7 @@ ALLOWED = {
     CONTROL: ["bench/core", NET],
     COLLECTIVE: ["bench/core", NET, CONTROL, DEVICE, "kernels/primitives/half.hpp"],
     "kernels": ["bench/core", DEVICE, "workloads"],
-    "kernels/capi": ["bench/core", "kernels", *(f"{DEVICE}/cuda/{name}" for name in ("launch.cuh", "requirements.hpp"))],
+    "kernels/capi": ["bench/core", "kernels", f"{DEVICE}/cuda/requirements.hpp"],
     REPLAY: ["bench/core", "bench/stats", "bench/cost", "bench/plan", DEVICE, NVTX, CONTROL, COLLECTIVE, "kernels"],
     TIMING: ["bench/core", "bench/stats", "bench/plan", *REPLAYING],
     RESULT: ["bench/core", "bench/config", "bench/stats", "bench/cost", "bench/plan"],

@@ -1,4 +1,6 @@
 # Thin on purpose: every job is scripts of ci/, so that anyone reproduces it with the same command.
+# A clone lacks other people's traces, nccl-tests logs, histories and published runs, so these jobs skip the tests that
+# read them. CONTRIBUTING.md#tests-that-need-reference-data lists those tests.
 name: ci
 on:
   push:

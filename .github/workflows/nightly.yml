@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+# A clone lacks other people's traces, nccl-tests logs, histories and published runs, so these jobs skip the tests that
+# read them. CONTRIBUTING.md#tests-that-need-reference-data lists those tests.
 name: nightly
 on:
   schedule:
