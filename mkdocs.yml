@@ -48,6 +48,7 @@ nav:
   - Guides:
       - tutorial.md
       - install.md
+      - troubleshooting.md
       - advice.md
       - clusters.md
       - report.md
@@ -65,6 +66,7 @@ nav:
       - compressors.md
       - performance-model.md
   - Measurements:
+      - methodology.md
       - results.md
   - Reference:
       - reference/commands.md

@@ -62,7 +62,6 @@ def write(out: Path, root: Path) -> None:
 def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
     """Each part of docs/results.md is made from the record of one step, so none mixes machines."""
     return {
-        "measured": ("demo", lambda record: _measured(record["result"])),
         "four models": ("four_models", four_models.with_errors),
         "compressors": ("compressors", lambda record: _compressors(record["compressors"])),
         "blocks": ("compressors", lambda record: _blocks(record["blocks"])),
@@ -125,19 +124,6 @@ def _dense_cases(result: Json) -> list[Json]:
 
 def _medians(result: Json) -> dict[str, float]:
     return {case["strategy"]: case["summary"]["median_ns"] for case in _dense_cases(result)}
-
-
-def _measured(result: Json) -> str:
-    medians = _medians(result)
-    rows = [[f"`{case['strategy']}`", str(len(case["plan"]["groups"])), _ms(medians[case["strategy"]]),
-             _relative(medians[case["strategy"]], medians["ddp"]), str(case["summary"]["count"]),
-             units.percent(case["prediction_error"], signed=True),
-             f"{case['link']['overran']} of {case['link']['collectives']}"]
-            for case in sorted(_dense_cases(result), key=lambda case: medians[case["strategy"]])]
-    head = ["strategy", "buckets", "median iteration", "relative to `ddp`", "samples", "prediction error",
-            "slower than the link"]
-    batch = result["cases"][0]["workload"]["batch"]
-    return wrapped(f"The run measured {_setup(result)}. The batch size is {batch}.") + "\n\n" + table(head, rows)
 
 
 def _predictions(simulated: Json) -> dict[tuple[str, int], dict[str, float]]:

@@ -30,12 +30,20 @@ def number(cell):
     return float(cell.split()[0].replace(",", "").replace("\N{MINUS SIGN}", "-"))
 
 
+def demo_steps():
+    """Returns each strategy's step in ms, from the tutorial's table."""
+    shown = re.findall(r"(?m)^(\w+) +none +\d+ +([\d.]+) \[", (ROOT / "docs/tutorial.md").read_text("utf-8"))
+    assert dict(shown).keys() == {"optimal", "mg_wfbp", "ddp", "single", "wfbp"}
+    return {strategy: float(step) for strategy, step in shown}
+
+
 def test_the_readme_has_the_measured_figures():
-    rows = {row["strategy"]: row for row in table("strategy")}
-    assert f"takes {rows['ddp']['median iteration']} with DDP's default" in README
-    assert set(rows) == {"optimal", "mg_wfbp", "ddp", "single", "wfbp"}
-    assert f" {rows['optimal']['relative to ddp']} with the optimal buckets" in README
-    assert re.search(r"The run measured (.*? latency)", " ".join(FIGURES.split()))[1] in README
+    steps = demo_steps()
+    assert f"takes {steps['ddp']} ms with DDP's default" in README
+    names = {"optimal": "the optimal buckets", "mg_wfbp": "MG-WFBP", "single": "one bucket", "wfbp": "WFBP"}
+    for strategy, name in names.items():
+        shown = number(re.search(rf"(\S+) % with {name}", README)[1])
+        assert shown == pytest.approx(100 * (steps[strategy] / steps["ddp"] - 1), abs=0.55)
     assert README.count("Machine: ") == 1
 
 
@@ -45,7 +53,7 @@ def test_the_readme_has_the_four_models_and_the_accuracy():
         assert 0.7 <= float(row.pop("passes")) <= 1.5
         assert " ".join(re.sub(r"\(\S+ to \S+\)", "", " | ".join(row.values())).split()) in README.replace("`", "")
     alone, sharded, _, gain, _ = (row["median error"] for row in table("what simulate predicts"))
-    assert f"by {alone} on one GPU, and by {sharded} under FSDP" in README and f"saves by {gain}" in README
+    assert f"by {alone} on one GPU, and by {sharded} under FSDP" in README and f"an error of {gain}" in README
 
 
 def test_the_readme_has_the_figures_of_compression():
@@ -85,22 +93,14 @@ def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(prog
 def test_the_timeline_and_the_sample_report_show_the_same_run():
     timeline, report = (" ".join((ROOT / "docs" / name).read_text("utf-8").split())
                         for name in ("images/timeline.svg", "sample-report.html"))
-    for row in table("strategy"):
-        assert f": {number(row['median iteration']):.0f} ms" in timeline and row["median iteration"] in report
+    for step in demo_steps().values():
+        assert f": {step:.0f} ms" in timeline and f"{step} ms" in report
 
 
 def test_the_picture_is_todays(program, tmp_path):
     result = program.json(*picture.COMMAND.split(), "--out", tmp_path, "--format", "json")
     with Image.open(ROOT / "docs/report.png") as shown:
         assert shown.info["advised"] == picture.advised_step(result), "run ci/figures.sh picture"
-
-
-def test_the_tutorial_shows_the_same_run():
-    uncompressed = (ROOT / "docs/tutorial.md").read_text().partition("(times in ms)")[2].partition("\n\n")[0]
-    shown = dict(re.findall(r"^(\w+) +none +\d+ +([\d.]+) \[", uncompressed, re.MULTILINE))
-    for row in table("strategy"):
-        digits = 0.11 if "." in row["median iteration"] else 0.51
-        assert float(shown[row["strategy"]]) == pytest.approx(number(row["median iteration"]), abs=digits)
 
 
 def test_the_simulated_figures_are_todays(program, tmp_path):
