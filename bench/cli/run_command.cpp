@@ -302,6 +302,10 @@ void print_workload_notes(const RunConfig& config, const std::vector<LoadedWorkl
   for (const LoadedWorkload& workload : workloads) print_notes(notes_on(config, workload));
 }
 
+void print_dry_run(const std::string& text, const std::string& format) {
+  fmt::print(standard_output(), "{}", format == "json" ? text : fit_to_terminal(text));
+}
+
 ExitCode run(const RunArguments& arguments) {
   const RankIdentity identity = identity_of(arguments.rank);
   const auto local = local_launch();
@@ -335,9 +339,7 @@ ExitCode run(const RunArguments& arguments) {
   }
   if (arguments.dry_run) {
     const std::string text = dry_run(config, workloads, arguments.launches, arguments.format);
-    if (should_log)
-      fmt::print(standard_output(), "{}",
-                 arguments.format == "json" ? text : fit_to_terminal(text));
+    if (should_log) print_dry_run(text, arguments.format);
     return ExitCode::kOk;
   }
   note_unused_gpus(config.device, identity);
