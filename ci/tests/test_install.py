@@ -137,7 +137,8 @@ def test_an_unusable_nvcc_leaves_the_cpu_parts_unless_cuda_was_asked_for(
     assert "Building without the module for GPUs" in done.stderr and reason in done.stderr
     commands = json.loads((build / "compile_commands.json").read_text())
     assert not any(entry["file"].endswith(".cu") for entry in commands)
-    assert any(entry["file"].endswith("gpu_module.cpp") and reason in entry["command"] for entry in commands)
+    units = [Path(entry["file"]) for entry in commands if reason in entry["command"]]
+    assert any("gpu_module.cpp" in unit.read_text() for unit in units)
     assert reason in failure_of_configuring(build, "-DMERGEWISE_CUDA=ON")
 
 

@@ -172,7 +172,8 @@ printf '[%s]' "${{@: -2}}"; echo ' passed in 1s'""")
 
 def test_changed_runs_the_second_tier_of_the_selected_files_and_nothing_else(stubbed):
     stubbed.write(".venv/bin/python", f'{RUNNER}exec "{sys.executable}" "$@"\n')
-    stubbed.write("pytest.ini", (SOURCE / "pytest.ini").read_text())
+    for name in ("pytest.ini", "conftest.py"):
+        stubbed.write(name, (SOURCE / name).read_text())
     failing = "import pytest\n@pytest.mark.extended\ndef test_second(): assert 1 == 2\n"
     for directory in ("tests/cli", "tests/tracking", "tests/torch", "python/tests", "reports/tests", "ci/tests"):
         stubbed.write(f"{directory}/test_same.py", failing)

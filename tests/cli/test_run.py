@@ -57,6 +57,7 @@ def test_every_replayable_strategy_runs_with_the_costs_of_its_collectives(progra
         assert bool(case["probes"]) == searched
         assert all(probe["iteration_ns"] > 0 for probe in case["probes"])
     dear = next(case for case in result["cases"] if case["strategy"] == "dear")
+    assert not dear["within_optimal"]
     assert {send["collective"] for send in dear["plan"]["sends"]} == {"reduce_scatter", "all_gather"}
     calibrated = {calibration["collective"] for calibration in result["calibrations"]}
     assert calibrated == {"all_reduce", "reduce_scatter", "all_gather"}

@@ -302,6 +302,7 @@ TEST(SimulationTables, SkippedCasesShareTheirAdvice) {
   cases.resize(5);
   for (std::size_t i = 1; i < cases.size(); ++i) {
     cases[i].predicted_ns.reset();
+    cases[i].status = CaseStatus::kSkipped;
     cases[i].reason = cases[i].strategy +
                       (i < 4 ? " cannot: choose another strategy of the list" : " has no advice");
   }

@@ -72,7 +72,7 @@ TEST(Records, SayWhenTheComputeIsFarBelowEagerPyTorch) {
 
 TEST(Records, ARecordSaysWhetherItsStrategyMayBeatTheOptimum) {
   CaseSet set = two_strategies();
-  set.strategies[1].strategy = "dear";
+  set.strategies[1].within_optimal = false;
   const auto records = make_records(set, measured(set, 4e6), 5, 1);
   EXPECT_TRUE(records[0].within_optimal);
   EXPECT_FALSE(records[1].within_optimal);
