@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from mergewise_report import metrics
 from mergewise_report.results import Case, Result
+from mergewise_report.sent_bytes import all_reduce_bytes
 from mergewise_report.units import DASH, number, plural, ratio, size
 
 MAX_DRAWN = 64  # More buckets would be narrower than the gaps between them.
@@ -65,5 +66,5 @@ def bus_gbps(case: Case) -> float | None:
     if case.compression:
         sent = case.compression.sent_bytes or case.compression.planned_sent_bytes
     else:
-        sent = 2 * (ranks - 1) / ranks * (case.workload.bytes or 0)
+        sent = all_reduce_bytes(case.workload.bytes or 0, ranks)
     return ratio(8 * sent, case.breakdown.busy_ns) if sent else None

@@ -52,8 +52,9 @@ class StandaloneFigure:
 def standalone_figures(run: RunView, only_overviews: bool = False) -> list[StandaloneFigure]:
     """Returns all figures of a run. Their captions repeat the page's warnings, such as that times are simulated."""
     cautions = " ".join([*(banner.title.rstrip(":.") + "." for banner in run.banners), run.conditions])
+    overviews = set(map(id, _overviews(run))) if only_overviews else None
     return [replace(standalone, remark=f"{standalone.remark} {cautions}") for standalone in _of_run(run)
-            if not only_overviews or any(standalone.drawing is one for one in _overviews(run))]
+            if overviews is None or id(standalone.drawing) in overviews]
 
 
 def _overviews(run: RunView) -> list[canvas.Drawing]:
