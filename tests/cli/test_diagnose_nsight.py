@@ -108,6 +108,10 @@ def test_a_step_of_another_name_is_inferred_or_named(diagnose: Diagnose, tmp_pat
     assert totals["ranks"][2]["whole_file"]["busy_ns"] == pytest.approx(8 * (4 * 30e3 + 50 * 300e3), rel=1e-3)
     assert [diagnose(files, "--step", name)["steps"] for name in ("runde", "Runde 3", "Ru*")] == [8, 8, 8]
     assert "no NVTX range 'other'" in diagnose.refusal(files, "--step", "other")
+    unclear = export_of(training(), tmp_path / "one_thread.sqlite", step="Runde {}")
+    sql(unclear, "UPDATE CUPTI_ACTIVITY_KIND_RUNTIME SET globalTid = (globalTid >> 24 << 24) + 1")
+    totals = diagnose([unclear])
+    assert totals["steps"] == 0 and "--step, such as 'Runde 0'" in " ".join(totals["notes"])
     assert "for profiles of Nsight" in diagnose.refusal(training(), "--step", "other")
 
 

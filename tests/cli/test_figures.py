@@ -44,6 +44,9 @@ def test_the_readme_has_the_measured_figures():
     for strategy, name in names.items():
         shown = number(re.search(rf"(\S+) % with {name}", README)[1])
         assert shown == pytest.approx(100 * (steps[strategy] / steps["ddp"] - 1), abs=0.55)
+    rate, latency, model, ranks = re.search(r"emulated \((\S+) Gbit/s, (\S+) ms .*\s+(\w+), batch \d+, (\d+) ranks",
+                                            (ROOT / "docs/tutorial.md").read_text("utf-8")).groups()
+    assert f"`{model}` on {ranks} ranks, over an emulated link of {rate} Gbit/s with {float(latency):g} ms" in README
     assert README.count("Machine: ") == 1
 
 
