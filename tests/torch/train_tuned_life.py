@@ -14,7 +14,7 @@ import torch
 import torch.distributed as dist
 from mergewise_torch import BucketError, CompressionError, compression, find_buckets, internals, tune
 from mergewise_torch.attachment.setup import Compress
-from mergewise_torch.compressing import Codec, feedback
+from mergewise_torch.compressing import Codec, feedback, shutdown
 from mergewise_torch.kernels import library, streams
 from mergewise_torch.policies.search import checked_compress
 from mergewise_torch.ranks import agreement
@@ -191,6 +191,7 @@ def is_freed(_):
     job.model.tuning = job.tuning
     references = [weakref.ref(thing) for thing in (job.ddp, job.model, job.model.weights[0], job.tuning)]
     del job
+    shutdown._wait_for_callbacks()  # Gloo's thread releases the last callback only after backward() has returned.
     gc.collect()
     gc.collect()  # The owner lets go in the first collection.
     return {"alive": [reference() is not None for reference in references]}
