@@ -43,8 +43,7 @@ void simulated_case(benchmark::State& state, const std::string& id, const Profil
 
 /// `costs` is what synthetic_profile() takes besides the number of tensors.
 template <typename Run, typename Costs>
-benchmark::internal::Benchmark* add(const std::string& name, const Run& run, const std::string& id,
-                                    const Costs& costs) {
+auto* add(const std::string& name, const Run& run, const std::string& id, const Costs& costs) {
   return benchmark::RegisterBenchmark(name.c_str(), [=](benchmark::State& state) {
     run(state, id, synthetic_profile(static_cast<std::size_t>(state.range(0)), costs));
   });
