@@ -27,6 +27,7 @@
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/unit_notes.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/result/output_checks.hpp"
 #include "bench/result/result.hpp"
 #include "bench/strategies/ddp.hpp"
@@ -116,7 +117,10 @@ void print(const PlanArguments& arguments, const Options& given, const PlannedCa
   } else if (arguments.format == "json") {
     fmt::print("{}\n", document.dump(2));
   } else {
-    std::string text = bucket_table(planned, model) + "\n" + plan_summary(planned, profile);
+    std::string text = bucket_table(planned, model) + "\n" +
+                       (updates_by_bucket(planned.plan) ? kNotForDdpText : "") +
+                       (planned.plan.sharded ? "" : bound_line(planned.bound_ns)) +
+                       plan_summary(planned, profile);
     if (planned.plan.sharded)
       text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));
     const auto is_frozen = [](const ModelSegment& one) {
@@ -241,10 +245,12 @@ void print_own_plan(const PlanArguments& arguments, const Profile& profile) {
       for_ddp ? in_order(profile, DdpReducer(profile, arguments.find_unused).planning_order())
               : profile);
   if (own.failed) throw BackendError(own.reason);
+  if (own.plan.groups.empty()) throw UnsupportedError(own.reason);
   const bool exports = !arguments.export_for.empty();
   if (for_ddp) {
-    DdpPlan plan = plan_for_ddp(profile, kGivenPlan, given_plan_options("", own.plan.ends()),
-                                arguments.find_unused);
+    DdpPlan plan =
+        plan_for_ddp(profile, kGivenPlan, given_plan_options("", given_buckets(own.plan)),
+                     arguments.find_unused);
     plan.planned.plan.strategy = own.strategy;
     plan.planned.options = {};
     print_notes(plan.notes);

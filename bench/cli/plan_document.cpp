@@ -32,6 +32,8 @@ nlohmann::json plan_document(const PlannedCase& planned, const Profile& profile)
   if (planned.timeline.slowdown_ns > 0) json["slowdown_ns"] = planned.timeline.slowdown_ns;
   json["exposed_ns"] = planned.timeline.exposed_ns;
   json["optimal_iteration_ns"] = or_null(planned.optimal_ns);
+  if (planned.bound_ns) json["bound_ns"] = *planned.bound_ns;
+  if (updates_by_bucket(planned.plan)) json["updates_by_bucket"] = true;
   json["gap"] = or_null(planned.gap());
   return json;
 }

@@ -26,6 +26,7 @@
 #include "bench/result/output_checks.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/backend.hpp"
+#include "bench/strategies/priority.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <CLI/CLI.hpp>
@@ -64,7 +65,9 @@ RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds 
   config.name = "recommend";
   config.source = "mergewise recommend";
   for (const std::string& id : strategy_ids()) {
-    if (make_strategy(id)->replayable()) config.strategies.push_back({id, {}});
+    // DDP cannot follow `priority`, which would take a place on the shortlist.
+    if (make_strategy(id)->replayable() && id != kPriorityStrategy)
+      config.strategies.push_back({id, {}});
   }
   config.ranks = {ranks};
 
@@ -101,7 +104,8 @@ void write_advice(const Result& result, const Recommendation& found,
   }
   if (found.advised) {
     const CaseRecord& best = *found.advised;
-    const PlannedCase planned{best.plan, best.options, best.predicted, best.optimal_ns};
+    const PlannedCase planned{best.plan, best.options, best.predicted, best.optimal_ns,
+                              best.bound_ns};
     const nlohmann::json document = plan_document(planned, result.profiles.at(best.profile));
     write_file(files.plan, document.dump(2) + "\n");
   }

@@ -124,8 +124,8 @@ RunSource from_flags(const RunArguments& arguments) {
       arguments.model, arguments.device.empty() ? "cpu" : arguments.device, arguments.link);
   config.name = short_name_of(arguments.model.model + arguments.model.file);
   config.source = "mergewise run";
-  config.strategies =
-      strategies_named({"wfbp", "single", "ddp", "mg_wfbp", "optimal", "robust"}, vocabulary());
+  config.strategies = strategies_named(
+      {"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal", "robust", "priority"}, vocabulary());
   config.iterations.max = 40;
   config.budget_ns = parse_duration("15m");
   if (config.device == "cuda" && config.compute.mode == "gemm")
@@ -149,6 +149,9 @@ RunSource source_of(const RunArguments& arguments) {
     config.strategies_by_compressor.clear();
     source.named.all_strategies = names_all(arguments.strategies);
   }
+  drop_replaced_strategies(config.strategies, arguments.own.parsed());
+  for (auto& [compressor, strategies] : config.strategies_by_compressor)
+    drop_replaced_strategies(strategies, arguments.own.parsed());
   if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
   if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
   if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;

@@ -67,6 +67,7 @@ SimulateConfig chosen_config(const SimulateArguments& arguments) {
 
 ExitCode run_simulation(const SimulateArguments& arguments) {
   SimulateConfig config = chosen_config(arguments);
+  drop_replaced_strategies(config.strategies, arguments.own.parsed());
   if (!arguments.compressors.empty()) {
     config.compressors = parse_compressors(arguments.compressors);
     config.own_compressors = false;

@@ -29,16 +29,8 @@ std::size_t end_of_names(const Node& names, std::size_t begin,
   return begin;
 }
 
-}  // namespace
-
 std::vector<std::size_t> bucket_ends_in(const Node& root,
                                         const std::vector<ProfileTensor>& tensors) {
-  reject_other_kind(root, "plan");
-  if (root.find("sends") || root.find("chunking")) {
-    root.fail(
-        "this plan does more than send buckets when they are ready: name its strategy instead of "
-        "the file");
-  }
   if (const auto names = root.find("tensors")) end_of_names(*names, 0, tensors);
   const Node buckets = root.at("groups");
   std::vector<std::size_t> ends;
@@ -60,6 +52,78 @@ std::vector<std::size_t> bucket_ends_in(const Node& root,
                            tensors.size()));
 }
 
+bool is_ordered_all_reduce(const Node& send) {
+  const auto says = [&](const char* key, const char* word) {
+    const auto value = send.find(key);
+    return value && value->is_scalar() && as_id(value->text()) == word;
+  };
+  return send.is_map() && says("collective", "all_reduce") && says("release", "before_forward");
+}
+
+std::size_t bucket_of_send(const Node& send, const std::vector<std::size_t>& ends) {
+  const auto begin = static_cast<std::size_t>(send.at("begin").as_integer(0));
+  const auto end = static_cast<std::size_t>(send.at("end").as_integer(0));
+  const auto found = std::ranges::lower_bound(ends, end);
+  if (found == ends.end() || *found != end || begin != (found == ends.begin() ? 0 : found[-1]))
+    send.fail(fmt::format("tensors [{}, {}) are sent, expected a bucket of `groups`", begin, end));
+  return static_cast<std::size_t>(found - ends.begin());
+}
+
+// `list` is the plan's `order`, or its `sends`.
+std::vector<std::size_t> order_in(const Node& list, const std::vector<std::size_t>& ends) {
+  const std::string expected =
+      fmt::format("expected each of the buckets 0 to {} once", ends.size() - 1);
+  std::vector<std::size_t> order;
+  std::vector<bool> sent(ends.size());
+  for (const Node& entry : list.as_list()) {
+    const std::size_t bucket = entry.is_map() ? bucket_of_send(entry, ends)
+                                              : static_cast<std::size_t>(entry.as_integer(0));
+    if (bucket >= ends.size())
+      entry.fail(fmt::format("there is no bucket {}, {}", bucket, expected));
+    if (sent[bucket]) entry.fail(fmt::format("bucket {} is sent twice, {}", bucket, expected));
+    sent[bucket] = true;
+    order.push_back(bucket);
+  }
+  if (const auto missing = std::find(sent.begin(), sent.end(), false); missing != sent.end())
+    list.fail(fmt::format("bucket {} is never sent, {}", missing - sent.begin(), expected));
+  return order;
+}
+
+// A plan may carry other keys, but a misspelled order must not be measured as no order.
+void reject_misspelled_order(const Node& root) {
+  for (const auto& [key, value] : root.as_map()) {
+    const std::string id = as_id(key.text());
+    if ((id == "order" || id == "sends") && id != key.text())
+      key.fail(fmt::format("'{}' is no key of a plan, expected '{}'", excerpt(key.text()), id));
+  }
+}
+
+}  // namespace
+
+MergePlan GivenBuckets::plan(const std::string& strategy, Collective collective) const {
+  return order.empty() ? plan_from_ends(strategy, ends, collective)
+                       : plan_in_order(strategy, ends, order);
+}
+
+GivenBuckets buckets_in(const Node& root, const std::vector<ProfileTensor>& tensors) {
+  reject_other_kind(root, "plan");
+  const auto sends = root.find("sends");
+  if (root.find("chunking") ||
+      (sends && (sends->as_list().empty() ||
+                 !std::ranges::all_of(sends->as_list(), is_ordered_all_reduce)))) {
+    root.fail(
+        "this plan does more than send buckets when they are ready or in a fixed order: name its "
+        "strategy instead of the file");
+  }
+  reject_misspelled_order(root);
+  GivenBuckets buckets{bucket_ends_in(root, tensors)};
+  const auto order = root.find("order");
+  if (order || sends) buckets.order = order_in(order ? *order : *sends, buckets.ends);
+  if (order && sends && buckets.order != order_in(*sends, buckets.ends))
+    order->fail("`order` and `sends` give different orders: leave one of them out");
+  return buckets;
+}
+
 Options options_of_plan_file(const ChoiceConfig& choice, const std::vector<ChoiceConfig>& all,
                              const std::vector<ProfileTensor>& tensors) {
   const std::filesystem::path file = plan_file_of(choice);
@@ -70,11 +134,13 @@ Options options_of_plan_file(const ChoiceConfig& choice, const std::vector<Choic
   });
   return given_plan_options(
       (namesakes > 1 ? std::filesystem::proximate(file) : file.filename()).string(),
-      bucket_ends_in(parse_file(file, kDataLimits), tensors));
+      buckets_in(parse_file(file, kDataLimits), tensors));
 }
 
-Options given_plan_options(const std::string& source, const std::vector<std::size_t>& ends) {
-  return Options({{"file", source}, {"groups", fmt::format("{}", fmt::join(ends, " "))}});
+Options given_plan_options(const std::string& source, const GivenBuckets& buckets) {
+  std::string text = fmt::format("{}", fmt::join(buckets.ends, " "));
+  if (!buckets.order.empty()) text += fmt::format("; {}", fmt::join(buckets.order, " "));
+  return Options({{"file", source}, {"groups", text}});
 }
 
 std::filesystem::path plan_file_of(const ChoiceConfig& choice) {

@@ -2,6 +2,7 @@
 #include "bench/loaders/planning.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/plan/bound.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <algorithm>
@@ -35,6 +36,8 @@ std::optional<Nanoseconds> optimal_iteration(const TimeModel& model) {
   return ends ? std::optional(predict_iteration(model, *ends)) : std::nullopt;
 }
 
+Optima::Optima(const TimeModel& model) : model_(model), bound_(iteration_bound(model)) {}
+
 std::optional<Nanoseconds> Optima::of(const Options& complete) {
   const bool layers =
       complete.is_word("unit", "layer") && model_.layer_ends().size() < model_.tensor_count();
@@ -56,7 +59,7 @@ PlannedCase evaluate_plan(MergePlan plan, Options complete, const TimeModel& mod
   Timeline timeline = predict(model, plan);
   const std::optional<Nanoseconds> optimal = optima.of(complete);
   complete.erase("groups");  // The plan itself now holds the buckets of a plan file.
-  return {std::move(plan), std::move(complete), std::move(timeline), optimal};
+  return {std::move(plan), std::move(complete), std::move(timeline), optimal, optima.bound()};
 }
 
 PlannedCase plan_case(const std::string& strategy, const Options& options, const TimeModel& model,

@@ -31,6 +31,7 @@ struct PlannedCase {
   /// The optimal iteration time at the strategy's granularity (tensors or layers). It is empty if
   /// no optimum applies or it is too expensive to compute.
   std::optional<Nanoseconds> optimal_ns;
+  std::optional<Nanoseconds> bound_ns{};  ///< iteration_bound()
   /// Returns predicted / optimal - 1. It is negative only for a plan outside the optimum's search
   /// space.
   [[nodiscard]] std::optional<double> gap() const;
@@ -63,7 +64,10 @@ struct ReadyPlan {
 /// not thread-safe.
 class Optima {
  public:
-  explicit Optima(const TimeModel& model) : model_(model) {}
+  explicit Optima(const TimeModel& model);
+
+  /// Returns the model's iteration_bound().
+  [[nodiscard]] std::optional<Nanoseconds> bound() const { return bound_; }
   /// Returns the optimal iteration time at the granularity that the option `unit` selects.
   /// `complete` must include the default options.
   [[nodiscard]] std::optional<Nanoseconds> of(const Options& complete);
@@ -73,6 +77,7 @@ class Optima {
  private:
   using Known = std::optional<std::optional<Nanoseconds>>;
   const TimeModel& model_;
+  std::optional<Nanoseconds> bound_;
   Known of_tensors_;
   Known of_layers_;
   std::vector<std::size_t> ends_;

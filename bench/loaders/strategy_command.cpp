@@ -7,6 +7,7 @@
 #include "bench/loaders/plan_file.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/strategies/given_plan.hpp"
+#include "bench/strategies/priority.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
@@ -31,6 +32,7 @@ void check_command_name(const std::string& name, const std::vector<StrategyComma
                     excerpt(name), kLongest));
   }
   std::vector<std::string> taken = strategy_ids();
+  std::erase(taken, kPriorityStrategy);  // Users' commands had this name before a strategy did.
   taken.insert(taken.end(), {kGivenPlan, "all"});
   for (const StrategyCommand& one : earlier) taken.push_back(as_id(one.name));
   if (std::ranges::count(taken, as_id(name)) > 0)
@@ -84,6 +86,17 @@ std::vector<StrategyCommand> parse_strategy_commands(const std::vector<std::stri
   return commands;
 }
 
+void drop_replaced_strategies(std::vector<ChoiceConfig>& strategies,
+                              const std::vector<StrategyCommand>& commands) {
+  for (const StrategyCommand& command : commands) {
+    const auto is_replaced = [&](const ChoiceConfig& choice) {
+      return choice.id == as_id(command.name);
+    };
+    if (std::erase_if(strategies, is_replaced) > 0 && strategies.empty())
+      strategies.push_back({kDdpBaseline, {}});
+  }
+}
+
 ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile,
                           const std::function<bool()>& stop_requested) {
   std::string input =
@@ -102,8 +115,10 @@ ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile
   const Collective collective = TimeModel(profile).collective();
   try {
     const Node plan = parse_text(child.output, "stdout", kDataLimits);
-    return {command.name,
-            plan_from_ends(command.name, bucket_ends_in(plan, profile.tensors), collective)};
+    const GivenBuckets buckets = buckets_in(plan, profile.tensors);
+    if (!buckets.order.empty() && profile.compressor != "none")
+      return {command.name, {}, "a plan with an order sends uncompressed gradients only"};
+    return {command.name, buckets.plan(command.name, collective)};
   } catch (const InputError& error) {
     return failure(
         fmt::format("printed no valid plan ({}), expected only one such as {{\"groups\": [{}]}} on "

@@ -2,6 +2,7 @@
 // Runs a user's own strategy, which is a shell command that reads a profile and prints a plan.
 #pragma once
 
+#include "bench/config/run_config.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/planning.hpp"
 
@@ -26,5 +27,10 @@ struct StrategyCommand {
 /// and quotes its last output. `stop_requested` is called every few milliseconds.
 [[nodiscard]] ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile,
                                         const std::function<bool()>& stop_requested = {});
+
+/// Removes the built-in strategies that have the name of a command. If none is left, DDP's default
+/// takes their place.
+void drop_replaced_strategies(std::vector<ChoiceConfig>& strategies,
+                              const std::vector<StrategyCommand>& commands);
 
 }  // namespace mergewise

@@ -12,6 +12,7 @@
 #include <array>
 #include <bit>
 #include <cmath>
+#include <numeric>
 #include <string_view>
 
 namespace mergewise {
@@ -31,13 +32,16 @@ void check_release(const MergePlan& plan, std::size_t index) {
   }
 }
 
-/// Checks that the buckets [first, last) of one collective cover every tensor once, in ready order
-/// or in forward order.
+/// Checks that the buckets [first, last) of one collective cover every tensor once, in an order
+/// that the plan allows.
 void check_phase(const MergePlan& plan, std::size_t first, std::size_t last,
                  std::size_t tensor_count) {
-  const bool reverse = plan.groups[first].begin > 0;
+  const bool any_order = has_fixed_order(plan);
+  const bool reverse = !any_order && plan.groups[first].begin > 0;
+  const auto sorted = any_order ? in_ready_order(plan, first, last) : std::vector<std::size_t>();
   std::size_t boundary = reverse ? tensor_count : 0;  // where the next bucket must attach
-  for (std::size_t index = first; index < last; ++index) {
+  for (std::size_t place = first; place < last; ++place) {
+    const std::size_t index = any_order ? sorted[place - first] : place;
     const Group& group = plan.groups[index];
     if (group.end <= group.begin) {
       reject(plan, index,
@@ -216,6 +220,7 @@ std::vector<std::size_t> MergePlan::ends() const {
   for (const Group& group : groups) {
     if (group.collective == groups.front().collective) ends.push_back(group.end);
   }
+  if (has_fixed_order(*this)) std::ranges::sort(ends);
   return ends;
 }
 
@@ -229,6 +234,51 @@ MergePlan plan_from_ends(std::string strategy, const std::vector<std::size_t>& e
     begin = end;
   }
   return plan;
+}
+
+MergePlan plan_in_order(std::string strategy, const std::vector<std::size_t>& ends,
+                        const std::vector<std::size_t>& order) {
+  MergePlan plan{std::move(strategy), {}, std::nullopt};
+  plan.groups.reserve(order.size());
+  for (const std::size_t index : order) {
+    if (index >= ends.size())
+      reject(plan, index, fmt::format("is in its order, but there are only {}", ends.size()));
+    plan.groups.push_back(
+        {index == 0 ? 0 : ends[index - 1], ends[index], Collective::kAllReduce, BeforeForward{}});
+  }
+  return plan;
+}
+
+bool has_fixed_order(const MergePlan& plan) {
+  return !plan.chunking && !plan.groups.empty() &&
+         std::ranges::all_of(plan.groups, [](const Group& group) {
+           const auto* release = std::get_if<BeforeForward>(&group.release);
+           return release != nullptr && !release->issued_with &&
+                  group.collective == Collective::kAllReduce;
+         });
+}
+
+std::vector<std::size_t> sending_order(const MergePlan& plan) {
+  if (!has_fixed_order(plan)) return {};
+  std::vector<std::size_t> order(plan.groups.size());
+  std::size_t next = 0;
+  for (const std::size_t index : in_ready_order(plan, 0, order.size())) order[index] = next++;
+  return order;
+}
+
+std::vector<std::size_t> in_ready_order(const MergePlan& plan, std::size_t first,
+                                        std::size_t last) {
+  std::vector<std::size_t> indices(last - first);
+  std::iota(indices.begin(), indices.end(), first);
+  const auto begin = [&](std::size_t index) { return plan.groups[index].begin; };
+  if (!std::ranges::is_sorted(indices, {}, begin)) std::ranges::stable_sort(indices, {}, begin);
+  return indices;
+}
+
+// The all-gathers of the other strategies carry parameters that are already updated.
+bool updates_by_bucket(const MergePlan& plan) {
+  return !plan.groups.empty() && is_before_forward(plan.groups.back()) &&
+         (plan.groups.back().collective == Collective::kAllReduce || plan.strategy == "dear");
 }
 
 bool is_plain(const MergePlan& plan) {

@@ -28,7 +28,7 @@ struct WhenReady {
 };
 /// The bucket may overlap with the next forward pass. It must arrive before that pass reaches the
 /// layers whose tensors it carries. The all-gathers of `dear` and the all-reduces of
-/// `bytescheduler` use this.
+/// `priority` and `bytescheduler` use this.
 struct BeforeForward {
   /// The bucket is issued when the forward work of another bucket begins. This is that bucket's
   /// index in MergePlan::groups, and it must be an earlier bucket with the same collective. If this
@@ -121,7 +121,7 @@ struct MergePlan {
   std::optional<DType> gather_dtype{};
 
   /// Returns the bucket boundaries: the number of tensors covered at the end of each bucket of the
-  /// first phase. For example, {3, 7} describes the buckets [0, 3) and [3, 7).
+  /// first phase, in ready order. For example, {3, 7} describes the buckets [0, 3) and [3, 7).
   [[nodiscard]] std::vector<std::size_t> ends() const;
   friend bool operator==(const MergePlan&, const MergePlan&) = default;
 };
@@ -131,14 +131,35 @@ struct MergePlan {
 [[nodiscard]] MergePlan plan_from_ends(std::string strategy, const std::vector<std::size_t>& ends,
                                        Collective collective = Collective::kAllReduce);
 
+/// Builds a plan that all-reduces such buckets in a fixed order, and lets them arrive during the
+/// next forward pass. `order` has the indices into `ends`, the first to be sent first. Throws
+/// InputError for an index beyond `ends`, and validates nothing else.
+[[nodiscard]] MergePlan plan_in_order(std::string strategy, const std::vector<std::size_t>& ends,
+                                      const std::vector<std::size_t>& order);
+
+/// Returns whether the plan is of the kind that plan_in_order() builds.
+[[nodiscard]] bool has_fixed_order(const MergePlan& plan);
+
+/// Returns the `order` that such a plan was built from, and nothing for any other plan.
+[[nodiscard]] std::vector<std::size_t> sending_order(const MergePlan& plan);
+
+/// Returns the indices [first, last) of the plan's buckets, sorted by when they are ready.
+[[nodiscard]] std::vector<std::size_t> in_ready_order(const MergePlan& plan, std::size_t first,
+                                                      std::size_t last);
+
+/// Returns whether gradients still arrive during the next forward pass. The optimizer must then
+/// update bucket by bucket, which rules out DDP and clipping by the global norm.
+[[nodiscard]] bool updates_by_bucket(const MergePlan& plan);
+
 /// Returns whether every bucket is all-reduced in one piece as soon as it is ready. Training
 /// frameworks can be configured to follow such a plan.
 [[nodiscard]] bool is_plain(const MergePlan& plan);
 
 /// Validates a plan. Each phase must be contiguous in `groups`, and must cover the tensors [0,
 /// tensor_count) exactly once with nonempty buckets in ready order. Only the last phase may use
-/// BeforeForward, for all of its buckets, and it may then be in forward order. Release conditions,
-/// chunking and sharding are checked too. Throws InputError, naming the bucket at fault.
+/// BeforeForward, for all of its buckets, and it may then be in forward order. A plan with
+/// has_fixed_order() may be in any order. Release conditions, chunking and sharding are checked
+/// too. Throws InputError, naming the bucket at fault.
 void check(const MergePlan& plan, std::size_t tensor_count);
 
 /// Returns a 64-bit FNV-1a hash of the plan, the tensors' sizes and the compressor. Ranks compare

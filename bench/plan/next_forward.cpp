@@ -49,21 +49,8 @@ class NextForward {
   }
 
  private:
-  /// The buckets [first, last) of one collective, which are in ready order or in forward order.
-  struct Phase {
-    std::size_t first;
-    std::size_t last;
-    bool in_ready_order;
-    [[nodiscard]] std::size_t count() const { return last - first; }
-    /// These return the index of the i-th bucket in ready order, and of the i-th that a forward
-    /// pass needs.
-    [[nodiscard]] std::size_t ready(std::size_t i) const {
-      return in_ready_order ? first + i : last - 1 - i;
-    }
-    [[nodiscard]] std::size_t needed(std::size_t i) const { return ready(count() - 1 - i); }
-  };
-
-  [[nodiscard]] Phase phase_of(std::size_t index) const {
+  /// Returns the indices of the buckets that use this bucket's collective, in ready order.
+  [[nodiscard]] std::vector<std::size_t> phase_of(std::size_t index) const {
     const std::vector<Group>& groups = plan_.groups;
     std::size_t first = index;
     std::size_t last = index + 1;
@@ -72,21 +59,23 @@ class NextForward {
     };
     while (first > 0 && same(first - 1)) --first;
     while (last < groups.size() && same(last)) ++last;
-    return {first, last, groups[first].begin == 0};
+    return in_ready_order(plan_, first, last);
   }
 
   /// Simulates the backward pass and the packing of the first phase's buckets.
   void backward() {
-    const Phase phase = phase_of(0);
+    const std::vector<std::size_t> phase = phase_of(0);
     BackwardSchedule schedule(model_, backward_start_);
-    for (std::size_t i = 0; i < phase.count(); ++i) {
-      const std::size_t index = phase.ready(i);
+    std::size_t sendable = 0;  // All buckets before this one are ready.
+    for (const std::size_t index : phase) {
       ready_[index] = compute_end_ = schedule.add(plan_.groups[index], index, contention_, sink_);
       if (plan_.chunking) {
         occupy_with_chunks(index);
-      } else if (phase.in_ready_order) {
-        send_released(index + 1);
+        continue;
       }
+      while (sendable < phase.size() && plan_.groups[sendable].end <= plan_.groups[index].end)
+        ++sendable;
+      send_released(sendable);
     }
   }
 
@@ -158,19 +147,20 @@ class NextForward {
 
   /// Simulates the forward pass. It visits the layers in the reverse of ready order.
   void forward() {
-    const Phase phase = phase_of(plan_.groups.size() - 1);
+    std::vector<std::size_t> needed = phase_of(plan_.groups.size() - 1);
+    std::ranges::reverse(needed);
     const std::vector<std::size_t>& layer_ends = model_.layer_ends();
     std::size_t waited = 0;  // buckets of this phase that layers have waited for
     const auto waits = [&](std::size_t layer) {
       const std::size_t begin = layer == 0 ? 0 : layer_ends[layer - 1];
-      return waited < phase.count() && plan_.groups[phase.needed(waited)].end > begin;
+      return waited < needed.size() && plan_.groups[needed[waited]].end > begin;
     };
     std::size_t tensor = model_.tensor_count();
     for (std::size_t layer = layer_ends.size(); layer > 0;) {
       const std::size_t waited_before = waited;
-      for (; waits(layer - 1); ++waited) receive(phase.needed(waited));
+      for (; waits(layer - 1); ++waited) receive(needed[waited]);
       const Nanoseconds begin = compute_end_;
-      for (std::size_t i = waited_before; i < waited; ++i) forward_begin_[phase.needed(i)] = begin;
+      for (std::size_t i = waited_before; i < waited; ++i) forward_begin_[needed[i]] = begin;
       do {  // this layer and those behind it that wait for nothing else
         --layer;
         const std::size_t end = layer == 0 ? 0 : layer_ends[layer - 1];
@@ -179,7 +169,7 @@ class NextForward {
       const Nanoseconds work = compute_end_ - begin;
       send_released(plan_.groups.size());
       if (model_.slowdown() > 0) compute_end_ = contention_.run(begin, work);
-      sink_(Activity::kForward, phase.needed(waited - 1), begin, compute_end_, work);
+      sink_(Activity::kForward, needed[waited - 1], begin, compute_end_, work);
     }
   }
 

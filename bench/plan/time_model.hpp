@@ -211,6 +211,17 @@ class TimeModel {
   /// the single calls, and are computed several times faster.
   void costs_by_end(std::size_t begin, std::span<const std::size_t> ends, CostsByEnd& costs) const;
 
+  /// Times for each byte, named after the functions above.
+  struct ByteCosts {
+    Nanoseconds before_send = 0;
+    Nanoseconds transfer = 0;
+    Nanoseconds delay = 0;
+    Nanoseconds after_send = 0;
+  };
+  /// Returns what a byte costs at least, in a bucket of any size up to the whole model. The
+  /// gradients must be uncompressed.
+  [[nodiscard]] ByteCosts least_byte_costs() const;
+
   /// Returns the collective that the compressor needs. For int8 and int4, that is their first
   /// round.
   [[nodiscard]] Collective collective() const { return wire_.collective(); }

@@ -50,4 +50,21 @@ std::string median_text(const Summary& summary, int digits) {
          shown(summary.interval.high) + "]";
 }
 
+std::string not_for_ddp_note(std::span<const CaseRecord> cases) {
+  return std::ranges::any_of(cases, &CaseRecord::updates_by_bucket) ? kNotForDdpText : "";
+}
+
+std::string bound_line(std::optional<Nanoseconds> bound_ns) {
+  if (!bound_ns) return "";
+  return fmt::format("Bound: no schedule of uncompressed all-reduces is predicted below {}.\n",
+                     *bound_ns < 1e7 ? human_time(*bound_ns) : fixed(*bound_ns / 1e6, 1) + " ms");
+}
+
+std::string bound_line(std::span<const CaseRecord> job) {
+  for (const CaseRecord& record : job) {
+    if (record.bound_ns && (record.ranks > 1 || record.link)) return bound_line(record.bound_ns);
+  }
+  return "";
+}
+
 }  // namespace mergewise

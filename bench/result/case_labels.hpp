@@ -26,4 +26,17 @@ namespace mergewise {
 /// few samples for an interval it gives "7.0 (4 samples)".
 [[nodiscard]] std::string median_text(const Summary& summary, int digits = 1);
 
+/// The remark on a case with `updates_by_bucket`, and the line that explains it.
+inline constexpr const char* kNotForDdp = "not for DDP";
+inline constexpr const char* kNotForDdpText =
+    "Not for DDP: such a plan needs an optimizer that updates bucket by bucket, which rules out "
+    "clipping by the global norm.\n";
+
+/// Returns kNotForDdpText if one of the cases has that remark, and else "".
+[[nodiscard]] std::string not_for_ddp_note(std::span<const CaseRecord> cases);
+
+/// Returns a line on the step that no schedule of all-reduces can beat, or "" if there is none.
+[[nodiscard]] std::string bound_line(std::optional<Nanoseconds> bound_ns);
+[[nodiscard]] std::string bound_line(std::span<const CaseRecord> job);
+
 }  // namespace mergewise

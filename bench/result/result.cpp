@@ -174,7 +174,10 @@ json workload_json(const CaseRecord& record, const Profile* profile) {
 json plan_json(const CaseRecord& record, const Profile* profile) {
   json out = to_json(record.plan);
   json sizes = json::array();
-  for (const Group& group : record.plan.groups) {
+  // The first sizes are those of `groups`, which are in ready order.
+  const MergePlan& plan = record.plan;
+  for (const Group& group :
+       has_fixed_order(plan) ? plan_from_ends("", plan.ends()).groups : plan.groups) {
     if (profile == nullptr || group.end > profile->tensors.size()) break;
     Bytes bytes = 0;
     for (std::size_t i = group.begin; i < group.end; ++i) bytes += profile->tensors[i].bytes;
@@ -196,6 +199,8 @@ void add_times(json& out, const CaseRecord& record) {
   out["predicted_ns"] = number(predicted);
   out["optimal_ns"] = number(optimal);
   out["within_optimal"] = record.within_optimal;
+  if (record.bound_ns) out["bound_ns"] = number(*record.bound_ns);
+  if (record.updates_by_bucket) out["updates_by_bucket"] = true;
   out["gap"] = number(predicted / optimal - 1);
   out["prediction_error"] = number(predicted / median - 1);
   out["compute_alone_ns"] = number(alone);
@@ -302,6 +307,12 @@ void add_verdicts(json& out, const std::vector<CaseRecord>& cases) {
 }
 
 }  // namespace
+
+void CaseRecord::set_plan(MergePlan planned) {
+  plan = std::move(planned);
+  updates_by_bucket = mergewise::updates_by_bucket(plan);
+  if (!plan.groups.empty()) within_optimal = !is_before_forward(plan.groups.back());
+}
 
 bool has_real_compute(const Result& result) {
   return !result.simulated && result.config->is_object() &&

@@ -192,8 +192,13 @@ struct CaseRecord {
   /// How int8 or int4 exchanged their blocks: "flat" or "hierarchical". Otherwise it is "".
   std::string topology{};
   bool one_node = false;  ///< Simulated: all ranks share a node, so `gbps` has no effect.
-  std::optional<double> latency_us{};  ///< Simulated: of one message on that network.
-  std::optional<double> sent_bytes{};  ///< Simulated: by one rank in a step.
+  std::optional<double> latency_us{};     ///< Simulated: of one message on that network.
+  std::optional<double> sent_bytes{};     ///< Simulated: by one rank in a step.
+  std::optional<Nanoseconds> bound_ns{};  ///< No plan of all-reduces is predicted to be faster.
+  bool updates_by_bucket = false;  ///< The plan needs such an optimizer, so DDP cannot follow it.
+
+  /// Sets `plan` and what follows from it, which stays when a compact result drops the plan.
+  void set_plan(MergePlan planned);
 };
 
 struct Result {

@@ -59,6 +59,7 @@ void read_measurements(CaseRecord& record, const json& document) {
   record.rounds = document.value("rounds", std::vector<std::size_t>());
   record.predicted_ns = optional_number(document, "predicted_ns");
   record.optimal_ns = optional_number(document, "optimal_ns");
+  if (document.contains("bound_ns")) record.bound_ns = optional_number(document, "bound_ns");
   record.compute_alone_ns = optional_number(document, "compute_alone_ns");
   if (document.contains("enqueue_ns")) record.enqueue_ns = optional_number(document, "enqueue_ns");
   record.tax_ns = optional_number(document, "tax_ns");
@@ -196,6 +197,7 @@ CaseRecord case_from_json(const json& document) {
     record.plan =
         plan_from_ends(record.strategy, plan.at("groups").get<std::vector<std::size_t>>());
     *record.stored_sends = plan.value("sends", json());
+    record.updates_by_bucket = document.value("updates_by_bucket", record.strategy == "dear");
   }
   if (const json other = document.value("other_plan", json()); !other.is_null()) {
     record.other_plan = OtherPlan{other.at("costs"), other.at("groups"), other.at("predicted_ns")};

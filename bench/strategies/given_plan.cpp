@@ -17,10 +17,20 @@ std::vector<OptionSpec> GivenPlan::do_options() const {
 }
 
 MergePlan GivenPlan::do_plan(const Task& task) const {
-  std::istringstream words(task.options.word("groups"));
-  std::vector<std::size_t> ends;
-  for (std::size_t end = 0; words >> end;) ends.push_back(end);
-  return plan_from_ends(id(), ends, task.model.collective());
+  std::istringstream parts(task.options.word("groups"));
+  const auto next_list = [&] {
+    std::string part;
+    std::getline(parts, part, ';');
+    std::istringstream words(part);
+    std::vector<std::size_t> numbers;
+    for (std::size_t number = 0; words >> number;) numbers.push_back(number);
+    return numbers;
+  };
+  const std::vector<std::size_t> ends = next_list();
+  const std::vector<std::size_t> order = next_list();
+  if (order.empty()) return plan_from_ends(id(), ends, task.model.collective());
+  task.model.require_dense("a plan with an order");
+  return plan_in_order(id(), ends, order);
 }
 
 }  // namespace mergewise

@@ -9,6 +9,7 @@ namespace mergewise {
 inline constexpr const char* kGivenPlan = "plan";
 
 /// The option `groups` has the number of tensors covered at the end of each bucket, as in "3 7 10".
+/// If a semicolon and an order follow, as in "3 7 10; 1 2 0", plan_in_order() makes the plan.
 /// The option `file` only distinguishes several such plans. This strategy cannot plan with
 /// defaults, so strategy_ids() omits it.
 class GivenPlan final : public Strategy {

@@ -16,6 +16,7 @@
 #include "bench/strategies/mg_wfbp.hpp"
 #include "bench/strategies/omgs.hpp"
 #include "bench/strategies/optimal.hpp"
+#include "bench/strategies/priority.hpp"
 #include "bench/strategies/robust.hpp"
 #include "bench/strategies/saturation.hpp"
 #include "bench/strategies/single.hpp"
@@ -37,7 +38,7 @@ constexpr Factory kFactories[] = {
     make<Wfbp>,       make<Single>,    make<Ddp>,      make<Horovod>,       make<MgWfbp>,
     make<Omgs>,       make<Mergecomp>, make<Dear>,     make<Bytescheduler>, make<Tuned>,
     make<Optimal>,    make<Robust>,    make<Megatron>, make<Deepspeed>,     make<Xla>,
-    make<Saturation>, make<Fsdp>,
+    make<Saturation>, make<Fsdp>,      make<Priority>,
 };
 
 }  // namespace

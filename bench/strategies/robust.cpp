@@ -4,6 +4,7 @@
 #include "bench/plan/timeline.hpp"
 #include "bench/strategies/explain.hpp"
 #include "bench/strategies/optimal.hpp"
+#include "bench/strategies/robustness.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -14,42 +15,20 @@ namespace {
 
 using Boundaries = std::vector<std::size_t>;
 
-// This is just below 1 %, so that no rounding of a reader's own exceeds the promise.
-constexpr double kMaxPrice = 0.00999;
-constexpr double kSlowerLink = 1.3;
-// With real GEMMs on CPUs, a bucket costs about this share of the step more than was calibrated.
-constexpr double kBucketShare = 0.001;
+using detail::kMaxPrice;
+using detail::kSlowerLink;
+
 // A local search ends when it has predicted this many buckets. Real models need far fewer.
 constexpr std::size_t kMaxPredictedBuckets = 400'000;
-
-// Returns the boundaries that the search tries. In a large model, they are those around the tensors
-// at which another 1/128 of the bytes or of the backward pass is complete.
-Boundaries searched_boundaries(const TimeModel& model) {
-  constexpr std::size_t kParts = 128;
-  const std::size_t count = model.tensor_count();
-  const auto part_of = [&](std::size_t end) {
-    const double bytes = static_cast<double>(model.bytes(0, end)) /
-                         static_cast<double>(std::max<Bytes>(model.bytes(0, count), 1));
-    const double time = model.ready(end - 1) / std::max(model.ready(count - 1), 1.0);
-    return static_cast<int>(kParts * bytes) + static_cast<int>(kParts * time);
-  };
-  Boundaries ends{1};
-  for (std::size_t end = 2; end <= count; ++end) {
-    if (count <= 4 * kParts || end == count || part_of(end - 1) != part_of(end + 1))
-      ends.push_back(end);
-  }
-  return ends;
-}
 
 class RobustSearch {
  public:
   explicit RobustSearch(const TimeModel& model)
       : model_(model),
-        searched_(searched_boundaries(model)),
+        searched_(detail::searched_boundaries(model)),
         optimum_(Optimal().plan(model, {}).ends()),
         optimum_ns_(predict_iteration(model, optimum_)),
-        bucket_ns_(std::max(model.transfer_of(model.wire().element_bytes()) + model.copy_in(1),
-                            kBucketShare * optimum_ns_)) {}
+        bucket_ns_(detail::bucket_surcharge(model, optimum_ns_)) {}
 
   Boundaries run() {
     if (optimum_ns_ <= 0) return optimum_;

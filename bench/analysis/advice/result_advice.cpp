@@ -10,6 +10,7 @@
 #include "bench/result/comparisons.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
+#include "bench/strategies/priority.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -27,10 +28,17 @@ bool is_settable(const CaseRecord& record) {
          (record.sweep.empty() || record.sweep == kUnswept);
 }
 
+// The only plan of `priority` that DDP can follow is that of `robust`. A user's command of that
+// name has no options.
+std::string advised_name(const CaseRecord& record) {
+  const bool fell_back = record.strategy == kPriorityStrategy && !record.options.values().empty();
+  return fell_back ? kRobustStrategy : record.strategy;
+}
+
 void link_case(Candidate& candidate, std::size_t index, const CaseRecord& record) {
   candidate.cases.push_back(index);
-  if (std::ranges::count(candidate.strategies, record.strategy) == 0)
-    candidate.strategies.push_back(record.strategy);
+  if (std::ranges::count(candidate.strategies, advised_name(record)) == 0)
+    candidate.strategies.push_back(advised_name(record));
 }
 
 // The profiles of a resumed run's earlier cases are kept as JSON.
@@ -128,7 +136,7 @@ void add_measured_candidates(Question& question, const Result& result) {
   }
   for (Candidate& one : all) {
     const std::size_t typical = named_case(result.cases, one.cases);
-    const std::string& strategy = result.cases[typical].strategy;
+    const std::string strategy = advised_name(result.cases[typical]);
     if (changes_buckets(one.ddp(), question.training) && strategy != kDdpBaseline)
       one.named_after = strategy;
     std::swap(one.cases.front(), *std::ranges::find(one.cases, typical));

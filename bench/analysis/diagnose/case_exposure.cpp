@@ -20,6 +20,7 @@ class SpanClassifier {
         model_(model),
         simulated_(simulated),
         ends_(plan.ends()),
+        fixed_order_(has_fixed_order(plan)),
         gathered_for_backward_(plan.groups.size()) {}
 
   void add(std::string_view activity, std::size_t group, TimeRange when) {
@@ -46,8 +47,10 @@ class SpanClassifier {
   }
 
  private:
-  // An all-gather belongs to the bucket that was reduced with its first tensor.
+  // An all-gather belongs to the bucket that was reduced with its first tensor. Buckets are
+  // numbered in the order of sending, as in the timelines.
   [[nodiscard]] std::size_t bucket_of(std::size_t group) const {
+    if (fixed_order_) return group;
     const auto found = std::upper_bound(ends_.begin(), ends_.end(), plan_.groups[group].begin);
     return static_cast<std::size_t>(found - ends_.begin());
   }
@@ -111,6 +114,7 @@ class SpanClassifier {
   const TimeModel& model_;
   bool simulated_;
   std::vector<std::size_t> ends_;
+  bool fixed_order_;
   std::vector<bool> gathered_for_backward_;  // by group
   Nanoseconds end_ = 0;
   std::vector<TimeRange> work_;

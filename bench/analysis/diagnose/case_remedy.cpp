@@ -127,6 +127,13 @@ std::string why_no_buckets_help(const CaseRecord& record, const CaseExposure& ex
   const bool on_the_network = largest == Cause::kEarlierBuckets || largest == Cause::kLastTransfer;
   if (largest == Cause::kLateRank) return "Buckets will not help while rank 0 waits for another.";
   if (!record.optimal_ns) return "The best buckets are not known for this profile.";
+  if (has_fixed_order(record.plan) && record.bound_ns > 0) {
+    return fmt::format(
+        "No setting of DDP's buckets is 2 % faster, and other buckets in another order are "
+        "predicted to gain at most {}.",
+        time_and_share(std::max(*record.predicted_ns - *record.bound_ns, 0.0),
+                       *record.predicted_ns));
+  }
   if (is_before_forward(record.plan.groups.back()))
     return "No setting of DDP's buckets is 2 % faster.";
   if (!on_the_network) return "No other buckets gain 2 %.";

@@ -91,7 +91,10 @@ class ConclusionWriter {
     return !distrust_text(cases_.subspan(i, 1)).empty();
   }
 
-  [[nodiscard]] std::string name(std::size_t i) const { return strategy_name(labels_[i]); }
+  [[nodiscard]] std::string name(std::size_t i) const {
+    return strategy_name(labels_[i]) +
+           (cases_[i].updates_by_bucket ? fmt::format(" ({})", kNotForDdp) : "");
+  }
 
   [[nodiscard]] std::string on_job(std::size_t i) const {
     return several_ ? " on " + job_name(cases_, cases_[i]) : "";

@@ -52,6 +52,7 @@ void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
 
 std::vector<std::string> remarks_of(const CaseRecord& record) {
   std::vector<std::string> remarks = record.flags;
+  if (record.updates_by_bucket) remarks.emplace_back(kNotForDdp);
   add_remarks(remarks, record);
   if (const double sent = record.compression ? relative_sent_bytes(*record.compression) : 0;
       sent > 1) {
@@ -211,7 +212,7 @@ std::string job_text(std::vector<CaseRecord> job, const std::vector<std::string>
     title += ", compressor " + job[0].compressor;
     if (!job[0].topology.empty()) title += ", " + job[0].topology + " exchange";
   }
-  std::vector<std::string> notes{set_notes(job[0]), host_note(job)};
+  std::vector<std::string> notes{untimed ? "" : bound_line(job), set_notes(job[0]), host_note(job)};
   for (auto begin = job.begin(); begin != job.end();) {
     const auto end = std::find_if(begin, job.end(),
                                   [&](const CaseRecord& one) { return !same_set(one, *begin); });
@@ -248,6 +249,7 @@ std::string ranking(const std::vector<CaseRecord>& cases) {
     text += table_doubts(cases, comparisons, begin, end) + job_text(std::move(job), common);
   }
   if (!common.empty()) text += "All cases: " + join(common) + "\n";
+  if (std::ranges::any_of(cases, is_timed)) text += not_for_ddp_note(cases);
   return fit_to_terminal(text + plan_doubts(cases));
 }
 

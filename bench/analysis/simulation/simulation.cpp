@@ -163,6 +163,7 @@ bool sends_unmeasured(const MergePlan& plan, const TimeModel& model, const Scena
 void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
           const TimeModel& model, Optima& optima, bool compact) {
   record.optimal_ns = optima.of(record.options);
+  record.bound_ns = optima.bound();
   try {
     require_published(record, scenario, model);
     if (record.strategy == "optimal") require_optimum(model, record.optimal_ns);
@@ -190,7 +191,7 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
     }
     if (compact) record.predicted.spans = std::vector<Span>();
     if (!compact) record.plan_hash = fmt::format("{:016x}", hash(planned.plan, model));
-    record.plan = std::move(planned.plan);
+    record.set_plan(std::move(planned.plan));
     record.optimal_ends = optima.known_ends();
   } catch (const UnsupportedError& reason) {
     record.options.erase("groups");  // as in a measured run
@@ -228,13 +229,13 @@ class CommandRunner {
 
 void add_own_plan(CaseRecord& record, const ReadyPlan& own, const Scenario& scenario,
                   const TimeModel& model, Optima& optima, bool compact) {
-  if (own.failed) {
-    record.status = CaseStatus::kFailed;
+  if (own.plan.groups.empty()) {
+    if (own.failed) record.status = CaseStatus::kFailed;
     record.reason = own.reason;
     return;
   }
   record.strategy = kGivenPlan;
-  plan(record, given_plan_options("", own.plan.ends()), scenario, model, optima, compact);
+  plan(record, given_plan_options("", given_buckets(own.plan)), scenario, model, optima, compact);
   record.strategy = record.plan.strategy = own.strategy;
   record.options = {};
 }

@@ -75,6 +75,7 @@ std::string case_remarks(const CaseRecord& record) {
   std::vector<std::string> remarks;
   if (exceeds_memory(record)) remarks.emplace_back("exceeds memory");
   if (!is_ranked(record)) remarks.emplace_back("not ranked");
+  if (record.updates_by_bucket) remarks.emplace_back(kNotForDdp);
   if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
   if (is_wasteful(record)) remarks.emplace_back("sends more than none");
   // A compact result has dropped its plans, but not their traffic.

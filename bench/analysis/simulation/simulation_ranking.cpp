@@ -59,9 +59,10 @@ std::string simulated_ranking(const std::vector<CaseRecord>& cases) {
                      format_table({"strategy", "buckets", "step", "cost of comm.", "hidden",
                                    "over fastest", "over optimum", "remarks"},
                                   rows) +
-                     topology_text(set));
+                     fit_to_terminal(bound_line(set)) + topology_text(set));
   }
-  const std::string notes = modeled_costs_text(cases) + scaled_costs_text(cases);
+  const std::string notes = fit_to_terminal(not_for_ddp_note(cases)) + modeled_costs_text(cases) +
+                            scaled_costs_text(cases);
   return join(tables, "\n") + (tables.size() > 1 && !notes.empty() ? "\n" : "") + notes + "\n";
 }
 

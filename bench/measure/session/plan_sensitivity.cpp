@@ -81,7 +81,8 @@ void plan_again(CaseSet& set, const std::vector<ChoiceConfig>& choices, const Pr
     } catch (const UnsupportedError&) {
       continue;  // A search that reaches its limit under these costs has no plan to compare.
     }
-    if (plan.ends() == strategy.planned.plan.ends()) continue;
+    const MergePlan& own = strategy.planned.plan;
+    if (plan.ends() == own.ends() && sending_order(plan) == sending_order(own)) continue;
     keep_if_furthest(strategy, {costs, plan.ends(), predict_iteration(calibrated, plan)});
   }
 }

@@ -152,6 +152,7 @@ void set_swept(CaseRecord& record, const SweptCase& swept) {
   record.predicted = {};
   record.predicted_ns.reset();
   record.optimal_ns.reset();
+  record.bound_ns.reset();
   record.probes.clear();
   record.other_plan.reset();
 }
@@ -173,13 +174,14 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   record.hosts = set.hosts;
   record.compute = set.compute;
   record.communicator = set.communicator;
-  record.plan = strategy.planned.plan;
+  record.within_optimal = strategy.within_optimal;
+  record.set_plan(strategy.planned.plan);
   record.plan_hash = fmt::format("{:016x}", strategy.hash);
   record.profile = set.profile_key;
   record.predicted = strategy.planned.timeline;
   record.predicted_ns = strategy.planned.timeline.iteration_ns;
   record.optimal_ns = strategy.planned.optimal_ns;
-  record.within_optimal = strategy.within_optimal;
+  record.bound_ns = strategy.planned.bound_ns;
   record.probes = strategy.probes;
   record.other_plan = strategy.other_plan;
   record.not_used = set.not_used;

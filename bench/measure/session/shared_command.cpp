@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/shared_command.hpp"
 
+#include "bench/loaders/plan_file.hpp"
 #include "bench/measure/session/stop_signals.hpp"
 #include "bench/plan/time_model.hpp"
 
@@ -24,16 +25,19 @@ std::optional<ReadyPlan> plan_on_rank0(ControlPlane& control, const StrategyComm
       return stop_requested();
     });
     answer = control.broadcast(nlohmann::json{
-        {"ends", own.plan.ends()}, {"reason", own.reason}, {"stopped", stop_requested()}}
-                                   .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+        {"ends", own.plan.ends()},
+        {"order", sending_order(own.plan)},
+        {"failed", own.failed},
+        {"reason", own.reason},
+        {"stopped",
+         stop_requested()}}.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
   }
   while (answer.empty()) answer = control.broadcast("");
   const auto shared = nlohmann::json::parse(answer);
   if (shared.at("stopped")) return std::nullopt;
-  const std::vector<std::size_t> ends = shared.at("ends");
-  return ReadyPlan{command.name,
-                   plan_from_ends(command.name, ends, TimeModel(profile).collective()),
-                   shared.at("reason"), ends.empty()};
+  const GivenBuckets buckets{shared.at("ends"), shared.at("order")};
+  return ReadyPlan{command.name, buckets.plan(command.name, TimeModel(profile).collective()),
+                   shared.at("reason"), shared.at("failed")};
 }
 
 }  // namespace mergewise

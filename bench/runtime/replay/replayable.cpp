@@ -43,6 +43,7 @@ bool replayable(const MergePlan& plan) {
 }  // namespace
 
 std::size_t backward_buckets_of(const MergePlan& plan) {
+  if (has_fixed_order(plan)) return plan.groups.size();
   const auto first = std::find_if(plan.groups.begin(), plan.groups.end(), is_before_forward);
   return static_cast<std::size_t>(first - plan.groups.begin());
 }
@@ -51,7 +52,8 @@ void check_replayable(const MergePlan& plan, const BucketCompressor* compressor)
   if (compressor != nullptr) {
     const std::size_t all = plan.groups.size();
     const Collective needed = compressor->collective();
-    if (!plan.chunking && backward_buckets_of(plan) == all && all_are(plan, 0, all, needed)) return;
+    if (!plan.chunking && !is_before_forward(plan.groups.back()) && all_are(plan, 0, all, needed))
+      return;
     throw UnsupportedError(fmt::format(
         "the plan of strategy '{}' cannot be replayed with compressor '{}': expected ready buckets "
         "that are each sent by {}, as its messages need it; choose another strategy or compressor",

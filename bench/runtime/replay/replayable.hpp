@@ -9,7 +9,7 @@
 
 namespace mergewise {
 
-/// Returns the number of buckets that are sent during the backward pass. The remaining ones are
+/// Returns the number of buckets that the backward pass issues. The remaining ones are
 /// gathered for the next forward pass.
 [[nodiscard]] std::size_t backward_buckets_of(const MergePlan& plan);
 

@@ -132,6 +132,12 @@ PreparedPlan Replayer::prepare(const MergePlan& plan) const {
     auto& before = prepared.buckets[i - 1].forward_step;
     before = std::min(before, prepared.buckets[i].forward_step);
   }
+  prepared.ready_order = in_ready_order(plan, 0, prepared.backward_buckets);
+  for (std::size_t i = 0; i < plan.groups.size(); ++i) {
+    if (is_before_forward(plan.groups[i])) prepared.forward_order.push_back(i);
+  }
+  std::ranges::stable_sort(prepared.forward_order, {},
+                           [&](std::size_t i) { return prepared.buckets[i].forward_step; });
   if (compressor_) prepared.messages = compressor_->prepare(plan, prepared.places);
   return prepared;
 }
@@ -211,12 +217,15 @@ void Replayer::enqueue_backward(const Pass& pass) {
   close(pass, Activity::kBackward, 0);
 }
 
-// Enqueues each bucket's backward work, followed by its packing, compression and collective.
+// Enqueues each bucket's backward work, followed by its packing and compression. A collective is
+// enqueued once its bucket and all that are sent before it are ready, because a stream can only
+// wait for an event that has been recorded.
 void Replayer::enqueue_communicating_backward(const Pass& pass) {
   Stream& compute = *compute_stream_;
   if (pass.plan.holds) compute.record(pass.backward_start);
   if (pass.plan.buckets.empty()) enqueue_backward(pass);
-  for (std::size_t i = 0; i < pass.plan.backward_buckets; ++i) {
+  std::size_t to_send = 0;
+  for (const std::size_t i : pass.plan.ready_order) {
     PreparedPlan::PreparedBucket& bucket = pass.plan.buckets[i];
     {
       const Range range = open_range(compute, pass, RangeKind::kBackward, i);
@@ -235,7 +244,10 @@ void Replayer::enqueue_communicating_backward(const Pass& pass) {
       close(pass, Activity::kPack, i);
     }
     compute.record(*bucket.ready);
-    enqueue_collective(pass, i);
+    while (to_send < pass.plan.backward_buckets &&
+           pass.plan.buckets[to_send].planned.end <= bucket.planned.end) {
+      enqueue_collective(pass, to_send++);
+    }
   }
 }
 
@@ -313,19 +325,22 @@ void Replayer::enqueue_arrival(const Pass& pass, std::size_t index) {
 void Replayer::enqueue_waiting_forward(const Pass& pass) {
   auto& buckets = pass.plan.buckets;
   const std::size_t steps = compute_.forward_steps();
-  std::size_t next = pass.plan.backward_buckets;  // the next bucket to wait for
-  for (std::size_t step = 0; step < steps || next < buckets.size();) {
-    for (; next < buckets.size() && buckets[next].forward_step <= step; ++next) {
-      enqueue_collective(pass, next);
-      enqueue_arrival(pass, next);
-      compute_stream_->record(*buckets[next].worked);
+  const std::vector<std::size_t>& order = pass.plan.forward_order;
+  std::size_t next = 0;  // the place in that order of the next bucket to wait for
+  for (std::size_t step = 0; step < steps || next < order.size();) {
+    for (; next < order.size() && buckets[order[next]].forward_step <= step; ++next) {
+      const std::size_t index = order[next];
+      const bool gathers = index >= pass.plan.backward_buckets;
+      if (gathers) enqueue_collective(pass, index);
+      enqueue_arrival(pass, index);
+      if (gathers) compute_stream_->record(*buckets[index].worked);
     }
     compute_.resume(*compute_stream_);
     open(pass, Lane::kCompute);
     const Range range = ranges_.open(*compute_stream_, {RangeKind::kForward, pass.plan.strategy});
-    const std::size_t end = next < buckets.size() ? buckets[next].forward_step : steps;
+    const std::size_t end = next < order.size() ? buckets[order[next]].forward_step : steps;
     enqueue_forward(pass, step, end);
-    close(pass, Activity::kForward, next == pass.plan.backward_buckets ? 0 : next - 1);
+    close(pass, Activity::kForward, next == 0 ? 0 : order[next - 1]);
     step = end;
   }
 }

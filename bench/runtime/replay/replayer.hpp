@@ -57,15 +57,14 @@ struct PreparedPlan {
     Group planned;
     std::size_t offset = 0;         ///< the elements of all earlier tensors, without padding
     std::size_t count = 0;          ///< elements
-    std::size_t forward_step = 0;   ///< the forward step that waits for its all-gather
+    std::size_t forward_step = 0;   ///< the forward step that first needs its tensors
     std::unique_ptr<Event> ready;   ///< to be sent
     std::unique_ptr<Event> done;    ///< arrived
     std::unique_ptr<Event> worked;  ///< the forward pass has got to it
   };
   std::string strategy;
   std::vector<PreparedBucket> buckets;
-  /// The number of buckets that the backward pass sends. The others overlap with the next forward
-  /// pass.
+  /// The number of buckets that the backward pass issues. The next forward pass issues the others.
   std::size_t backward_buckets = 0;
   bool holds = false;  ///< Some buckets wait for a fixed delay after the backward pass starts.
   std::size_t tensor_count = 0;
@@ -76,7 +75,12 @@ struct PreparedPlan {
   /// The iteration that Replayer::capture() recorded, which run() launches if it is set. It refers
   /// to the members above and to the replayer.
   std::unique_ptr<Graph> graph{};
-  [[nodiscard]] bool reaches_forward() const { return backward_buckets < buckets.size(); }
+  /// These index `buckets`, which are in the order of sending. The first has those that the
+  /// backward pass fills, and the second those that the next forward pass waits for.
+  std::vector<std::size_t> ready_order{};
+  std::vector<std::size_t> forward_order{};
+
+  [[nodiscard]] bool reaches_forward() const { return !forward_order.empty(); }
 };
 
 /// Owns the gradients and the two streams of one rank. Used by one thread. All ranks make the same

@@ -85,9 +85,10 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
 
 std::vector<IterationStamps> Replayer::run_with_spans(PreparedPlan& plan, int iterations,
                                                       bool watches_host) {
-  // A bucket needs two events each for its layers, its transfer and its unpacking.
+  // A bucket needs two events each for its backward work, its transfer, its unpacking and the
+  // forward work that waits for it.
   const std::size_t events =
-      plan.buckets.size() * (6 + stages()) +
+      plan.buckets.size() * ((plan.reaches_forward() ? 8 : 6) + stages()) +
       2 * static_cast<std::size_t>(std::min(iteration_.accumulation, kMaxShownMicroBatches) + 3);
   std::vector<SpanRecorder> spans;
   for (int i = 0; i < iterations; ++i) spans.emplace_back(device_, events, watches_host);
