@@ -72,8 +72,9 @@ ALLOWED = {
     TERMINAL: ["bench/core", "bench/config", "bench/loaders", CONTROL, RESULT, CLUSTER_CHECK],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
-        ADVICE, "bench/analysis/ranking", TIMING, TERMINAL,
+        ADVICE, "bench/analysis/ranking", TIMING, TERMINAL, "bench/measure/ratio",
     ],
+    "bench/measure/ratio": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/repeat": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/layers": ["bench/core", "workloads", "kernels"],
     "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],

@@ -19,6 +19,8 @@
 namespace mergewise {
 namespace {
 
+constexpr const char* kRatioKey = "requested_comm_ratio";
+
 nlohmann::json read_json(const std::filesystem::path& file) {
   std::ifstream stream(file);
   nlohmann::json document = nlohmann::json::parse(stream, nullptr, false);
@@ -48,8 +50,10 @@ std::string spread_table(const nlohmann::json& comparison) {
     if (entry["compressor"] != "none")
       strategy += " with " + entry["compressor"].get<std::string>();
     if (entry.contains("sweep")) strategy += " " + entry["sweep"].get<std::string>();
-    rows.push_back({entry["workload"].get<std::string>(), strategy,
-                    fmt::format("{}", entry["ranks"].get<int>()),
+    std::string workload = entry["workload"];
+    if (entry.contains(kRatioKey))
+      workload += fmt::format(" at ratio {}", entry[kRatioKey].get<double>());
+    rows.push_back({workload, strategy, fmt::format("{}", entry["ranks"].get<int>()),
                     fmt::format("{}", fmt::join(medians, "  ")),
                     entry["spread"].is_null() ? "-" : percent_text(entry["spread"], 2)});
   }
@@ -84,6 +88,8 @@ nlohmann::json compare_launches(const std::vector<nlohmann::json>& results) {
                      {"ranks", first["ranks"]},
                      {"medians_ns", medians},
                      {"spread", spread}});
+    if (first["workload"].contains(kRatioKey))
+      cases.back()[kRatioKey] = first["workload"][kRatioKey];
     if (first.contains("sweep")) cases.back()["sweep"] = first["sweep"];
   }
   return {{"schema", kLaunchesSchema}, {"launches", results.size()}, {"cases", cases}};
@@ -92,10 +98,12 @@ nlohmann::json compare_launches(const std::vector<nlohmann::json>& results) {
 ExitCode run_launches(int launches, const std::filesystem::path& out, const Launch& launch) {
   const ResultDirectory claimed(out);
   std::vector<nlohmann::json> results;
+  std::filesystem::path first_result;
   for (int i = 1; i <= launches; ++i) {
     fmt::print(stderr, "launch {} of {}\n", i, launches);
     const auto directory = claimed.file(fmt::format("launch-{}", i)).replace_extension();
-    const ExitCode code = launch(directory);
+    const ExitCode code = launch(directory, first_result);
+    if (i == 1) first_result = directory / "result.json";
     if (code != ExitCode::kOk) return code;
     results.push_back(read_json(directory / "result.json"));
   }

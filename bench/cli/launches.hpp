@@ -18,7 +18,9 @@ namespace mergewise {
 inline constexpr const char* kLaunchesSchema = "mergewise/launches/1";
 
 /// Runs one repetition that writes its results to `directory`, and returns its exit code.
-using Launch = std::function<ExitCode(const std::filesystem::path& directory)>;
+/// `first_result` is empty for the first repetition, whose layer times and batches the others keep.
+using Launch = std::function<ExitCode(const std::filesystem::path& directory,
+                                      const std::filesystem::path& first_result)>;
 
 /// Runs the repetitions into out/launch-1, out/launch-2, ..., then writes out/launches.json and
 /// prints each case's spread across them. Stops at the first repetition that fails, and returns its

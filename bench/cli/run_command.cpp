@@ -302,7 +302,11 @@ void note_single_rank(const RunArguments& arguments, const RunSource& source) {
 }
 
 void print_workload_notes(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
-  for (const LoadedWorkload& workload : workloads) print_notes(notes_on(config, workload));
+  std::vector<std::string> previous;  // The jobs of a list have the same notes.
+  for (const LoadedWorkload& workload : workloads) {
+    const std::vector<std::string> notes = notes_on(config, workload);
+    if (notes != std::exchange(previous, notes)) print_notes(notes);
+  }
 }
 
 void print_dry_run(const std::string& text, const std::string& format) {
@@ -348,16 +352,15 @@ ExitCode run(const RunArguments& arguments) {
   note_unused_gpus(config.device, identity);
   if (alone && (ranks > 1 || arguments.launches > 1)) {
     prepare_output_directory(out);
-    const Launch launch = [&](const std::filesystem::path& directory) {
-      return launch_local_ranks(ranks, directory);
-    };
-    return arguments.launches > 1 ? run_launches(arguments.launches, out, launch) : launch(out);
+    const Launch launch = std::bind_front(launch_local_ranks, ranks);
+    return arguments.launches > 1 ? run_launches(arguments.launches, out, launch) : launch(out, {});
   }
 
   SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
   if (arguments.report) options.afterwards = write_report_page;
   options.advice.framework = arguments.framework;
   options.resume = arguments.resume;
+  if (local) options.first_result = local->first_result;
   options.strategy_commands = arguments.own.commands;
   if (source.stored) {
     options.repeats = source.stored->started;

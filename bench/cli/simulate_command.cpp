@@ -102,8 +102,9 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   }
   if (!failure.empty()) throw BackendError(failure);
   const bool any =
-      std::any_of(result.cases.begin(), result.cases.end(),
-                  [](const CaseRecord& record) { return record.status == CaseStatus::kOk; });
+      std::any_of(result.cases.begin(), result.cases.end(), [](const CaseRecord& record) {
+        return record.status == CaseStatus::kOk || is_skipped(record.ratio_fit);
+      });
   if (!any) {
     throw UnsupportedError(fmt::format("{}: no case could be simulated: {}",
                                        arguments.config.empty() ? config.name : arguments.config,

@@ -47,7 +47,7 @@ const Keys& own_keys(ConfigReader reader) {
 const std::map<std::string, Keys>& maps_of_a_run() {
   static const std::map<std::string, Keys> kMaps{
       {"compute", {"mode", "accelerator", "precision", "priority", "convolutions"}},
-      {"link", {"a_us", "gbps", "ranks"}},
+      {"link", {"a_us", "gbps", "ranks", "only_on_one_host"}},
       {"nccl",
        {"min_ctas", "max_ctas", "cta_policy", "register_buffers", "uneven_shards", "merge"}},
       {"iterations", {"block", "max", "target"}}};

@@ -15,6 +15,8 @@ namespace {
 constexpr std::int64_t kMaxBatch = 1 << 20;
 constexpr std::int64_t kMaxSize = 1 << 16;  // of an image's side
 constexpr std::int64_t kMaxTokens = 1 << 20;
+// With `comm_ratio`, the batch only decides how the modeled time is divided among the layers.
+constexpr std::int64_t kBatchOfRatio = 32;
 
 // Returns the id of a built-in model, a name on the hub, or the path of a Hugging Face config.
 std::string read_model(const Node& model, const std::filesystem::path& directory,
@@ -35,8 +37,8 @@ std::string read_model(const Node& model, const std::filesystem::path& directory
 
 WorkloadConfig read_workload(const Node& node, const std::filesystem::path& directory,
                              const ConfigVocabulary& vocabulary) {
-  node.allow_keys(
-      {"model", "batch", "image_size", "sequence_length", "arithmetic", "lora", "profile", "file"});
+  node.allow_keys({"model", "batch", "image_size", "sequence_length", "arithmetic", "lora",
+                   "profile", "file", "comm_ratio"});
   WorkloadConfig workload;
   const auto model = node.find("model");
   const auto profile = node.find("profile");
@@ -50,8 +52,8 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
   const auto shapes = is_built_in ? std::nullopt : shapes_file(path);
   if (model || shapes) {
     workload.model = path;
-    workload.batch =
-        shapes && !node.find("batch") ? shapes->batch : node.at("batch").as_integer(1, kMaxBatch);
+    workload.batch = shapes ? shapes->batch : kBatchOfRatio;
+    if (!shapes && !node.find("comm_ratio")) static_cast<void>(node.at("batch"));
     if (auto size = node.find("image_size")) workload.image_size = size->as_integer(1, kMaxSize);
     if (auto length = node.find("sequence_length")) {
       workload.sequence_length = length->as_integer(1, kMaxTokens);
@@ -63,7 +65,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
     return workload;
   }
   for (const auto& [key, value] : node.as_map()) {
-    if (key.text() != "profile" && key.text() != "file") {
+    if (key.text() != "profile" && key.text() != "file" && key.text() != "comm_ratio") {
       key.fail(fmt::format("'{}' goes with model only: the {} brings its own", key.text(),
                            profile ? "profile" : "file"));
     }
@@ -71,6 +73,30 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
   if (profile) workload.profile = existing_file(*profile, directory);
   if (file) workload.file = existing_file(*file, directory);
   return workload;
+}
+
+// Returns the values of a key that takes one value or a list. A missing key has one empty value.
+template <typename Read>
+auto swept_values(const Node& entry, const char* key, const Read& read) {
+  const auto read_value = [&](const Node& value) { return std::optional(read(value)); };
+  using Values = std::vector<decltype(read_value(entry))>;
+  const auto node = entry.find(key);
+  if (!node) return Values(1);
+  constexpr std::size_t kMaxValues = 1000;
+  if (!node->is_list()) return Values{read_value(*node)};
+  if (node->as_list().size() > kMaxValues)
+    node->fail(fmt::format("the list has more than {} values; split the config", kMaxValues));
+  return read_distinct(*node, key, read_value);
+}
+
+std::vector<std::optional<std::int64_t>> batches_in(const Node& entry) {
+  return swept_values(entry, "batch",
+                      [](const Node& value) { return value.as_integer(1, kMaxBatch); });
+}
+
+std::vector<std::optional<double>> ratios_in(const Node& entry) {
+  return swept_values(entry, "comm_ratio",
+                      [](const Node& value) { return value.as_number(1e-3, 1e3); });
 }
 
 // Reads {plan: FILE}, or {plan: {file: FILE}} as results store it. Returns nullopt for other
@@ -270,9 +296,36 @@ std::vector<int> read_ranks(const Node& node) {
 
 std::vector<WorkloadConfig> read_workloads(const Node& node, const std::filesystem::path& directory,
                                            const ConfigVocabulary& vocabulary) {
-  return read_distinct(node, "workload", [&](const Node& entry) {
-    return read_workload(entry, directory, vocabulary);
-  });
+  constexpr std::size_t kMaxWorkloads = 10'000;
+  std::vector<WorkloadConfig> workloads;
+  std::vector<Node> entries;  // of each workload
+  for (const Node& entry : nonempty_list(node, "workload")) {
+    WorkloadConfig workload = read_workload(entry, directory, vocabulary);
+    const auto batches = batches_in(entry);
+    const auto ratios = ratios_in(entry);
+    if (const std::size_t count = batches.size() * ratios.size();
+        count > 1 && workloads.size() + count > kMaxWorkloads)
+      entry.fail(
+          fmt::format("the lists make more than {} workloads; split the config", kMaxWorkloads));
+    for (const std::optional<std::int64_t>& batch : batches) {
+      for (const std::optional<double>& ratio : ratios) {
+        workload.batch = batch.value_or(workload.batch);
+        workload.comm_ratio = ratio;
+        entries.push_back(entry);
+        reject_repeated(workloads, workload, entries, "workload");
+        workloads.push_back(workload);
+      }
+    }
+  }
+  return workloads;
+}
+
+std::size_t entry_of_workload(const Node& workloads, std::size_t index) {
+  for (std::size_t entry = 0, made = 0;; ++entry) {
+    const Node& node = workloads.as_list().at(entry);
+    made += batches_in(node).size() * ratios_in(node).size();
+    if (index < made) return entry;
+  }
 }
 
 std::string id_or_file(const Node& node, std::string_view kind, const std::vector<std::string>& ids,

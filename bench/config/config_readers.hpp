@@ -67,6 +67,10 @@ auto read_distinct(const Node& node, std::string_view what, const Read& read) {
   return values;
 }
 
+/// Returns the entry of a config's `workloads` from which read_workloads() made the workload with
+/// this index.
+[[nodiscard]] std::size_t entry_of_workload(const Node& workloads, std::size_t index);
+
 /// Returns the absolute path of a file that must exist. A relative path starts at `directory`,
 /// which is the config's directory.
 [[nodiscard]] std::filesystem::path existing_file(const Node& node,

@@ -52,6 +52,7 @@ RunConfig::Link read_link(const Node& node) {
       node.at("a_us").as_number(0, RunConfig::Link::kMostUs),
       node.at("gbps").as_number(RunConfig::Link::kLeastGbps, RunConfig::Link::kMostGbps)};
   if (auto ranks = node.find("ranks")) link.ranks = small_integer(*ranks, 2, detail::kMaxRanks);
+  if (auto local = node.find("only_on_one_host")) link.only_on_one_host = local->as_bool();
   return link;
 }
 

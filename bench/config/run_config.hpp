@@ -64,6 +64,9 @@ struct WorkloadConfig {
   /// empty string selects the default.
   std::string arithmetic{};
   std::int64_t lora = 0;  ///< The rank of LoRA adapters on the linear layers. 0 adds none.
+  /// The time of one all-reduce of all uncompressed gradients that the job shall have, divided by
+  /// its backward pass. An entry with a list of values is read as one workload for each.
+  std::optional<double> comm_ratio{};
   friend bool operator==(const WorkloadConfig&, const WorkloadConfig&) = default;
 };
 
@@ -107,6 +110,8 @@ struct RunConfig {
     double gbps = 0;  ///< The bandwidth in Gbit/s, from kLeastGbps to kMostGbps.
     /// The world size that a single GPU emulates, at least 2. With 0, the running ranks count.
     int ranks = 0;
+    /// Whether ranks on several hosts use their real network instead. Otherwise they are rejected.
+    bool only_on_one_host = false;
     friend bool operator==(const Link&, const Link&) = default;
   };
   std::optional<Link> link;  ///< Without it, the real network is measured.

@@ -11,9 +11,11 @@ using nlohmann::json;
 namespace detail {
 
 json workload_json(const WorkloadConfig& workload) {
-  if (!workload.profile.empty()) return {{"profile", workload.profile.string()}};
-  if (!workload.file.empty()) return {{"file", workload.file.string()}};
   json object = {{"model", workload.model}, {"batch", workload.batch}};
+  if (!workload.profile.empty()) object = {{"profile", workload.profile.string()}};
+  if (!workload.file.empty()) object = {{"file", workload.file.string()}};
+  if (workload.comm_ratio) object["comm_ratio"] = *workload.comm_ratio;
+  if (!object.contains("model")) return object;
   if (workload.image_size > 0) object["image_size"] = workload.image_size;
   if (workload.sequence_length > 0) object["sequence_length"] = workload.sequence_length;
   if (!workload.arithmetic.empty()) object["arithmetic"] = workload.arithmetic;
@@ -40,6 +42,7 @@ std::string duration_text(Nanoseconds duration) { return fmt::format("{}ms", dur
 json link_json(const RunConfig::Link& link) {
   json object = {{"a_us", link.a_us}, {"gbps", link.gbps}};
   if (link.ranks > 0) object["ranks"] = link.ranks;
+  if (link.only_on_one_host) object["only_on_one_host"] = true;
   return object;
 }
 

@@ -103,7 +103,7 @@ void read_clusters_and_ranks(const Node& root, const std::filesystem::path& dire
   const Node workloads = root.at("workloads");
   for (std::size_t i = 0; i < config.workloads.size(); ++i) {
     if (!config.workloads[i].profile.empty()) continue;
-    workloads.as_list()[i].fail(
+    workloads.as_list()[detail::entry_of_workload(workloads, i)].fail(
         "without `clusters` only a profile has costs of collectives: expected `clusters`, for "
         "example [ethernet_10g]");
   }

@@ -91,10 +91,16 @@ bool can_be_emulated(const RunConfig::Nccl& nccl) {
 
 std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms) {
   std::string note = fmt::format("--device cuda: measuring on {} with NCCL", counted(gpus, "GPU"));
-  if (config.link) note += ", without the emulated link";
+  if (config.link && config.link->only_on_one_host && gpus == 1) {
+    config.link->ranks = std::max(config.link->ranks, 2);
+    note = fmt::format("--device cuda: one GPU stands for {} ranks on the emulated link",
+                       config.link->ranks);
+  } else if (config.link) {
+    note += ", without the emulated link";
+    config.link.reset();
+  }
   config.device = "cuda";
   config.collective = "nccl";
-  config.link.reset();
   config.ranks = {gpus};
   if (real_gemms) {
     config.compute.mode = "gemm";

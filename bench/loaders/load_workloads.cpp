@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/resized_workload.hpp"
 #include "bench/loaders/resolve_model.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/plan/time_model.hpp"
@@ -85,30 +86,21 @@ void check_kept_kernels(const RunConfig& config, const Workload& workload) {
   }
 }
 
-// Simulated compute cannot be interrupted, so the budget could not end a longer iteration in time.
-void check_budget(const RunConfig& config, const Workload& workload) {
-  const Nanoseconds iteration =
-      config.accumulation * (workload.forward_ns + workload.backward_ns());
-  if (config.compute.mode == "timed" && config.budget_ns > 0 && iteration > config.budget_ns) {
-    throw InputError(
-        fmt::format("{}: one iteration of workload '{}' takes {}, more than the budget of {}: "
-                    "raise `budget`, or "
-                    "check the units of its times",
-                    config.source.string(), workload.name, human_time(iteration),
-                    human_time(config.budget_ns)));
-  }
-}
-
 void check_distinct(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
   for (std::size_t later = 1; later < workloads.size(); ++later) {
     for (std::size_t earlier = 0; earlier < later; ++earlier) {
       const Workload& first = workloads[earlier].workload;
       const Workload& second = workloads[later].workload;
-      if (first.name == second.name && first.batch == second.batch) {
+      const std::optional<RatioFit>& ratio = workloads[later].ratio;
+      if (first.name == second.name &&
+          requested_ratio(ratio) == requested_ratio(workloads[earlier].ratio) &&
+          (first.batch == second.batch || (ratio && ratio->by_batch))) {
         throw InputError(
-            fmt::format("{}: workloads {} and {} are both '{}' with batch {}, expected each once: "
+            fmt::format("{}: workloads {} and {} are both '{}' with {}, expected each once: "
                         "leave one out, or change the `name` in its file",
-                        config.source.string(), earlier + 1, later + 1, first.name, first.batch));
+                        config.source.string(), earlier + 1, later + 1, first.name,
+                        ratio ? fmt::format("comm_ratio {}", ratio->requested)
+                              : fmt::format("batch {}", first.batch)));
       }
     }
   }
@@ -197,6 +189,8 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, const ExplicitSett
   for (const WorkloadConfig& workload : config.workloads) {
     check_arithmetic(config, workload);
     workloads.push_back(load_workload(workload, config.compute.accelerator, dtype));
+    if (workload.comm_ratio)
+      workloads.back().ratio = RatioFit{*workload.comm_ratio, config.compute.mode == "gemm"};
   }
   config.grad_dtype = common_dtype(config, workloads);
   const std::string where = config.source.string();
@@ -265,7 +259,8 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
     notes.push_back(fmt::format("{} of {} parameters are trained", trained, trained + frozen));
   }
   notes.insert(notes.end(), loaded.workload.assumptions.begin(), loaded.workload.assumptions.end());
-  if (loaded.workload.measured_on_cpu && config.device != "cpu" && config.compute.mode == "timed") {
+  if (loaded.workload.measured_on_cpu && !loaded.ratio && config.device != "cpu" &&
+      config.compute.mode == "timed") {
     notes.emplace_back(
         "its layer times were measured on a CPU, so they hide more communication than a GPU's: "
         "export it on a GPU, or with --shapes");
@@ -283,11 +278,26 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
   return notes;
 }
 
+// Simulated compute cannot be interrupted, so the budget could not end a longer iteration in time.
+void check_budget(const RunConfig& config, const Workload& workload) {
+  const Nanoseconds iteration =
+      config.accumulation * (workload.forward_ns + workload.backward_ns());
+  if (config.compute.mode == "timed" && config.budget_ns > 0 && iteration > config.budget_ns) {
+    throw InputError(
+        fmt::format("{}: one iteration of workload '{}' takes {}, more than the budget of {}: "
+                    "raise `budget`, or "
+                    "check the units of its times and any `comm_ratio`",
+                    config.source.string(), workload.name, human_time(iteration),
+                    human_time(config.budget_ns)));
+  }
+}
+
 void check_workload(const RunConfig& config, const LoadedWorkload& workload) {
   check_iteration(config, workload);
   check_compressors(config, workload);
   check_gemm_shapes(config, workload.workload);
-  check_budget(config, workload.workload);
+  if (!workload.ratio) check_budget(config, workload.workload);
+  if (workload.ratio && workload.ratio->by_batch) static_cast<void>(BatchResizer(workload));
   check_kept_kernels(config, workload.workload);
 }
 

@@ -7,6 +7,7 @@
 #include "bench/cost/cluster.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/strategy_command.hpp"
+#include "bench/plan/comm_ratio.hpp"
 #include "workloads/workload.hpp"
 
 #include <map>
@@ -39,6 +40,8 @@ struct LoadedWorkload {
   /// The sets of a result that is repeated, by their ranks and their compressor's label. Nothing
   /// else is measured then.
   std::map<std::pair<int, std::string>, StoredSet> stored{};
+  /// It has only the request, until the run has calibrated its link.
+  std::optional<RatioFit> ratio{};
 
   /// Returns null if there is no such set.
   [[nodiscard]] const StoredSet* stored_set(int ranks, const ChoiceConfig& compressor) const;
@@ -95,6 +98,10 @@ struct ExplicitSettings {
 /// Throws InputError if this workload cannot run with the config. load_workloads() calls this for
 /// each workload.
 void check_workload(const RunConfig& config, const LoadedWorkload& workload);
+
+/// Throws InputError if one iteration of simulated layers takes longer than the budget. With a
+/// ratio, the caller must check this once the layer times are known.
+void check_budget(const RunConfig& config, const Workload& workload);
 
 /// Returns the layer times of the config's model, which the caller has built, under its name in
 /// results.

@@ -26,7 +26,8 @@ std::vector<std::string> labels_of(std::span<const CaseRecord> set) {
 }
 
 std::string workload_label(const CaseRecord& record) {
-  std::string label = record.workload + ", batch " + std::to_string(record.batch);
+  std::string label = record.workload + ", batch " + std::to_string(record.batch) +
+                      requested_ratio_text(record.ratio_fit);
   if (record.grad_dtype == DType::kFloat32) return label;
   return label + ", " + name_of(record.grad_dtype) + " gradients";
 }
@@ -48,6 +49,16 @@ std::string median_text(const Summary& summary, int digits) {
   }
   return shown(summary.median) + " [" + shown(summary.interval.low) + ", " +
          shown(summary.interval.high) + "]";
+}
+
+std::string requested_ratio_text(const std::optional<RatioFit>& fit) {
+  return fit ? fmt::format(", comm_ratio {}", fit->requested) : "";
+}
+
+std::string actual_ratio_text(const CaseRecord& record) {
+  if (!record.comm_ratio) return "";
+  const double ratio = *record.comm_ratio;
+  return "; ratio " + (ratio < 0.1 ? fmt::format("{:.2g}", ratio) : fixed(ratio, 2));
 }
 
 std::string not_for_ddp_note(std::span<const CaseRecord> cases) {

@@ -26,6 +26,12 @@ namespace mergewise {
 /// few samples for an interval it gives "7.0 (4 samples)".
 [[nodiscard]] std::string median_text(const Summary& summary, int digits = 1);
 
+/// Returns ", comm_ratio 1.5" for the ratio that the config asks for, or "".
+[[nodiscard]] std::string requested_ratio_text(const std::optional<RatioFit>& fit);
+
+/// Returns "; ratio 1.48" for the ratio that the job had, or "" if it sent nothing.
+[[nodiscard]] std::string actual_ratio_text(const CaseRecord& record);
+
 /// The remark on a case with `updates_by_bucket`, and the line that explains it.
 inline constexpr const char* kNotForDdp = "not for DDP";
 inline constexpr const char* kNotForDdpText =

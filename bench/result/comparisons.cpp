@@ -83,10 +83,10 @@ PlanComparison compare_cases(const CaseRecord& one, const CaseRecord& other) {
 }
 
 std::vector<PlanComparison> compare_plans(std::span<const CaseRecord> cases) {
-  std::map<std::tuple<std::string, std::int64_t, int>, std::vector<CaseIndices>> settings;
+  std::map<std::pair<CaseRecord::WorkloadKey, int>, std::vector<CaseIndices>> settings;
   for (std::size_t i = 0; i < cases.size(); ++i) {
     if (!is_timed(cases[i])) continue;
-    std::vector<CaseIndices>& plans = settings[{cases[i].workload, cases[i].batch, cases[i].ranks}];
+    std::vector<CaseIndices>& plans = settings[{cases[i].workload_key(), cases[i].ranks}];
     const auto same = std::find_if(plans.begin(), plans.end(), [&](const CaseIndices& plan) {
       return ran_same_plan(cases[plan.front()], cases[i]);
     });

@@ -157,6 +157,12 @@ json workload_json(const CaseRecord& record, const Profile* profile) {
            {"times_from", record.times_from}, {"tensors", nullptr},    {"bytes", nullptr},
            {"forward_ns", nullptr},           {"backward_ns", nullptr}};
   if (record.grad_dtype != DType::kFloat32) out["grad_dtype"] = name_of(record.grad_dtype);
+  if (record.comm_ratio) out["comm_ratio"] = number(*record.comm_ratio);
+  if (const auto& fit = record.ratio_fit) {
+    out["requested_comm_ratio"] = fit->requested;
+    if (!fit->by_batch) out["time_scale"] = fit->time_scale;
+    if (!fit->skipped.empty()) out["skipped"] = fit->skipped;
+  }
   if (profile == nullptr) return out;
   Bytes bytes = 0;
   Nanoseconds backward = 0;

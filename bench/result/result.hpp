@@ -8,6 +8,7 @@
 #include "bench/core/units.hpp"
 #include "bench/cost/fit.hpp"
 #include "bench/cost/profile.hpp"
+#include "bench/plan/comm_ratio.hpp"
 #include "bench/plan/fsdp_schedule.hpp"
 #include "bench/plan/measurement.hpp"
 #include "bench/plan/merge_plan.hpp"
@@ -23,6 +24,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -196,6 +198,15 @@ struct CaseRecord {
   std::optional<double> sent_bytes{};     ///< Simulated: by one rank in a step.
   std::optional<Nanoseconds> bound_ns{};  ///< No plan of all-reduces is predicted to be faster.
   bool updates_by_bucket = false;  ///< The plan needs such an optimizer, so DDP cannot follow it.
+
+  std::optional<double> comm_ratio{};   ///< what the job had, by its profile
+  std::optional<RatioFit> ratio_fit{};  ///< only if the config asks for a ratio
+
+  /// Returns what tells the workloads of one result apart.
+  using WorkloadKey = std::tuple<std::string, std::int64_t, std::optional<double>>;
+  [[nodiscard]] WorkloadKey workload_key() const {
+    return {workload, batch, requested_ratio(ratio_fit)};
+  }
 
   /// Sets `plan` and what follows from it, which stays when a compact result drops the plan.
   void set_plan(MergePlan planned);

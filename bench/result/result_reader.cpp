@@ -167,11 +167,19 @@ json read_result_document(const std::filesystem::path& file) {
   return document;
 }
 
+std::optional<RatioFit> ratio_fit_from(const json& workload) {
+  if (!workload.contains("requested_comm_ratio")) return std::nullopt;
+  return RatioFit{workload["requested_comm_ratio"], !workload.contains("time_scale"),
+                  workload.value("time_scale", 1.0), workload.value("skipped", "")};
+}
+
 CaseRecord case_from_json(const json& document) {
   CaseRecord record;
   const json& workload = document.at("workload");
   record.workload = workload.at("name");
   record.batch = workload.at("batch");
+  if (workload.contains("comm_ratio")) record.comm_ratio = optional_number(workload, "comm_ratio");
+  record.ratio_fit = ratio_fit_from(workload);
   for (const DType dtype : {DType::kBfloat16, DType::kFloat16}) {
     if (workload.value("grad_dtype", "") == name_of(dtype)) record.grad_dtype = dtype;
   }

@@ -24,4 +24,7 @@ namespace mergewise {
 /// Reads stored options. Throws like case_from_json().
 [[nodiscard]] Options options_from(const nlohmann::json& object);
 
+/// Reads the `workload` of a case. Returns nothing if its config asked for no ratio.
+[[nodiscard]] std::optional<RatioFit> ratio_fit_from(const nlohmann::json& workload);
+
 }  // namespace mergewise

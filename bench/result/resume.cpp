@@ -121,7 +121,8 @@ std::optional<Change> change_since(const json& earlier, const Result& result) {
 
 std::string set_of(const json& record) {
   const json& workload = record.at("workload");
-  return set_id(workload.at("name"), workload.at("batch"), record.at("ranks"),
+  return set_id(job_id(workload.at("name"), workload.at("batch"), ratio_fit_from(workload),
+                       record.at("ranks")),
                 record.at("compressor"));
 }
 
@@ -162,9 +163,14 @@ void take_finished_sets(Result& result, const json& earlier) {
 
 }  // namespace
 
-std::string set_id(const std::string& workload, std::int64_t batch, int ranks,
-                   const std::string& compressor) {
-  return fmt::format("{}/{}/{}/{}", batch, ranks, compressor, workload);
+std::string set_id(const std::string& job, const std::string& compressor) {
+  return compressor + "/" + job;
+}
+
+std::string job_id(const std::string& workload, std::int64_t batch,
+                   const std::optional<RatioFit>& ratio, int ranks) {
+  return fmt::format("{}/{}/{}/{}", ratio && ratio->by_batch ? 0 : batch,
+                     requested_ratio(ratio).value_or(0), ranks, workload);
 }
 
 std::vector<int> ranks_per_host(const std::vector<std::string>& hosts) {
@@ -181,7 +187,7 @@ void check_same_convolutions(const Result& result, const std::string& workload, 
   const std::size_t kept = result.earlier->is_null() ? 0 : result.earlier->at("cases").size();
   for (const CaseRecord& record : std::span(result.cases).first(kept)) {
     const int before = record.compute ? record.compute->cudnn_convolutions : 0;
-    if (record.workload != workload || record.batch != batch ||
+    if (record.workload != workload || record.batch != batch || is_skipped(record.ratio_fit) ||
         before == compute.cudnn_convolutions)
       continue;
     throw InputError(

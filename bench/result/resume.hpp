@@ -13,8 +13,11 @@ namespace mergewise {
 
 /// Returns the id of a case set. Within a run, exactly the cases that are compared with each other
 /// share an id.
-[[nodiscard]] std::string set_id(const std::string& workload, std::int64_t batch, int ranks,
-                                 const std::string& compressor);
+[[nodiscard]] std::string set_id(const std::string& job, const std::string& compressor);
+
+/// Returns the `job` of a set. A batch that the run chooses is no part of it.
+[[nodiscard]] std::string job_id(const std::string& workload, std::int64_t batch,
+                                 const std::optional<RatioFit>& ratio, int ranks);
 
 /// Copies the finished case sets of `file`, which are those without a partial case, into a result
 /// that has no cases yet. Throws InputError if the file is not a result, or if the setup or config

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstdint>
 #include <utility>
 
@@ -53,19 +54,30 @@ struct PartialPlan {
   bool deferred = false;
 };
 
+PartialPlan shortest(const std::vector<PartialPlan>& plans) {
+  return std::ranges::min(plans, {}, [](const PartialPlan& plan) { return plan.use.total(); });
+}
+
 // The best balance of front and back shows only at the end, so each of `bins` balances keeps plans.
 // One has the shortest total, for a link that stays busy. Where the link will catch up, only the
 // overhead remains, so another is chosen with that counted several times.
 std::vector<PartialPlan> thinned(const std::vector<PartialPlan>& plans, std::size_t bins) {
   constexpr std::array kOverheadWeights{0.0, 8.0};
   if (plans.size() <= bins * kOverheadWeights.size()) return plans;
-  const auto balance = [](const PartialPlan& plan) { return plan.use.front - plan.use.back; };
-  const auto [lowest, highest] = std::ranges::minmax(plans, {}, balance);
+  // The bins are narrowest around the plan with the shortest total.
+  const LinkUse center = shortest(plans).use;
+  const auto balance = [&](const PartialPlan& plan) {
+    const Nanoseconds offset = plan.use.front - plan.use.back - (center.front - center.back);
+    return std::copysign(std::sqrt(std::abs(offset)), offset);
+  };
+  const auto extremes = std::ranges::minmax(
+      plans, {}, [](const PartialPlan& plan) { return plan.use.front - plan.use.back; });
+  const double lowest = balance(extremes.min);
   const double scale =
-      static_cast<double>(bins - 1) / std::max(balance(highest) - balance(lowest), 1e-9);
+      static_cast<double>(bins - 1) / std::max(balance(extremes.max) - lowest, 1e-9);
   std::vector<std::pair<Nanoseconds, const PartialPlan*>> best(bins * kOverheadWeights.size());
   for (const PartialPlan& plan : plans) {
-    const double position = (balance(plan) - balance(lowest)) * scale;
+    const double position = (balance(plan) - lowest) * scale;
     std::size_t slot =
         position > 0 ? static_cast<std::size_t>(position) * kOverheadWeights.size() : 0;
     for (const double weight : kOverheadWeights) {
@@ -125,8 +137,7 @@ Deferral DeferralModel::search(const std::vector<std::size_t>& ends) const {
     }
     plans.push_back(thinned(extended, bins));
   }
-  PartialPlan last =
-      std::ranges::min(plans.back(), {}, [](const PartialPlan& plan) { return plan.use.total(); });
+  PartialPlan last = shortest(plans.back());
   Deferral buckets;
   for (std::size_t boundary = ends.size(); boundary > 0;) {
     buckets.push_back({ends[boundary - 1], last.deferred});

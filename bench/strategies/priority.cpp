@@ -92,7 +92,13 @@ class PrioritySearch {
         calibrated_(model),
         coarse_(detail::searched_boundaries(model, kCoarseParts)),
         fine_(detail::searched_boundaries(model)),
-        fastest_(polished(calibrated_.search(coarse_))) {}
+        fastest_(polished(calibrated_.search(coarse_))) {
+    // Small buckets matter only where the link must be busy throughout both passes.
+    if (fine_ == coarse_ || fastest_ns() <= 1.01 * iteration_bound(model).value_or(0)) return;
+    if (Deferral finer = polished(calibrated_.search(fine_));
+        calibrated_.iteration(finer) < fastest_ns())
+      fastest_ = std::move(finer);
+  }
 
   [[nodiscard]] Nanoseconds fastest_ns() const { return calibrated_.iteration(fastest_); }
 
@@ -138,7 +144,7 @@ class PrioritySearch {
   const DeferralModel calibrated_;
   const std::vector<std::size_t> coarse_;
   const std::vector<std::size_t> fine_;
-  const Deferral fastest_;
+  Deferral fastest_;
 };
 
 // `robust` needs the exact optimum. Where that is out of reach, it plans on fewer boundaries.

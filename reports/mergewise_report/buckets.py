@@ -4,6 +4,7 @@
 from dataclasses import dataclass
 
 from mergewise_report import metrics
+from mergewise_report.conditions import has_real_compute
 from mergewise_report.results import Case, Result
 from mergewise_report.sent_bytes import all_reduce_bytes
 from mergewise_report.units import DASH, number, plural, ratio, size
@@ -52,6 +53,8 @@ def samples_per_s(case: Case, result: Result) -> float | None:
     time, work = metrics.time_of(case, result.simulated), case.workload
     # A file that states no batch size counts as batch 1, which must not be taken for a real one.
     if not time or not work.batch or (work.batch == 1 and not work.times_from.startswith("roofline")):
+        return None
+    if work.requested_comm_ratio and not has_real_compute(result):  # Scaled layer times belong to no batch.
         return None
     profile = result.profiles.get(case.profile)
     steps = profile.get("accumulation") if isinstance(profile, dict) else None

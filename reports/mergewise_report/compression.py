@@ -63,7 +63,7 @@ def fields(result):
     for cases in metrics.settings(result) if not result.simulated else []:
         first = cases[0]
         work = first.workload
-        key = (work.name, work.batch, work.times, work.times_from, first.ranks)
+        key = (work.title, work.batch, work.times, work.times_from, first.ranks)
         found.setdefault(key, {})[first.compressor] = cases
     made = []
     for (name, *_, ranks), cases in found.items():

@@ -29,14 +29,14 @@ def _whose(cases: Sequence[Case]) -> str:
         return "these times"
     namings: list[Callable[[Case], str]] = [
         lambda case: "the uncompressed cases" if case.compressor == "none" else case.compressor,
-        lambda case: case.workload.name,
+        lambda case: case.workload.title,
         lambda case: case.name,
         lambda case: case.full_name + " without compression" * (case.compressor == "none"),
-        lambda case: f"{case.full_name} on {case.workload.name} with {plural(case.ranks or 1, 'rank')}",
+        lambda case: f"{case.full_name} on {case.workload.title} with {plural(case.ranks or 1, 'rank')}",
     ]
     name = next((one for one in namings if set(map(one, bad)).isdisjoint(map(one, good))), namings[-1])
     if name is namings[-1] and len(bad) > 1:
-        return f"{len(bad)} times of {listed(list(dict.fromkeys(case.workload.name for case in bad)), 3, ' and ')}"
+        return f"{len(bad)} times of {listed(list(dict.fromkeys(case.workload.title for case in bad)), 3, ' and ')}"
     return f"the time{'s' * (len(bad) > 1)} of {listed(list(dict.fromkeys(map(name, bad))), 3, ' and ')}"
 
 
@@ -67,7 +67,7 @@ def cautions(result: Result) -> list[tuple[str, str]]:
     if short := [case for case in ran if not case.fits and case.index not in answered]:
         first = short[0]
         found.append((f"{len(short):,} of {plural(len(ran), 'case')} cannot fit into the GPU's memory.",
-                      f"{first.workload.name} with {first.name} {needs(first)}."))
+                      f"{first.workload.title} with {first.name} {needs(first)}."))
     return found
 
 

@@ -85,7 +85,7 @@ def fields(result):
         if case.status not in ("ok", "partial") or case.predicted_ns is None or not case.ranks or not case.is_ranked:
             continue
         work = case.workload
-        key = (work.name, work.batch, work.times, work.times_from, case.accelerator)
+        key = (work.title, work.batch, work.times, work.times_from, case.accelerator)
         found.setdefault(key, []).append(case)
     return [made for cases in found.values() for made in _by_cluster(cases)]
 
@@ -140,7 +140,7 @@ def _cell(cases, names):
 
 
 def _title(case):
-    return case.workload.name + (f" on {case.accelerator}" if case.accelerator else "")
+    return case.workload.title + (f" on {case.accelerator}" if case.accelerator else "")
 
 
 @dataclass(frozen=True)

@@ -152,7 +152,7 @@ def _gpu(case: Case) -> str:
 
 
 def _name(case: Case) -> str:
-    return case.workload.name
+    return case.workload.title
 
 
 def _batch(case: Case) -> str:

@@ -126,7 +126,7 @@ def hidden_share(case):
 def job_of(case: Case) -> Hashable:
     """Returns what cases must share to be compared. Their compressors may differ."""
     work = case.workload
-    return work.name, work.batch, work.times, work.times_from, case.accelerator, case.cluster, case.gbps, case.ranks
+    return work.title, work.batch, work.times, work.times_from, case.accelerator, case.cluster, case.gbps, case.ranks
 
 
 def settings(result):
@@ -144,7 +144,7 @@ def sections(result):
 
 def section(cases, simulated):
     first = cases[0]
-    title = first.workload.name
+    title = first.workload.title
     if simulated and first.accelerator:
         title += f" on {first.accelerator}"
     if simulated and first.cluster:
@@ -242,6 +242,10 @@ def facts(case):
         found.append(plural(work.tensors, "gradient tensor") + of_bytes)
     if work.forward_ns is not None and work.backward_ns is not None:
         found.append(f"forward {duration(work.forward_ns)}, backward {duration(work.backward_ns)}")
+    if work.comm_ratio:
+        found.append(f"ratio {work.comm_ratio:.3g} of one all-reduce to the backward pass")
+    if case.bound_ns and work.comm_ratio:
+        found.append(f"predicted bound of all schedules {duration(case.bound_ns, 4)}")
     if work.times_from:
         found.append(f"layer times {work.times.replace('modelled', 'modeled') or 'from'}: {work.times_from}")
     return tuple(found)

@@ -92,7 +92,7 @@ def sweeps(result: Result) -> list[Sweep]:
             others = [case for case in cases
                       if case is not first and (case.strategy, case.options) == (first.strategy, first.options)]
             compressor = "" if first.compressor == "none" else f", {first.compressor}"
-            title = f"{first.workload.name}, batch {first.workload.batch}, {plural(first.ranks or 1, 'rank')}, {name}"
+            title = f"{first.workload.title}, batch {first.workload.batch}, {plural(first.ranks or 1, 'rank')}, {name}"
             if others:
                 found.append(Sweep(title + compressor, [_setting(case) for case in (first, *others)]))
     return found

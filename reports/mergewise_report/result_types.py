@@ -22,6 +22,12 @@ class Workload:
     forward_ns: float | None
     backward_ns: float | None
     grad_dtype: str = "fp32"
+    comm_ratio: float | None = None  # that the job had
+    requested_comm_ratio: float | None = None
+
+    @property
+    def title(self) -> str:
+        return self.name + (f" at ratio {self.requested_comm_ratio:g}" if self.requested_comm_ratio else "")
 
 
 @dataclass(frozen=True)
@@ -129,6 +135,8 @@ class Case:
     predicted_parts: PredictedParts | None = None
     latency_us: float | None = None
     sent_bytes: float | None = None
+    bound_ns: float | None = None  # No plan of all-reduces is predicted to be faster.
+    updates_by_bucket: bool = False  # The plan needs such an optimizer, so DDP cannot follow it.
     index: int = field(default=0, compare=False)  # It is the case's place in the file.
     # These are the result's verdicts against other cases, by their index.
     verdicts: dict[int, str] = field(default_factory=dict, compare=False, repr=False)

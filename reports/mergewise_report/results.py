@@ -98,6 +98,8 @@ def _case(node):
         predicted_ns=node["predicted_ns"].number(),
         optimal_ns=node["optimal_ns"].number(),
         gap=node["gap"].number(),
+        bound_ns=node.get("bound_ns").number(),
+        updates_by_bucket=node.get("updates_by_bucket").flag() or node["strategy"].text() in _NEXT_FORWARD,
         prediction_error=node["prediction_error"].number(),
         compute_alone_ns=node["compute_alone_ns"].number(),
         communication_cost_ns=node["communication_cost_ns"].number(),
@@ -158,6 +160,8 @@ def _workload(node):
         forward_ns=node["forward_ns"].number(),
         backward_ns=node["backward_ns"].number(),
         grad_dtype=node.get("grad_dtype").text("fp32"),
+        comm_ratio=node.get("comm_ratio").number(),
+        requested_comm_ratio=node.get("requested_comm_ratio").number(),
     )
 
 

@@ -19,6 +19,7 @@ DESCRIPTIONS = {
     "tuned": "DDP's buckets with the best single size cap",
     "optimal": "the best contiguous buckets under the performance model",
     "robust": "within 1 % of the optimum, and tolerant of wrong costs",
+    "priority": "buckets in a fixed order, some deferred into the next forward pass",
     "plan": "the buckets of your own plan file",
     "megatron": "Megatron-LM's buckets of 40 million elements or more by default",
     "deepspeed": "DeepSpeed's buckets of up to 500 million elements by default",

@@ -100,6 +100,8 @@ def _about_plan(case):
         if case.gap is not None and case.gap < 0:
             text += f", {percent(-case.gap)} below the optimum of plans that do not"
         found.append(text)
+    if case.updates_by_bucket:
+        found.append("not for DDP: it updates bucket by bucket, which rules out clipping by the global norm")
     if case.strategy == "horovod":
         found.append("emulates a rule that decides at run time")
     if case.probes:

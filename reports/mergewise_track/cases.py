@@ -20,8 +20,8 @@ Fields = dict[str, str]
 
 # The fields of a case that are not strategy options, each with its format in the case's name.
 PARTS = {"name": "{}", "strategy": "{}", "workload": " on {}", "batch": ", batch {}", "grad_dtype": ", {} gradients",
-         "compressor": ", {}", "accelerator": ", {}", "cluster": ", {}", "gbps": " at {} Gbit/s", "sweep": ", {}",
-         "file": " ({})", "ranks": ", {} ranks"}
+         "comm_ratio": ", comm_ratio {}", "compressor": ", {}", "accelerator": ", {}", "cluster": ", {}",
+         "gbps": " at {} Gbit/s", "sweep": ", {}", "file": " ({})", "ranks": ", {} ranks"}
 # This dtype is omitted from a case's fields, so that the case pairs with files that have no dtype.
 USUAL_DTYPE = "fp32"
 TOO_SHORT = "too short to be timed"  # The problem of a case whose time is 0. Histories store these words.

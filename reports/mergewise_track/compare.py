@@ -4,7 +4,7 @@
 import math
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import pairwise
+from itertools import combinations, pairwise
 from statistics import median
 
 from mergewise_report.lists import listed
@@ -91,6 +91,9 @@ def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
 def _releases_differ(old: list[Measurement], new: list[Measurement]) -> release_changes.Change | None:
     if new[0].details.earlier_batch and old[0].fields.get("batch") != new[0].fields.get("batch"):
         return release_changes.BATCH_CHANGED
+    for pair in combinations([run for run in _details(old + new) if run.ratio_batch], 2):
+        if change := release_changes.ratio_change(*pair):
+            return change
     runs = [(one.details, one.software) for one in old + new if one.value]
     return next(filter(None, (release_changes.change_between(*one, *other) for one, other in pairwise(runs))), None)
 
@@ -150,7 +153,7 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
         row.new = row.new if new[0].unit == row.unit else None
         return replace(row, verdict="not comparable", advice=why, low_power=True)
     if change := _releases_differ(old, new):
-        return replace(row, verdict="not comparable", advice=f"{change.text}: measure both sides with one release",
+        return replace(row, verdict="not comparable", advice=f"{change.text}: {change.remedy}",
                        low_power=True, due=change.due)
     lacking = inference.MIN_RUNS - min(len(row.base_launches), len(row.new_launches))
     if lacking > 0 and not _assumed_noise(row, old + new):

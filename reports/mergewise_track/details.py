@@ -28,6 +28,8 @@ class Details(Struct, frozen=True, omit_defaults=True):
     planner: int = 1  # The latest method of `run` that changed how this case gets its plan.
     work: int = 1  # The latest method that changed what a GPU executes for this case.
     earlier_batch: int = 0  # The batch that the same shipped config had in earlier releases, if that was another.
+    ratio_batch: int = 0  # The batch of a case that asks for a `comm_ratio`, which identifies it instead.
+    scaled: bool = False  # The run multiplied the simulated layer times to reach that ratio.
 
 
 NO_DETAILS = Details()
@@ -62,4 +64,5 @@ def pooled(runs: Sequence[Details]) -> Details:
                    tuple(sorted({flag for run in runs for flag in run.distrust})),
                    resolution=max(run.resolution for run in runs), modeled=all(run.modeled for run in runs),
                    planner=max(run.planner for run in runs), work=max(run.work for run in runs),
-                   earlier_batch=max(run.earlier_batch for run in runs))
+                   earlier_batch=max(run.earlier_batch for run in runs),
+                   ratio_batch=max(run.ratio_batch for run in runs), scaled=any(run.scaled for run in runs))

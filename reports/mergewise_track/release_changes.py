@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Detects that two releases of Mergewise gave one case different work, which is no regression."""
+"""Detects that two releases of Mergewise, or two calibrations of a ratio, gave one case different work."""
 
 import math
 import re
@@ -10,12 +10,14 @@ from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details
 
 _PASSES = ("forward", "backward")
+_MAX_RESCALING = 1.03
 _ROUNDING = 1e-4  # Details keep six digits.
 
 
 class Change(NamedTuple):
     text: str
     due: bool = True  # It is false if the other cases still show every change of the machine.
+    remedy: str = "measure both sides with one release"
 
 
 PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
@@ -29,6 +31,24 @@ def earlier_name(name: str, details: Details) -> str | None:
     return re.sub(r", batch \d+", f", batch {details.earlier_batch}", name) if details.earlier_batch else None
 
 
+def ratio_change(old: Details, new: Details) -> Change | None:
+    """A slower link gets slower layers or a larger batch for the same ratio, which makes it another job."""
+    if not (old.ratio_batch and new.ratio_batch):
+        return None
+    remedy = "check the link, and repeat one result with `mergewise run result.json`"
+    if old.ratio_batch != new.ratio_batch:
+        return Change(f"its batch went from {old.ratio_batch} to {new.ratio_batch}", remedy=remedy)
+    before, after = _passes_ns(old), _passes_ns(new)
+    if (old.scaled or new.scaled) and max(before, after) > _MAX_RESCALING * min(before, after):
+        return Change(f"its scaled layer times went from {value_text(before, 'ns')} to {value_text(after, 'ns')}",
+                      remedy=remedy)
+    return None
+
+
+def _passes_ns(details: Details) -> float:
+    return sum(details.layers.get(name, 0) for name in _PASSES)
+
+
 def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> Change | None:
     if old.work != new.work:
         return WORK_CHANGED
@@ -40,13 +60,13 @@ def change_between(old: Details, old_software: Fields, new: Details, new_softwar
 def _layer_times(old: Details, old_software: Fields, new: Details, new_software: Fields) -> str:
     """Returns "" if the modeled times are the same, or if the user chose another GPU, mode or model."""
     # The histories of earlier releases do not say whether the times were modeled, so one side suffices.
-    if not (old.modeled or new.modeled) or old.layers == new.layers:
+    if not (old.modeled or new.modeled) or old.layers == new.layers or new.scaled:
         return ""
     differing = {key for key in old_software | new_software if old_software.get(key) != new_software.get(key)}
     if (differing.isdisjoint({"mergewise", "revision"}) or differing & {"accelerator", "mode"}
             or old.layers.get(GRADIENTS) != new.layers.get(GRADIENTS)):
         return ""
-    before, after = (sum(one.layers.get(name, 0) for name in _PASSES) for one in (old, new))
+    before, after = _passes_ns(old), _passes_ns(new)
     if not before or not after or math.isclose(before, after, rel_tol=_ROUNDING):
         return ""
     return (f"the modeled layer times changed between releases of Mergewise, from {value_text(before, 'ns')} to "

@@ -172,13 +172,13 @@ nlohmann::json diagnosis_of(const CaseRecord& record, const CompressorChoices& c
 
 void diagnose_cases(std::span<CaseRecord> cases, const std::map<std::string, Profile>& profiles,
                     bool simulated) {
-  using SettingKey = std::tuple<std::string, std::int64_t, std::string, std::string, double, int>;
+  using SettingKey = std::tuple<CaseRecord::WorkloadKey, std::string, std::string, double, int>;
   std::map<SettingKey, std::vector<CasesOfProfile>> settings;
   for (CaseRecord& record : cases) {
     const auto found = profiles.find(record.profile);
     if (found == profiles.end() || !has_timeline(record, simulated)) continue;
-    auto& sets = settings[{record.workload, record.batch, record.accelerator, record.cluster,
-                           record.gbps, record.ranks}];
+    auto& sets = settings[{record.workload_key(), record.accelerator, record.cluster, record.gbps,
+                           record.ranks}];
     auto set = std::find_if(sets.begin(), sets.end(), [&](const CasesOfProfile& known) {
       return known.profile == &found->second;
     });

@@ -134,7 +134,7 @@ void compare_with_dense(RunCases cases, JobConclusion& job, const CompressorConc
 }  // namespace
 
 bool same_job(const CaseRecord& a, const CaseRecord& b) {
-  return a.workload == b.workload && a.batch == b.batch && a.ranks == b.ranks;
+  return a.workload_key() == b.workload_key() && a.ranks == b.ranks;
 }
 
 bool same_set(const CaseRecord& a, const CaseRecord& b) {

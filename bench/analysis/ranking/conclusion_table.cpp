@@ -26,10 +26,12 @@ std::string job_name(std::span<const CaseRecord> cases, const CaseRecord& record
   bool batches = false;
   bool ranks = false;
   for (const CaseRecord& other : cases) {
-    batches = batches || (other.workload == record.workload && other.batch != record.batch);
+    batches = batches || (other.workload == record.workload && other.batch != record.batch &&
+                          requested_ratio(other.ratio_fit) == requested_ratio(record.ratio_fit));
     ranks = ranks || other.ranks != record.ranks;
   }
   return record.workload + (batches ? fmt::format(" at batch {}", record.batch) : "") +
+         (record.ratio_fit ? fmt::format(" at ratio {}", record.ratio_fit->requested) : "") +
          (ranks ? " with " + counted(record.ranks, "rank") : "");
 }
 

@@ -208,6 +208,7 @@ std::string verification_table(const std::vector<CaseRecord>& set) {
 std::string job_text(std::vector<CaseRecord> job, const std::vector<std::string>& said) {
   const auto untimed = why_untimed(job[0].flags);
   std::string title = workload_label(job[0]) + ", " + counted(job[0].ranks, "rank");
+  if (is_skipped(job[0].ratio_fit)) return fmt::format("{}\nSkipped: {}.\n", title, job[0].reason);
   if (has_one_compressor(job)) {
     title += ", compressor " + job[0].compressor;
     if (!job[0].topology.empty()) title += ", " + job[0].topology + " exchange";
@@ -228,7 +229,8 @@ std::string job_text(std::vector<CaseRecord> job, const std::vector<std::string>
       std::ranges::stable_sort(begin, end, {}, order_key);
     begin = end;
   }
-  return fmt::format("{} ({})\n{}{}", title, untimed.value_or("times in ms"),
+  return fmt::format("{} ({}){}\n{}{}", title, untimed.value_or("times in ms"),
+                     actual_ratio_text(job[0]),
                      untimed ? verification_table(job) : time_table(job, said), join(notes, ""));
 }
 

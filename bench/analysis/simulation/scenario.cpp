@@ -136,11 +136,28 @@ Profile profile_of(const Scenario& scenario, std::set<int> meshes) {
   return profile;
 }
 
+SimulatedWorkload at_requested_ratio(Scenario scenario) {
+  const ChoiceConfig uncompressed{"none", {}};
+  scenario.compressor = &uncompressed;
+  SimulatedWorkload scaled = *scenario.workload;
+  RatioFit& fit = scaled.ratio.value();
+  try {
+    fit = fit_layer_times(fit.requested, ratio_terms(profile_of(scenario)));
+  } catch (const InputError&) {
+    return scaled;  // Its cases are skipped with this error, when they ask for their profile.
+  }
+  scale_layer_times(scaled.profile, fit.time_scale);
+  scaled.other_arithmetic.reset();
+  scaled.profile.measured_on_cpu = false;
+  return scaled;
+}
+
 CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) {
   CaseRecord record;
   const SimulatedWorkload& workload = *scenario.workload;
   record.workload = workload.profile.name;
   record.batch = workload.batch;
+  record.ratio_fit = workload.ratio;
   record.grad_dtype = workload.profile.grad_dtype;
   record.times = workload.times;
   record.times_from = workload.times_from;

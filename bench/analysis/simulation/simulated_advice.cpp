@@ -234,7 +234,8 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   question.candidates = std::move(setting.candidates);
   question.baseline = 0;
   question.training = job.training;
-  question.samples_per_step = samples_per_step(first, question.training);
+  // Scaled layer times belong to no batch.
+  if (!first.ratio_fit) question.samples_per_step = samples_per_step(first, question.training);
   question.sequence_length = scenario.workload->sequence_length;
   question.compute_ns = question.candidates[0].compute_ns;
   question.sends = scenario.ranks > 1;

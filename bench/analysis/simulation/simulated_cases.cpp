@@ -30,7 +30,7 @@ std::vector<SimulatedCases> split_into_scenarios(SimulatedCases cases) {
 }
 
 bool same_workload(const CaseRecord& a, const CaseRecord& b) {
-  return a.workload == b.workload && a.batch == b.batch && a.accelerator == b.accelerator &&
+  return a.workload_key() == b.workload_key() && a.accelerator == b.accelerator &&
          a.compressor == b.compressor;
 }
 

@@ -54,11 +54,26 @@ std::vector<Scenario> scenarios_of(const Simulation& simulation,
   return scenarios;
 }
 
+using JobKey = std::tuple<const SimulatedWorkload*, const SimulatedNetwork*, int>;
+
+// Points the scenarios that ask for a ratio to workloads that have it. The result owns these.
+std::map<JobKey, SimulatedWorkload> scale_to_ratios(std::vector<Scenario>& scenarios) {
+  std::map<JobKey, SimulatedWorkload> scaled;
+  for (Scenario& scenario : scenarios) {
+    if (!scenario.workload->ratio) continue;
+    const auto [job, is_new] =
+        scaled.try_emplace({scenario.workload, scenario.network, scenario.ranks});
+    if (is_new) job->second = at_requested_ratio(scenario);
+    scenario.workload = &job->second;
+  }
+  return scaled;
+}
+
 std::string workload_key(const SimulatedWorkload& workload) {
-  return workload.accelerator.empty()
-             ? fmt::format("{}/batch {}", workload.profile.name, workload.batch)
-             : fmt::format("{}/batch {}/{}", workload.profile.name, workload.batch,
-                           workload.accelerator);
+  std::string key = fmt::format("{}/batch {}", workload.profile.name, workload.batch);
+  if (const auto& fit = workload.ratio)
+    key += fmt::format("/ratio {}/times {}", fit->requested, fit->time_scale);
+  return workload.accelerator.empty() ? key : key + "/" + workload.accelerator;
 }
 
 std::string bandwidth_text(const SimulatedNetwork& network) {
@@ -267,18 +282,25 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
   }
   for (CaseRecord& record : simulated.records)
     record.profile = compact ? workload_key(*scenario.workload) : scenario_key(scenario);
+  const auto skip_all = [&](const std::string& reason) {
+    for (CaseRecord& record : simulated.records) record.reason = reason;
+    if (!compact) simulated.profile = scenario.workload->profile;
+    return simulated;
+  };
+  if (const auto& fit = scenario.workload->ratio; is_skipped(fit))
+    return skip_all(fit.value().skipped);
   Profile profile;
   try {
     profile = profile_of(scenario);
   } catch (const InputError& reason) {
-    for (CaseRecord& record : simulated.records) record.reason = reason.what();
-    if (!compact) simulated.profile = scenario.workload->profile;
-    return simulated;
+    return skip_all(reason.what());
   }
+  const std::optional<double> ratio = ratio_terms(profile).ratio();
   const TimeModel model(profile);
   Optima optima(model);
   for (std::size_t i = 0; i < simulated.records.size(); ++i) {
     CaseRecord& record = simulated.records[i];
+    record.comm_ratio = ratio;
     if (i < strategies.size()) {
       plan(record, strategies[i].options, scenario, model, optima, compact);
     } else {
@@ -332,7 +354,7 @@ nlohmann::json advice_of(const Simulation& simulation, const std::vector<Scenari
                          std::vector<SimulatedScenario> simulated,
                          std::span<const CaseRecord> cases, int threads) {
   std::vector<SimulatedSetting> settings;
-  std::map<std::tuple<const void*, const void*, int>, std::size_t> known;
+  std::map<JobKey, std::size_t> known;
   std::size_t next_case = 0;
   for (std::size_t i = 0; i < scenarios.size(); ++i) {
     const Scenario& scenario = scenarios[i];
@@ -368,7 +390,8 @@ Result simulate(const Simulation& simulation, int threads) {
   for (const SimulatedWorkload& workload : simulation.workloads) {
     cases.push_back(cases_of(workload.profile, simulation.strategies, simulation.compressors));
   }
-  const std::vector<Scenario> scenarios = scenarios_of(simulation, cases);
+  std::vector<Scenario> scenarios = scenarios_of(simulation, cases);
+  const auto scaled_workloads = scale_to_ratios(scenarios);
   const bool compact =
       !keeps_all(scenarios, simulation.strategies.size() + simulation.commands.size());
   CommandRunner runner;

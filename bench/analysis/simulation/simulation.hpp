@@ -52,6 +52,9 @@ struct SimulatedWorkload {
   std::optional<Nanoseconds> optimizer_ns{};  ///< for all weights, if it follows from a measurement
   /// The same workload in the other usual arithmetic, if the user named none.
   std::shared_ptr<const SimulatedWorkload> other_arithmetic{};
+  /// In a Simulation, it has only the request. Each scenario gets a copy of the workload that meets
+  /// it.
+  std::optional<RatioFit> ratio{};
 
   /// Returns whether it is known as a language model.
   [[nodiscard]] bool is_language_model() const { return model && model->is_language_model(); }

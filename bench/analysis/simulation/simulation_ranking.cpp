@@ -17,7 +17,8 @@ namespace mergewise {
 namespace {
 
 std::string title_of(const CaseRecord& record) {
-  return wrapped_line(fmt::format("Simulated: {} (times in ms)", scenario_text(record)));
+  return wrapped_line(fmt::format("Simulated: {} (times in ms){}", scenario_text(record),
+                                  actual_ratio_text(record)));
 }
 
 std::vector<std::string> row_of(const CaseRecord& record, const std::string& label,
@@ -46,6 +47,10 @@ std::vector<std::string> row_of(const CaseRecord& record, const std::string& lab
 std::string simulated_ranking(const std::vector<CaseRecord>& cases) {
   std::vector<std::string> tables;
   for (const SimulatedCases set : split_into_scenarios(cases)) {
+    if (is_skipped(set[0].ratio_fit)) {
+      tables.push_back(title_of(set[0]) + wrapped_line("Skipped: " + set[0].reason + "."));
+      continue;
+    }
     const Nanoseconds least = fastest_time(set);
     const std::vector<std::string> labels = labels_of(set);
     std::vector<std::size_t> order(set.size());

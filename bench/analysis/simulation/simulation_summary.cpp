@@ -208,7 +208,8 @@ std::string simulation_text(const Result& result, bool all) {
   const std::vector<CaseRecord>& cases = result.cases;
   // If one reason skips all cases, the error says everything.
   const auto skipped_alike = [&](const CaseRecord& record) {
-    return !record.predicted_ns && record.reason == cases.front().reason;
+    return !record.predicted_ns && !is_skipped(record.ratio_fit) &&
+           record.reason == cases.front().reason;
   };
   if (std::ranges::all_of(cases, skipped_alike)) return "";
   const std::string advice = advice_text(*result.advice);

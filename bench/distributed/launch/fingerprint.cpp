@@ -4,6 +4,7 @@
 #include "bench/core/text.hpp"
 #include "bench/core/version.hpp"
 #include "bench/distributed/launch/digest.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/result/git_revision.hpp"
 
 #include <fmt/format.h>
@@ -50,7 +51,7 @@ ConfigFingerprint run_fingerprint(const std::string& command, const RunConfig& c
   }
   std::vector<std::string> models;
   for (const LoadedWorkload& loaded : workloads) {
-    models.push_back(model_fingerprint(loaded.workload) +
+    models.push_back(model_fingerprint(loaded.workload) + requested_ratio_text(loaded.ratio) +
                      (loaded.costs.all_reduce ? " with costs" : ""));
   }
   std::vector<std::string> names;

@@ -27,6 +27,7 @@ namespace {
 constexpr Nanoseconds kGraceNs = 10e9;
 constexpr const char* kRendezvousVariable = "MERGEWISE_LOCAL_RENDEZVOUS";
 constexpr const char* kOutVariable = "MERGEWISE_LOCAL_OUT";
+constexpr const char* kFirstResultVariable = "MERGEWISE_LOCAL_FIRST_RESULT";
 constexpr const char* kLauncherVariable = "MERGEWISE_LOCAL_LAUNCHER";
 
 sigset_t watched_signals() {
@@ -70,6 +71,7 @@ std::vector<std::string> child_environment(int rank, int ranks, const LocalLaunc
       {"LOCAL_RANK", std::to_string(rank)},
       {kRendezvousVariable, launch.rendezvous.string()},
       {kLauncherVariable, std::to_string(getpid())},
+      {kFirstResultVariable, launch.first_result.string()},
       {kOutVariable, launch.out.string()}};
   std::vector<std::string> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -195,7 +197,8 @@ std::optional<LocalLaunch> local_launch() {
   const char* const rendezvous = std::getenv(kRendezvousVariable);
   const char* const out = std::getenv(kOutVariable);
   if (rendezvous == nullptr || out == nullptr) return std::nullopt;
-  return LocalLaunch{rendezvous, out};
+  const char* const first_result = std::getenv(kFirstResultVariable);
+  return LocalLaunch{rendezvous, out, first_result == nullptr ? "" : first_result};
 }
 
 bool launcher_is_gone() {
@@ -203,11 +206,12 @@ bool launcher_is_gone() {
   return launcher != nullptr && std::to_string(getppid()) != launcher;
 }
 
-ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out) {
+ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out,
+                            const std::filesystem::path& first_result) {
   const RendezvousDirectory directory;
   const BlockedSignals signals;
   Children children;
-  children.start(ranks, {directory.path(), out}, signals.old());
+  children.start(ranks, {directory.path(), out, first_result}, signals.old());
   Stamp give_up = 0;
   while (!children.all_ended()) {
     const int signal = signals.wait(0.5e9);

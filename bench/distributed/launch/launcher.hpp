@@ -19,6 +19,8 @@ inline constexpr int kMaxLocalRanks = 1024;
 struct LocalLaunch {
   std::filesystem::path rendezvous;  ///< the rendezvous directory
   std::filesystem::path out;         ///< overrides --out unless it is empty
+  std::filesystem::path
+      first_result;  ///< that of the first launch if this is a later one, or empty
 };
 
 /// Returns this process's command line. Throws BackendError if /proc is missing.
@@ -36,6 +38,7 @@ struct LocalLaunch {
 /// if they are all suspended.
 /// Returns 0 if all ranks succeed, else the exit code of the lowest rank that exited with an error,
 /// else 3 if ranks were killed by a signal. Throws BackendError if a process cannot be started.
-[[nodiscard]] ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out = {});
+[[nodiscard]] ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out = {},
+                                          const std::filesystem::path& first_result = {});
 
 }  // namespace mergewise

@@ -5,9 +5,11 @@
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/resized_workload.hpp"
 #include "bench/loaders/vocabulary.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/result/result_reader.hpp"
+#include "bench/result/resume.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -50,6 +52,8 @@ RunConfig stored_config(const json& stored, const std::filesystem::path& file) {
                                 one.value("image_size", 0), one.value("sequence_length", 0),
                                 one.value("profile", ""), one.value("file", ""),
                                 one.value("arithmetic", ""), one.value("lora", 0)});
+    if (one.contains("comm_ratio"))
+      config.workloads.back().comm_ratio = one["comm_ratio"].get<double>();
   }
   return config;
 }
@@ -79,6 +83,7 @@ LoadedWorkload stored_workload(const json& described, const Profile& profile,
   loaded.cases.emplace();
   loaded.workload.name = described.at("name");
   loaded.workload.batch = described.at("batch");
+  loaded.ratio = ratio_fit_from(described);
   loaded.workload.times_from = described.value("times_from", "");
   for (const TimesKind kind : {TimesKind::kModeled, TimesKind::kMeasured}) {
     if (described.value("times", "") == name_of(kind)) loaded.workload.times = kind;
@@ -86,7 +91,18 @@ LoadedWorkload stored_workload(const json& described, const Profile& profile,
   return loaded;
 }
 
-// A run measures its workloads in the order of its config, so they appear in that order.
+// Returns each workload's index in the config. A run measures them in that order. One with a ratio
+// appears again for each number of ranks, with other layer times.
+std::vector<std::size_t> config_entries(const std::vector<LoadedWorkload>& workloads) {
+  std::map<std::string, std::size_t> known;
+  std::vector<std::size_t> entries;
+  for (const LoadedWorkload& loaded : workloads) {
+    const std::string id = job_id(loaded.workload.name, loaded.workload.batch, loaded.ratio, 0);
+    entries.push_back(known.try_emplace(id, known.size()).first->second);
+  }
+  return entries;
+}
+
 void add_stored_case(json& stored, const json& profiles, StoredRun& run) {
   const CaseRecord record = case_with_timeline(stored, false);
   if (!record.sweep.empty() && record.sweep != kUnswept)
@@ -94,8 +110,10 @@ void add_stored_case(json& stored, const json& profiles, StoredRun& run) {
   const auto read_profile = [&] {
     return profile_from(parse_text(profiles.at(record.profile).dump(), "its profile", kDataLimits));
   };
-  auto loaded = std::ranges::find_if(run.workloads, [&](const LoadedWorkload& one) {
-    return one.workload.name == record.workload && one.workload.batch == record.batch;
+  auto loaded = std::ranges::find_if(run.workloads, [&](const LoadedWorkload& known) {
+    return known.workload.name == record.workload && known.workload.batch == record.batch &&
+           requested_ratio(known.ratio) == requested_ratio(record.ratio_fit) &&
+           (!known.ratio || known.stored.begin()->first.first == record.ranks);
   });
   if (loaded == run.workloads.end())
     loaded = run.workloads.insert(
@@ -112,7 +130,7 @@ void add_stored_case(json& stored, const json& profiles, StoredRun& run) {
       profile.grad_dtype != run.config.grad_dtype ||
       !std::ranges::equal(profile.tensors, loaded->tensor_bytes(), {}, &ProfileTensor::bytes) ||
       std::ranges::count(run.config.ranks, record.ranks) == 0 ||
-      run.workloads.size() > run.config.workloads.size())
+      (is_new && config_entries(run.workloads).back() >= run.config.workloads.size()))
     throw InputError(
         "its cases do not fit its config and its profiles: give the file as the run wrote it");
   set->second.plans.push_back(plan_to_repeat(record, stored, profile));
@@ -156,9 +174,11 @@ void add_stored_layers(const RunConfig& config, WorkloadConfig& source, LoadedWo
     } else {
       source.file = place;
     }
-    Workload model =
-        load_workload(source, has_gpu ? gpu : RunConfig().compute.accelerator, config.grad_dtype)
-            .workload;
+    LoadedWorkload found =
+        load_workload(source, has_gpu ? gpu : RunConfig().compute.accelerator, config.grad_dtype);
+    if (loaded.ratio && !found.workload.layers.empty())
+      found = BatchResizer(found).at(loaded.workload.batch);
+    Workload& model = found.workload;
     if (const std::string difference = first_difference(loaded.workload, model);
         !difference.empty()) {
       problem = fmt::format(
@@ -168,7 +188,7 @@ void add_stored_layers(const RunConfig& config, WorkloadConfig& source, LoadedWo
     }
     loaded.workload.layers = std::move(model.layers);
     loaded.workload.backward_layers = std::move(model.backward_layers);
-    loaded.source = source;
+    loaded.source = found.source;
     return;
   }
   throw InputError(problem);
@@ -189,9 +209,10 @@ StoredRun stored_run(const std::filesystem::path& file) {
   if (!document.value("complete", true))
     run.notes.emplace_back(
         "the stored run is not complete, so only the cases that it planned are measured");
-  run.config.workloads.resize(run.workloads.size());
+  const std::vector<std::size_t> entries = config_entries(run.workloads);
+  run.config.workloads.resize(std::ranges::max(entries) + 1);
   for (std::size_t i = 0; i < run.workloads.size() && run.config.compute.mode == "gemm"; ++i)
-    add_stored_layers(run.config, run.config.workloads[i], run.workloads[i]);
+    add_stored_layers(run.config, run.config.workloads[entries[i]], run.workloads[i]);
   return run;
 }
 

@@ -30,6 +30,7 @@ Nanoseconds measured_need(const RunConfig& config, const CaseSet& set,
 
 Nanoseconds guessed_need(const RunConfig& config, const LoadedWorkload& loaded, int ranks,
                          const ChoiceConfig& compressor) {
+  if (is_skipped(loaded.ratio)) return 0;
   const Workload& workload = loaded.workload;
   Nanoseconds step = config.accumulation * (workload.forward_ns + workload.backward_ns());
   if (config.link && compressor.id == "none") {
@@ -42,6 +43,10 @@ Nanoseconds guessed_need(const RunConfig& config, const LoadedWorkload& loaded, 
 }
 
 void BudgetShares::add(Nanoseconds guess_ns) { guesses_.push_back(std::max(guess_ns, 1.0)); }
+
+void BudgetShares::revise(std::size_t set, Nanoseconds guess_ns) {
+  guesses_.at(set) = std::max(guess_ns, 1.0);
+}
 
 // A tiny set's time is mostly overhead, so it must not scale the guess of a much larger one fully.
 Nanoseconds BudgetShares::next_need() const {
@@ -60,7 +65,7 @@ Nanoseconds BudgetShares::remaining_need() const {
 
 // Fewer samples in the last set are better than another job in the cluster's queue.
 bool BudgetShares::fits(Nanoseconds left_ns) const {
-  return next_ == 0 || left_ns >= next_need() * (sets_left() == 1 ? 0.7 : 1);
+  return needed_ == 0 || left_ns >= next_need() * (sets_left() == 1 ? 0.7 : 1);
 }
 
 Nanoseconds BudgetShares::share(Nanoseconds left_ns) const {

@@ -28,6 +28,8 @@ class BudgetShares {
  public:
   /// Appends a set. The guesses are later scaled by what the earlier sets really needed.
   void add(Nanoseconds guess_ns);
+  /// Replaces the guess of a set that has not ended.
+  void revise(std::size_t set, Nanoseconds guess_ns);
   /// Returns whether to start the next set. The first one is always tried.
   [[nodiscard]] bool fits(Nanoseconds left_ns) const;
   /// Returns the time that the next set should take.

@@ -41,16 +41,16 @@ std::uint64_t hash_of(const CaseSet& set, const MergePlan& plan) {
   return hash(plan, bytes, WireFormat(set.spec, size_of(set.profile.grad_dtype)));
 }
 
-namespace {
-
-// Describes a strategy that is skipped because it cannot send this compressor's messages.
 SkippedStrategy leave_out(const ChoiceConfig& choice, const std::string& reason) {
   PlannedStrategy strategy;
   strategy.strategy = choice.id;
   strategy.planned.options = make_strategy(choice.id)->recorded(choice.options);
   strategy.within_optimal = make_strategy(choice.id)->within_optimal(strategy.planned.options);
+  strategy.planned.options.erase("groups");  // as for a plan file that is measured
   return {std::move(strategy), reason};
 }
+
+namespace {
 
 PlannedStrategy plan_one(const ChoiceConfig& choice, const TimeModel& model, Optima& optima,
                          const Searcher& search) {

@@ -9,6 +9,7 @@
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/result/result.hpp"
 #include "bench/runtime/collective/emulated_link.hpp"
 #include "bench/runtime/timing/plan_benchmark.hpp"
@@ -73,6 +74,7 @@ using Searcher = std::function<SearchOutcome(const Strategy& strategy, const Opt
 struct CaseSet {
   std::string workload;
   std::int64_t batch = 1;
+  std::optional<RatioFit> ratio;
   bool has_namesake = false;  ///< The run has the same model with another batch too.
   std::string times;
   std::string times_from;
@@ -104,7 +106,7 @@ struct CaseSet {
 /// Returns the names of the workload and the compressor, for progress messages.
 [[nodiscard]] std::string title_of(const std::string& workload, const ChoiceConfig& compressor);
 [[nodiscard]] inline std::string title_of(const CaseSet& set) {
-  return title_of(set.workload, set.compressor);
+  return title_of(set.workload, set.compressor) + requested_ratio_text(set.ratio);
 }
 
 /// Sets the compressor and its cost in the set and its profile. Call it before planning.
@@ -114,6 +116,9 @@ void compress_set(CaseSet& set, const ChoiceConfig& compressor, const Compressor
 /// Hashes the plan, the tensor sizes and the compressor. Ranks compare this hash before they replay
 /// the plan.
 [[nodiscard]] std::uint64_t hash_of(const CaseSet& set, const MergePlan& plan);
+
+/// Describes a strategy that is skipped before it has a plan.
+[[nodiscard]] SkippedStrategy leave_out(const ChoiceConfig& choice, const std::string& reason);
 
 /// Plans each strategy for the set's profile. Searching strategies use `search`, or the performance
 /// model if `search` is empty. A strategy that cannot send the compressor's messages goes to

@@ -30,6 +30,8 @@ struct DryGroup {
   std::size_t cases = 0;  // the strategies times the NCCL settings
   Bytes memory = 0;
   Nanoseconds need_ns = 0;
+  Nanoseconds passes_ns = 0;
+  std::optional<RatioFit> ratio{};
 };
 
 struct DryRun {
@@ -60,6 +62,9 @@ CaseSet plan_without_calibrating(const RunConfig& config, const LoadedWorkload& 
   set.profile =
       make_profile(loaded.workload, costed, loaded.costs.all_reduce ? loaded.costs : costs);
   set.profile.accumulation = config.accumulation;
+  // The real network may reach a ratio that the nominal one misses, so its cases count.
+  if (const auto ratio = ratio_terms(set.profile).ratio(); ratio && loaded.ratio)
+    scale_layer_times(set.profile, *ratio / loaded.ratio->requested);
   const auto pinned = loaded.profile.compressors.find(compressor.id);
   const bool is_pinned = loaded.costs.all_reduce && pinned != loaded.profile.compressors.end();
   compress_set(set, compressor, is_pinned ? pinned->second : CompressorCost{}, config.seed);
@@ -94,10 +99,11 @@ DryGroup dry_group(const RunConfig& config, const LoadedWorkload& loaded, int ra
     for (const Group& one : planned.planned.plan.groups)
       bucket = std::max(bucket, model.bytes(one.begin, one.end));
   }
+  group.ratio = loaded.ratio;
+  group.passes_ns = model.forward() + model.ready(model.tensor_count() - 1);
   // With real GEMMs, compute alone takes its turns like a case.
   if (config.compute.mode == "gemm")
-    group.need_ns += case_need(
-        config, config.accumulation * (loaded.workload.forward_ns + loaded.workload.backward_ns()));
+    group.need_ns += case_need(config, config.accumulation * group.passes_ns);
   const GradientMemory gradients = gradient_memory(config, loaded, compressor, ranks, bucket);
   group.memory =
       std::max(gradients.calibration, gradients.replay + layer_memory(config, loaded.workload));
@@ -132,8 +138,7 @@ DryRun work_out(const RunConfig& config, const std::vector<LoadedWorkload>& work
   for (const DryGroup& group : run.groups) {
     run.cases += group.cases;
     run.memory = std::max(run.memory, group.memory);
-    passes_ns += static_cast<double>(group.cases) *
-                 (group.workload->forward_ns + group.workload->backward_ns());
+    passes_ns += static_cast<double>(group.cases) * group.passes_ns;
   }
   if (config.budget_ns > 0) run.longest_ns = config.budget_ns * launches;
   if (config.compute.mode == "timed")
@@ -176,7 +181,9 @@ std::string dry_run_text(const RunConfig& config, const DryRun& run) {
   for (const DryGroup& group : run.groups) {
     std::string strategies = join(group.strategies);
     if (!group.skipped.empty()) strategies += " (skipped: " + join(group.skipped) + ")";
-    rows.push_back({fmt::format("{}, batch {}", group.workload->name, group.workload->batch),
+    const bool chosen = group.ratio && group.ratio->by_batch;
+    const std::string batch = chosen ? "" : fmt::format(", batch {}", group.workload->batch);
+    rows.push_back({group.workload->name + batch + requested_ratio_text(group.ratio),
                     group.compressor, strategies, std::to_string(group.ranks),
                     std::to_string(group.cases), human_bytes(group.memory)});
   }
@@ -203,6 +210,7 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
                       {"skipped", group.skipped},
                       {"cases", group.cases},
                       {"memory_bytes", group.memory}});
+    if (group.ratio) groups.back()["requested_comm_ratio"] = group.ratio->requested;
   }
   return {{"schema", "mergewise/dry_run/1"},
           {"config", to_json(config)},

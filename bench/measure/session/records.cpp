@@ -162,6 +162,7 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   CaseRecord record;
   record.workload = set.workload;
   record.batch = set.batch;
+  record.ratio_fit = set.ratio;
   record.grad_dtype = set.profile.grad_dtype;
   record.times = set.times;
   record.times_from = set.times_from;
@@ -242,7 +243,7 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const BenchmarkRes
 void add_slow_hosts(std::vector<CaseRecord>& records, const CaseSet& set,
                     const BenchmarkResult& benchmark) {
   for (CaseRecord& record : records) record.findings = set.neighbours.findings;
-  if (why_untimed(set.flags)) return;
+  if (why_untimed(set.flags) || records.empty()) return;
   std::vector<const std::vector<RankStamps>*> stamps;
   for (const BenchmarkCaseResult& measured : benchmark.cases) stamps.push_back(&measured.stamps);
   const bool oversubscribed = std::count(set.flags.begin(), set.flags.end(), "oversubscribed") > 0;
@@ -267,6 +268,9 @@ std::vector<CaseRecord> make_records(const CaseSet& set, const BenchmarkResult& 
   add_slow_hosts(records, set, benchmark);
   for (const SkippedStrategy& left_out : set.left_out)
     records.push_back(skipped_record(set, left_out));
+  if (is_skipped(set.ratio) || why_untimed(set.flags) || sends_nothing(set.flags)) return records;
+  const std::optional<double> ratio = ratio_terms(set.profile).ratio();
+  for (CaseRecord& record : records) record.comm_ratio = ratio;
   return records;
 }
 

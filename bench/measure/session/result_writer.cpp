@@ -112,6 +112,11 @@ void ResultWriter::resume() {
   write();
 }
 
+void ResultWriter::set_config(nlohmann::json config) {
+  const std::lock_guard lock(mutex_);
+  *result_.config = std::move(config);
+}
+
 void ResultWriter::set_setup(nlohmann::json setup) {
   const std::scoped_lock lock(mutex_);
   *result_.setup = std::move(setup);

@@ -27,6 +27,7 @@ class ResultWriter {
   /// result.json. Throws InputError if that run cannot be resumed.
   void resume();
   void set_setup(nlohmann::json setup);
+  void set_config(nlohmann::json config);
   /// Replaces the environment record with a more complete one.
   void set_environment(nlohmann::json environment);
   void add_profile(const std::string& key, const Profile& profile);

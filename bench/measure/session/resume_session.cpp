@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/distributed/control/placement.hpp"
+#include "bench/result/result_reader.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/runtime/backend/machines.hpp"
 
@@ -32,7 +33,8 @@ ResumeState resume(ControlPlane& control, ResultWriter* writer) {
       const Result result = writer->snapshot();
       for (const CaseRecord& record : result.cases) {
         found.finished.insert(
-            set_id(record.workload, record.batch, record.ranks, record.compressor));
+            set_id(job_id(record.workload, record.batch, record.ratio_fit, record.ranks),
+                   record.compressor));
       }
       std::fprintf(stderr, "resuming after %zu finished cases\n", result.cases.size());
     }
@@ -43,6 +45,16 @@ ResumeState resume(ControlPlane& control, ResultWriter* writer) {
   nlohmann::json::parse(control.broadcast(nlohmann::json(found.finished).dump()))
       .get_to(found.finished);
   return found;
+}
+
+KeptFits earlier_fits(ControlPlane& control, const ResultWriter* writer,
+                      const SessionOptions& options) {
+  nlohmann::json earlier;
+  if (writer != nullptr)
+    earlier = options.first_result.empty() ? *writer->snapshot().earlier
+                                           : read_result_document(options.first_result);
+  return kept_fits(nlohmann::json::parse(
+      control.broadcast(earlier.is_null() ? "[]" : fitted_jobs_of(earlier).dump())));
 }
 
 }  // namespace mergewise

@@ -3,6 +3,7 @@
 // `writer` is null except on rank 0.
 #pragma once
 
+#include "bench/measure/ratio/ratio_jobs.hpp"
 #include "bench/measure/session/result_writer.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/runtime/backend/backend.hpp"
@@ -24,5 +25,9 @@ struct ResumeState {
 };
 /// Loads the earlier result on rank 0, and broadcasts the outcome to all ranks.
 [[nodiscard]] ResumeState resume(ControlPlane& control, ResultWriter* writer);
+
+/// Returns the layer times and batches that the resumed run or the first launch chose.
+[[nodiscard]] KeptFits earlier_fits(ControlPlane& control, const ResultWriter* writer,
+                                    const SessionOptions& options);
 
 }  // namespace mergewise

@@ -57,8 +57,9 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   }
   writer.check_saved();
   const bool skipped =
-      std::all_of(result.cases.begin(), result.cases.end(),
-                  [](const CaseRecord& record) { return record.status == CaseStatus::kSkipped; });
+      std::all_of(result.cases.begin(), result.cases.end(), [](const CaseRecord& record) {
+        return record.status == CaseStatus::kSkipped && !is_skipped(record.ratio_fit);
+      });
   if (skipped && result.complete) {
     throw UnsupportedError(
         fmt::format("{}: no case could be measured: {}", result.name, result.cases.front().reason));
@@ -101,8 +102,12 @@ void share_table(ControlPlane& control, const ResultWriter* writer, ShutdownHand
 }
 
 // Returns the sets that are finished already, or why the config cannot run on these ranks.
-ResumeState start_or_resume(const RunConfig& config, ControlPlane& control, Backend& backend,
+ResumeState start_or_resume(RunConfig& config, ControlPlane& control, Backend& backend,
                             ResultWriter* writer, const SessionOptions& options) {
+  if (config.link && config.link->only_on_one_host && !control.single_host()) {
+    config.link.reset();
+    if (writer != nullptr) writer->set_config(to_json(config));
+  }
   ResumeState state;
   state.error = unsupported_topology(config, control);
   if (!options.ranks_per_host.empty()) {
@@ -125,7 +130,7 @@ ExitCode exit_code_of(const std::vector<CaseRecord>& cases) {
   return all_fine(cases) ? ExitCode::kOk : ExitCode::kRunFailed;
 }
 
-ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>& workloads,
+ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& workloads,
                      const RankIdentity& identity, const Rendezvous& rendezvous,
                      const NetworkOptions& network, const SessionOptions& options) {
   const auto backend = make_backend(config.device, identity, gpu_options(config));
@@ -157,7 +162,8 @@ ExitCode run_session(const RunConfig& config, const std::vector<LoadedWorkload>&
   try {
     auto session = std::make_unique<Session>(config, workloads, *control, network, *backend,
                                              writer.get(), options.shortlist);
-    const bool finished = session->run(resumed.finished, after_set);
+    const bool finished =
+        session->run(resumed.finished, after_set, earlier_fits(*control, writer.get(), options));
     shortfall = session->shortfall();
     session.reset();  // It must be destroyed before the control plane disconnects.
     if (!finished) shutdown.stop_together(*control);

@@ -37,8 +37,9 @@ struct SessionOptions {
   std::vector<std::string> model_fingerprints{};
   AdviceRequest advice{};
   std::vector<std::string> strategy_commands{};  ///< as they were typed, only for the record
-  std::string repeats{};              ///< when the run began whose plans are repeated, or ""
-  std::vector<int> ranks_per_host{};  ///< what that run had, if it is known
+  std::string repeats{};                 ///< when the run began whose plans are repeated, or ""
+  std::vector<int> ranks_per_host{};     ///< what that run had, if it is known
+  std::filesystem::path first_result{};  ///< of the first launch, if this is a later one
 };
 
 /// Returns ExitCode::kOk if every case is ok or skipped, and ExitCode::kRunFailed otherwise.
@@ -47,8 +48,7 @@ struct SessionOptions {
 /// Runs all cases of the config on this rank. Rank 0 writes and prints. When a rank fails, the
 /// process ends from here with one message and exit code 3, since a collective that waits for a
 /// dead peer cannot be unwound.
-[[nodiscard]] ExitCode run_session(const RunConfig& config,
-                                   const std::vector<LoadedWorkload>& workloads,
+[[nodiscard]] ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& workloads,
                                    const RankIdentity& identity, const Rendezvous& rendezvous,
                                    const NetworkOptions& network, const SessionOptions& options);
 

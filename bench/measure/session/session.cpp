@@ -6,6 +6,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/eager_time.hpp"
+#include "bench/loaders/resized_workload.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/measure/calibration/compression_error.hpp"
@@ -17,6 +18,7 @@
 #include "bench/measure/session/records.hpp"
 #include "bench/measure/session/shared_command.hpp"
 #include "bench/measure/session/stop_signals.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/result/cpu_info.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/resume.hpp"
@@ -56,8 +58,9 @@ Placement placement_of(const RunConfig& config) {
   return config.placement == "packed" ? Placement::kPacked : Placement::kSpread;
 }
 
-std::string range_of(const RunConfig& config, const Workload& workload, int ranks) {
-  return fmt::format("{}, batch {}{}", workload.name, workload.batch,
+std::string range_of(const RunConfig& config, const LoadedWorkload& loaded, int ranks) {
+  return fmt::format("{}, batch {}{}{}", loaded.workload.name, loaded.workload.batch,
+                     requested_ratio_text(loaded.ratio),
                      config.ranks.size() > 1 ? ", " + counted(ranks, "rank") : "");
 }
 
@@ -103,17 +106,17 @@ Session::Session(const RunConfig& config, const std::vector<LoadedWorkload>& wor
 // Checks that the compute buffers and gradients of all ranks on this host fit in memory. It ends
 // with a barrier, so no rank allocates before all have checked.
 void Session::check_memory() {
-  const std::vector<LayerWork> no_work;
   for (const int ranks : config_.ranks) {
     control_.choose(ranks);
     if (!takes_part(ranks)) continue;
     for (const LoadedWorkload& loaded : workloads_) {
       try {
-        for (const ChoiceConfig& compressor : compressors_of(config_, loaded)) {
-          const GradientMemory memory = gradient_memory(config_, loaded, compressor, ranks);
-          const int sharing = control_.chosen_on_this_machine();
-          backend_.check_memory(timed_ ? no_work : loaded.workload.layers, memory.replay, sharing);
-          backend_.check_memory(no_work, memory.calibration, sharing);
+        if (timed_) {
+          check_memory(loaded, {}, ranks);
+        } else if (loaded.ratio && loaded.stored.empty()) {
+          check_memory(loaded, BatchResizer(loaded).at(1).workload.layers, ranks);
+        } else {
+          check_memory(loaded, loaded.workload.layers, ranks);
         }
       } catch (const BackendError& error) {
         throw BackendError(fmt::format("workload '{}': {}", loaded.workload.name, error.what()));
@@ -121,6 +124,17 @@ void Session::check_memory() {
     }
   }
   control_.barrier();
+}
+
+void Session::check_memory(const LoadedWorkload& loaded, const std::vector<LayerWork>& layers,
+                           int ranks) const {
+  for (const ChoiceConfig& compressor : compressors_of(config_, loaded)) {
+    if (!loaded.measures(ranks, compressor)) continue;
+    const GradientMemory memory = gradient_memory(config_, loaded, compressor, ranks);
+    const int sharing = control_.chosen_on_this_machine();
+    backend_.check_memory(layers, memory.replay, sharing);
+    backend_.check_memory({}, memory.calibration, sharing);
+  }
 }
 
 void Session::announce(const std::string& phase) {
@@ -135,15 +149,17 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   CaseSet set;
   set.workload = workload.name;
   set.batch = workload.batch;
+  set.ratio = loaded.ratio;
   set.has_namesake = std::ranges::count(workloads_, workload.name, [](const LoadedWorkload& one) {
                        return one.workload.name;
                      }) > 1;
   set.times = name_of(workload.times);
   set.times_from = workload.times_from;
   set.ranks = ranks;
-  set.range = range_of(config_, workload, ranks);
+  set.range = range_of(config_, loaded, ranks);
   set.hosts = control_.chosen_hosts();
   set.profile_key = fmt::format("{}/batch {}/{} ranks", workload.name, workload.batch, group.ranks);
+  if (loaded.ratio) set.profile_key += fmt::format("/ratio {}", loaded.ratio->requested);
   set.profile = make_profile(workload, group.ranks, own ? loaded.costs : group.costs);
   set.profile.accumulation = config_.accumulation;
   set.profile.pack = loaded.profile.pack;
@@ -238,6 +254,7 @@ Replay Session::make_replay(const LoadedWorkload& loaded, const ChoiceConfig& co
 
 bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfig& compressor) {
   Workload workload = loaded.workload;
+  if (loaded.ratio) check_budget(config_, workload);
   const RankGroup& group = groups_.at(ranks);
   announce(fmt::format("{}, {}: preparing", title_of(workload.name, compressor),
                        counted(ranks, "rank")));
@@ -251,7 +268,7 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
   const Workload* const just_timed = timed_ || layer_times_ ? nullptr : &workload;
   if (!timed_) {
     if (replayer != nullptr)
-      replayer->set_phase(range_of(config_, workload, ranks) + ", layer times");
+      replayer->set_phase(range_of(config_, loaded, ranks) + ", layer times");
     if (!layer_times_) layer_times_ = measure_layers(control_, replayer, kLayerIterations);
     use_measured_times(workload, *layer_times_);
     workload.measured_on_cpu = config_.device == "cpu";

@@ -9,6 +9,7 @@
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/measure/calibration/rank_group.hpp"
 #include "bench/measure/calibration/rank_group_calibrator.hpp"
+#include "bench/measure/ratio/ratio_jobs.hpp"
 #include "bench/measure/session/budget.hpp"
 #include "bench/measure/session/case_set.hpp"
 #include "bench/measure/session/result_writer.hpp"
@@ -44,7 +45,8 @@ class Session {
   /// each set. Returns false if a signal stopped the run; the writer then has the current set's
   /// cases as partial ones.
   [[nodiscard]] bool run(
-      const std::set<std::string>& done = {}, const std::function<void()>& after_set = [] {});
+      const std::set<std::string>& done = {}, const std::function<void()>& after_set = [] {},
+      const KeptFits& kept = {});
   /// Returns what the budget left undone. Only rank 0's times count.
   [[nodiscard]] const BudgetShortfall& shortfall() const { return shortfall_; }
 
@@ -60,6 +62,12 @@ class Session {
   void charge_budget(const CaseSet& set, const BenchmarkResult& benchmark);
   void note_shortfall(Nanoseconds next_need, Nanoseconds whole_need);
   void check_memory();
+  void check_memory(const LoadedWorkload& loaded, const std::vector<LayerWork>& layers,
+                    int ranks) const;
+  // Points the sets of these ranks to workloads that have their ratio.
+  [[nodiscard]] bool fit_open_sets(std::vector<OpenSet>& sets, int ranks, const KeptFits& kept);
+  [[nodiscard]] BatchSearch batch_search(const LoadedWorkload& loaded, int ranks);
+  void record_skipped(const OpenSet& open);
   [[nodiscard]] bool prepare_group(int ranks);
   [[nodiscard]] bool calibrate(RankGroup& group, Bytes largest);
   [[nodiscard]] bool calibrate_collectives(RankGroup& group, Bytes largest,
@@ -118,7 +126,8 @@ class Session {
   Stamp set_began_ = 0;
   Nanoseconds preparation_ns_ = 0;  // of the current set, until it was planned
   std::optional<LinkModel> link_;
-  std::map<int, RankGroup> groups_;                  // by number of ranks
+  std::map<int, RankGroup> groups_;                                        // by number of ranks
+  std::map<int, std::map<const LoadedWorkload*, LoadedWorkload>> fitted_;  // by number of ranks
   std::vector<SweptConnection> sweep_;               // for the current number of ranks
   std::optional<Replayer::LayerTimes> layer_times_;  // of the current workload, for all compressors
   // With simulated compute, they depend only on the number of ranks and the compressor.

@@ -18,7 +18,8 @@ std::vector<Session::OpenSet> Session::open_sets(const std::set<std::string>& do
       for (const ChoiceConfig& compressor : compressors_of(config_, loaded)) {
         if (loaded.measures(ranks, compressor) &&
             !done.contains(
-                set_id(loaded.workload.name, loaded.workload.batch, ranks, label_of(compressor))))
+                set_id(job_id(loaded.workload.name, loaded.workload.batch, loaded.ratio, ranks),
+                       label_of(compressor))))
           sets.push_back({ranks, &loaded, &compressor});
       }
     }
@@ -26,29 +27,35 @@ std::vector<Session::OpenSet> Session::open_sets(const std::set<std::string>& do
   return sets;
 }
 
-bool Session::run(const std::set<std::string>& done, const std::function<void()>& after_set) {
+bool Session::run(const std::set<std::string>& done, const std::function<void()>& after_set,
+                  const KeptFits& kept) {
   check_memory();
-  const std::vector<OpenSet> sets = open_sets(done);
+  std::vector<OpenSet> sets = open_sets(done);
   for (const OpenSet& set : sets)
     shares_.add(guessed_need(config_, *set.loaded, set.ranks, *set.compressor));
   std::size_t next = 0;
   for (; next < sets.size(); ++next) {
-    const auto [ranks, loaded, compressor] = sets[next];
+    const auto& [ranks, loaded, compressor] = sets[next];
     const bool new_ranks = next == 0 || ranks != sets[next - 1].ranks;
     if (new_ranks) control_.choose(ranks);
     // `recommend` cannot be resumed, so each of its sets gets a turn.
     const bool fits = config_.budget_ns <= 0 || shortlist_ > 0 ||
+                      (!new_ranks && is_skipped(loaded->ratio)) ||
                       (shortfall_.next_ns == 0 &&
                        shares_.fits(budget_left() - (new_ranks ? calibration_ns_ : 0)));
     if (from_rank0(control_, int{fits}) == 0) break;
     if (new_ranks) {
       const Stamp begin = now();
-      if (!prepare_group(ranks)) return false;
+      if (!prepare_group(ranks) || !fit_open_sets(sets, ranks, kept)) return false;
       calibration_ns_ = static_cast<double>(now() - begin);
     }
     if (new_ranks || loaded != sets[next - 1].loaded) layer_times_.reset();
     set_began_ = now();
-    if (!run_set(*loaded, ranks, *compressor)) return false;
+    if (is_skipped(loaded->ratio)) {
+      record_skipped(sets[next]);
+    } else if (!run_set(*loaded, ranks, *compressor)) {
+      return false;
+    }
     after_set();
   }
   if (next < sets.size()) note_shortfall(shares_.next_need(), shares_.remaining_need());

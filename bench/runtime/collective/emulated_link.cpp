@@ -159,7 +159,7 @@ std::unique_ptr<EmulatedLink> make_emulated_link(Communicator* inner, ControlPla
     throw UnsupportedError(
         "an emulated link finds the last rank's arrival through shared memory, but the ranks run "
         "on more than one host (or network namespace): drop 'link' from the config, the real "
-        "network is there");
+        "network is there, or give it `only_on_one_host: true`");
   }
   if (inner == nullptr) return nullptr;
   return std::make_unique<HostEmulatedLink>(*inner, control, link);

@@ -23,6 +23,7 @@ _CASE_COLUMNS = (
     "low_ns", "high_ns", "confidence_fraction", "mean_ns", "min_ns", "p95_ns", "p99_ns", "compute_alone_ns",
     "communication_cost_ns", "tax_ns", "hidden_fraction", "predicted_ns", "optimal_ns", "gap_fraction",
     "prediction_error_fraction", "grad_dtype", "network_latency_us", "exposed_ns", "hidden_ns",
+    "requested_comm_ratio", "comm_ratio", "bound_ns", "updates_by_bucket",
 )
 # A spreadsheet takes these for a formula, a number or a date.
 _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
@@ -40,7 +41,7 @@ def samples(results: Sequence[Result]) -> str:
         for identity, case in _identified(results) if metrics.is_timed(case)
         for index, ns in enumerate(case.samples_ns)
     )
-    return _csv_text((*_IDENTITY_COLUMNS, "sample", "iteration_ns", "network_latency_us"), rows)
+    return _csv_text((*_IDENTITY_COLUMNS, "sample", "iteration_ns", "network_latency_us", "requested_comm_ratio"), rows)
 
 
 def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
@@ -51,6 +52,7 @@ def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
                 "workload": case.workload.name, "batch": case.workload.batch, "label": case.label,
                 "network_gbps": case.link.gbps if case.link else case.gbps, "flags": " ".join(case.flags),
                 "network_latency_us": case.link.a_us if case.link else case.latency_us,
+                "requested_comm_ratio": case.workload.requested_comm_ratio,
                 "options": json.dumps(case.options, ensure_ascii=False),
                 **_take(case, "accelerator", "cluster", "ranks", "compressor", "strategy", "sweep", "status"),
             }, case
@@ -63,7 +65,8 @@ def _facts(case: Case) -> Row:
         "gradient_bytes": case.workload.bytes,
         "grad_dtype": case.workload.grad_dtype,
         "dense_sent_bytes": all_reduce_bytes(case.workload.bytes, ranks) if ranks and case.workload.bytes else None,
-        **_take(case, "reason", "verified", "sent_bytes"),
+        "comm_ratio": case.workload.comm_ratio,
+        **_take(case, "reason", "verified", "sent_bytes", "updates_by_bucket"),
         **_take(case.compression, "dense_sent_bytes"),
     }
 
@@ -71,7 +74,7 @@ def _facts(case: Case) -> Row:
 def _predicted(case: Case) -> Row:
     if untimed.is_untimed(case):
         return {}
-    return {"gap_fraction": case.gap, **_take(case, "predicted_ns", "optimal_ns", "compute_alone_ns")}
+    return {"gap_fraction": case.gap, **_take(case, "predicted_ns", "optimal_ns", "bound_ns", "compute_alone_ns")}
 
 
 def _simulated(case: Case) -> Row:

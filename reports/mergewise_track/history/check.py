@@ -75,11 +75,13 @@ class Line:
         return replace(self, entries=list(kept), values=list(kept.values()))
 
     def since_changed_work(self) -> tuple["Line", release_changes.Change | None]:
-        """Drops the entries before a release last changed the case's work, and describes that change."""
-        if any(details.modeled or max(details.planner, details.work) > 1 for details in self.details.values()):
+        """Drops the entries before the case's work last changed, and describes that change."""
+        if any(details.modeled or details.ratio_batch or max(details.planner, details.work) > 1
+               for details in self.details.values()):
             runs = [(self.details.get(entry, NO_DETAILS), self.software[entry]) for entry in self.entries]
             for at in reversed(range(1, len(runs))):
-                if change := release_changes.change_between(*runs[at - 1], *runs[at]):
+                if change := (release_changes.ratio_change(runs[at - 1][0], runs[-1][0])
+                              or release_changes.change_between(*runs[at - 1], *runs[at])):
                     return replace(self, entries=self.entries[at:], values=self.values[at:]), change
         return self, None
 

@@ -43,6 +43,8 @@ class Workload(Struct):
     forward_ns: float | None = None
     backward_ns: float | None = None
     times: str = ""
+    requested_comm_ratio: float | None = None
+    time_scale: float | None = None
 
 
 class Link(Struct):
@@ -182,8 +184,10 @@ def _fields(case: Case, config: Config) -> Fields:
     fitting = [options for options in given
                if all(value in ("auto", case.options.get(name)) for name, value in options.items())]
     named: dict[str, Any] = max(fitting, key=len, default={})
+    ratio = case.workload.requested_comm_ratio
     return nonempty_fields({**named, "file": case.options.get("file"), "strategy": case.strategy,
-                  "workload": case.workload.name, "batch": case.workload.batch, "ranks": case.ranks,
+                  "workload": case.workload.name, "ranks": case.ranks,
+                  **({"comm_ratio": f"{ratio:g}"} if ratio else {"batch": case.workload.batch}),
                   **_dtype_field(case.workload.grad_dtype or config.grad_dtype),
                   "compressor": None if case.compressor == "none" else case.compressor, "sweep": case.sweep,
                   "accelerator": case.accelerator, "cluster": case.cluster, "gbps": case.gbps and f"{case.gbps:g}"})
@@ -199,6 +203,9 @@ def fields_of(cases: Sequence[Case], config: Config) -> list[Fields]:
         shared = set.intersection(*(set(cases[index].options.items()) for index in indices))
         for index in indices:
             found[index] |= nonempty_fields(dict(cases[index].options.items() - shared))
+        if len({cases[index].workload.batch for index in indices}) > 1:
+            for index in indices:
+                found[index] |= nonempty_fields({"batch": cases[index].workload.batch})
     return found
 
 
@@ -282,6 +289,8 @@ def _details(case: TimedCase, result: Result) -> Details:
                            calibrated and result.config.compute.get("mode") == "gemm"),
         work=_work_of(case, result),
         earlier_batch=_earlier_batch(case, result),
+        ratio_batch=(workload.batch or 0) if workload.requested_comm_ratio else 0,
+        scaled=workload.time_scale is not None,
         plans={plan_text(plan): 1} if plan else {},
         layers=amounts({"forward": workload.forward_ns, "backward": workload.backward_ns, GRADIENTS: workload.bytes}),
         costs=costs,

@@ -5,6 +5,7 @@
 #include "bench/analysis/simulation/inputs/step_fit.hpp"
 #include "bench/analysis/simulation/simulation.hpp"
 #include "bench/config/choices.hpp"
+#include "bench/config/config_readers.hpp"
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
@@ -305,17 +306,22 @@ void apply_checkpointing(SimulatedWorkload& workload, Simulation& simulation) {
                                               config.root->at(key).as_list()[other].where())));
 }
 
-// `entries` has the config entry of each workload.
+// `entries` has each workload's index in config.workloads.
 void check_distinct(const std::vector<SimulatedWorkload>& workloads,
                     const std::vector<std::size_t>& entries, const SimulateConfig& config) {
+  const auto entry_of = [&](std::size_t i) {
+    return config.root ? detail::entry_of_workload(config.root->at("workloads"), entries[i])
+                       : entries[i];
+  };
   for (std::size_t later = 1; later < workloads.size(); ++later) {
     for (std::size_t earlier = 0; earlier < later; ++earlier) {
       const SimulatedWorkload& a = workloads[earlier];
       const SimulatedWorkload& b = workloads[later];
-      if (a.profile.name != b.profile.name || a.batch != b.batch || a.accelerator != b.accelerator)
+      if (a.profile.name != b.profile.name || a.batch != b.batch ||
+          a.accelerator != b.accelerator || requested_ratio(a.ratio) != requested_ratio(b.ratio))
         continue;
       reject_duplicate(
-          config, "workloads", entries[later], entries[earlier],
+          config, "workloads", entry_of(later), entry_of(earlier),
           fmt::format("this workload is called '{}' and has batch {}{}", b.profile.name, b.batch,
                       b.accelerator.empty() ? "" : " on " + b.accelerator));
     }
@@ -389,6 +395,10 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
   for (std::size_t i = 0; i < config.workloads.size(); ++i) {
     for (SimulatedWorkload& loaded : load_one(config.workloads[i], config, accelerators)) {
       describe(loaded, simulation);
+      if (const auto ratio = config.workloads[i].comm_ratio) loaded.ratio = RatioFit{*ratio};
+      if (loaded.ratio && config.measured != MeasuredSteps{})
+        fail_at_entry(config, "measured", 0,
+                      "`measured` and `comm_ratio` both set the layer times: leave one out");
       if (loaded.other_arithmetic) {
         auto other = std::make_shared<SimulatedWorkload>(*loaded.other_arithmetic);
         Simulation unnoted;

@@ -27,14 +27,6 @@ double turning_point(double low, double high, const Predicate& is_too_small) {
   return high;
 }
 
-void scale_layer_times(Profile& profile, double factor) {
-  profile.forward_ns *= factor;
-  for (ProfileTensor& tensor : profile.tensors) {
-    tensor.backward_ns *= factor;
-    if (tensor.forward_ns) *tensor.forward_ns *= factor;
-  }
-}
-
 std::string gbps_text(double gbps) {
   return gbps < 100 ? fmt::format("{:.3g} Gbit/s", gbps) : fmt::format("{:.0f} Gbit/s", gbps);
 }

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/ratio/batch_search.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace mergewise {
+
+std::int64_t largest_batch(const std::function<bool(std::int64_t)>& fits) {
+  constexpr std::int64_t kLargestBatch = 1 << 20;
+  std::int64_t largest = 1;
+  while (largest < kLargestBatch && fits(2 * largest)) largest *= 2;
+  for (std::int64_t step = largest / 2; step > 0 && largest < kLargestBatch; step /= 2) {
+    if (fits(largest + step)) largest += step;
+  }
+  return largest;
+}
+
+// Returns a batch that is already measured if no other can be nearer.
+std::int64_t BatchSearch::next_batch(Nanoseconds target_ns) const {
+  const auto above =
+      std::ranges::find_if(times_, [&](const auto& known) { return known.second >= target_ns; });
+  if (above == times_.begin()) return 1;
+  const auto below = std::prev(above);
+  const auto [batch, time] = *below;
+  const std::int64_t limit =
+      std::min(4 * batch, above == times_.end() ? largest_ : above->first - 1);
+  if (limit <= batch) return batch;
+  std::pair<std::int64_t, Nanoseconds> other{0, 0};
+  if (above != times_.end()) {
+    other = *above;
+  } else if (below != times_.begin()) {
+    other = *std::prev(below);
+  }
+  // A GPU takes the same time for all small batches.
+  const double slope = (other.second - time) / static_cast<double>(other.first - batch);
+  if (slope <= 0) return limit;
+  return batch + std::llround(std::clamp((target_ns - time) / slope, 1.0,
+                                         static_cast<double>(limit - batch)));
+}
+
+std::pair<std::int64_t, Nanoseconds> BatchSearch::nearest(Nanoseconds target_ns) {
+  constexpr int kMaxMeasurements = 20;
+  const auto miss = [&](const auto& known) { return std::abs(std::log(known.second / target_ns)); };
+  const auto best = [&] { return *std::ranges::min_element(times_, {}, miss); };
+  for (int i = 0; i < kMaxMeasurements && (times_.empty() || miss(best()) > 0.03); ++i) {
+    const std::int64_t batch = next_batch(target_ns);
+    if (times_.contains(batch)) break;
+    times_[batch] = std::max(backward_(batch), 1.0);
+  }
+  return best();
+}
+
+}  // namespace mergewise

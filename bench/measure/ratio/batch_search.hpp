@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds the batch whose backward pass is nearest to a given time, with few measurements.
+#pragma once
+
+#include "bench/core/units.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <utility>
+
+namespace mergewise {
+
+/// Returns the largest batch that `fits`, or 1 if none does. Every smaller one must fit too.
+[[nodiscard]] std::int64_t largest_batch(const std::function<bool(std::int64_t)>& fits);
+
+/// Remembers its measurements, so several searches share them.
+class BatchSearch {
+ public:
+  using Timer = std::function<Nanoseconds(std::int64_t batch)>;
+
+  BatchSearch(Timer backward, std::int64_t largest)
+      : backward_(std::move(backward)), largest_(largest) {}
+
+  /// Returns the batch that misses the target by the smallest factor, or one within 3 % of it, with
+  /// its time. No batch is tried that is over four times one that was too fast.
+  [[nodiscard]] std::pair<std::int64_t, Nanoseconds> nearest(Nanoseconds target_ns);
+
+ private:
+  [[nodiscard]] std::int64_t next_batch(Nanoseconds target_ns) const;
+
+  Timer backward_;
+  std::int64_t largest_;
+  std::map<std::int64_t, Nanoseconds> times_;
+};
+
+}  // namespace mergewise

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// Brings the workloads of a run to the ratios that its config asks for.
+#pragma once
+
+#include "bench/loaders/load_workloads.hpp"
+#include "bench/measure/ratio/batch_search.hpp"
+
+#include <nlohmann/json_fwd.hpp>
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// What an earlier launch, or an earlier part of this run, chose for a job.
+struct KeptFit {
+  std::int64_t batch = 1;
+  RatioFit fit;
+};
+using KeptFits = std::map<std::string, KeptFit>;  ///< by job_id()
+
+/// The first function takes from a result what the second needs. That is small enough to be sent to
+/// all ranks.
+[[nodiscard]] nlohmann::json fitted_jobs_of(const nlohmann::json& result);
+[[nodiscard]] KeptFits kept_fits(const nlohmann::json& fitted_jobs);
+
+/// The ranks that a job runs on.
+struct RatioSite {
+  int ranks = 1;
+  int costed_ranks = 1;  ///< It is larger if one GPU emulates several.
+  CollectiveCosts costs;
+  bool has_clock =
+      true;  ///< Without one, simulated layers keep their times, and GEMMs get batch 1.
+  /// Returns a search over the batches of a workload. The workload outlives it.
+  std::function<BatchSearch(const LoadedWorkload&)> search{};
+};
+
+/// Returns the job of each workload that asks for a ratio, by the workload's address. Those of a
+/// repeated result are left out, because they have their ratio. Of the ratios of a model that lead
+/// to one batch, all but the nearest are skipped.
+[[nodiscard]] std::map<const LoadedWorkload*, LoadedWorkload> fit_ratios(
+    const std::vector<LoadedWorkload>& workloads, const RatioSite& site, const KeptFits& kept);
+
+}  // namespace mergewise
