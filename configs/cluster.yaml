@@ -14,12 +14,19 @@ workloads:
   - {model: densenet121, batch: 384}
   - {model: bert_base, batch: 288, sequence_length: 128}
   - {model: gpt2, batch: 56, sequence_length: 512}
+  # On a fast network, those jobs hide nearly all communication. For these, the run chooses the batch at which sending takes
+  # 1.5 backward passes. It skips a job for which the network is too fast.
+  - {model: resnet50, comm_ratio: 1.5}
+  - {model: inception_v3, comm_ratio: 1.5}
+  - {model: densenet121, comm_ratio: 1.5}
+  - {model: bert_base, comm_ratio: 1.5, sequence_length: 128}
 
-strategies: [wfbp, single, ddp, mg_wfbp, mergecomp, optimal, robust]
+strategies: [wfbp, single, ddp, tuned, mg_wfbp, mergecomp, optimal, robust, priority]
 compressors: [none, int8, topk]
 strategies_by_compressor:
+  int8: [wfbp, single, ddp, tuned, mg_wfbp, mergecomp, optimal, robust]
   topk: [ddp, mg_wfbp, omgs, mergecomp]
-# mergecomp tries its candidate plans in the calibrated performance model. The chosen plan is measured.
+# tuned and mergecomp try their candidate plans in the calibrated performance model. The chosen plan is measured.
 search: model
 
 device: cuda

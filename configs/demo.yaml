@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Which merge strategy overlaps best, and what compression adds, in about a minute on two cores:
+# Which merge strategy overlaps best, and what compression adds, in about 90 s on two cores:
 #   mergewise run demo
 # Two local processes replay DenseNet-121 with simulated compute over an emulated link, about as fast as TCP on 1 Gbit/s Ethernet.
 # Sending the gradients takes 1.5 times as long as the backward pass. Better buckets overlap more of that time, and
@@ -15,13 +15,13 @@ workloads:
   - {profile: profiles/demo.json}
 
 # Each case takes about 7 s, and wfbp twice as long.
-strategies: [ddp, wfbp, single, mg_wfbp, optimal]
+strategies: [ddp, wfbp, single, tuned, mg_wfbp, optimal, priority]
 compressors: [none, topk, int8]
-# OMGS-SGD and MergeComp were made for compressed gradients.
+# OMGS-SGD and MergeComp were made for compressed gradients. Their baseline is wfbp, which compresses each tensor alone.
 strategies_by_compressor:
-  topk: [ddp, omgs, mergecomp]
+  topk: [ddp, wfbp, omgs, mergecomp]
   int8: [ddp]
-# MergeComp tries its candidate plans in the performance model. The chosen plan is measured.
+# tuned and MergeComp try their candidate plans in the performance model. The chosen plan is measured.
 search: model
 ranks: [2]
 
@@ -29,5 +29,5 @@ ranks: [2]
 link: {a_us: 1000, gbps: 0.9}
 
 iterations: {block: 1, max: 15, target: 0.01}
-budget: 165s
+budget: 220s
 seed: 1

@@ -4,7 +4,9 @@
 name: one_gpu
 workloads:
   - {model: resnet50, batch: 64}
-strategies: [wfbp, single, ddp, mg_wfbp, optimal]
+  # A slow GPU such as the T4 hides all communication of that job. For this one, the run chooses a batch that cannot.
+  - {model: bert_base, sequence_length: 32, comm_ratio: 1.5}
+strategies: [wfbp, single, ddp, mg_wfbp, optimal, priority]
 
 device: cuda
 collective: nccl
@@ -30,4 +32,4 @@ nccl: {max_ctas: 8}
 # graphs: true launches each iteration as one CUDA graph and reports the difference. It does not work with compressors,
 # and plans are searched without graphs.
 
-budget: 150s
+budget: 200s
