@@ -10,6 +10,7 @@ from statistics import median
 import cluster_tables
 import demo_files
 import four_models
+import real_training
 import simulated_parts
 from figure_runs import DEMO, PROGRAM, Json, RunRejected, check_undisturbed
 from markdown_text import table, wrapped
@@ -17,7 +18,7 @@ from mergewise_report import units
 from tutorial_page import steps_of, with_outputs
 
 MEASURING_STEPS = ("demo", "four_models", "tutorial", "compressors", "examples", "ddp", "step_times", "time_to_loss",
-                   "predictions")
+                   "predictions", "real_training")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
@@ -63,6 +64,7 @@ def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
     """Each part of docs/results.md is made from the record of one step, so none mixes machines."""
     return {
         "four models": ("four_models", four_models.with_errors),
+        "real training": ("real_training", real_training.kept_gains),
         "compressors": ("compressors", lambda record: _compressors(record["compressors"])),
         "blocks": ("compressors", lambda record: _blocks(record["blocks"])),
         "top-k": ("compressors", lambda record: _top_k(record["top_k"])),

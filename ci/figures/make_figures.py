@@ -13,6 +13,7 @@ import figure_pages
 import figure_runs
 import four_models
 import picture
+import real_training
 from tutorial_page import ROOT, StepFailed
 
 STEPS = (*figure_pages.MEASURING_STEPS, "write", "picture")
@@ -34,6 +35,7 @@ def main() -> int:
     measurements: dict[str, Callable[[figure_runs.Json], None]] = {
         "demo": partial(figure_runs.demo, options.demo),
         "four_models": partial(four_models.measure, out),
+        "real_training": partial(real_training.measure, out),
         "tutorial": figure_runs.tutorial,
         "compressors": figure_runs.compressors,
         "examples": cluster_runs.examples,
