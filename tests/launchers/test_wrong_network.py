@@ -38,6 +38,18 @@ def test_all_ranks_name_the_mistake(environment: dict[str, str], folder: Path, s
     assert done.returncode == 2 and ranks_that_say(expected, done) == set("0123"), done.stderr
 
 
+def test_only_a_link_that_allows_it_gives_way_to_the_real_network(environment: dict[str, str], folder: Path) -> None:
+    config = (folder / "bench.yaml").read_text()
+    (folder / "bench.yaml").write_text(config + "link: {a_us: 10, gbps: 4}\n")
+    done = on_hosts(RUN, environment, folder)
+    assert done.returncode != 0 and "only_on_one_host" in done.stderr
+    (folder / "bench.yaml").write_text(config + "link: {a_us: 10, gbps: 4, only_on_one_host: true}\n")
+    for command in (RUN, f"{RUN} --resume", "mergewise run out/bench"):
+        done = on_hosts(command, environment, folder)
+        assert done.returncode == 0 and "Link: real, between hosts" in done.stdout, done.stderr
+    assert "only_on_one_host" not in (folder / "out/bench/result.json").read_text()
+
+
 def test_a_name_that_stands_for_loopback_is_named_by_all(environment: dict[str, str], folder: Path) -> None:
     (folder / "names").write_text("127.0.1.1 master\n")
     # `ip netns exec` has given each host mounts of its own.

@@ -55,3 +55,28 @@ def test_a_history_starts_again_at_the_new_times(mergewise, results):
     assert after("new", new, 3) == (3, "not comparable", True)
     assert after("later", new, 10) == (0, "same", True)
     assert after("slow", new, 4, 1.3) == (1, "slower", True)
+
+
+def at_ratio(ratio=1, scale=1, **changes):
+    result = json.loads(OLD.read_text())
+    job = result["cases"][0]["workload"]
+    job |= {key: scale * job[key] for key in ("forward_ns", "backward_ns")}
+    job |= {"requested_comm_ratio": ratio, "time_scale": scale, **changes}
+    return result
+
+
+@pytest.mark.parametrize(("changes", "factor", "verdict"), [
+    ({"scale": 1.02}, 1, "same"), ({"scale": 1.02}, 1.3, "slower"), ({"scale": 1.04}, 1, "not comparable"),
+    ({"scale": 0.9}, 1, "not comparable"), ({"batch": 999}, 1, "not comparable"), ({"ratio": 2}, 1, "missing")])
+def test_a_ratio_is_compared_only_at_its_batch_and_times(mergewise, changes, factor, verdict):
+    runs("old", at_ratio(), 4), runs("new", at_ratio(**changes), 4, factor)
+    assert set(mergewise("compare old new --json").verdicts.values()) == {verdict}
+
+
+def test_a_history_sees_scaled_times_creep(mergewise):
+    for name, scale, count in (("old", 1, 10), ("later", 1.02, 1), ("new", 1.04, 1)):
+        for file in runs(name, at_ratio(scale=scale), count):
+            assert mergewise("history add", file, "--label", name + file.stem).code == 0
+    mergewise("history baseline old0")
+    done = mergewise("history check --json")
+    assert (done.code, *done.verdicts.values()) == (3, "not comparable") and "scaled layer times" in done.out

@@ -21,6 +21,7 @@ INSTANTIATE_TEST_SUITE_P(Bytescheduler, StrategyContract, Values("bytescheduler"
 INSTANTIATE_TEST_SUITE_P(Tuned, StrategyContract, Values("tuned"));
 INSTANTIATE_TEST_SUITE_P(Optimal, StrategyContract, Values("optimal"));
 INSTANTIATE_TEST_SUITE_P(Robust, StrategyContract, Values("robust"));
+INSTANTIATE_TEST_SUITE_P(Priority, StrategyContract, Values("priority"));
 INSTANTIATE_TEST_SUITE_P(Megatron, StrategyContract, Values("megatron"));
 INSTANTIATE_TEST_SUITE_P(Deepspeed, StrategyContract, Values("deepspeed"));
 INSTANTIATE_TEST_SUITE_P(Xla, StrategyContract, Values("xla"));

@@ -18,8 +18,9 @@ def test_every_strategy_is_verified_with_every_compressor(machine, mode, order):
     compressors = machine.compressors()
     machine.run(strategies=sorted(REPLAYABLE), compressors=compressors, link=LINK, nccl={"max_ctas": 1},
                 compute={"mode": mode}, PTX_ORDER=order)
-    # DeAR scatters gradients, which a compressed message cannot be.
-    assert machine.verified() >= {("dear", "none"), *product(REPLAYABLE - {"dear"}, compressors)}
+    # The plans that overlap with the next forward pass take uncompressed gradients.
+    assert machine.verified() >= {*product(REPLAYABLE, ["none"]),
+                                  *product(REPLAYABLE - {"dear", "priority"}, compressors)}
 
 
 def test_every_compressor_is_verified(machine):

@@ -20,8 +20,9 @@ ENDLESS = {"block": 2, "max": 100000, "target": 1e-9}
     {"nccl": {"merge": "group_call"}},
 ], ids=["real GEMMs", "graphs", "group calls"])
 def test_four_ranks_replay_every_strategy(machine, keys):
-    machine.run("--ranks", 4, ranks=[4], strategies=sorted(REPLAYABLE), **keys)
-    assert machine.verified() == set(product(REPLAYABLE, ["none"]))
+    order = 'ordered=echo \'{"groups": [1, 3, 5], "order": [1, 2, 0]}\''
+    machine.run("--ranks", 4, "--strategy-command", order, ranks=[4], strategies=sorted(REPLAYABLE), **keys)
+    assert machine.verified() == set(product({*REPLAYABLE, "ordered"}, ["none"]))
     for case in machine.result()["cases"]:
         assert case["communicator"].startswith("NCCL") and case["plan"]["hash"]
         assert {span["lane"] for span in case["spans"]} == {"compute", "communication"}

@@ -58,6 +58,8 @@ struct Way {
 
 /// For a network of as many tensors that are larger, so that strategies merge some and not all.
 MergePlan plan_of(const std::string& strategy, const std::string& compressor) {
+  // No order pays on this link, so `priority` would return a plan like the others.
+  if (strategy == "priority") return plan_in_order(strategy, {1, 3, 4, 6, 8}, {1, 0, 4, 2, 3});
   constexpr Nanoseconds kBackward = 4e5;
   Profile profile = test::profile_of(
       std::vector<ProfileTensor>(kTensorBytes.size(), test::tensor(Bytes{4} << 20, kBackward)));
@@ -98,7 +100,7 @@ class CudaReplay : public testing::TestWithParam<std::string> {
   template <typename Body>
   static void for_each_way(const Body& body) {
     for (const std::string compressor : {"none", "fp16", "topk"}) {
-      if (GetParam() == "dear" && compressor != "none")
+      if ((GetParam() == "dear" || GetParam() == "priority") && compressor != "none")
         continue;  // it sends uncompressed gradients only
       const MergePlan plan = plan_of(GetParam(), compressor);
       for (const Buffers buffers : {Buffers::kSlice, Buffers::kCopy}) {

@@ -38,6 +38,23 @@ Schedule planned(const MergePlan& plan, bool moves) {
   const auto work = [&](const char* pass, std::size_t begin, std::size_t end) {
     for (std::size_t i = begin; i < end; ++i) compute.push_back(fmt::format("{} {}", pass, i));
   };
+  if (has_fixed_order(plan)) {
+    const std::vector<std::size_t> ready = in_ready_order(plan, 0, plan.groups.size());
+    const auto sent = [](std::size_t i) {
+      return fmt::format("{} {}", function_of(Collective::kAllReduce), i);
+    };
+    for (std::size_t i = 0; i < ready.size(); ++i) {
+      work("backward", plan.groups[ready[i]].begin, plan.groups[ready[i]].end);
+      compute.back() += moved;
+      communication.push_back(behind(fmt::format("backward {}{}", plan.groups[i].end - 1, moved)));
+      communication.push_back(sent(i));
+    }
+    for (auto i = ready.rbegin(); i != ready.rend(); ++i) {
+      compute.push_back(behind(sent(*i)) + moved);
+      work("forward", tensors - plan.groups[*i].end, tensors - plan.groups[*i].begin);
+    }
+    return schedule;
+  }
   const bool until_forward = is_before_forward(plan.groups.back());
   if (!until_forward) work("forward", 0, tensors);
   const std::string start = fmt::format("forward {}+", tensors - 1);  // its time is kept

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+// Compares `priority` and the bound with all partitions in all orders.
+#include "bench/core/error.hpp"
+#include "bench/plan/bound.hpp"
+#include "bench/strategies/deferral.hpp"
+#include "bench/strategies/registry.hpp"
+#include "tests/unit/strategies/profiles.hpp"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <iostream>
+#include <numeric>
+
+namespace mergewise::test {
+namespace {
+
+// The forward times are 30, 20 and 10, and a byte takes 1 ns.
+Profile three_deferrable_layers() {
+  Profile profile = profile_of({{40, 10}, {20, 10}, {8, 10}}, LinearCost{0, 1});
+  profile.forward_ns = 60;
+  for (std::size_t i = 0; i < 3; ++i)
+    profile.tensors[i].forward_ns = 30 - 10 * static_cast<double>(i);
+  return profile;
+}
+
+Profile random_deferral_problem(Random& random, std::size_t count) {
+  const Shape shape = all_shapes()[2 * static_cast<std::size_t>(random.integer(0, 7))];
+  const std::vector<Tensor> tensors = random.tensors(count, shape);
+  Profile profile = profile_of(tensors, random.line(shape));
+  if (random.one_in(4)) profile.all_reduce->isolated = random.table(total_bytes(tensors));
+  for (ProfileTensor& tensor : profile.tensors) {
+    profile.forward_ns += tensor.backward_ns;
+    if (random.one_in(3)) tensor.layer = "shared";
+  }
+  if (random.one_in(2)) return profile;
+  profile.slowdown = 0.1 * static_cast<double>(random.integer(0, 5));
+  if (random.one_in(2)) profile.slowdown_ns_per_byte = 0.1;
+  for (CostModel* cost : {&profile.pack, &profile.unpack, &profile.update}) {
+    if (random.one_in(2)) *cost = LinearCost{static_cast<double>(random.integer(0, 200)), 0.05};
+  }
+  for (Nanoseconds* time :
+       {&profile.bucket_overhead_ns, &profile.bucket_latency_ns, &profile.optimizer_ns})
+    *time = static_cast<double>(random.integer(0, 100));
+  profile.accumulation = static_cast<int>(random.integer(1, 2));
+  return profile;
+}
+
+Nanoseconds best_of_all_orders(const TimeModel& model) {
+  const std::size_t count = model.tensor_count();
+  Nanoseconds least = std::numeric_limits<double>::infinity();
+  for (std::size_t boundaries = 0; boundaries < (std::size_t{1} << (count - 1)); ++boundaries) {
+    std::vector<std::size_t> ends;
+    for (std::size_t end = 1; end <= count; ++end) {
+      if (end == count || ((boundaries >> (end - 1)) & 1U) != 0) ends.push_back(end);
+    }
+    std::vector<std::size_t> order(ends.size());
+    std::iota(order.begin(), order.end(), 0);
+    do {
+      least = std::min(least, predict_iteration(model, plan_in_order("any", ends, order)));
+    } while (std::next_permutation(order.begin(), order.end()));
+  }
+  return least;
+}
+
+TEST(FixedOrder, HasTheTimesOfTheWorkedExample) {
+  const TimeModel model(three_deferrable_layers());
+  EXPECT_EQ(predict_iteration(model, plan_in_order("given", {1, 2, 3}, {1, 2, 0})), 118);
+  EXPECT_EQ(predict_iteration(model, plan_in_order("given", {1, 2, 3}, {0, 2, 1})), 128);
+  EXPECT_EQ(predict_iteration(model, plan_in_order("given", {1, 2, 3}, {0, 1, 2})), 138);
+  EXPECT_EQ(iteration_bound(model), 108);
+  EXPECT_EQ(predict_iteration(model, make_strategy("priority")->plan(model, {})), 118);
+}
+
+TEST(FixedOrder, MustSendEachBucketOnce) {
+  const MergePlan plan = plan_in_order("given", {1, 3, 4}, {1, 2, 0});
+  check(plan, 4);
+  EXPECT_EQ(plan_in_order("given", plan.ends(), sending_order(plan)), plan);
+  for (const std::vector<std::size_t>& order :
+       {std::vector<std::size_t>{1, 0}, {2, 1}, {2, 0}, {0, 1, 1, 2}, {0, 1, 3}})
+    EXPECT_THROW(check(plan_in_order("given", {1, 3, 4}, order), 4), InputError);
+}
+
+TEST(Priority, IsWithinOnePercentOfAllPartitionsInAllOrders) {
+  constexpr std::size_t kProblems = 700;
+  Random random(81);
+  std::vector<double> gaps;
+  int ordered = 0;
+  for (std::size_t problem = 0; problem < kProblems; ++problem) {
+    SCOPED_TRACE(problem);
+    const TimeModel model(random_deferral_problem(random, 1 + problem % 7));
+    const Nanoseconds in_order = best_of_all_orders(model);
+    const detail::DeferralModel deferrals(model);
+    const auto found = deferrals.search(make_strategy("wfbp")->plan(model, {}).ends());
+    expect_same_time(deferrals.iteration(found), in_order);
+    expect_same_time(predict_iteration(model, detail::plan_of("found", found)), in_order);
+
+    const Nanoseconds best = std::min(in_order, brute_force(model));
+    EXPECT_LE(iteration_bound(model).value(), best * (1 + kRounding));
+    const MergePlan plan = make_strategy("priority")->plan(model, {});
+    const MergePlan robust = make_strategy("robust")->plan(model, {});
+    EXPECT_EQ(plan.groups == robust.groups, predict_iteration(model, robust) <= 1.01 * best);
+    ordered += int{has_fixed_order(plan)};
+    gaps.push_back(predict_iteration(model, plan) / best - 1);
+  }
+  EXPECT_LE(std::ranges::max(gaps), 0.01);
+  EXPECT_GT(ordered, 50);
+  std::cout << ordered << " ordered plans; mean gap "
+            << std::reduce(gaps.begin(), gaps.end()) / kProblems << ", largest "
+            << std::ranges::max(gaps) << "\n";
+}
+
+TEST(Bound, LiesBelowTheAllReducesOfEveryStrategy) {
+  Random random(82);
+  for (int problem = 0; problem < 100; ++problem) {
+    const TimeModel model(random_deferral_problem(random, 25));
+    const Nanoseconds bound = iteration_bound(model).value() * (1 - kRounding);
+    for (const char* id : {"wfbp", "single", "horovod", "optimal", "priority"})
+      EXPECT_LE(bound, predict_iteration(model, make_strategy(id)->plan(model, {})))
+          << id << problem;
+    MergePlan chunks = make_strategy("bytescheduler")->plan(model, {});
+    chunks.chunking = {4000, 4000};
+    EXPECT_LE(bound, predict_iteration(model, chunks)) << problem;
+  }
+}
+
+TEST(Bound, IncludesWhatEveryPlanPays) {
+  Profile profile = profile_of({{100, 10}, {0, 500}}, LinearCost{20, 1});
+  profile.bucket_copy_ns_per_byte = 0.25;
+  profile.slowdown = 0.5;
+  profile.optimizer_ns = 7;
+  profile.accumulation = 3;
+  EXPECT_DOUBLE_EQ(iteration_bound(TimeModel(profile)).value(), 3 * 1510 + 2 * 25 + 60 + 7);
+}
+
+TEST(Bound, TakesTheBestRateUpToTheSizeOfTheModel) {
+  const Profile profile =
+      profile_of({{100, 10}}, MeasuredCost{{{50, 100}, {100, 400}, {1000, 400}}});
+  EXPECT_EQ(iteration_bound(TimeModel(profile)), 10 + 200 + 1000);
+}
+
+}  // namespace
+}  // namespace mergewise::test
