@@ -4,11 +4,11 @@
 #pragma once
 
 #include "bench/analysis/advice/framework.hpp"
-#include "bench/analysis/simulation/kernel_costs.hpp"
 #include "bench/config/json_member.hpp"
 #include "bench/config/run_config.hpp"
 #include "bench/config/simulate_config.hpp"
 #include "bench/cost/cluster.hpp"
+#include "bench/cost/kernel_costs.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/strategy_command.hpp"
 #include "bench/result/result.hpp"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The numbers are what tests/emulation/ptx/count.py counts on the compiled kernels, and
 // tests/emulation/cli/test_kernel_costs.py fails when the kernels no longer agree with them.
-#include "bench/analysis/simulation/kernel_costs.hpp"
+#include "bench/cost/kernel_costs.hpp"
 
 #include "bench/core/error.hpp"
 #include "bench/cost/wire.hpp"
