@@ -3,8 +3,8 @@
 
 #include "bench/core/error.hpp"
 #include "bench/plan/bound.hpp"
+#include "bench/plan/deferral.hpp"
 #include "bench/plan/timeline.hpp"
-#include "bench/strategies/deferral.hpp"
 #include "bench/strategies/explain.hpp"
 #include "bench/strategies/robust.hpp"
 #include "bench/strategies/robustness.hpp"

@@ -2,7 +2,7 @@
 // Compares `priority` and the bound with all partitions in all orders.
 #include "bench/core/error.hpp"
 #include "bench/plan/bound.hpp"
-#include "bench/strategies/deferral.hpp"
+#include "bench/plan/deferral.hpp"
 #include "bench/strategies/registry.hpp"
 #include "tests/unit/strategies/profiles.hpp"
 

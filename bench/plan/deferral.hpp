@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Searches for the buckets and the order of `priority`.
+// Predicts plans with a fixed order bucket by bucket, and finds fast ones for `priority`.
 //
 // A bucket that is ready later is needed earlier, so the last bucket is the most urgent. For those
 // that are sent before it, only the ready time matters, and ready order is best. For those that are

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/strategies/deferral.hpp"
+#include "bench/plan/deferral.hpp"
 
 #include "bench/plan/bound.hpp"
 
