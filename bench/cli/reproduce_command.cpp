@@ -5,6 +5,7 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/config/node.hpp"
+#include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
 #include "bench/result/output_checks.hpp"
@@ -29,7 +30,9 @@ struct ReproduceArguments {
   std::string reference;
   std::string out;
   std::string format = "table";
+  std::string job_profile;
   bool report = true;
+  bool tables = false;
 };
 
 std::vector<std::string> chosen_papers(const std::string& paper) {
@@ -54,7 +57,7 @@ void check_spares_reference(const std::filesystem::path& out,
 // Returns the JSON file to write, or an empty path if the results are only printed.
 std::filesystem::path reproduction_file(const ReproduceArguments& arguments) {
   const bool named = !arguments.out.empty();
-  if (!named && !arguments.report) return {};
+  if (!named && (!arguments.report || !arguments.job_profile.empty())) return {};
   const std::filesystem::path out = named ? arguments.out : "out/reproduce/";
   if (out.has_filename()) return out;
   try {
@@ -77,6 +80,39 @@ void write_reproduction(const std::filesystem::path& file, const std::string& te
   write_file(file, text);
 }
 
+void print_reproductions(const std::vector<Reproduction>& papers, bool tables) {
+  fmt::print("{}", claims_table(papers));
+  if (tables) {
+    for (const Reproduction& paper : papers) fmt::print("\n\n{}", text_of(paper));
+    return;
+  }
+  std::string text =
+      "\nWhere an input is fitted to the authors' results, agreement is no independent proof.\n";
+  for (const Reproduction& paper : papers) {
+    for (const std::string& part : paper.not_run) text += "Not run: " + part + "\n";
+  }
+  text +=
+      "--tables also prints the other tables, the assumptions and the causes of the differences.\n";
+  fmt::print("{}", wrap_lines(text, output_columns()));
+}
+
+ExitCode write_job_profile(const std::vector<Reproduction>& papers, const std::string& file) {
+  check_output_file(file, "--profile-out");
+  if (papers.size() != 1 || !papers[0].job)
+    throw InputError(
+        "--profile-out writes the job of one paper, expected mg_wfbp, omgs or mergecomp");
+  nlohmann::json document = to_json(*papers[0].job);
+  std::vector<std::string> tensors;
+  for (const nlohmann::json& tensor : document["tensors"]) tensors.push_back(tensor.dump());
+  document.erase("tensors");
+  std::string text = "{\n";
+  for (const auto& [key, value] : document.items())
+    text += fmt::format(" \"{}\": {},\n", key, value.dump());
+  write_file(file, text + " \"tensors\": [\n  " + join(tensors, ",\n  ") + "\n ]\n}\n");
+  fmt::print("Profile: {}\n", file);
+  return ExitCode::kOk;
+}
+
 ExitCode reproduce_papers(const ReproduceArguments& arguments) {
   const std::vector<std::string> ids = chosen_papers(arguments.paper);
   const std::filesystem::path file = reproduction_file(arguments);
@@ -89,15 +125,13 @@ ExitCode reproduce_papers(const ReproduceArguments& arguments) {
   for (const std::string& id : ids) {
     papers.push_back(reproduce(id, inputs));
   }
+  if (!arguments.job_profile.empty()) return write_job_profile(papers, arguments.job_profile);
   const nlohmann::json document = to_json(papers);
   if (!file.empty()) write_reproduction(file, document.dump(1) + "\n", file == arguments.out);
   if (arguments.format == "json") {
     fmt::print("{}\n", document.dump(1));
   } else {
-    for (std::size_t i = 0; i < papers.size(); ++i) {
-      fmt::print("{}{}", i == 0 ? "" : "\n\n", text_of(papers[i]));
-    }
-    if (papers.size() > 1) fmt::print("\n{}", claims_table(papers));
+    print_reproductions(papers, arguments.tables);
   }
   // /dev/stdout is a link, which leads to a file when the output is redirected.
   if (arguments.report && is_regular_file(std::filesystem::symlink_status(file)))
@@ -124,6 +158,13 @@ void add_reproduce_command(CLI::App& app, Action& action) {
   command->add_option(
       "-o,--out,--output", arguments->out,
       "DIRECTORY/ for result.json and report.html (default: out/reproduce/), or a JSON file");
+  command->add_flag(
+      "--tables", arguments->tables,
+      "Also print the other tables, the assumptions and the causes of the differences");
+  command
+      ->add_option("--profile-out", arguments->job_profile,
+                   "Only write the profile of the paper's job, as the config of that name pins it")
+      ->excludes("--out");
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   command->callback(

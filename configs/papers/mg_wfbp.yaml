@@ -23,16 +23,35 @@ ranks: [4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048]
 algorithms: [ring, double_tree_published, best]   # best: of ring, tree and halving-doubling, as simulations use it
 cost_table: {cluster: ethernet_10g, ranks: [16, 1024]}
 
+# The samples per second that github.com/hclhkbu/B-Caffe publishes for K80 GPUs on 10 GbE. MG-WFBP has 1210.88.
+# `mergewise run mg_wfbp` measures this job.
+job: {network: {model: googlenet, batch: 64}, nodes: 8, one_node: 163.36, wfbp: 1006.4, single: 889.28}
+
 claims:
   costs:
     what: "Costs of an all-reduce by algorithm (table 2)"
     claimed: "double binary trees: b = beta + gamma, half of what a ring needs"
+    fitted: "nothing"
     cause: "Each rank must send and receive 2 (P-1)/P of the data; the published row is below that, so simulations here give trees 2 beta + gamma."
   scaling:
     what: "4 to 2048 GPUs, simulated: MG-WFBP against WFBP and SyncEASGD"
     claimed: "much better scaling than both, with optimal buckets"
+    fitted: "nothing"
     cause: "The rule is greedy and decides one bucket boundary at a time. When the latency is a large part of the backward pass, as in a ring of many GPUs, it puts all gradients into one bucket. A few buckets would still overlap most of the communication."
   k80:
     what: "GoogLeNet on nodes of one K80, 10 GbE: MG-WFBP predicted from WFBP and SyncEASGD"
     claimed: "the published throughputs"
+    fitted: "the layers to one node, the link to both baselines"
     cause: "a and b are fitted to the other two methods. The performance model omits the compute slowdown from overlap, the copies into buckets, and ranks that wait for each other. Real bucketing therefore gains less than predicted."
+  over_wfbp:
+    what: "Against WFBP, GoogLeNet with modeled layers, 8 nodes"
+    claimed: "1.20 times as fast"
+    value: 1.20
+    fitted: "the layers to one node, the link to both baselines"
+    cause: "The model hides nearly all communication. It omits the compute slowdown from overlap, and ranks that wait for each other."
+  over_single:
+    what: "Against one bucket, GoogLeNet with modeled layers, 8 nodes"
+    claimed: "1.36 times as fast"
+    value: 1.36
+    fitted: "the layers to one node, the link to both baselines"
+    cause: "The model hides nearly all communication. It omits the compute slowdown from overlap, and ranks that wait for each other."

@@ -4,7 +4,10 @@ name: omgs
 title: "OMGS-SGD: merged gradient sparsification (2020)"
 source: "Shi et al., Communication-Efficient Distributed Deep Learning with Merged Gradient Sparsification on GPUs, INFOCOM 2020; github.com/HKBU-HPML/OMGS-SGD"
 assumptions:
-  - "There are 16 GPUs on 1 Gbit/s Ethernet. Top-k has a density of 0.001, and sends 8 bytes for each selected value. All-gathers cost what the authors' planner assumes. It has two sets of constants, one of which is marked for ImageNet."
+  - "There are 16 GPUs on 1 Gbit/s Ethernet. Top-k has a density of 0.001, and sends 8 bytes for each selected value."
+  - "The published times are those in a public plotting script that appears to be the first author's. Its repository is unknown. It also has VGG-16 and an LSTM, with 1.02 and 1.11 times, whose shapes we do not have."
+  - "For the claims, modeled layers are scaled to the published passes. The cost of selection and the link's rate give the published times of one bucket. The latency is the authors' 3.4 ms for ImageNet."
+  - "The other table is fitted to nothing, and tests no claim. Its all-gathers cost what the authors' planner assumes, with a latency of 3.4 or of 22 ms. The latter leaves merging nothing to gain."
   - "Selecting from n values takes s n log2 n, with the authors' s for each GPU. Adding up the selected gradients is free, as in their model."
   - "The P102-100's layer times are the modeled V100 times, scaled by the data sheets' peak rates (15.7 against 10.1 TFLOP/s)."
   - "We chose the batch sizes."
@@ -23,14 +26,24 @@ networks:
   - {model: vgg16, batch: 32}
   - {model: densenet161, batch: 32}
 
+# The times of top-k of all gradients at once, and the step of OMGS-SGD. `mergewise run omgs` measures the first job.
+latency_ms: 3.4
+published:
+  resnet50:
+    {network: {model: resnet50, batch: 32}, forward_ms: 90, backward_ms: 120, sparsify_ms: 137.6, exposed_ms: 318.5, omgs_step_ms: 507.1}
+  inception_v4:
+    {network: {model: inception_v4, batch: 32}, forward_ms: 305, backward_ms: 524, sparsify_ms: 236.8, exposed_ms: 535.7, omgs_step_ms: 1243.1}
+
 claims:
-  layer_wise:
-    what: "OMGS-SGD against layer-wise sparsification, 16 GPUs, 1 Gbit/s"
-    claimed: "up to 31 % less time"
-    value: 31
-    cause: "Without bucketing, each tensor pays the authors' latency per message. Bucketing saves more if the model has more tensors or the latency is higher. The authors measured their own models, layers and code."
-  single:
-    what: "OMGS-SGD against sparsifying all gradients at once, 16 GPUs, 1 Gbit/s"
-    claimed: "up to 31 % less time"
-    value: 31
-    cause: "With a high latency, the greedy rule merges nearly everything and gains little over one bucket, even where the optimum gains more. With a low latency, a few buckets overlap part of the selection and communication with the backward pass. The notes below the table give both gains for each set of constants."
+  resnet50:
+    what: "Against top-k of all gradients at once, ResNet-50, 16 GPUs"
+    claimed: "1.31 times as fast"
+    value: 1.31
+    fitted: "the passes, the selection and the link to one bucket"
+    cause: "A few buckets overlap part of the communication with the backward pass and the selection. How much depends on the times of single layers, which are modeled."
+  inception_v4:
+    what: "Against top-k of all gradients at once, Inception-v4, 16 GPUs"
+    claimed: "1.29 times as fast"
+    value: 1.29
+    fitted: "the passes, the selection and the link to one bucket"
+    cause: "The long backward pass hides nearly all communication in our model. The authors still had 194 ms exposed, and their figures do not say why."

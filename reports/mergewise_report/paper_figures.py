@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Redraws the papers' figures from the tables of `mergewise reproduce`. A figure without a table is omitted."""
 
-import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from statistics import median
@@ -122,6 +121,12 @@ def _throughputs(paper: Paper, ident: str) -> Iterator[PaperFigure]:
 
 
 def _omgs(paper: Paper, ident: str) -> Iterator[PaperFigure]:
+    steps = _rows(paper, "network", "all at once", "theirs: OMGS-SGD", "ours: OMGS-SGD")
+    legend = [("forward", "one bucket, an input"), (_THEIRS, "OMGS-SGD, theirs"), (_OURS, "OMGS-SGD, ours")]
+    yield PaperFigure(
+        "The step in the authors' own jobs", "The costs are fitted to the step with one bucket.",
+        [_panel(str(model), Bars("ms", legend, [("step", list(map(_number, times)))]), f"{ident}j{index}")
+         for index, (model, *times) in enumerate(steps)], legend)
     columns = ("less than layer-wise", "less than at once")
     rows = _rows(paper, "device", "all-gather", "network", *columns)
     kinds = list(dict.fromkeys((device, costs) for device, costs, *_ in rows))
@@ -133,15 +138,12 @@ def _omgs(paper: Paper, ident: str) -> Iterator[PaperFigure]:
         savings = {(model, device, costs): _number(saved[index]) for device, costs, model, *saved in rows}
         bars = [(str(model), [savings.get((model, *kind)) for kind in kinds])
                 for model in dict.fromkeys(row[2] for row in rows)]
-        # The claims stand in the order of the columns, and a file has their numbers only as text.
-        claim = paper.claims[index].claimed if index < len(paper.claims) else ""
-        most = re.search(r"up to (\d{1,3}(\.\d+)?) %", claim)
-        panels.append(_panel(title, Bars("%", series, bars, float(most[1]) if most else None), f"{ident}p{index}"))
+        panels.append(_panel(title, Bars("%", series, bars), f"{ident}p{index}"))
     yield PaperFigure(
         "Iteration time that OMGS-SGD saves",
         "Each bar is our prediction for one type of GPU and one set of the authors' all-gather costs. "
-        "The black line is the largest saving that the paper claims.",
-        panels, [*series, ("ink", "theirs: the largest claimed saving")])
+        "These are not the jobs that the authors measured.",
+        panels, series)
 
 
 def _mergecomp(paper: Paper, ident: str) -> Iterator[PaperFigure]:

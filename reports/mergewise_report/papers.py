@@ -41,6 +41,7 @@ class Claim:
     ours: str
     difference: str
     cause: str
+    fitted: str = ""  # Older files do not say.
 
 
 @dataclass

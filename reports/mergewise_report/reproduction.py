@@ -87,7 +87,8 @@ def _texts(node: Node) -> list[str]:
 
 
 def _claim(node: Node) -> Claim:
-    return Claim(*(node[key].text() for key in ("what", "claimed", "ours", "difference", "cause")))
+    return Claim(*(node[key].text() for key in ("what", "claimed", "ours", "difference", "cause")),
+                 node.get("fitted").text())
 
 
 def _table(node: Node) -> Table:

@@ -173,7 +173,7 @@ def test_bars_put_our_numbers_next_to_theirs():
         "compressor,published: layer by layer,ours,published: merged,ours", ["dgc", 1, 2, 3, 4], ["none", 5, 6, None, None]))
     assert (layers.rows, merged.rows) == ([("dgc", [1, 2]), ("none", [5, 6])], [("dgc", [3, 4])])
     layers, once = figure_of(table_of("device,all-gather,network,less than layer-wise,less than at once", ["g", "c", "m", 7, 8]))
-    assert (layers.rows, layers.claimed, once.rows) == ([("m", [7])], 31, [("m", [8])])
+    assert (layers.rows, once.rows) == ([("m", [7])], [("m", [8])])
     (rates,) = figure_of(table_of(
         "network,interconnect,GPUs,published,fitted plan", ["m", "", 2, 300, 320], ["unpredicted", "", 2, 150, None]))
     assert rates.rows == [("2 GPUs", [300, 320])]

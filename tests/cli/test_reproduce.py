@@ -3,9 +3,13 @@
 
 from __future__ import annotations
 
+import csv
 import json
+from statistics import median
 
+import pytest
 from needs import reference_or_skip
+from processes import ROOT
 
 
 def rows_of(paper: dict, title: str) -> list[dict]:
@@ -23,7 +27,7 @@ def test_a_paper_without_its_measurements_says_so_and_exits_2(program):
 
 
 def test_what_needs_no_measurements_is_shown_all_the_same(program):
-    done = program.run("reproduce", "mg_wfbp", "--reference", "/nowhere")
+    done = program.run("reproduce", "mg_wfbp", "--reference", "/nowhere", "--tables")
     assert done.returncode == 2
     assert "halving_doubling" in done.stdout
     assert "Not run: GoogLeNet on K80: /nowhere/published" in done.stdout
@@ -43,6 +47,45 @@ def test_an_unknown_paper_is_refused_with_the_valid_ones(program):
     done = program.run("reproduce", "omg")
     assert done.returncode == 2
     assert "did you mean 'omgs'?" in done.stderr
+
+
+def test_the_terminal_has_only_the_claims_unless_it_is_asked(program):
+    short, long = (program.run("reproduce", "omgs", *flags).stdout for flags in ((), ("--tables",)))
+    assert "fitted" in short.splitlines()[0] and "Inception-v4" in short and len(short.splitlines()) < 15
+    assert long.startswith(short.partition("\n\n")[0]) and "Assumed:" in long
+
+
+def test_the_claims_are_predicted_where_the_authors_make_them(program):
+    mergecomp, omgs = (program.json("reproduce", name, "--json")["papers"][0] for name in ("mergecomp", "omgs"))
+    bars = [row for row in rows_of(mergecomp, "All published") if row["box"] == "v100_pcie" and "-50" in row["network"]]
+    errors = [abs(row[f"ours: {way}"] - row[f"theirs: {way}"]) for row in bars for way in ("layer by layer", "merged")]
+    assert len(errors) == 54 and median(errors) <= 8
+    (dgc,) = (row for row in bars if (row["GPUs"], row["compressor"]) == (8, "dgc"))
+    gain = dgc["ours: merged"] / dgc["ours: layer by layer"]
+    assert gain == pytest.approx(3.83, rel=0.25) and mergecomp["claims"][0]["ours"].startswith(f"{gain:.2f}")
+    resnet = rows_of(omgs, "own jobs")[0]
+    assert resnet["all at once"] == pytest.approx(666.1)
+    assert resnet["all at once"] / resnet["ours: OMGS-SGD"] == pytest.approx(1.31, rel=0.1)
+
+
+def test_the_shipped_bars_are_the_published_ones(program):
+    name = "published/mergecomp_2021.csv"
+    with open(f"{reference_or_skip(name)}/{name}") as file:
+        theirs = {(row["model"], int(row["gpus"]), f"v100_{row['link']}", row["compressor"],
+                   float(row["layer_wise_percent"]), float(row["merged_percent"])) for row in csv.DictReader(file)}
+    rows = rows_of(program.json("reproduce", "mergecomp", "--json")["papers"][0], "All published")
+    assert theirs == {(row["network"].split(",")[0].lower().replace("-", ""), row["GPUs"], row["box"],
+                       row["compressor"], row["theirs: layer by layer"], row["theirs: merged"]) for row in rows}
+
+
+@pytest.mark.parametrize("paper", ["mg_wfbp", "omgs", "mergecomp"])
+def test_a_papers_config_pins_the_fitted_job_and_emulates_its_link(program, tmp_path, paper):
+    assert program.run("reproduce", paper, "--profile-out", tmp_path / "job.json").returncode == 0
+    made, shipped = (json.loads(file.read_text(), parse_float=lambda text: float(f"{float(text):.5g}"))
+                     for file in (tmp_path / "job.json", ROOT / f"configs/profiles/{paper}.json"))
+    assert made == shipped
+    link, cost = program.json("run", paper, "--dry-run", "--json")["config"]["link"], shipped["all_gather"]
+    assert [1e3 * link["a_us"], 8 / link["gbps"]] == pytest.approx([cost["a_ns"], cost["b_ns_per_byte"]], rel=1e-3)
 
 
 def test_published_rows_are_fitted_and_predicted(program):

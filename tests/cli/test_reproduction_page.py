@@ -90,7 +90,7 @@ def test_the_page_says_what_was_not_run_and_why(reproduced):
 
 def test_the_page_draws_the_figures_and_says_where_missing_data_are(reproduced):
     _, page = reproduced
-    assert page.tags.count("figure") == 3 and page.tags.count("svg") == 2 * (6 + 2 + 2)
+    assert page.tags.count("figure") == 4 and page.tags.count("svg") == 2 * (6 + 2 + 2 + 2)
     for said in ("Scaling efficiency from 4 to 2048 GPUs", "Iteration time that OMGS-SGD saves", "Compressing two",
                  "git clone https://github.com/HKBU-HPML/ddl-benchmarks", "scripts/gmwfbp.py"):
         assert said in page.visible

@@ -205,4 +205,17 @@ std::optional<CostFit> fit_costs(const Profile& compute, Nanoseconds single, Nan
   return fit;
 }
 
+Nanoseconds fit_slope(const Node& published, Nanoseconds wanted_ns,
+                      const std::function<Nanoseconds(Nanoseconds)>& step) {
+  double fast = 1e-4;
+  double slow = 1e5;
+  while (slow / fast > 1 + 1e-6) {
+    const double middle = std::sqrt(fast * slow);
+    (step(middle) < wanted_ns ? fast : slow) = middle;
+  }
+  if (std::abs(step(slow) / wanted_ns - 1) > 1e-3)
+    published.fail("no rate of the link gives this figure, expected one that the job can reach");
+  return slow;
+}
+
 }  // namespace mergewise

@@ -8,6 +8,7 @@
 #include "bench/cost/profile.hpp"
 #include "bench/plan/time_model.hpp"
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -35,5 +36,10 @@ struct CostFit {
 /// and takes a few thousand predictions.
 [[nodiscard]] std::optional<CostFit> fit_costs(const Profile& compute, Nanoseconds single,
                                                Nanoseconds wfbp);
+
+/// Returns the time for each byte at which `step`, which must increase with it, takes `wanted_ns`.
+/// Throws InputError at the place of the `published` figure if there is none.
+[[nodiscard]] Nanoseconds fit_slope(const Node& published, Nanoseconds wanted_ns,
+                                    const std::function<Nanoseconds(Nanoseconds)>& step);
 
 }  // namespace mergewise

@@ -52,9 +52,14 @@ Reproduction PaperConfig::begin() const {
 Claim PaperConfig::claim(const std::string& key, const std::string& ours,
                          const std::string& difference) const {
   const Node claim = root_.at("claims").at(key);
-  claim.allow_keys({"what", "claimed", "value", "cause"});
-  return {claim.at("what").as_string(), claim.at("claimed").as_string(), ours, difference,
-          claim.at("cause").as_string()};
+  claim.allow_keys({"what", "claimed", "value", "cause", "fitted"});
+  return {claim.at("what").as_string(),  claim.at("claimed").as_string(), ours, difference,
+          claim.at("cause").as_string(), claim.at("fitted").as_string()};
+}
+
+Claim PaperConfig::speed_up_claim(const std::string& key, double ours) const {
+  return claim(key, fmt::format("{:.2f} times as fast", ours),
+               fmt::format("{:+.0f} %", 100 * (ours / claimed_value(key) - 1)));
 }
 
 double PaperConfig::claimed_value(const std::string& key) const {
@@ -71,15 +76,19 @@ Accelerator paper_accelerator(const Node& root, const std::filesystem::path& acc
 std::vector<Workload> workloads_from(const Node& root, const std::filesystem::path& accelerators) {
   const Accelerator accelerator = paper_accelerator(root, accelerators);
   std::vector<Workload> workloads;
-  for (const Node& node : root.at("networks").as_list()) {
-    node.allow_keys({"model", "batch", "image_size", "as"});
-    ModelArguments arguments;
-    if (const auto size = node.find("image_size")) arguments.image_size = size->as_integer(1);
-    workloads.push_back(make_workload(build_model(node.at("model").as_string(), arguments),
-                                      node.at("batch").as_integer(1), accelerator));
-    if (const auto name = node.find("as")) workloads.back().name = name->as_string();
-  }
+  for (const Node& node : root.at("networks").as_list())
+    workloads.push_back(paper_workload(node, accelerator));
   return workloads;
+}
+
+Workload paper_workload(const Node& node, const Accelerator& accelerator) {
+  node.allow_keys({"model", "batch", "image_size", "as"});
+  ModelArguments arguments;
+  if (const auto size = node.find("image_size")) arguments.image_size = size->as_integer(1);
+  Workload workload = make_workload(build_model(node.at("model").as_string(), arguments),
+                                    node.at("batch").as_integer(1), accelerator);
+  if (const auto name = node.find("as")) workload.name = name->as_string();
+  return workload;
 }
 
 std::optional<std::filesystem::path> PaperInputs::find(const std::string& file,

@@ -29,6 +29,8 @@ class PaperConfig {
   [[nodiscard]] Claim claim(const std::string& key, const std::string& ours,
                             const std::string& difference) const;
 
+  /// Pairs a claimed speed-up with ours.
+  [[nodiscard]] Claim speed_up_claim(const std::string& key, double ours) const;
   /// Returns the claim as a number, for computing differences.
   [[nodiscard]] double claimed_value(const std::string& key) const;
 
@@ -45,6 +47,9 @@ class PaperConfig {
 /// with an optional image_size, and with `as` if the paper has its own name for a model.
 [[nodiscard]] std::vector<Workload> workloads_from(const Node& root,
                                                    const std::filesystem::path& accelerators);
+
+/// Builds one such entry.
+[[nodiscard]] Workload paper_workload(const Node& node, const Accelerator& accelerator);
 
 /// The directories with the inputs of all papers.
 struct PaperInputs {

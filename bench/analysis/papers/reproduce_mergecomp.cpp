@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reproduces the MergeComp paper. For each of its compressors, it compares layer-wise compression
 // with compression of two merged buckets.
-#include "bench/analysis/papers/paper_config.hpp"
-#include "bench/analysis/papers/sort_cost.hpp"
+#include "bench/analysis/papers/fit_costs.hpp"
+#include "bench/analysis/papers/mergecomp_machine.hpp"
+#include "bench/analysis/papers/paper_job.hpp"
+#include "bench/config/choices.hpp"
 #include "bench/core/median.hpp"
-#include "bench/core/text.hpp"
-#include "bench/cost/cluster.hpp"
-#include "bench/cost/wire.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/plan/timeline.hpp"
@@ -23,39 +22,6 @@
 namespace mergewise {
 namespace {
 
-/// The GPU constants from which the compressors' costs are derived.
-struct Machine {
-  double kernel_ns = 0;    // to launch one kernel
-  double ns_per_byte = 0;  // of memory traffic
-  double sort_ns = 0;      // for each of the n log2 n steps of a sort
-  double density = 1;      // the fraction of the elements that a sparsifier sends
-};
-
-struct Compressor {
-  std::string id;
-  bool sorts = false;
-  LinearCost compress;    // of a bucket
-  LinearCost decompress;  // of one rank's message for a bucket
-};
-
-LinearCost cost_from(const Node& node, const Machine& machine) {
-  node.allow_keys({"kernels", "traffic"});
-  return {machine.kernel_ns * node.at("kernels").as_number(0, 1e4),
-          machine.ns_per_byte * node.at("traffic").as_number(0, 1e4)};
-}
-
-std::vector<Compressor> compressors_from(const Node& list, const Machine& machine) {
-  std::vector<Compressor> compressors;
-  for (const Node& node : list.as_list()) {
-    node.allow_keys({"id", "sorts", "compress", "decompress"});
-    const auto sorts = node.find("sorts");
-    compressors.push_back({node.at("id").as_string(), sorts && sorts->as_bool(),
-                           cost_from(node.at("compress"), machine),
-                           cost_from(node.at("decompress"), machine)});
-  }
-  return compressors;
-}
-
 /// The predicted iteration times of one case: without communication, with a bucket for each layer,
 /// and with MergeComp's buckets.
 struct Outcome {
@@ -69,23 +35,9 @@ struct Outcome {
   [[nodiscard]] double scaling() const { return compute / merged; }
 };
 
-Outcome outcome_of(const Workload& workload, const Compressor& compressor, const Machine& machine,
-                   const CollectiveCosts& costs, int ranks) {
-  Profile profile = make_profile(workload, ranks, costs);
-  const WireFormat wire({.id = compressor.id, .density = machine.density}, 4);
-  // After an all-gather, each rank's message is decompressed. An all-reduce leaves one.
-  const double messages = wire.collective() == Collective::kAllGather ? ranks : 1;
-  profile.compressor = compressor.id;
-  profile.density = machine.density;
-  // MergeComp's code also sparsifies biases and other vectors.
-  if (compressor.id == "dgc") profile.compressor_options.set("vectors", std::string("sparse"));
-  profile.compressors[compressor.id] = {
-      cost_with_sort(compressor.compress, compressor.sorts ? machine.sort_ns : 0),
-      LinearCost{messages * compressor.decompress.a_ns,
-                 messages * compressor.decompress.b_ns_per_byte}};
-  const TimeModel model(profile);
+Outcome outcome_of(const TimeModel& model, Nanoseconds compute) {
   const MergePlan merged = make_strategy("mergecomp")->plan(model, {});
-  return {workload.forward_ns + workload.backward_ns(),
+  return {compute,
           iteration_by("wfbp", model),
           predict_iteration(model, merged),
           merged.groups.size(),
@@ -101,59 +53,17 @@ struct Case {
   std::string compressor;
   Outcome outcome;
   Nanoseconds uncompressed = 0;  // MG-WFBP without compression
-  [[nodiscard]] std::string text() const {
-    return fmt::format("{}, {}, {} GPUs of {}", compressor, model_name, ranks, cluster);
-  }
 };
 
-/// What all cases are computed from.
-struct Testbed {
-  Machine machine;
-  std::vector<Compressor> compressors;
-  std::vector<Workload> workloads;
-  std::vector<Cluster> clusters;
-};
-
-Testbed testbed_from(const Node& root, const PaperInputs& inputs) {
-  const Machine machine{1e3 * root.at("kernel_us").as_number(0, 1e6),
-                        1 / root.at("memory_gb_per_s").as_number(1e-3, 1e6),
-                        1e9 * root.at("sort_s").as_number(0, 1),
-                        root.at("density").as_number(1e-9, 1)};
-  Testbed testbed{machine,
-                  compressors_from(root.at("compressors"), machine),
-                  workloads_from(root, inputs.accelerators),
-                  {}};
-  for (const Node& id : root.at("clusters").as_list()) {
-    testbed.clusters.push_back(load_cluster(id.as_string(), inputs.clusters));
-  }
-  return testbed;
-}
-
-Nanoseconds uncompressed_iteration(const Workload& workload, const Cluster& cluster, int ranks) {
-  return iteration_by("mg_wfbp",
-                      TimeModel(make_profile(workload, ranks, costs_of(cluster, ranks))));
-}
-
-/// Appends a case for each compressor.
-void add_compressor_cases(const Testbed& testbed, const Workload& workload, const Cluster& cluster,
-                          int ranks, std::vector<Case>& cases) {
-  const CollectiveCosts costs = costs_of(cluster, ranks);
-  const Nanoseconds uncompressed = uncompressed_iteration(workload, cluster, ranks);
-  for (const Compressor& compressor : testbed.compressors) {
-    cases.push_back({cluster.name, ranks, workload.name, compressor.id,
-                     outcome_of(workload, compressor, testbed.machine, costs, ranks),
-                     uncompressed});
-  }
-}
-
-std::vector<Case> all_cases(const Node& root, const Testbed& testbed) {
+std::vector<Case> all_cases(const MergecompMachine& machine) {
   std::vector<Case> cases;
-  for (const Cluster& cluster : testbed.clusters) {
-    for (const Node& count : root.at("ranks").as_list()) {
-      const auto ranks = static_cast<int>(count.as_integer(2, 4096));
-      for (const Workload& workload : testbed.workloads) {
-        add_compressor_cases(testbed, workload, cluster, ranks, cases);
-      }
+  for (const MergecompPanel& panel : machine.panels()) {
+    const Nanoseconds uncompressed =
+        iteration_by("mg_wfbp", TimeModel(machine.profile(panel, "none")));
+    for (const std::string& id : machine.compressors()) {
+      cases.push_back({panel.cluster.name, panel.ranks, panel.workload.name, id,
+                       outcome_of(TimeModel(machine.profile(panel, id)), panel.compute_ns()),
+                       uncompressed});
     }
   }
   return cases;
@@ -221,116 +131,98 @@ FigureTable summary_table(const std::vector<Case>& cases) {
   return table;
 }
 
-const Case& find_case(const std::vector<Case>& cases, const Node& published, const Node& id) {
-  const auto found = std::find_if(cases.begin(), cases.end(), [&](const Case& entry) {
-    return entry.model_name == published.at("network").as_string() &&
-           entry.cluster == published.at("cluster").as_string() &&
-           entry.ranks == published.at("ranks").as_integer(2) && entry.compressor == id.as_string();
-  });
-  if (found == cases.end()) {
-    id.fail(fmt::format(
-        "none of the cases that are computed is {} on this model, cluster and number of ranks: "
-        "expected one of `compressors`, `networks`, `clusters` and `ranks`",
-        excerpt(id.as_string())));
+FigureTable published_table(const MergecompMachine& machine, const MergecompPanel& panel) {
+  FigureTable table{
+      fmt::format("Scaling factors of {} on {} GPUs of {}, published (read off a figure) and ours",
+                  panel.workload.name, panel.ranks, panel.cluster.name),
+      {{"compressor", "", 0},
+       {"published: layer by layer", "%", 0},
+       {"ours", "%", 0},
+       {"published: merged", "%", 0},
+       {"ours", "%", 0}},
+      {}};
+  for (const auto& [id, theirs] : panel.bars) {
+    const ScalingBars ours = machine.predicted(panel, id);
+    table.rows.push_back({id, theirs.layer_wise, ours.layer_wise, theirs.merged, ours.merged});
   }
-  return *found;
-}
-
-/// Returns the case whose model scales best with one compressor on all GPUs of one cluster.
-const Case& best_scaling(const std::vector<Case>& cases, const Node& of) {
-  of.allow_keys({"compressor", "cluster"});
-  const Case* best = nullptr;
-  for (const Case& entry : cases) {
-    if (entry.compressor != of.at("compressor").as_string() ||
-        entry.cluster != of.at("cluster").as_string()) {
-      continue;
-    }
-    if (best == nullptr || entry.ranks > best->ranks ||
-        (entry.ranks == best->ranks && entry.outcome.scaling() > best->outcome.scaling())) {
-      best = &entry;
-    }
-  }
-  if (best == nullptr) {
-    of.fail("no case is computed, expected one of `compressors` and one of `clusters`");
-  }
-  return *best;
-}
-
-/// Returns the cluster with the rate inside a node at which uncompressed training has this scaling
-/// factor, in percent.
-Cluster with_uncompressed_scaling(Cluster cluster, const Workload& workload, int ranks,
-                                  const Node& percent) {
-  if (!cluster.node) percent.fail("the cluster has no link inside a node, expected one to fit");
-  const Nanoseconds wanted =
-      100 * (workload.forward_ns + workload.backward_ns()) / percent.as_number(1, 100);
-  double fast = 1e-4;  // ns per byte
-  double slow = 1e3;
-  Nanoseconds reached = 0;
-  while (slow / fast > 1 + 1e-6) {
-    cluster.node->beta_ns_per_byte = std::sqrt(fast * slow);
-    reached = uncompressed_iteration(workload, cluster, ranks);
-    (reached < wanted ? fast : slow) = cluster.node->beta_ns_per_byte;
-  }
-  if (std::abs(reached / wanted - 1) > 1e-3) {
-    percent.fail(
-        "no rate of the link inside a node gives this scaling factor, expected one that the "
-        "cluster can reach");
-  }
-  return cluster;
-}
-
-/// Compares the published scaling factors of one model on one cluster with ours, and stores our
-/// range in `claim`. The published factor without compression sets the link's rate.
-FigureTable published_table(const Node& node, const Testbed& testbed,
-                            const std::vector<Case>& nominal, Claim& claim) {
-  node.allow_keys({"network", "cluster", "ranks", "uncompressed", "scaling"});
-  const auto rows = node.at("scaling").as_list();
-  if (rows.empty()) node.at("scaling").fail("the list is empty, expected one row at least");
-  const Case& setting = find_case(nominal, node, rows.front().at("id"));
-  const Workload& workload =
-      *std::ranges::find(testbed.workloads, setting.model_name, &Workload::name);
-  const Cluster& cluster = *std::ranges::find(testbed.clusters, setting.cluster, &Cluster::name);
-  const Cluster fitted =
-      with_uncompressed_scaling(cluster, workload, setting.ranks, node.at("uncompressed"));
-  std::vector<Case> cases;
-  add_compressor_cases(testbed, workload, fitted, setting.ranks, cases);
-
-  FigureTable table{fmt::format("Scaling factors of {} on {} GPUs of {}, published (read off a "
-                                "figure) and ours",
-                                workload.name, setting.ranks, cluster.name),
-                    {{"compressor", "", 0},
-                     {"published: layer by layer", "%", 0},
-                     {"ours", "%", 0},
-                     {"published: merged", "%", 0},
-                     {"ours", "%", 0}},
-                    {}};
-  std::vector<double> ours;
-  std::vector<double> errors;
-  for (const Node& row : rows) {
-    row.allow_keys({"id", "layer_wise", "merged"});
-    const Case& entry = find_case(cases, node, row.at("id"));
-    const double theirs = row.at("merged").as_number(0, 100);
-    ours.push_back(100 * entry.outcome.scaling());
-    errors.push_back(std::abs(ours.back() - theirs));
-    table.rows.push_back({entry.compressor, row.at("layer_wise").as_number(0, 100),
-                          100 * entry.outcome.compute / entry.outcome.layer_wise, theirs,
-                          ours.back()});
-  }
-  const double input = node.at("uncompressed").as_number(1, 100);
-  table.rows.push_back({"none", input,
-                        100 * cases.front().outcome.compute / cases.front().uncompressed, Cell(),
-                        Cell()});
-  table.notes = {fmt::format(
-      "The uncompressed {:g} % is an input, not a prediction. It sets the link's rate to {:.2f} "
-      "GB/s "
-      "here. The other tables use the {:.3g} GB/s of {}.",
-      input, 1 / fitted.node->beta_ns_per_byte, 1 / cluster.node->beta_ns_per_byte, cluster.name)};
-  claim.ours = fmt::format("{:.0f} to {:.0f} %, with the uncompressed {:g} % as an input",
-                           std::ranges::min(ours), std::ranges::max(ours), input);
-  const double largest = std::ranges::max(errors);
-  claim.difference =
-      fmt::format("absolute error median {:.0f} points, largest {:.0f}", median(errors), largest);
+  if (!panel.fp32) return table;
+  table.rows.push_back(
+      {"none", *panel.fp32, machine.predicted(panel, "none").layer_wise, Cell(), Cell()});
+  table.notes = {
+      fmt::format("The uncompressed {:g} % is an input, not a prediction. It sets the link's rate "
+                  "to {:.2f} GB/s.",
+                  *panel.fp32, 1 / panel.cluster.node.value().beta_ns_per_byte)};
   return table;
+}
+
+FigureTable all_bars_table(const MergecompMachine& machine) {
+  FigureTable table{"All published scaling factors, and ours",
+                    {{"box", "", 0},
+                     {"GPUs", "", 0},
+                     {"network", "", 0},
+                     {"compressor", "", 0},
+                     {"theirs: layer by layer", "%", 1},
+                     {"ours: layer by layer", "%", 1},
+                     {"theirs: merged", "%", 1},
+                     {"ours: merged", "%", 1},
+                     {"link", "GB/s", 2}},
+                    {}};
+  table.detail = true;
+  for (const MergecompPanel& panel : machine.panels()) {
+    const auto& link = panel.cluster.node;
+    for (const auto& [id, theirs] : panel.bars) {
+      const ScalingBars ours = machine.predicted(panel, id);
+      table.rows.push_back({panel.cluster.name, static_cast<double>(panel.ranks),
+                            panel.workload.name, id, theirs.layer_wise, ours.layer_wise,
+                            theirs.merged, ours.merged,
+                            link ? Cell(1 / link->beta_ns_per_byte) : Cell()});
+    }
+  }
+  return table;
+}
+
+std::vector<Claim> mergecomp_claims(const PaperConfig& config, const MergecompMachine& machine) {
+  const auto bars_of = [&](const char* key) {
+    const Node named = config.root().at(key);
+    named.allow_keys({"network", "cluster", "ranks", "compressor"});
+    return machine.predicted(machine.panel(named),
+                             one_of(named.at("compressor"), "compressor", machine.compressors()));
+  };
+  const Node claimed = config.root().at("speed_up_of");
+  const MergecompPanel& panel = machine.panel(claimed);
+  if (!panel.fp32 || panel.bars.empty())
+    claimed.fail("expected a case with an FP32 baseline and bars");
+  const ScalingBars fastest = bars_of("speed_up_of");
+  const ScalingBars missed = bars_of("miss_of");
+  const double scaling = bars_of("scaling_of").merged;
+  const std::vector<double> errors = machine.errors(panel.workload.name);
+  std::vector<Claim> claims{
+      config.speed_up_claim("speed_up", fastest.merged / fastest.layer_wise),
+      config.claim("scaling", fmt::format("{:.1f} %", scaling),
+                   fmt::format("{:+.1f} points", scaling - config.claimed_value("scaling"))),
+      config.claim(
+          "pcie",
+          fmt::format("a median error of {:.1f} points on {} bars", median(errors), errors.size()),
+          fmt::format("the largest error is {:.0f} points", std::ranges::max(errors))),
+      config.speed_up_claim("over_fp32", fastest.merged / *panel.fp32),
+      config.speed_up_claim("miss", missed.merged / missed.layer_wise)};
+  for (Claim& claim : claims)
+    claim.fitted += fmt::format(" ({:g} us)", machine.operation_ns() / 1e3);
+  return claims;
+}
+
+Profile mergecomp_job(const Node& job, const MergecompMachine& machine) {
+  job.allow_keys({"network", "cluster", "ranks", "latency_us", "stretch"});
+  const MergecompPanel& panel = machine.panel(job);
+  Profile profile = machine.profile(panel, "none");
+  profile.batch = panel.workload.batch;
+  LinearCost link{1e3 * job.at("latency_us").as_number(0, 1e6), 0};
+  link.b_ns_per_byte = fit_slope(job, iteration_by("wfbp", TimeModel(profile)), [&](double slope) {
+    return iteration_by("wfbp", model_with(profile, {link.a_ns, slope}));
+  });
+  for (const std::string& id : machine.compressors())
+    profile.compressors.merge(machine.profile(panel, id).compressors);
+  return job_on_two_ranks(std::move(profile), link, job.at("stretch").as_number(1, 100));
 }
 
 }  // namespace
@@ -338,40 +230,23 @@ FigureTable published_table(const Node& node, const Testbed& testbed,
 Reproduction reproduce_mergecomp(const PaperInputs& inputs) {
   const PaperConfig config(
       "mergecomp", inputs.papers,
-      {"accelerator", "kernel_us", "memory_gb_per_s", "sort_s", "density", "clusters", "ranks",
-       "networks", "published", "scaling_of", "compressors"});
+      {"accelerator", "operation_fitted_to", "memory_gb_per_s", "sort_s", "density", "networks",
+       "published", "speed_up_of", "scaling_of", "miss_of", "job", "compressors"});
   Reproduction paper = config.begin();
-  const Testbed testbed = testbed_from(config.root(), inputs);
-  const std::vector<Case> cases = all_cases(config.root(), testbed);
-  if (cases.empty()) config.root().fail("there are no cases, expected one at least");
-  const auto count = [&](auto condition) {
-    return std::count_if(cases.begin(), cases.end(), condition);
-  };
+  const MergecompMachine machine(config.root(), inputs);
+  paper.claims = mergecomp_claims(config, machine);
+  paper.job = mergecomp_job(config.root().at("job"), machine);
+  const std::vector<Case> cases = all_cases(machine);
   FigureTable summary = summary_table(cases);
   summary.notes = {
       fmt::format("Merged compression is slower than layer by layer in {} of {} cases, and slower "
                   "than MG-WFBP without compression in {}.",
-                  count([](const Case& c) { return c.outcome.gain() < 1; }), cases.size(),
-                  count([](const Case& c) { return c.outcome.merged > c.uncompressed; }))};
-  Claim pcie = config.claim("pcie", "", "");
-  FigureTable published = published_table(config.root().at("published"), testbed, cases, pcie);
-  paper.tables = {std::move(published), std::move(summary), detail_table(cases)};
-  const Case& fastest = *std::max_element(
-      cases.begin(), cases.end(),
-      [](const Case& a, const Case& b) { return a.outcome.gain() < b.outcome.gain(); });
-  const Case& closest = best_scaling(cases, config.root().at("scaling_of"));
-  paper.claims = {
-      config.claim(
-          "speed_up",
-          fmt::format("up to {:.2f} times ({})", fastest.outcome.gain(), fastest.text()),
-          fmt::format("{:+.0f} %",
-                      100 * (fastest.outcome.gain() / config.claimed_value("speed_up") - 1))),
-      config.claim(
-          "scaling",
-          fmt::format("up to {:.1f} % ({})", 100 * closest.outcome.scaling(), closest.text()),
-          fmt::format("{:+.1f} points",
-                      100 * closest.outcome.scaling() - config.claimed_value("scaling"))),
-      std::move(pcie)};
+                  std::ranges::count_if(cases, [](const Case& c) { return c.outcome.gain() < 1; }),
+                  cases.size(), std::ranges::count_if(cases, [](const Case& c) {
+                    return c.outcome.merged > c.uncompressed;
+                  }))};
+  paper.tables = {published_table(machine, machine.panel(config.root().at("speed_up_of"))),
+                  std::move(summary), detail_table(cases), all_bars_table(machine)};
   return paper;
 }
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reproduces the MG-WFBP paper: its table of all-reduce costs, its simulations up to 2048 GPUs, and
 // its measurements of GoogLeNet.
+#include "bench/analysis/papers/fit_costs.hpp"
 #include "bench/analysis/papers/paper_config.hpp"
+#include "bench/analysis/papers/paper_job.hpp"
 #include "bench/analysis/papers/rate_prediction.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
@@ -246,18 +248,46 @@ void add_k80(const PaperConfig& config, const PaperInputs& inputs, Reproduction&
   paper.claims.push_back(error_claim(config, "k80", predictions, WhichPlan::kFitted));
 }
 
+// Fits the all-reduce to the two baselines, and predicts MG-WFBP with modeled layers.
+void add_eight_nodes(const PaperConfig& config, const PaperInputs& inputs, Reproduction& paper) {
+  const Node job = config.root().at("job");
+  job.allow_keys({"network", "nodes", "one_node", "wfbp", "single"});
+  const Workload workload =
+      paper_workload(job.at("network"), paper_accelerator(config.root(), inputs.accelerators));
+  const double nodes = job.at("nodes").as_number(2, 4096);
+  const auto step = [&](const char* key) {
+    return 1e9 * static_cast<double>(workload.batch) / job.at(key).as_number(1e-3, 1e9);
+  };
+  const double slower = step("one_node") / (workload.forward_ns + workload.backward_ns());
+  Profile profile = with_passes(times_of(workload), slower * workload.forward_ns,
+                                slower * workload.backward_ns());
+  profile.batch = workload.batch;
+  const auto fit = fit_costs(profile, nodes * step("single"), nodes * step("wfbp"));
+  if (!fit)
+    job.at("wfbp").fail(
+        "no link explains this throughput, expected less than that of all nodes alone");
+  const TimeModel model = model_with(profile, fit->line);
+  for (const char* baseline : {"wfbp", "single"}) {
+    paper.claims.push_back(
+        config.speed_up_claim(fmt::format("over_{}", baseline),
+                              iteration_by(baseline, model) / iteration_by("mg_wfbp", model)));
+  }
+  paper.job = job_on_two_ranks(std::move(profile), fit->line, 1);
+}
+
 }  // namespace
 
 Reproduction reproduce_mg_wfbp(const PaperInputs& inputs) {
   const PaperConfig config(
       "mg_wfbp", inputs.papers,
-      {"accelerator", "networks", "clusters", "ranks", "algorithms", "cost_table"});
+      {"accelerator", "networks", "clusters", "ranks", "algorithms", "cost_table", "job"});
   Reproduction paper = config.begin();
   Claim costs = config.claim("costs", "", "");
   paper.tables.push_back(cost_table(config.root().at("cost_table"), inputs.clusters, costs));
   paper.claims.push_back(std::move(costs));
   add_scaling(config, inputs, paper);
   add_k80(config, inputs, paper);
+  add_eight_nodes(config, inputs, paper);
   return paper;
 }
 

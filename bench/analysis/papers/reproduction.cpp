@@ -43,11 +43,9 @@ json to_json(const FigureTable& table) {
 }
 
 json to_json(const Claim& claim) {
-  return {{"what", claim.what},
-          {"claimed", claim.claimed},
-          {"ours", claim.ours},
-          {"difference", claim.difference},
-          {"cause", claim.cause}};
+  return {{"what", claim.what},   {"claimed", claim.claimed},
+          {"ours", claim.ours},   {"difference", claim.difference},
+          {"cause", claim.cause}, {"fitted", claim.fitted}};
 }
 
 json to_json(const Reproduction& paper) {
@@ -139,10 +137,11 @@ std::string claims_table(const std::vector<Reproduction>& papers) {
   std::vector<std::vector<std::string>> rows;
   for (const Reproduction& paper : papers) {
     for (const Claim& claim : paper.claims)
-      rows.push_back({paper.id, claim.what, claim.claimed, claim.ours});
+      rows.push_back({paper.id, claim.what, claim.claimed, claim.ours, claim.fitted});
   }
-  return "All claims and our results; the causes of the differences are above:\n" +
-         format_table({"paper", "subject", "claimed", "ours"}, rows, 4);
+  return rows.empty()
+             ? ""
+             : format_table({"paper", "subject", "claimed", "ours, predicted", "fitted"}, rows, 5);
 }
 
 }  // namespace mergewise

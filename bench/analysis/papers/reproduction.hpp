@@ -3,8 +3,11 @@
 // tables. Formats it as text and as JSON.
 #pragma once
 
+#include "bench/cost/profile.hpp"
+
 #include <nlohmann/json_fwd.hpp>
 
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -35,6 +38,7 @@ struct Claim {
   std::string ours;
   std::string difference;
   std::string cause;
+  std::string fitted{};  ///< what our result takes from the authors' own results
 };
 
 struct Reproduction {
@@ -45,13 +49,15 @@ struct Reproduction {
   std::vector<Claim> claims{};
   std::vector<FigureTable> tables{};
   std::vector<std::string> not_run{};  ///< parts that were left out, each with its reason
+  std::optional<Profile>
+      job{};  ///< what the paper's shipped config pins; it is no part of the JSON
 };
 
 inline constexpr const char* kReproductionSchema = "mergewise/reproduction/1";
 [[nodiscard]] nlohmann::json to_json(const std::vector<Reproduction>& papers);
 /// Formats the claims, the short tables, the assumptions and the parts that were not run.
 [[nodiscard]] std::string text_of(const Reproduction& paper);
-/// Formats one table of the claims of all papers, each next to our result.
+/// Formats one table of the claims of all papers, each next to our result and to what was fitted.
 [[nodiscard]] std::string claims_table(const std::vector<Reproduction>& papers);
 
 }  // namespace mergewise

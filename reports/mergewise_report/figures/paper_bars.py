@@ -17,7 +17,6 @@ class Bars:
     unit: str
     series: list[tuple[str, str]]  # Each is a colour and a label.
     rows: list[tuple[str, list[float | None]]]  # Each has a value for every series.
-    claimed: float | None = None  # It is drawn as a line through all rows.
 
 
 def text_of(value: float | None, unit: str) -> str:
@@ -31,7 +30,7 @@ def draw(chart: Bars, size: canvas.Size) -> Figure:
     names_on_left = max(map(len, names)) <= 12
     left = canvas.gutter(names, 12)[0] if names_on_left else 2
     step = _BAR_PITCH * len(chart.series) + (8 if names_on_left else _NAME_HEIGHT)
-    values = [value for _, row in chart.rows for value in row if value is not None] + [chart.claimed or 0]
+    values = [value for _, row in chart.rows for value in row if value is not None] + [0]
     largest = max(*values, 100 if chart.unit == "%" else 0)
     figure: Figure
     figure, ax = canvas.row_axes(size, step * len(names) + 26, left, 52, 0, 26, largest * 1.02, (chart.unit, 1))
@@ -48,8 +47,6 @@ def draw(chart: Bars, size: canvas.Size) -> Figure:
             if value and value > 0:
                 canvas.boxes(ax, [(0, value, y - _BAR_HEIGHT / 2, y + _BAR_HEIGHT / 2)], colour)
             canvas.beside(ax, y, text_of(value, chart.unit), "right", offset=6, size=11)
-        if chart.claimed is not None:
-            canvas.strokes(ax, [(chart.claimed, top - 1, chart.claimed, top + _BAR_PITCH * len(row) + 1)], "ink", 2)
     footer.explain(figure, labels, names)
     return figure
 

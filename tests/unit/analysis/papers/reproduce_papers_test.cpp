@@ -198,54 +198,43 @@ TEST(Papers, EveryBrokenConfigIsRefusedAtItsPlace) {
               ThrowsMessage<InputError>(AllOf(HasSubstr("omgs.yaml:"), HasSubstr("densty"))));
 }
 
-TEST(Papers, AClaimIsComparedWithTheCasesThatItIsAbout) {
+// Reproduces MergeComp from its file, in which the first `before` is replaced.
+Reproduction edited_mergecomp(const std::string& before, const std::string& after) {
   const TemporaryDirectory directory;
-  PaperInputs other = inputs();
-  other.papers = directory.path();
-  EXPECT_THAT(reproduce_mergecomp(inputs()).claims.at(1).ours,
-              AllOf(HasSubstr("(fp16, "), HasSubstr(", 8 GPUs of v100_nvlink)")));
-  directory.write("mergecomp.yaml", with(text_of_paper("mergecomp"), "scaling_of",
-                                         "{compressor: topk, cluster: v100_pcie}"));
-  const Claim claim = reproduce_mergecomp(other).claims.at(1);
-  EXPECT_THAT(claim.ours, AllOf(HasSubstr("(topk, "), HasSubstr(", 8 GPUs of v100_pcie)")));
-  EXPECT_THAT(claim.difference, HasSubstr("-"));
-  directory.write("mergecomp.yaml", with(text_of_paper("mergecomp"), "scaling_of",
-                                         "{compressor: topk, cluster: pigeons}"));
-  EXPECT_THAT([&] { (void)reproduce_mergecomp(other); },
-              ThrowsMessage<InputError>(HasSubstr("no case is computed")));
+  PaperInputs edited = inputs();
+  edited.papers = directory.path();
+  std::string text = text_of_paper("mergecomp");
+  directory.write("mergecomp.yaml", text.replace(text.find(before), before.size(), after));
+  return reproduce_mergecomp(edited);
+}
+
+TEST(Papers, AClaimIsComparedWithTheCasesThatItIsAbout) {
+  EXPECT_LT(std::stod(edited_mergecomp("compressor: dgc", "compressor: topk").claims.at(0).ours),
+            2);
 }
 
 TEST(Papers, PublishedFiguresOfACaseThatIsNotComputedAreRefused) {
-  const TemporaryDirectory directory;
-  PaperInputs wrong = inputs();
-  wrong.papers = directory.path();
-  const auto refused = [&](const std::string& key, const std::string& value) {
-    directory.write("mergecomp.yaml", with(text_of_paper("mergecomp"), "  " + key, value));
-    EXPECT_THAT([&] { (void)reproduce_mergecomp(wrong); },
+  const auto refused = [&](const std::string& before, const std::string& after) {
+    EXPECT_THAT([&] { (void)edited_mergecomp(before, after); },
                 ThrowsMessage<InputError>(HasSubstr("mergecomp.yaml:")))
-        << key;
+        << after;
   };
-  refused("network", "ResNet-7");
-  refused("cluster", "pigeons");
-  refused("ranks", "3");
-  refused("uncompressed", "0");
+  refused("network: \"ResNet-50", "network: \"ResNet-7");
+  refused("cluster: v100_pcie", "cluster: pigeons");
+  refused("ranks: 8", "ranks: 3");
+  refused("fp32: 24", "fp32: 0");
 }
 
-TEST(Papers, MergeCompsUncompressedScalingSetsTheLinkOfItsTableOnly) {
-  const TemporaryDirectory directory;
-  PaperInputs other = inputs();
-  other.papers = directory.path();
-  directory.write("mergecomp.yaml", with(text_of_paper("mergecomp"), "  uncompressed", "30"));
+TEST(Papers, OfResNet50OnlyTheUncompressedScalingIsAnInput) {
   const Reproduction paper = reproduce_mergecomp(inputs());
-  const Reproduction slower = reproduce_mergecomp(other);
+  const Reproduction faster = edited_mergecomp("fp32: 24", "fp32: 40");
   const std::size_t none = paper.tables[0].rows.size() - 1;
-  EXPECT_NEAR(number(paper.tables[0], none, "ours"), 53, 0.01);
-  EXPECT_NEAR(number(slower.tables[0], none, "ours"), 30, 0.01);
-  // Compute hides the smaller messages on both links, but not those of fp16.
-  EXPECT_LT(number(slower.tables[0], 0, "ours"), number(paper.tables[0], 0, "ours") - 10);
-  EXPECT_THAT(paper.tables[0].notes, ElementsAre(HasSubstr("53 % is an input")));
-  EXPECT_THAT(slower.claims.at(2).ours, HasSubstr("30 % as an input"));
-  EXPECT_TRUE(slower.tables.back().rows == paper.tables.back().rows);
+  EXPECT_NEAR(number(paper.tables[0], none, "ours"), 24, 0.01);
+  EXPECT_NEAR(number(faster.tables[0], none, "ours"), 40, 0.01);
+  EXPECT_THAT(paper.tables[0].notes, ElementsAre(HasSubstr("24 % is an input")));
+  EXPECT_EQ(faster.claims[0].fitted, paper.claims[0].fitted);
+  EXPECT_TRUE(edited_mergecomp("dgc: [18.0, 69.4]", "dgc: [90, 1]").tables[2].rows ==
+              paper.tables[2].rows);
 }
 
 TEST(Reproductions, AreEqualForEqualInput) {
