@@ -74,6 +74,7 @@ ALLOWED = {
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
         ADVICE, "bench/analysis/ranking", TIMING, TERMINAL, "bench/measure/ratio",
     ],
+    "bench/measure/dry_run": [*PLANNING, "bench/loaders", RESULT, SESSION],
     "bench/measure/ratio": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/repeat": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/layers": ["bench/core", "workloads", "kernels"],

@@ -125,7 +125,8 @@ def parts_of(node: Node) -> list[Node]:
 
 def keys_of(node: Node) -> Iterator[tuple[str, Node, bool]]:
     """The name and schema of each key, and whether it is required. Parts with a title have their own table."""
-    needed = set(node.get("required", [])).union(*node.get("dependentRequired", {}).values())
+    needed = {*node.get("required", []), *node.get("x-usually-required", [])}
+    needed = needed.union(*node.get("dependentRequired", {}).values())
     # The few keys that an open map constrains would be taken for all of its keys.
     complete = "title" in node or node.get("additionalProperties") is False
     for name, inner in node.get("properties", {}).items():

@@ -117,10 +117,10 @@ void print(const PlanArguments& arguments, const Options& given, const PlannedCa
   } else if (arguments.format == "json") {
     fmt::print("{}\n", document.dump(2));
   } else {
-    std::string text = bucket_table(planned, model) + "\n" +
-                       (updates_by_bucket(planned.plan) ? kNotForDdpText : "") +
-                       (planned.plan.sharded ? "" : bound_line(planned.bound_ns)) +
-                       plan_summary(planned, profile);
+    std::string text =
+        bucket_table(planned, model) + "\n" +
+        (updates_by_bucket(planned.plan) ? not_for_ddp_note(planned.plan.strategy) : "") +
+        (planned.plan.sharded ? "" : bound_line(planned.bound_ns)) + plan_summary(planned, profile);
     if (planned.plan.sharded)
       text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));
     const auto is_frozen = [](const ModelSegment& one) {

@@ -46,7 +46,7 @@ const Keys& own_keys(ConfigReader reader) {
 
 const std::map<std::string, Keys>& maps_of_a_run() {
   static const std::map<std::string, Keys> kMaps{
-      {"compute", {"mode", "accelerator", "precision", "priority", "convolutions"}},
+      {"compute", {"mode", "accelerator", "precision", "priority", "convolutions", "compressors"}},
       {"link", {"a_us", "gbps", "ranks", "only_on_one_host"}},
       {"nccl",
        {"min_ctas", "max_ctas", "cta_policy", "register_buffers", "uneven_shards", "merge"}},

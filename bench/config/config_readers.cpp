@@ -115,9 +115,9 @@ std::optional<ChoiceConfig> read_given_plan(const Node& node,
   return choice;
 }
 
-// With `sweeps`, lists of values give several choices.
-std::vector<ChoiceConfig> read_choice(const Node& node, const std::string& kind, const Specs& known,
-                                      bool sweeps) {
+// Lists of values give several choices.
+std::vector<ChoiceConfig> read_choice(const Node& node, const std::string& kind,
+                                      const Specs& known) {
   std::vector<std::string> ids;
   for (const auto& [id, specs] : known) ids.push_back(id);
   if (node.is_scalar()) return {ChoiceConfig{one_of(node, kind, ids), {}}};
@@ -129,7 +129,7 @@ std::vector<ChoiceConfig> read_choice(const Node& node, const std::string& kind,
   const auto& [key, value] = node.as_map().front();
   const std::string id = one_of(key, kind, ids);
   const std::string owner = fmt::format("{} '{}'", kind, id);
-  if (!sweeps) return {ChoiceConfig{id, read_options(value, owner, known.at(id))}};
+
   std::vector<ChoiceConfig> choices;
   for (Options& options : read_swept_options(value, owner, known.at(id)))
     choices.push_back({id, std::move(options)});
@@ -152,6 +152,7 @@ struct Choices {
   std::vector<ChoiceConfig> given;
   // With defaults, so that {dear: {cap_bytes: 26214400}} equals dear.
   std::vector<ChoiceConfig> complete;
+  std::vector<Node> entries;  // of each choice
 };
 
 // Reads the entries and rejects duplicates, except that a sweep may pass through another entry. If
@@ -161,19 +162,18 @@ Choices read_choices(const std::vector<Node>& list, const std::string& kind, con
                      const std::filesystem::path& plans = {}) {
   constexpr std::size_t kMaxChoices = 10'000;
   Choices choices;
-  std::vector<Node> entries;  // of each choice
+  std::vector<Node>& entries = choices.entries;
   std::vector<bool> swept;
   for (const Node& entry : list) {
     std::optional<ChoiceConfig> special;
     if (!plans.empty()) {
       special = is_all(entry) ? ChoiceConfig{"all", {}} : read_given_plan(entry, plans);
     }
-    const auto read =
-        special ? std::vector{*special} : read_choice(entry, kind, known, !plans.empty());
+    const auto read = special ? std::vector{*special} : read_choice(entry, kind, known);
     const std::size_t first = entries.size();
     if (read.size() > 1 && first + read.size() > kMaxChoices)
-      entry.fail(
-          fmt::format("the lists make more than {} strategies; split the config", kMaxChoices));
+      entry.fail(fmt::format("the lists make more than {} {}; split the config", kMaxChoices,
+                             plans.empty() ? "compressors" : "strategies"));
     for (const ChoiceConfig& given : read) {
       ChoiceConfig resolved = given;
       if (!special) resolved.options = options_for_comparison(known.at(given.id), given.options);
@@ -276,16 +276,15 @@ std::vector<ChoiceConfig> read_strategies(const Node& node, const std::filesyste
 }
 
 std::vector<ChoiceConfig> read_compressors(const Node& node, const ConfigVocabulary& vocabulary) {
-  std::vector<ChoiceConfig> choices =
-      read_choices(nonempty_list(node, "compressor"), "compressor", vocabulary.compressors).given;
-  if (!vocabulary.check_compressor) return choices;
-  for (std::size_t i = 0; i < choices.size(); ++i) {
-    with_location(node.as_list()[i], "", [&] {
-      vocabulary.check_compressor(choices[i]);
+  const Choices choices =
+      read_choices(nonempty_list(node, "compressor"), "compressor", vocabulary.compressors);
+  for (std::size_t i = 0; i < choices.given.size() && vocabulary.check_compressor; ++i) {
+    with_location(choices.entries[i], "", [&] {
+      vocabulary.check_compressor(choices.given[i]);
       return true;
     });
   }
-  return choices;
+  return choices.given;
 }
 
 std::vector<int> read_ranks(const Node& node) {

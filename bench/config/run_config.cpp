@@ -43,6 +43,13 @@ RunConfig::Compute read_compute(const Node& node, const std::filesystem::path& d
   if (auto convolutions = node.find("convolutions")) {
     compute.convolutions = one_of(*convolutions, "way to run convolutions", {"cudnn", "gemm"});
   }
+  if (auto compressors = node.find("compressors")) {
+    compute.simulated_compressors =
+        one_of(*compressors, "way to run compressors", {"real", "simulated"}) == "simulated";
+    if (compute.simulated_compressors && compute.mode != "timed")
+      compressors->fail(
+          "simulated compressors need simulated layers: set `mode: timed`, or leave this key out");
+  }
   return compute;
 }
 

@@ -98,6 +98,9 @@ struct RunConfig {
     std::string priority = "normal";
     /// How GPUs run convolutions: "cudnn" where that is possible, or always as "gemm".
     std::string convolutions = "cudnn";
+    /// Whether timed steps wait for the compressors' costs, instead of running their kernels. A
+    /// config writes `compressors: simulated`. It needs the mode "timed".
+    bool simulated_compressors = false;
     friend bool operator==(const Compute&, const Compute&) = default;
   } compute;
   /// An emulated link, which delays each collective until the time that it would take on a

@@ -97,6 +97,7 @@ json to_json(const RunConfig& config) {
   // These defaults are omitted, because older results lack the keys and --resume compares the
   // configs.
   if (config.search != RunConfig().search) object["search"] = config.search;
+  if (config.compute.simulated_compressors) object["compute"]["compressors"] = "simulated";
   if (config.compute.convolutions != RunConfig().compute.convolutions) {
     object["compute"]["convolutions"] = config.compute.convolutions;
   }

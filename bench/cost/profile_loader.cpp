@@ -63,15 +63,15 @@ BestOfCost read_lines(const Node& node) {
   return cost;
 }
 
-// Reads a cost model. `also` names one extra key that the object may have.
-CostModel read_model(const Node& node, const char* also = nullptr) {
+// Reads a cost model. `also` names the other keys that the object may have.
+CostModel read_model(const Node& node, const Words& also = {}) {
   const std::string form =
       one_of(node.at("model"), "cost model", {"linear", "measured", "best_of"});
   Words keys{"model"};
   if (form == "linear") keys.insert(keys.end(), {"a_ns", "b_ns_per_byte"});
   if (form == "measured") keys.emplace_back("points");
   if (form == "best_of") keys.emplace_back("lines");
-  if (also != nullptr) keys.emplace_back(also);
+  keys.insert(keys.end(), also.begin(), also.end());
   node.allow_keys(keys);
   if (form == "measured") return read_points(node.at("points"));
   if (form == "best_of") return read_lines(node.at("lines"));
@@ -90,10 +90,10 @@ CollectiveCost read_collective(const Node& node) {
   if (!variants) {
     const std::optional<Node> variant = node.find("variant");
     const std::string name = variant ? one_of(*variant, "variant", kVariants) : "isolated";
-    variant_of(cost, name) = read_model(node, "variant");
+    variant_of(cost, name) = read_model(node, {"variant", "fit"});
     return cost;
   }
-  node.allow_keys({"variants"});
+  node.allow_keys({"variants", "fit"});
   variants->allow_keys(kVariants);
   if (variants->as_map().empty()) {
     variants->fail(fmt::format("'variants' is empty, expected one of {}", join(kVariants)));

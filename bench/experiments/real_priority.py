@@ -1,19 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Trains a torchvision model under DDP, with several caps, and with a plan of `priority`. ci/figures.sh starts it.
 
-Every rank runs it, with examples/ on PYTHONPATH. The settings are interleaved with compute alone and with one all-reduce
-of all gradients, so that the ratio is that of the same minutes. Rank 0 writes each round's medians, in ns.
+Every rank runs it, with examples/ on PYTHONPATH. The settings are interleaved with compute alone and one all-reduce
+of all gradients, so that the ratio is that of the same minutes. Rank 0 writes the slowest rank's times, in ns.
 """
 
 import argparse
 import copy
 import json
 import time
-from collections import defaultdict
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from statistics import median
 
 import torch
 import torch.distributed as dist
@@ -33,13 +31,65 @@ def duration(work: Callable[[], object]) -> int:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("model")
-    parser.add_argument("plan", type=Path)
-    parser.add_argument("out", type=Path)
+    parser.add_argument("plan", type=Path, nargs="?", help="without it, only compute alone is timed")
+    parser.add_argument("--out", type=Path, required=True)
     parser.add_argument("--batch", type=int, default=2)
     parser.add_argument("--image-size", type=int, default=224)
-    parser.add_argument("--rounds", type=int, default=6)
+    parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--caps", type=int, nargs="*", default=[], help="in MiB")
     return parser.parse_args()
+
+
+class Trainings:
+    """Copies of one model, which train on the same batch under different settings."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        model = torchvision.models.get_model(options.model)
+        self.images = torch.randn(options.batch, 3, options.image_size, options.image_size)
+        self.labels = torch.randint(1000, (options.batch,))
+        self.gradients = torch.zeros(sum(parameter.numel() for parameter in model.parameters()))
+        self.models: dict[str, torch.nn.Module] = {"alone": model}
+        for cap in (None, *options.caps) if options.plan else ():
+            self.models[str(cap or "ddp")] = DistributedDataParallel(copy.deepcopy(model), bucket_cap_mb=cap,
+                                                                     gradient_as_bucket_view=True)
+        self.optimizers = {name: SGD(own.parameters()) for name, own in self.models.items()}
+        self.backward_ns: dict[str, int] = {}
+        self.follower = None
+        if options.plan:
+            self.models["priority"] = copy.deepcopy(model)
+            self.follower = PlanFollower(self.models["priority"], json.loads(options.plan.read_text()), SGD)
+
+    def step(self, name: str) -> None:
+        loss = torch.nn.functional.cross_entropy(self.models[name](self.images), self.labels)
+        self.backward_ns[name] = duration(loss.backward)
+        if name in self.optimizers:
+            self.optimizers[name].step()
+            self.optimizers[name].zero_grad(set_to_none=False)
+
+    def warm_up(self) -> bool:
+        """Returns whether the plan then has DDP's weights. DDP rebuilds its buckets in the second step."""
+        for name in self.models:
+            for _ in range(3):
+                self.step(name)
+        if not self.follower:
+            return False
+        self.follower.finish()
+        return all(map(torch.equal, self.models["priority"].parameters(), self.models["ddp"].parameters()))
+
+    def one_round(self) -> dict[str, float]:
+        times: dict[str, float] = {}
+        for name in self.optimizers:
+            dist.barrier()
+            times[name] = duration(partial(self.step, name))
+        times["backward"] = self.backward_ns["alone"]
+        if self.follower:
+            self.step("priority")  # It inherits no buckets from a step before it, so it does not count.
+            times["priority"] = sum(duration(partial(self.step, "priority")) for _ in range(2)) / 2
+            self.follower.finish()
+            times["all_reduce"] = duration(partial(dist.all_reduce, self.gradients))
+        slowest = torch.tensor(list(times.values()), dtype=torch.float64)
+        dist.all_reduce(slowest, dist.ReduceOp.MAX)
+        return dict(zip(times, slowest.tolist(), strict=True))
 
 
 def main() -> None:
@@ -47,38 +97,12 @@ def main() -> None:
     torch.set_num_threads(1)
     dist.init_process_group("gloo")
     torch.manual_seed(dist.get_rank())
-    alone = torchvision.models.get_model(options.model)
-    images = torch.randn(options.batch, 3, options.image_size, options.image_size)
-    labels = torch.randint(1000, (options.batch,))
-    models: dict[str, torch.nn.Module] = {
-        str(cap or "ddp"): DistributedDataParallel(copy.deepcopy(alone), bucket_cap_mb=cap, broadcast_buffers=False,
-                                                   gradient_as_bucket_view=True) for cap in (None, *options.caps)}
-    models["alone"] = alone
-    optimizers = {name: SGD(model.parameters()) for name, model in models.items()}
-    models["priority"] = copy.deepcopy(alone)
-    follower = PlanFollower(models["priority"], json.loads(options.plan.read_text()), SGD)
-    gradients = torch.zeros(sum(parameter.numel() for parameter in alone.parameters()))
-    backward_ns = defaultdict(list)
-
-    def step(name: str) -> None:
-        loss = torch.nn.functional.cross_entropy(models[name](images), labels)
-        backward_ns[name].append(duration(loss.backward))
-        if name in optimizers:
-            optimizers[name].step()
-            optimizers[name].zero_grad(set_to_none=False)
-
-    times = defaultdict(list)
-    for _ in range(options.rounds):
-        for name in models:
-            step(name)  # The first step of a block inherits no buckets from the step before it.
-            times[name].append(median(duration(partial(step, name)) for _ in range(3)))
-            follower.finish()
-            dist.barrier()
-        times["backward"].append(median(backward_ns["alone"][-3:]))
-        times["all_reduce"].append(duration(partial(dist.all_reduce, gradients)))
-    equal = all(map(torch.equal, models["priority"].parameters(), models["ddp"].parameters()))
+    trainings = Trainings(options)
+    equal = trainings.warm_up()
+    rounds = [trainings.one_round() for _ in range(options.rounds)]
     if dist.get_rank() == 0:
-        options.out.write_text(json.dumps({"times": times, "equal_weights": equal}))
+        options.out.write_text(json.dumps({"times": {name: [times[name] for times in rounds] for name in rounds[0]},
+                                           "equal_weights": equal, "bytes": trainings.gradients.nbytes}))
     dist.destroy_process_group()
 
 

@@ -34,7 +34,7 @@ void check_replayable(const RunConfig& config, const std::vector<ChoiceConfig>& 
 
 // A profile's costs are never mixed with costs that are measured on this machine.
 void check_compressors(const RunConfig& config, const LoadedWorkload& loaded) {
-  if (!loaded.costs.all_reduce) return;
+  if (!loaded.costs.all_reduce || config.compute.simulated_compressors) return;
   for (const ChoiceConfig& choice : config.compressors) {
     if (choice.id == "none" || loaded.profile.compressors.contains(choice.id)) continue;
     throw InputError(fmt::format(
@@ -264,6 +264,16 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
     notes.emplace_back(
         "its layer times were measured on a CPU, so they hide more communication than a GPU's: "
         "export it on a GPU, or with --shapes");
+  }
+  const auto has_given_cost = [&](const ChoiceConfig& choice) {
+    return loaded.profile.compressors.contains(choice.id);
+  };
+  if (!loaded.costs.all_reduce && !config.compute.simulated_compressors &&
+      std::ranges::any_of(compressors_of(config, loaded), has_given_cost)) {
+    notes.emplace_back(
+        "its compressors' costs are not used, because the real kernels are calibrated and timed: "
+        "to "
+        "wait for those costs instead, set `compute: {compressors: simulated}`");
   }
   if (loaded.profile.update != CostModel()) {
     notes.emplace_back("`update` counts in plans and predictions, but no update is replayed");

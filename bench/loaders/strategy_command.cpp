@@ -4,6 +4,7 @@
 #include "bench/core/child_process.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/cost/fit.hpp"
 #include "bench/loaders/plan_file.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/strategies/given_plan.hpp"
@@ -58,6 +59,33 @@ std::string how_it_ended(const ChildResult& child, Nanoseconds timeout_ns) {
   return fmt::format("could not be started ({})", std::strerror(child.code));
 }
 
+// A choice of algorithms is sampled at the sizes that the model's buckets can have.
+LinearCost line_through(const CostModel& cost, Bytes largest) {
+  if (const LinearCost* line = cost.linear()) return *line;
+  if (const MeasuredCost* table = cost.measured()) return fit_robust_line(*table);
+  MeasuredCost samples;
+  for (Bytes bytes = 1024; bytes < 2 * std::max<Bytes>(largest, 2048); bytes *= 2)
+    samples.points.emplace_back(bytes, cost(bytes));
+  return fit_robust_line(samples);
+}
+
+// A cost has one of several forms, so each gets a line that a rule can always read.
+nlohmann::json with_fitted_lines(const Profile& profile) {
+  nlohmann::json document = to_json(profile);
+  const Bytes total = TimeModel(profile).bytes(0, profile.tensors.size());
+  const auto add = [&](Collective collective, const std::optional<CollectiveCost>& cost) {
+    if (!cost) return;
+    const LinearCost line = line_through(cost->planning(), total);
+    document[name_of(collective)]["fit"] = {{"a_ns", line.a_ns},
+                                            {"b_ns_per_byte", line.b_ns_per_byte}};
+  };
+  add(Collective::kAllReduce, profile.all_reduce);
+  add(Collective::kAllGather, profile.all_gather);
+  add(Collective::kReduceScatter, profile.reduce_scatter);
+  add(Collective::kAllToAll, profile.all_to_all);
+  return document;
+}
+
 std::string last_output(const ChildResult& child) {
   std::vector<std::string> lines = last_lines(child.output, 1);
   std::ranges::move(last_lines(child.errors, 4), std::back_inserter(lines));
@@ -100,7 +128,8 @@ void drop_replaced_strategies(std::vector<ChoiceConfig>& strategies,
 ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile,
                           const std::function<bool()>& stop_requested) {
   std::string input =
-      to_json(profile).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+      with_fitted_lines(profile).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) +
+      "\n";
   const ChildResult child = run_program_as_child(
       {"/bin/sh", "-c", command.command},
       {now() + static_cast<Stamp>(command.timeout_ns), stop_requested, std::move(input)});

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 namespace mergewise {
 
@@ -62,7 +63,20 @@ std::string actual_ratio_text(const CaseRecord& record) {
 }
 
 std::string not_for_ddp_note(std::span<const CaseRecord> cases) {
-  return std::ranges::any_of(cases, &CaseRecord::updates_by_bucket) ? kNotForDdpText : "";
+  std::set<std::string> strategies;
+  for (const CaseRecord& record : cases) {
+    if (record.updates_by_bucket) strategies.insert(record.strategy);
+  }
+  return strategies.empty()
+             ? ""
+             : not_for_ddp_note(join(std::vector(strategies.begin(), strategies.end())));
+}
+
+std::string not_for_ddp_note(const std::string& strategies) {
+  return fmt::format(
+      "Not for DDP ({}): the optimizer must update bucket by bucket, which rules out clipping by "
+      "the global norm.\n",
+      strategies);
 }
 
 std::string bound_line(std::optional<Nanoseconds> bound_ns) {

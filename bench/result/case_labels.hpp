@@ -32,13 +32,11 @@ namespace mergewise {
 /// Returns "; ratio 1.48" for the ratio that the job had, or "" if it sent nothing.
 [[nodiscard]] std::string actual_ratio_text(const CaseRecord& record);
 
-/// The remark on a case with `updates_by_bucket`, and the line that explains it.
+/// The remark on a case with `updates_by_bucket`.
 inline constexpr const char* kNotForDdp = "not for DDP";
-inline constexpr const char* kNotForDdpText =
-    "Not for DDP: such a plan needs an optimizer that updates bucket by bucket, which rules out "
-    "clipping by the global norm.\n";
 
-/// Returns kNotForDdpText if one of the cases has that remark, and else "".
+/// These return a line that explains that remark. It is "" if none of the cases has it.
+[[nodiscard]] std::string not_for_ddp_note(const std::string& strategies);
 [[nodiscard]] std::string not_for_ddp_note(std::span<const CaseRecord> cases);
 
 /// Returns a line on the step that no schedule of all-reduces can beat, or "" if there is none.

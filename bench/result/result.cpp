@@ -134,6 +134,7 @@ json compression_json(const std::optional<CompressionRecord>& record) {
       {"nans", or_null(record->nans)},
       {"infinities", or_null(record->infinities)},
       {"error", error_json(record->error)}};
+  if (record->simulated) out["simulated"] = true;
   if (record->host_copies) out["host_sent_bytes"] = number(*record->host_copies * message);
   return out;
 }
@@ -268,6 +269,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
   if (record.clocks.readings > 0) out["clocks"] = record.clocks;
   if (record.latency_us) out["latency_us"] = *record.latency_us;
   if (record.sent_bytes) out["sent_bytes"] = number(*record.sent_bytes);
+  if (record.compression_ns) out["compression_ns"] = number(*record.compression_ns);
   if (record.one_node) out["one_node"] = true;
   if (!record.sweep.empty()) out["sweep"] = record.sweep;
   if (!record.not_used.empty()) out["not_used"] = record.not_used;

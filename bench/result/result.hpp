@@ -97,6 +97,7 @@ struct CompressionRecord {
   /// for each byte of messages.
   double uncompressed_sent_bytes = 0;
   std::optional<double> host_copies{};
+  bool simulated = false;  ///< The timed steps waited for the planned times, and ran no kernel.
 
   /// Returns all that a rank sends for messages of this size.
   [[nodiscard]] double sent_bytes(double messages) const {
@@ -194,8 +195,10 @@ struct CaseRecord {
   /// How int8 or int4 exchanged their blocks: "flat" or "hierarchical". Otherwise it is "".
   std::string topology{};
   bool one_node = false;  ///< Simulated: all ranks share a node, so `gbps` has no effect.
-  std::optional<double> latency_us{};     ///< Simulated: of one message on that network.
-  std::optional<double> sent_bytes{};     ///< Simulated: by one rank in a step.
+  std::optional<double> latency_us{};  ///< Simulated: of one message on that network.
+  std::optional<double> sent_bytes{};  ///< Simulated: by one rank in a step.
+  /// Simulated: what compression and decompression take of the compute stream in a step.
+  std::optional<Nanoseconds> compression_ns{};
   std::optional<Nanoseconds> bound_ns{};  ///< No plan of all-reduces is predicted to be faster.
   bool updates_by_bucket = false;  ///< The plan needs such an optimizer, so DDP cannot follow it.
 

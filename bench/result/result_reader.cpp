@@ -36,6 +36,7 @@ Summary summary_from(const json& object) {
 CompressionRecord compression_from(const json& object) {
   CompressionRecord record;
   record.dense_bytes = object.at("dense_bytes");
+  record.simulated = object.value("simulated", false);
   record.planned_bytes = object.at("planned_bytes");
   record.copies =
       number_or_nan(object, "planned_sent_bytes") / number_or_nan(object, "planned_bytes");
@@ -94,7 +95,7 @@ void read_measurements(CaseRecord& record, const json& document) {
   }
 }
 
-// The chunks and the sharding of a plan that can only be simulated are not read, so it cannot be
+// The sharding of a plan that can only be simulated is not read, so it cannot be
 // predicted again.
 MergePlan stored_plan(const json& plan, const std::string& strategy) {
   if (!plan.contains("sends")) {
@@ -102,6 +103,8 @@ MergePlan stored_plan(const json& plan, const std::string& strategy) {
                           collective_from(plan.value("collective", "all_reduce")));
   }
   MergePlan read{strategy, {}, {}, plan.value("sharded", false)};
+  if (plan.contains("chunking"))
+    read.chunking = {plan["chunking"].at("partition_bytes"), plan["chunking"].at("credit_bytes")};
   if (plan.contains("sharding")) read.sharding.emplace();
   for (const json& send : plan.at("sends")) {
     Group group{send.at("begin"), send.at("end"), collective_from(send.at("collective")), {}};

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -43,6 +44,11 @@ class Compute {
   /// Enqueues the backward work after which this tensor's gradient is ready. Tensors are numbered
   /// in the order in which they become ready. A tensor without work enqueues nothing.
   virtual void backward(Stream& stream, std::size_t tensor) = 0;
+  /// Enqueues other simulated work, which counts like a layer of this duration. Real compute throws
+  /// std::logic_error.
+  virtual void hold(Stream& /*stream*/, Nanoseconds /*duration*/) {
+    throw std::logic_error("real compute was asked to simulate work");
+  }
 };
 
 /// Creates simulated compute, which blocks a CPU stream for the given times without using the CPU.

@@ -21,13 +21,13 @@ class TimedCompute : public Compute {
   using Compute::forward;
   void forward(Stream& stream, std::size_t begin, std::size_t end) final;
   void backward(Stream& stream, std::size_t tensor) final;
+  void hold(Stream& stream, Nanoseconds duration) final;
 
  private:
   /// Starts the clock when the stream reaches this point.
   virtual void start(Stream& stream) = 0;
   /// Blocks the stream until `elapsed` nanoseconds after the latest start() on it.
   virtual void hold_until(Stream& stream, Stamp elapsed) = 0;
-  void hold(Stream& stream, Nanoseconds duration);
 
   const std::vector<Nanoseconds> forward_ns_;
   const std::vector<Nanoseconds> backward_ns_;

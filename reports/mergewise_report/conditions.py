@@ -10,6 +10,12 @@ def has_real_compute(result: Result) -> bool:
     return isinstance(compute, dict) and compute.get("mode") == "gemm"
 
 
+def has_simulated_compressors(result: Result) -> bool:
+    compute = result.config.get("compute")
+    return (isinstance(compute, dict) and compute.get("compressors") == "simulated"
+            and any(case.compressor != "none" for case in result.cases))
+
+
 def line(result: Result) -> str:
     """Returns "" for a simulation, and for a run without times."""
     cases = [case for case in result.cases if metrics.is_timed(case)]
@@ -22,4 +28,5 @@ def line(result: Result) -> str:
         link = "emulated"
     else:
         link = "real, within one host" if all("one_host" in case.flags for case in sending) else "real"
-    return f"Compute: {'real GEMMs' if has_real_compute(result) else 'simulated (the layers only wait)'}. Link: {link}."
+    layers = "real GEMMs" if has_real_compute(result) else "simulated (the layers only wait)"
+    return f"Compute: {layers}.{' Compressors: simulated.' * has_simulated_compressors(result)} Link: {link}."

@@ -135,6 +135,7 @@ class Case:
     predicted_parts: PredictedParts | None = None
     latency_us: float | None = None
     sent_bytes: float | None = None
+    compression_ns: float | None = None  # that a simulation predicts
     bound_ns: float | None = None  # No plan of all-reduces is predicted to be faster.
     updates_by_bucket: bool = False  # The plan needs such an optimizer, so DDP cannot follow it.
     index: int = field(default=0, compare=False)  # It is the case's place in the file.

@@ -33,6 +33,11 @@ def of(strategy: str) -> str:
     return DESCRIPTIONS.get(strategy, "") + f" ({strategy} in configs)" * (strategy in strategy_names.PUBLISHED)
 
 
+def of_case(case: Case) -> str:
+    """A user's command may be named `priority`. Unlike that strategy, it has no options."""
+    return "" if case.strategy == "priority" and not case.options else of(case.strategy)
+
+
 def explained(cases: Iterable[Case]) -> list[tuple[str, str]]:
     """Returns (name, description) for each strategy of the cases. Unknown strategies are omitted."""
-    return [(strategy_names.of(one), of(one)) for one in dict.fromkeys(case.strategy for case in cases) if of(one)]
+    return list({strategy_names.of(case.strategy): of_case(case) for case in cases if of_case(case)}.items())

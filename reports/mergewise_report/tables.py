@@ -64,7 +64,7 @@ def _ranking_row(row, unit, common, section):
     return RankingRow(
         place=DASH if row.place is None else f"{shared}{row.place}",
         name=row.name,
-        phrase=strategy_descriptions.of(case.strategy),
+        phrase=strategy_descriptions.of_case(case),
         options=options if options != case.variant else "",
         notes=words.notes(row, simulated, common),
         standing=row.standing,

@@ -81,7 +81,7 @@ def _pairs(
 def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
     sides = [[one.machine | {"unit": one.unit} for one in side if one.value] for side in (old, new)]
     if differing := changes(merge_fields(sides[0]), merge_fields(sides[1])):
-        work = all(one.startswith(("precision:", "cudnn_")) for one in differing)
+        work = all(one.startswith(("precision:", "cudnn_", "compressors:")) for one in differing)
         same = "in the same way" if work else "on one machine"
         return "; ".join(differing) + f"; measure both {same}, or pair them with --match"
     mixed = changes(merge_fields(sides[0][:1]), merge_fields(sides[0]))

@@ -50,11 +50,19 @@ def test_the_readme_has_the_measured_figures():
     assert README.count("Machine: ") == 1
 
 
+def test_the_readme_has_each_papers_first_comparison():
+    firsts = {row["paper"]: list(row.values()) for row in reversed(table("paper"))}
+    assert len(firsts) == 3
+    for _, baseline, *figures, _ in firsts.values():
+        assert " | ".join([baseline, *(cell.split()[0] for cell in figures)]) in README
+
+
 def test_the_readme_has_the_four_models_and_the_accuracy():
     assert len(table("job, batch")) == 9
     for row in table("job, batch"):
         assert 0.7 <= float(row.pop("passes")) <= 1.5
-        assert " ".join(re.sub(r"\(\S+ to \S+\)", "", " | ".join(row.values())).split()) in README.replace("`", "")
+        cells = " ".join(re.sub(r"\(\S+ to \S+\)", "", " | ".join(filter(None, row.values()))).split())
+        assert (cells in README.replace("`", "")) == ("top-k" not in cells)
     alone, sharded, _, gain, _ = (row["median error"] for row in table("what simulate predicts"))
     assert f"by {alone} on one GPU, and by {sharded} under FSDP" in README and f"an error of {gain}" in README
 

@@ -139,7 +139,8 @@ def test_the_defaults_are_those_of_a_run(program: Program, folder: Path) -> None
             found[key] = as_documented(value)
     defaults = {key: row["default"] for key, row in KEYS.items() if row["default"].startswith("`")}
     assert {key: value for key, value in defaults.items() if not key.startswith("nccl.")} == {
-        "search": "`replay`", "compute.convolutions": "`cudnn`", **found}  # A result omits these two defaults.
+        "search": "`replay`", "compute.convolutions": "`cudnn`", "compute.compressors": "`real`",
+        "link.only_on_one_host": "`false`", **found}  # A result omits these four defaults.
 
 
 def test_the_defaults_of_nccl_change_nothing(refusal: Refusal) -> None:

@@ -43,6 +43,7 @@ def test_rank_0_starts_it_once_for_each_set_and_a_result_never_does(program, mak
     assert program.run("run", *rule, config).returncode == 0
     assert program.run("run", "out/small/result.json").returncode == 0
     seen = [json.loads(line) for line in Path("seen").read_text().splitlines()]
+    assert all(profile[name].pop("fit") for profile in seen for name in ("all_reduce", "all_gather"))
     assert seen == list(result_of(Path("out/small"))["profiles"].values())
     for out in ("out/small", "out/small-repeat"):
         assert [(case["status"], case["verified"], case["plan"]["groups"]) for case in cases_of(out)] == [
@@ -95,3 +96,16 @@ def test_a_signal_ends_a_run_that_waits_for_the_command(program, make_config):
 def test_a_bad_name_is_refused(program, given):
     done = program.run("run", "demo", "--strategy-command", given)
     assert done.returncode == 2 and done.stderr.startswith("mergewise: --strategy-command: ")
+
+
+@pytest.mark.parametrize("cluster", ["ethernet_10g", "h100_nvlink", "a100_measured", None])
+def test_every_cost_has_a_line_and_the_input_is_a_valid_profile(program, make_config, cluster):
+    command = (("plan", *JOB[:2], "--cluster", cluster, "--ranks", 16) if cluster
+               else ("run", make_config(strategies=["dear"], link={"a_us": 5000, "gbps": 1})))
+    program.run(*command, "--strategy-command", "mine=cat >input.json")
+    profile = json.loads(Path("input.json").read_text())
+    validator("profile").validate(profile)
+    assert all(profile[name]["fit"]["a_ns"] > 0 for name in ("all_reduce", "all_gather", "reduce_scatter"))
+    plan = program.json("plan", "--profile", "input.json", "--strategy", "single", "--json")
+    fit = profile["all_reduce"]["fit"]
+    assert not cluster or 0.5 < (fit["a_ns"] + fit["b_ns_per_byte"] * plan["group_bytes"][0]) / plan["comm_busy_ns"] < 2

@@ -116,3 +116,19 @@ def test_the_timelines_of_a_sweep_have_different_names(program, make_config, tmp
     program.run("run", make_config(strategies=[{"dear": {"cap_bytes": [400, 9000]}}]), "-o", tmp_path)
     events = json.loads((tmp_path / "trace.json").read_text())["traceEvents"]
     assert len({event["args"]["name"] for event in events if event["name"] == "process_name"}) == 6
+
+
+def test_densities_and_batches_take_lists_and_the_csv_has_their_compression(simulate, program):
+    done = simulate("wfbp", compressors=["none", "topk", {"topk": {"density": [0.001, 0.01]}}],
+                    workloads=[{"model": "resnet50", "batch": [8, 16]}])
+    assert done.returncode == 0, done.stderr
+    assert [(row["batch"], row["compressor"], float(row["compression_ns"] or 0) > 0) for row in rows_of(program)] == [
+        (batch, name, name != "none") for batch in ("8", "16") for name in ("none", "topk", "topk density=0.01")]
+
+
+def test_an_error_behind_a_list_names_its_own_entry(simulate):
+    lists = [{"topk": {"density": [0.1, 0.2, 0.3]}}, "onebit"]
+    done = simulate("wfbp", compressors=lists, workloads=[{"profile": str(ROOT / "configs/profiles/demo.json")}])
+    assert done.returncode == 2 and f"c.json:1:{Path('c.json').read_text().index('onebit')}:" in done.stderr
+    done = simulate("wfbp", workloads=[{"model": "resnet50", "batch": [1, 2, 3]}, {"model": "resnet50", "batch": 3}])
+    assert done.returncode == 2 and "already given" in done.stderr

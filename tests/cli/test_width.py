@@ -42,7 +42,7 @@ def test_output_fits_and_keeps_every_id_and_number(program, words):
         narrow = program.run(*words.split(), COLUMNS=str(columns)).stdout
         assert too_wide(narrow, columns) == []
         assert ids_and_numbers(wide.stdout) <= ids_and_numbers(narrow)
-    assert wide.stdout.rpartition("\n\n")[2].startswith("All claims and ") == (words == "reproduce all")
+    assert wide.stdout.startswith("paper ") == (words == "reproduce all")
 
 
 def test_the_width_is_the_terminals_unless_columns_is_set(program):

@@ -34,7 +34,7 @@ def torchrun(tmp_path):
 
 
 def test_the_weights_equal_those_of_ddp(torchrun, tmp_path):
-    torchrun(ROOT / "bench/experiments/real_priority.py", "found.json", "--rounds=1", "--image-size=64")
+    torchrun(ROOT / "bench/experiments/real_priority.py", "--out=found.json", "--rounds=1", "--image-size=64")
     assert json.loads((tmp_path / "found.json").read_text())["equal_weights"]
 
 

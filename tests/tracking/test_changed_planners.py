@@ -72,4 +72,5 @@ def test_changed_work_on_gpus_is_not_comparable(mergewise, results, batches):
 
 def test_the_tracker_knows_the_batches_of_the_shipped_config():
     shipped = yaml.safe_load((OLD.parents[3] / "configs/cluster.yaml").read_text())["workloads"]
-    assert {one["model"]: one["batch"] for one in shipped} == {name: new for name, (_, new) in _CLUSTER_BATCHES.items()}
+    batches = {job["model"]: job["batch"] for job in shipped if "comm_ratio" not in job}
+    assert batches == {name: new for name, (_, new) in _CLUSTER_BATCHES.items()}

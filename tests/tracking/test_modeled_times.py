@@ -80,3 +80,13 @@ def test_a_history_sees_scaled_times_creep(mergewise):
     mergewise("history baseline old0")
     done = mergewise("history check --json")
     assert (done.code, *done.verdicts.values()) == (3, "not comparable") and "scaled layer times" in done.out
+
+
+@pytest.mark.parametrize(("compressor", "verdict"), [("topk", "not comparable"), ("none", "same")])
+def test_a_simulated_compressor_is_not_compared_with_a_real_one(mergewise, compressor, verdict):
+    result = json.loads(OLD.read_text())
+    result["cases"][0]["compressor"] = compressor
+    runs("old", result, 4)
+    result["config"]["compute"]["compressors"] = "simulated"
+    runs("new", result, 4)
+    assert set(mergewise("compare old new --json").verdicts.values()) == {verdict}

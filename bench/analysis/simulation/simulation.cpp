@@ -97,6 +97,18 @@ std::string topology_of(const Scenario& scenario, const Profile& profile) {
   return scenario.network != nullptr ? "hierarchical" : "";
 }
 
+std::optional<Nanoseconds> compression_time(const MergePlan& plan, const Profile& profile,
+                                            const TimeModel& model) {
+  if (model.wire().dense()) return std::nullopt;
+  const CompressorCost& cost = profile.compressors.at(profile.compressor);
+  Nanoseconds time = 0;
+  for (const Group& group : plan.groups) {
+    const Bytes bytes = model.bytes(group.begin, group.end);
+    time += cost.compress(bytes) + cost.decompress(bytes);
+  }
+  return time;
+}
+
 Profile without_collectives(Profile profile) {
   profile.ranks.reset();
   profile.all_reduce.reset();
@@ -309,6 +321,7 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
     }
     if (record.status == CaseStatus::kOk && record.traffic.empty()) {
       record.topology = topology_of(scenario, profile);
+      record.compression_ns = compression_time(record.plan, profile, model);
     }
   }
   if (simulation.advises) {

@@ -217,7 +217,9 @@ std::string simulation_text(const Result& result, bool all) {
     return skipped_scenarios(cases) + advice;
   }
   const bool few = cases.size() <= kMaxListedCases;
-  return fit_to_terminal(few ? simulated_ranking(cases) : simulated_summary(cases) + "\n") + advice;
+  return fit_to_terminal(few ? simulated_ranking(cases)
+                             : simulated_summary(cases) + not_for_ddp_note(cases) + "\n") +
+         advice;
 }
 
 }  // namespace mergewise

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(session
-  SOURCES calibration_session.cpp case_set.cpp dry_run.cpp
+  SOURCES calibration_session.cpp case_set.cpp
           check_session.cpp plan_sensitivity.cpp shutdown.cpp measured_evaluator.cpp
           records.cpp result_writer.cpp resume_session.cpp run_session.cpp session.cpp
           session_costs.cpp stop_signals.cpp sweep.cpp

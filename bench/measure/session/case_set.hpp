@@ -80,7 +80,9 @@ struct CaseSet {
   std::string times_from;
   ChoiceConfig compressor{"none", {}};
   CompressorSpec spec{};  ///< the compressor's parameters, with the run's seed
-  Topology topology{};    ///< of int8 and int4
+  std::optional<CompressorCost>
+      simulated_cost;   ///< what the steps wait for, instead of its kernels
+  Topology topology{};  ///< of int8 and int4
   int ranks = 1;
   std::string profile_key;
   Profile profile;  ///< It may describe more ranks than run, if one GPU emulates several.

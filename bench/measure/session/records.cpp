@@ -112,6 +112,7 @@ std::optional<CompressionRecord> compression_of(const CaseSet& set,
   const CompressorCost& cost = set.profile.compressors.at(set.compressor.id);
   CompressionRecord record;
   record.id = set.compressor.id;
+  record.simulated = set.simulated_cost.has_value();
   record.options = stored_options(record.id, set.compressor.options);
   record.dense_bytes = model.bytes(0, model.tensor_count());
   const bool in_rounds = set.spec.bits != 0;
@@ -135,8 +136,8 @@ std::optional<CompressionRecord> compression_of(const CaseSet& set,
 }
 
 // The totals are those of all ranks. The kernels of int8 and int4 count no NaNs or infinities.
-void count(CompressionRecord& record, const CompressorSpec& spec, const MessageTotals& totals) {
-  if (spec.bits == 0) {
+void count(CompressionRecord& record, const CaseSet& set, const MessageTotals& totals) {
+  if (set.spec.bits == 0 && !set.simulated_cost) {
     record.nans = totals.nans;
     record.infinities = totals.infinities;
   }
@@ -219,8 +220,7 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const BenchmarkRes
   if (!benchmark.compute_alone_ns.empty()) {
     record.compute_alone_ns = median(benchmark.compute_alone_ns);
   }
-  if (record.compression && measured.messages)
-    count(*record.compression, set.spec, *measured.messages);
+  if (record.compression && measured.messages) count(*record.compression, set, *measured.messages);
   record.breakdown = measured.breakdown;
   record.launches = measured.launches;
   record.enqueue_ns = measured.enqueue_ns;

@@ -7,6 +7,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/eager_time.hpp"
 #include "bench/loaders/resized_workload.hpp"
+#include "bench/loaders/simulated_compressor.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/measure/calibration/compression_error.hpp"
@@ -82,6 +83,15 @@ std::string unsupported_topology(const RunConfig& config, ControlPlane& control)
     placed.choose(ranks);
     std::string why = unsupported_topology(config.compressors, placed.chosen_places());
     if (!why.empty()) return why;
+    for (const ChoiceConfig& choice : config.compressors) {
+      if (config.compute.simulated_compressors &&
+          choose_topology(compressor_spec(choice.id, choice.options), placed.chosen_places())
+              .hierarchical())
+        return fmt::format(
+            "the hierarchical exchange of '{}' has no simulated kernels: give it the option "
+            "`topology: flat`",
+            choice.id);
+    }
   }
   return "";
 }
@@ -178,6 +188,8 @@ CaseSet Session::describe_set(const LoadedWorkload& loaded, const Workload& work
   const auto& known = own ? pinned.compressors : group.compressors;
   const auto found = known.find(own ? compressor.id : label_of(compressor));
   if (found != known.end()) cost = found->second;
+  set.simulated_cost = simulated_compressor_cost(config_, loaded, ranks, compressor);
+  cost = set.simulated_cost.value_or(cost);
   compress_set(set, compressor, cost, config_.seed);
   set.topology = group.topology(compressor);
   if (compressor.id != "none") set.profile_key += "/" + label_of(compressor);
@@ -233,8 +245,11 @@ void Session::measure_errors(CaseSet& set) const {
 
 Replay Session::make_replay(const LoadedWorkload& loaded, const ChoiceConfig& compressor,
                             Compute& compute, Communicator& communicator,
-                            const RunConfig::Nccl& nccl) {
+                            const RunConfig::Nccl& nccl,
+                            const std::optional<CompressorCost>& simulated) {
   Replay replay;
+  std::optional<SimulatedKernels> kernels;
+  if (simulated) kernels = SimulatedKernels{*simulated, backend_.make_simulated_compute({}, {})};
   const CompressorSpec spec = compressor_spec(compressor.id, compressor.options, config_.seed);
   if (spec.bits != 0) {
     replay.block_compressor = backend_.make_block_compressor(spec);
@@ -246,7 +261,7 @@ Replay Session::make_replay(const LoadedWorkload& loaded, const ChoiceConfig& co
       backend_.make_bucket_hook(control_),
       make_iteration(loaded.workload, timed_, config_.accumulation),
       Compression{replay.stream_compressor.get(), loaded.vectors(), replay.block_compressor.get(),
-                  choose_topology(spec, control_.chosen_places())},
+                  choose_topology(spec, control_.chosen_places()), std::move(kernels)},
       loaded.workload.grad_dtype);
   replay.replayer->set_ranges(Ranges(range_level(config_.nvtx), control_.rank()));
   return replay;
@@ -260,8 +275,10 @@ bool Session::run_set(const LoadedWorkload& loaded, int ranks, const ChoiceConfi
                        counted(ranks, "rank")));
   const auto compute = takes_part(ranks) ? make_compute(backend_, workload, timed_) : nullptr;
   const auto replay_over = [&](Communicator* communicator, const RunConfig::Nccl& nccl) {
-    return communicator == nullptr ? Replay{}
-                                   : make_replay(loaded, compressor, *compute, *communicator, nccl);
+    return communicator == nullptr
+               ? Replay{}
+               : make_replay(loaded, compressor, *compute, *communicator, nccl,
+                             simulated_compressor_cost(config_, loaded, ranks, compressor));
   };
   const Replay replay = replay_over(group.communicator(), gpu_options(config_).nccl);
   Replayer* const replayer = replay.replayer.get();

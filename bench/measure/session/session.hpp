@@ -79,7 +79,8 @@ class Session {
   [[noreturn]] void reject_budget(const std::string& what, int ranks) const;
   [[nodiscard]] Replay make_replay(const LoadedWorkload& loaded, const ChoiceConfig& compressor,
                                    Compute& compute, Communicator& communicator,
-                                   const RunConfig::Nccl& nccl);
+                                   const RunConfig::Nccl& nccl,
+                                   const std::optional<CompressorCost>& simulated = {});
   [[nodiscard]] bool run_set(const LoadedWorkload& loaded, int ranks,
                              const ChoiceConfig& compressor);
   [[nodiscard]] CaseSet describe_set(const LoadedWorkload& loaded, const Workload& workload,

@@ -138,7 +138,7 @@ bool Session::calibrate_collectives(RankGroup& group, Bytes largest,
 
 bool Session::calibrate_compressors(RankGroup& group, Bytes largest, std::size_t parts) {
   for (const ChoiceConfig& choice : config_.compressors) {
-    if (choice.id == "none") continue;
+    if (choice.id == "none" || config_.compute.simulated_compressors) continue;
     announce(fmt::format("calibrating {} on {}", label_of(choice), counted(group.ranks, "rank")));
     const CompressorCosts measured =
         calibrator(group).measure(choice, largest, calibration_share(parts));
@@ -197,7 +197,7 @@ bool Session::add_overlap_costs(CaseSet& set, Replayer* replayer, const Workload
     if (replayer != nullptr) {
       compute = make_compute(backend_, probe.workload, true);
       replay = make_replay(probe, set.compressor, *compute, *group.communicator(),
-                           gpu_options(config_).nccl);
+                           gpu_options(config_).nccl, set.simulated_cost);
       replayer = replay.replayer.get();
       replayer->set_ranges({});
     }

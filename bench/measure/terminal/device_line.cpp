@@ -38,9 +38,12 @@ std::string link_phrase(const std::vector<CaseRecord>& cases) {
 
 std::string conditions_line(const Result& result) {
   if (std::ranges::none_of(result.cases, is_timed)) return "";
-  return fmt::format("Compute: {}. Link: {}.\n",
+  const bool simulated = std::ranges::any_of(result.cases, [](const CaseRecord& record) {
+    return record.compression && record.compression->simulated;
+  });
+  return fmt::format("Compute: {}.{} Link: {}.\n",
                      has_real_compute(result) ? "real GEMMs" : "simulated (the layers only wait)",
-                     link_phrase(result.cases));
+                     simulated ? " Compressors: simulated." : "", link_phrase(result.cases));
 }
 
 }  // namespace

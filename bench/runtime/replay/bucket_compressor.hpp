@@ -3,19 +3,30 @@
 // that with one message for each rank, and two_round_compressor.hpp for int8 and int4.
 #pragma once
 
+#include "bench/cost/profile.hpp"
 #include "bench/device/device.hpp"
 #include "bench/plan/measurement.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/runtime/replay/two_rounds.hpp"
 #include "kernels/compress/stream_compressor.hpp"
+#include "kernels/compute/compute.hpp"
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
 namespace mergewise {
+
+/// The times that take the place of a compressor's kernels, except during verification. The layers
+/// must be simulated too, and the exchange of int8 and int4 must be flat.
+struct SimulatedKernels {
+  CompressorCost cost;
+  /// Simulated compute for the kernel that int8 and int4 run on the communication stream.
+  std::shared_ptr<Compute> between_rounds;
+};
 
 /// How gradients are compressed before they are sent. At most one of the two compressors is set,
 /// and it must outlive its users.
@@ -24,16 +35,18 @@ struct Compression {
   std::vector<bool> vectors{};        ///< whether each tensor is 1-D; empty if none is
   BlockCompressor* blocks = nullptr;  ///< for int8 and int4
   Topology topology{};                ///< of `blocks`
+  std::optional<SimulatedKernels> simulated{};
 };
 
 /// One bucket's message. It must not be moved while streams use it.
 struct BucketMessage {
-  MessageBuffers buffers;       ///< set by BucketCompressor::begin_block()
-  std::size_t offset = 0;       ///< of the bucket's first element among all gradients
-  std::size_t place = 0;        ///< of that element in the padded buffers of gradients and means
-  std::size_t bytes = 0;        ///< of a message, at most
-  std::size_t message_at = 0;   ///< offset in the message buffer
-  std::size_t received_at = 0;  ///< offset in the receive buffer
+  MessageBuffers buffers;        ///< set by BucketCompressor::begin_block()
+  std::size_t offset = 0;        ///< of the bucket's first element among all gradients
+  std::size_t place = 0;         ///< of that element in the padded buffers of gradients and means
+  std::size_t bytes = 0;         ///< of a message, at most
+  std::size_t message_at = 0;    ///< offset in the message buffer
+  std::size_t received_at = 0;   ///< offset in the receive buffer
+  std::size_t latest_bytes = 0;  ///< of the latest message that the kernels made
 };
 
 /// One bucket of int8 or int4.
@@ -50,6 +63,9 @@ struct PlanMessages {
   std::vector<BucketRounds> in_rounds;
   /// This rank's totals since the plan was prepared or verified.
   MessageTotals totals;
+  bool skips_kernels = false;  ///< The current block only sends, with the latest sizes.
+  bool needs_sizes =
+      false;  ///< They depend on the gradients, and only test values were compressed.
 };
 
 /// All plans share the buffers, so only one may run at a time. Only one thread may use this object.

@@ -65,6 +65,7 @@ std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan,
     message.bytes = layout.elements() == 0 ? 0 : format().message_bytes(layout);
     MERGEWISE_CHECK(message.bytes % static_cast<std::size_t>(format().parts()) == 0,
                     "the parts of a message are equal");
+    message.latest_bytes = message.bytes;
     message.message_at = messages;
     message.received_at = received;
     if (!format().summed_as()) {
@@ -83,6 +84,7 @@ std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan,
   grow(device_, scratch_, scratch);
   if (dtype_ != DType::kFloat32) grow(device_, wide_, largest * sizeof(float));
   if (format().has_variable_size()) {
+    result->needs_sizes = true;
     grow(device_, received_bytes_, plan.groups.size() * ranks * sizeof(std::uint64_t));
   }
   return result;
@@ -112,6 +114,13 @@ void MessageCompressor::begin_block(PlanMessages& plan, int iterations, const st
   counted_.resize(static_cast<std::size_t>(iterations) * plan.buckets.size());
   grow(device_, stats_, counted_.size() * sizeof(CompressStats));
   block_began_ = iteration();
+  if (!plan.skips_kernels) return;
+  for (std::size_t i = 0; i < counted_.size(); ++i) {
+    counted_[i] = {};
+    counted_[i].bytes = plan.buckets[i % plan.buckets.size()].latest_bytes;
+  }
+  device_.upload(reinterpret_cast<const std::byte*>(counted_.data()), stats_->data(),
+                 static_cast<Bytes>(counted_.size() * sizeof(CompressStats)));
 }
 
 // A second part is sent with the last bytes of the first, so that it begins at an aligned address.
@@ -159,7 +168,7 @@ void MessageCompressor::communicate(PlanMessages& plan, std::size_t bucket, Stag
                                communication);
     }
   }
-  compression_.compressor->arrive(buffers, communication);
+  if (!plan.skips_kernels) compression_.compressor->arrive(buffers, communication);
 }
 
 void MessageCompressor::decompress(PlanMessages& plan, std::size_t bucket, Stream& compute) {
@@ -173,7 +182,9 @@ void MessageCompressor::end_block(PlanMessages& plan) {
                    static_cast<Bytes>(counted_.size() * sizeof(CompressStats)));
   plan.totals.iterations += iteration() - block_began_;
   for (std::size_t i = 0; i < counted_.size(); ++i) {
-    if (plan.buckets[i % plan.buckets.size()].bytes == 0) continue;  // nothing was sent
+    BucketMessage& message = plan.buckets[i % plan.buckets.size()];
+    if (message.bytes == 0) continue;  // nothing was sent
+    message.latest_bytes = counted_[i].bytes;
     plan.totals.bytes += counted_[i].bytes;
     plan.totals.nans += counted_[i].nans;
     plan.totals.infinities += counted_[i].infinities;

@@ -217,6 +217,31 @@ void Replayer::enqueue_backward(const Pass& pass) {
   close(pass, Activity::kBackward, 0);
 }
 
+// Returns null if this pass runs the compressor's kernels, or has no compressor.
+const SimulatedKernels* Replayer::simulated_kernels(const Pass& pass) const {
+  return pass.plan.messages && pass.plan.messages->skips_kernels ? &compression_.simulated.value()
+                                                                 : nullptr;
+}
+
+void Replayer::enqueue_packing(const Pass& pass, std::size_t index) {
+  const bool copies = buffers_ == Buffers::kCopy;
+  if (!copies && !compressor_) return;
+  Stream& compute = *compute_stream_;
+  if (copies) copy_tensors(pass.plan, index, *gradient_buffer_, *fusion_buffer_);
+  const SimulatedKernels* const simulated = simulated_kernels(pass);
+  if (simulated != nullptr && copies) compute_.resume_after_work(compute);
+  if (compressor_) {
+    const Range range = open_range(compute, pass, RangeKind::kCompress, index);
+    if (simulated != nullptr) {
+      compute_.hold(compute, simulated->cost.compress(bytes_of(pass.plan.buckets[index].count)));
+    } else {
+      compressor_->compress(*pass.plan.messages, index, compute);
+    }
+  }
+  if (simulated == nullptr) compute_.resume_after_work(compute);
+  close(pass, Activity::kPack, index);
+}
+
 // Enqueues each bucket's backward work, followed by its packing and compression. A collective is
 // enqueued once its bucket and all that are sent before it are ready, because a stream can only
 // wait for an event that has been recorded.
@@ -234,15 +259,7 @@ void Replayer::enqueue_communicating_backward(const Pass& pass) {
       }
     }
     close(pass, Activity::kBackward, i);
-    if (buffers_ == Buffers::kCopy) copy_tensors(pass.plan, i, *gradient_buffer_, *fusion_buffer_);
-    if (compressor_) {
-      const Range range = open_range(compute, pass, RangeKind::kCompress, i);
-      compressor_->compress(*pass.plan.messages, i, compute);
-    }
-    if (buffers_ == Buffers::kCopy || compressor_) {
-      compute_.resume_after_work(compute);
-      close(pass, Activity::kPack, i);
-    }
+    enqueue_packing(pass, i);
     compute.record(*bucket.ready);
     while (to_send < pass.plan.backward_buckets &&
            pass.plan.buckets[to_send].planned.end <= bucket.planned.end) {
@@ -296,7 +313,13 @@ void Replayer::enqueue_stages(const Pass& pass, std::size_t index) {
     const RangeLabel label{RangeKind::kCollective, pass.plan.strategy, index, bytes,
                            name_of(stage)};
     const Range range = part ? ranges_.open(stream, label) : Range();
-    compressor_->communicate(*pass.plan.messages, index, stage, stream);
+    if (const SimulatedKernels* simulated = simulated_kernels(pass);
+        simulated != nullptr && stage == Stage::kReduce) {
+      simulated->between_rounds->resume_after_work(stream);
+      simulated->between_rounds->hold(stream, simulated->cost.reduce(bytes));
+    } else {
+      compressor_->communicate(*pass.plan.messages, index, stage, stream);
+    }
     if (part && pass.spans != nullptr) pass.spans->close_stage(stream, stage, index);
   }
 }
@@ -312,7 +335,13 @@ void Replayer::enqueue_arrival(const Pass& pass, std::size_t index) {
   open(pass, Lane::kCompute);
   if (compressor_) {
     const Range range = open_range(*compute_stream_, pass, RangeKind::kDecompress, index);
-    compressor_->decompress(*pass.plan.messages, index, *compute_stream_);
+    if (const SimulatedKernels* simulated = simulated_kernels(pass)) {
+      // A sleep that ends late shortens the next one, so that many buckets do not add up errors.
+      compute_.resume_after_work(*compute_stream_);
+      compute_.hold(*compute_stream_, simulated->cost.decompress(bytes_of(bucket.count)));
+    } else {
+      compressor_->decompress(*pass.plan.messages, index, *compute_stream_);
+    }
   }
   if (buffers_ == Buffers::kCopy) {
     copy_tensors(pass.plan, index, *fusion_buffer_,

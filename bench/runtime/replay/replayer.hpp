@@ -152,8 +152,10 @@ class Replayer {
   /// order), element, both values and the compressor. Afterwards the gradients are zero, so that
   /// timed iterations never overflow. With a compressor they are nearly normal instead, because its
   /// work may depend on the values, and its state and message totals are cleared.
+  /// It always runs the compressor's real kernels.
   Nanoseconds verify(PreparedPlan& plan);
 
+  [[nodiscard]] bool simulates_kernels() const { return compression_.simulated.has_value(); }
   [[nodiscard]] Stream& compute_stream() { return *compute_stream_; }
   [[nodiscard]] Stream& communication_stream() { return *communication_stream_; }
 
@@ -179,7 +181,12 @@ class Replayer {
     SpanRecorder* spans;          // null but in the span pass
     Stamp* drained_ns = nullptr;  // null but in time_enqueueing()
   };
-  void begin_block(PreparedPlan& plan, int iterations);
+  enum class Kernels { kAsConfigured, kReal };
+
+  void run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps, Kernels kernels);
+  void begin_block(PreparedPlan& plan, int iterations, Kernels kernels = Kernels::kAsConfigured);
+  [[nodiscard]] const SimulatedKernels* simulated_kernels(const Pass& pass) const;
+  void enqueue_packing(const Pass& pass, std::size_t index);
   void launch(PreparedPlan& plan);
   void end_block(PreparedPlan& plan);
   void enqueue_iteration(const Pass& pass);

@@ -7,16 +7,23 @@
 
 #include <algorithm>
 #include <exception>
+#include <utility>
 
 namespace mergewise {
 
-void Replayer::begin_block(PreparedPlan& plan, int iterations) {
+void Replayer::begin_block(PreparedPlan& plan, int iterations, Kernels kernels) {
   MERGEWISE_CHECK(iterations >= 1, "a block has at least one iteration");
   while (ends_.size() < static_cast<std::size_t>(iterations)) {
     ends_.push_back(device_.create_event(EventUse::kTime));
     backward_starts_.push_back(device_.create_event(EventUse::kHold));
   }
   if (plan.messages) {
+    const bool simulated = compression_.simulated && kernels != Kernels::kReal;
+    if (simulated && std::exchange(plan.messages->needs_sizes, false)) {
+      std::vector<Stamp> untimed;
+      run(plan, 1, untimed, Kernels::kReal);
+    }
+    plan.messages->skips_kernels = simulated;
     const bool copies = buffers_ == Buffers::kCopy;
     compressor_->begin_block(*plan.messages, iterations, send_buffer(),
                              copies ? send_buffer() : results());
@@ -65,8 +72,13 @@ void Replayer::launch(PreparedPlan& plan) {
 }
 
 void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps) {
+  run(plan, iterations, stamps, Kernels::kAsConfigured);
+}
+
+void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps,
+                   Kernels kernels) {
   const BlockRange block = ranges_.open_block();
-  begin_block(plan, iterations);
+  begin_block(plan, iterations, kernels);
   const auto count = static_cast<std::size_t>(iterations);
   for (std::size_t i = 0; i < count; ++i) {
     if (plan.graph) {

@@ -90,7 +90,7 @@ Nanoseconds Replayer::verify(PreparedPlan& plan) {
   fill_known_gradients(plan);
   const std::uint32_t iteration = compressor_ ? compressor_->iteration() : 0;
   std::vector<Stamp> stamps;
-  run(plan, 1, stamps);
+  run(plan, 1, stamps, Kernels::kReal);
   if (!plan.messages) {
     check_sums(plan);
   } else if (compression_.blocks != nullptr) {

@@ -86,6 +86,10 @@ Lockstep::Verified Lockstep::verify(PreparedPlan& plan) {
       result.failure = bytes.substr(size);
     }
   }
+  // The real kernels' time says nothing about a simulated step.
+  if (!failed &&
+      from_rank0(control_, int{replayer_ != nullptr && replayer_->simulates_kernels()}) != 0)
+    result.time_ns = run_block(plan, 1).front();
   return result;
 }
 

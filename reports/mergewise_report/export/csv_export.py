@@ -23,7 +23,7 @@ _CASE_COLUMNS = (
     "low_ns", "high_ns", "confidence_fraction", "mean_ns", "min_ns", "p95_ns", "p99_ns", "compute_alone_ns",
     "communication_cost_ns", "tax_ns", "hidden_fraction", "predicted_ns", "optimal_ns", "gap_fraction",
     "prediction_error_fraction", "grad_dtype", "network_latency_us", "exposed_ns", "hidden_ns",
-    "requested_comm_ratio", "comm_ratio", "bound_ns", "updates_by_bucket",
+    "requested_comm_ratio", "comm_ratio", "bound_ns", "updates_by_bucket", "compression_ns",
 )
 # A spreadsheet takes these for a formula, a number or a date.
 _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
@@ -81,7 +81,8 @@ def _simulated(case: Case) -> Row:
     if (parts := case.predicted_parts) is None:
         return {}
     hidden = max(parts.busy_ns - parts.exposed_ns, 0)
-    return {"exposed_ns": parts.exposed_ns, "hidden_ns": hidden, "hidden_fraction": ratio(hidden, parts.busy_ns)}
+    return {"exposed_ns": parts.exposed_ns, "hidden_ns": hidden, "hidden_fraction": ratio(hidden, parts.busy_ns),
+            "compression_ns": case.compression_ns}
 
 
 def _measured(case: Case) -> Row:
@@ -91,6 +92,7 @@ def _measured(case: Case) -> Row:
     interval = {"confidence_fraction": summary.confidence, **_take(summary, "low_ns", "high_ns")}
     return {
         "samples": summary.count,
+        "compression_ns": case.breakdown.labels_ns.get("pack") if case.breakdown and case.compression else None,
         "hidden_fraction": metrics.hidden_share(case),
         "prediction_error_fraction": case.prediction_error,
         **_take(summary, "median_ns", "mean_ns", "min_ns", "p95_ns", "p99_ns"),

@@ -311,6 +311,8 @@ def measurements(result: Result) -> list[Measurement]:
     for case, fields in zip(result.cases, fields_of(result.cases, config), strict=True):
         value, problem = _measured(case)
         machine = _machine(result.environment, case.ranks, case.link, case.communicator) | _arithmetic(case, result)
+        if config.compute.get("compressors") == "simulated" and case.compressor != "none":
+            machine["compressors"] = "simulated"
         options = nonempty_fields(
             {f"{case.strategy}'s {key}": seen for key, seen in case.options.items() if key not in fields}
         )

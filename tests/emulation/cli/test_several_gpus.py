@@ -137,8 +137,10 @@ def test_device_cuda_computes_built_in_models_unless_the_config_says_how(machine
 def test_the_pairs_of_the_config_cluster_run_with_a_tiny_model(machine):
     printed = machine.call(machine.program, "run", "cluster", "--dry-run", "--ranks", 2, "--format", "json")
     config = json.loads(printed)["config"]
-    machine.run(**{key: value for key, value in config.items() if key not in ("workloads", "iterations")})
+    (tiny,) = json.loads(machine.config().read_text())["workloads"]
+    machine.run(workloads=[tiny | {"comm_ratio": 1.5}],
+                **{key: value for key, value in config.items() if key not in ("workloads", "iterations")})
     assert machine.verified() == {
-        *((strategy, compressor) for strategy in config["strategies"] for compressor in ("none", "int8")),
+        ("priority", "none"), *product(set(config["strategies"]) - {"priority"}, ("none", "int8")),
         *((strategy, "topk") for strategy in ("ddp", "mg_wfbp", "omgs", "mergecomp"))}
     assert machine.result()["conclusion"] == []

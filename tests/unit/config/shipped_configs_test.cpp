@@ -86,6 +86,7 @@ TEST(ShippedConfigs, AnH100NeedsTwiceAsLongForAStepOfClusterAsItsHost) {
   constexpr double kLibraryUs = 8;
   for (const WorkloadConfig& config :
        load_run_config(kConfigs / "cluster.yaml", vocabulary()).workloads) {
+    if (config.comm_ratio) continue;  // The network decides its batch.
     const Workload workload = load_workload(config, "h100").workload;
     const GemmPlan plan = make_gpu_plan(workload.layers, true, DType::kBfloat16);
     double gpu_us = 0;

@@ -328,12 +328,23 @@ void check_distinct(const std::vector<SimulatedWorkload>& workloads,
   }
 }
 
+// An entry with lists makes several compressors, so their indices differ from those of the entries.
+std::size_t entry_of_compressor(const SimulateConfig& config, const std::string& id) {
+  if (!config.root) return 0;
+  const Node list = config.root->at("compressors");
+  for (std::size_t i = 0; i < list.as_list().size(); ++i) {
+    const Node& entry = list.as_list()[i];
+    if (as_id((entry.is_map() ? entry.as_map().front().first : entry).text()) == id) return i;
+  }
+  return 0;
+}
+
 void check_compressors(const SimulateConfig& config, const Simulation& simulation) {
   const auto has_gpu = [](const SimulatedNetwork& network) { return network.kernels.has_value(); };
   const std::vector<SimulatedNetwork>& networks = simulation.networks;
   if (!networks.empty() && std::all_of(networks.begin(), networks.end(), has_gpu)) return;
-  for (std::size_t i = 0; i < config.compressors.size(); ++i) {
-    const std::string& id = config.compressors[i].id;
+  for (const ChoiceConfig& compressor : config.compressors) {
+    const std::string& id = compressor.id;
     if (id == "none") continue;
     for (const SimulatedWorkload& workload : simulation.workloads) {
       if (workload.kernels || workload.profile.compressors.contains(id)) continue;
@@ -349,7 +360,7 @@ void check_compressors(const SimulateConfig& config, const Simulation& simulatio
       if (!config.own_compressors) {
         throw InputError(fmt::format("{}: {}", config.source.string(), message));
       }
-      fail_at_entry(config, "compressors", i, message);
+      fail_at_entry(config, "compressors", entry_of_compressor(config, id), message);
     }
   }
 }

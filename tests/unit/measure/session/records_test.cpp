@@ -72,7 +72,8 @@ TEST(Records, SayWhenTheComputeIsFarBelowEagerPyTorch) {
 
 TEST(Records, ARecordSaysWhetherItsStrategyMayBeatTheOptimum) {
   CaseSet set = two_strategies();
-  set.strategies[1].within_optimal = false;
+  set.strategies[0].within_optimal = false;  // as when `priority` returns the plan of `robust`
+  for (Group& group : set.strategies[1].planned.plan.groups) group.release = BeforeForward{};
   const auto records = make_records(set, measured(set, 4e6), 5, 1);
   EXPECT_TRUE(records[0].within_optimal);
   EXPECT_FALSE(records[1].within_optimal);

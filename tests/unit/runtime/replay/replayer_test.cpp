@@ -152,7 +152,9 @@ TEST(Replayer, RefusesPlansItCannotReplay) {
   rejected(plan_from_ends("gather", {5}, Collective::kAllGather));
   MergePlan chunks = plan_from_ends("chunks", {2, 5});
   for (Group& group : chunks.groups) group.release = BeforeForward{};
-  rejected(chunks);
+  MergePlan prefetched = chunks;
+  prefetched.groups[1].release = BeforeForward{0};
+  rejected(prefetched);
   chunks.chunking = Chunking{8, 8};
   rejected(chunks);
   MergePlan apart = scatter_and_gather();

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/session/dry_run.hpp"
+#include "bench/measure/dry_run/dry_run.hpp"
 
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/simulated_compressor.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/session/budget.hpp"
 #include "bench/measure/session/case_set.hpp"
@@ -67,7 +68,9 @@ CaseSet plan_without_calibrating(const RunConfig& config, const LoadedWorkload& 
     scale_layer_times(set.profile, *ratio / loaded.ratio->requested);
   const auto pinned = loaded.profile.compressors.find(compressor.id);
   const bool is_pinned = loaded.costs.all_reduce && pinned != loaded.profile.compressors.end();
-  compress_set(set, compressor, is_pinned ? pinned->second : CompressorCost{}, config.seed);
+  const auto simulated = simulated_compressor_cost(config, loaded, ranks, compressor);
+  compress_set(set, compressor, simulated.value_or(is_pinned ? pinned->second : CompressorCost{}),
+               config.seed);
   if (loaded.stored.empty()) plan_strategies(set, strategies_of(config, loaded, compressor));
   if (const StoredSet* stored = loaded.stored_set(ranks, compressor)) {
     set.profile = stored->profile;
