@@ -4,7 +4,7 @@
 # parts of README.md and of the manual. Rejects a disturbed run with exit code 3 and then changes no page.
 # Usage: ci/figures.sh [--demo DIR] [--busy] [--no-build] [STEP...]
 # The steps are demo, four_models, tutorial, compressors, examples, ddp, step_times, time_to_loss, predictions, real_training,
-# write and picture (default: all).
+# papers, write and picture (default: all).
 # --busy measures next to other work, and labels the figures so. --no-build takes build/release as it is.
 # --demo takes the result that `mergewise run demo` left in DIR (out/demo) instead of measuring it again.
 # Needs root, an idle machine for about 90 minutes, TCP BBR, what `ci/setup.sh --nightly` installs, and the published

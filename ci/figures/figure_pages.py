@@ -10,6 +10,7 @@ from statistics import median
 import cluster_tables
 import demo_files
 import four_models
+import paper_jobs
 import real_training
 import simulated_parts
 from figure_runs import DEMO, PROGRAM, Json, RunRejected, check_undisturbed
@@ -18,7 +19,7 @@ from mergewise_report import units
 from tutorial_page import steps_of, with_outputs
 
 MEASURING_STEPS = ("demo", "four_models", "tutorial", "compressors", "examples", "ddp", "step_times", "time_to_loss",
-                   "predictions", "real_training")
+                   "predictions", "real_training", "papers")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
@@ -47,6 +48,8 @@ def write(out: Path, root: Path) -> None:
         readme["compare"] = cluster_tables.comparison(records["examples"])
     if record := records.get("four_models"):
         readme["four models"] = f"{four_models.strategies(record)}\n\n{_machine(record)}"
+    if "papers" in records:
+        readme["papers"] = paper_jobs.headline(records["papers"])
     if "demo" in records:
         result = records["demo"]["result"]
         check_undisturbed(result)
@@ -64,6 +67,7 @@ def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
     """Each part of docs/results.md is made from the record of one step, so none mixes machines."""
     return {
         "four models": ("four_models", four_models.with_errors),
+        "papers": ("papers", paper_jobs.all_speed_ups),
         "real training": ("real_training", real_training.kept_gains),
         "compressors": ("compressors", lambda record: _compressors(record["compressors"])),
         "blocks": ("compressors", lambda record: _blocks(record["blocks"])),

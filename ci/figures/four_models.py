@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the strategies on the four models between emulated hosts, and makes their tables and verdicts."""
+"""Measures the strategies on the four models between emulated hosts, and makes their tables."""
 
 import json
 from dataclasses import dataclass
@@ -16,10 +16,7 @@ CONFIGS = {"dense": 4000, "dense_densenet": 1000, "real_gemms": 700, "topk": 100
 LAUNCHES = 3
 COLUMNS = {"wfbp": "WFBP", "single": "one bucket", "mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergecomp": "MergeComp",
            "optimal": "`optimal`", "robust": "`robust`"}
-# Each paper claims to beat these baselines. With compression, WFBP compresses each tensor on its own.
-BASELINES = {"mg_wfbp": ("wfbp", "single"), "omgs": ("wfbp", "single"), "mergecomp": ("wfbp",)}
 PASSES = (0.7, 1.5)
-MIN_DIFFERENCE = 0.01
 _KEPT = ("workload", "strategy", "compressor", "summary", "flags", "prediction_error", "breakdown")
 
 
@@ -32,9 +29,9 @@ class Job:
     def steps(self, strategy: str) -> list[float]:
         return [case["summary"]["median_ns"] for case in self.launches[strategy]]
 
-    def changes(self, strategy: str, baseline: str = "ddp") -> list[float]:
+    def changes(self, strategy: str) -> list[float]:
         """Each ratio is of two cases that were interleaved in one launch."""
-        return [one / other - 1 for one, other in zip(self.steps(strategy), self.steps(baseline), strict=True)]
+        return [one / other - 1 for one, other in zip(self.steps(strategy), self.steps("ddp"), strict=True)]
 
     def passes(self) -> float:
         """Returns the measured transfer of a single bucket, in backward passes."""
@@ -82,31 +79,15 @@ def _jobs(record: Json) -> list[Job]:
 
 
 def _table(jobs: list[Job], with_range: bool) -> str:
-    return table(["job, batch", "Gbit/s", *["passes"] * with_range, "DDP's default", *COLUMNS.values()],
+    columns = {key: name for key, name in COLUMNS.items() if any(key in job.launches for job in jobs)}
+    return table(["job, batch", "Gbit/s", *["passes"] * with_range, "DDP's default", *columns.values()],
                  ([job.name, f"{job.mbps / 1000:g}", *[f"{job.passes():.1f}"] * with_range,
-                   *(job.cell(one, with_range) for one in ("ddp", *COLUMNS))] for job in jobs))
-
-
-def _wins_and_losses(jobs: list[Job], strategy: str, baseline: str) -> tuple[int, int]:
-    """A difference counts if all launches agree on its sign, and its median is large enough."""
-    changes = [job.changes(strategy, baseline) for job in jobs]
-    return (sum(max(one) < 0 and median(one) <= -MIN_DIFFERENCE for one in changes),
-            sum(min(one) > 0 and median(one) >= MIN_DIFFERENCE for one in changes))
-
-
-def _claim(every_job: list[Job], strategy: str) -> str:
-    jobs = [job for job in every_job if strategy in job.launches]
-    scores = {one: _wins_and_losses(jobs, strategy, one) for one in (*BASELINES[strategy], "ddp")}
-    fewest = min(scores[one][0] for one in BASELINES[strategy])
-    verdict = "holds" if fewest == len(jobs) else "holds in part" if fewest else "does not hold"
-    said = [f"Against {'its baseline, ' + COLUMNS[one] if one in COLUMNS else 'DDP'}, it wins {wins} of {len(jobs)} "
-            f"jobs and loses {losses or 'none'}." for one, (wins, losses) in scores.items()]
-    return "- " + wrapped(f"**{COLUMNS[strategy]}'s claim {verdict} here.** {' '.join(said)}").replace("\n", "\n  ")
+                   *(job.cell(one, with_range) for one in ("ddp", *columns))] for job in jobs))
 
 
 def strategies(record: Json) -> str:
-    jobs = _jobs(record)
-    return "\n".join([_table(jobs, False), "", *(_claim(jobs, strategy) for strategy in BASELINES)])
+    """The README leaves out the jobs with our own top-k, on which no paper makes a claim."""
+    return _table([job for job in _jobs(record) if "mg_wfbp" in job.launches], False)
 
 
 def with_errors(record: Json) -> str:

@@ -12,6 +12,7 @@ import cluster_runs
 import figure_pages
 import figure_runs
 import four_models
+import paper_jobs
 import picture
 import real_training
 from tutorial_page import ROOT, StepFailed
@@ -35,6 +36,7 @@ def main() -> int:
     measurements: dict[str, Callable[[figure_runs.Json], None]] = {
         "demo": partial(figure_runs.demo, options.demo),
         "four_models": partial(four_models.measure, out),
+        "papers": partial(paper_jobs.measure, out),
         "real_training": partial(real_training.measure, out),
         "tutorial": figure_runs.tutorial,
         "compressors": figure_runs.compressors,

@@ -6,7 +6,7 @@ from pathlib import Path
 from statistics import median
 
 from cluster_runs import on_hosts
-from figure_runs import PROGRAM, TORCH_PYTHON, Json, RunRejected, output_of
+from figure_runs import PROGRAM, TORCH_PYTHON, Json, RunRejected
 from markdown_text import table
 
 MODELS = ("resnet50", "densenet121")
@@ -23,34 +23,39 @@ def _changes(times: Json, setting: str) -> list[float]:
     return [own / ddp - 1 for own, ddp in zip(times[setting], times["ddp"], strict=True)]
 
 
+def _train(directory: Path, mbps: int, *arguments: object) -> Json:
+    on_hosts("ci/cluster.sh", 2, f"{mbps}mbit", "--", TORCH_PYTHON, "bench/experiments/real_priority.py", *arguments,
+             "--out", directory / "real.json", PYTHONPATH="examples", GLOO_SOCKET_IFNAME="eth0")
+    return dict(json.loads((directory / "real.json").read_text()))
+
+
+def _replay(directory: Path, mbps: int, ratio: float, strategies: list[object], steps: int) -> Json:
+    config = directory / "replay.yaml"
+    config.write_text(json.dumps({"name": "replay", "workloads": [{"file": "model.yaml", "comm_ratio": ratio}],
+                                  "strategies": strategies, "ranks": 2, "iterations": {"block": 1, "max": steps}}))
+    on_hosts("ci/cluster.sh", 2, f"{mbps}mbit", "--", PROGRAM, "run", config, "--interface", "eth0", "--no-report",
+             "--out", directory)
+    return dict(json.loads((directory / "result.json").read_text()))
+
+
 def _measure_model(directory: Path, model: str) -> Json:
     directory.mkdir(parents=True, exist_ok=True)
-    exported, profile, plan = (directory / name for name in ("model.yaml", "profile.json", "plan.json"))
-    # Both ranks export at once, because the cores are slower when both are busy.
-    on_hosts("ci/cluster.sh", 2, "1gbit", "--", "sh", "-c", '"$@" -o "$0$RANK.yaml"', directory / "rank", PROGRAM,
-             "export", "--model", f"torchvision.models:{model}", "--batch", 2, "--threads", 1,
-             MERGEWISE_PYTHON=TORCH_PYTHON)
-    (directory / "rank0.yaml").replace(exported)
-    workload = json.loads(output_of(PROGRAM, "simulate", "--model", exported, "--cluster", "ethernet_1g", "--ranks", 2,
-                                    "--json", "--no-report", "--out", directory))["cases"][0]["workload"]
-    mbps = round(8e3 * workload["bytes"] / (RATIO * workload["backward_ns"] * _TCP_PAYLOAD))
-    hosts = ("ci/cluster.sh", 2, f"{mbps}mbit", "--")
-    on_hosts(*hosts, PROGRAM, "calibrate", "--file", exported, "--collectives", "all_reduce", "--budget", "15s",
-             "--interface", "eth0", "-o", profile)
-    output_of(PROGRAM, "plan", "--profile", profile, "--strategy", "priority", "-o", plan)
-    on_hosts(*hosts, TORCH_PYTHON, "bench/experiments/real_priority.py", model, plan, directory / "real.json",
-             "--caps", *CAPS_MIB, PYTHONPATH="examples", GLOO_SOCKET_IFNAME="eth0")
-    real = json.loads((directory / "real.json").read_text())
+    on_hosts(PROGRAM, "export", "--model", f"torchvision.models:{model}", "--batch", 2, "--threads", 1,
+             "-o", directory / "model.yaml", MERGEWISE_PYTHON=TORCH_PYTHON)
+    # The link is chosen for the slower of two busy cores, which sets the pace of a training.
+    pilot = _train(directory, 1000, model, "--rounds", 6)
+    mbps = round(8e3 * pilot["bytes"] / (RATIO * median(pilot["times"]["backward"]) * _TCP_PAYLOAD))
+    planned, plan = _replay(directory, mbps, RATIO, ["priority"], 1), directory / "plan.json"
+    (profile,) = planned["profiles"].values()
+    names = [tensor["name"] for tensor in profile["tensors"]]
+    plan.write_text(json.dumps(planned["cases"][0]["plan"] | {"tensors": names}))
+    real = _train(directory, mbps, model, plan, "--caps", *CAPS_MIB)
     if not real["equal_weights"]:
         raise RunRejected(f"{model} has other weights under `priority` than under DDP")
     cap = min(CAPS_MIB, key=lambda cap: median(_changes(real["times"], str(cap))))
-    config = directory / "replay.yaml"
-    config.write_text(json.dumps({
-        "name": model, "workloads": [{"profile": profile.name, "comm_ratio": round(_ratio(real["times"]), 2)}],
-        "strategies": ["ddp", {"ddp": {"cap_bytes": cap << 20}}, {"plan": plan.name}],
-        "ranks": 2, "iterations": {"block": 1, "max": 10}}))
-    on_hosts(*hosts, PROGRAM, "run", config, "--interface", "eth0", "--no-report", "--out", directory)
-    steps = [case["summary"]["median_ns"] for case in json.loads((directory / "result.json").read_text())["cases"]]
+    replayed = _replay(directory, mbps, round(_ratio(real["times"]), 2),
+                       ["ddp", {"ddp": {"cap_bytes": cap << 20}}, {"plan": plan.name}], 3)
+    steps = [case["summary"]["median_ns"] for case in replayed["cases"]]
     return {"mbps": mbps, "cap": cap, "times": real["times"],
             "replay": dict(zip(("ddp", str(cap), "priority"), steps, strict=True))}
 
@@ -69,6 +74,6 @@ def _row(model: str, found: Json, setting: str) -> list[str]:
 
 
 def kept_gains(record: Json) -> str:
-    return table(["model", "Gbit/s", "ratio", "DDP's step, real and replayed", "plan", "real training", "replay", "kept"],
-                 (_row(model, found, setting) for model, found in record["models"].items()
-                  for setting in (str(found["cap"]), "priority")))
+    head = ["model", "Gbit/s", "ratio", "DDP's step, real and replayed", "plan", "real training", "replay", "kept"]
+    return table(head, (_row(model, found, setting) for model, found in record["models"].items()
+                        for setting in (str(found["cap"]), "priority")))
