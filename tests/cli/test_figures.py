@@ -33,7 +33,7 @@ def number(cell):
 def demo_steps():
     """Returns each strategy's step in ms, from the tutorial's table."""
     shown = re.findall(r"(?m)^(\w+) +none +\d+ +([\d.]+) \[", (ROOT / "docs/tutorial.md").read_text("utf-8"))
-    assert dict(shown).keys() == {"optimal", "mg_wfbp", "ddp", "single", "wfbp"}
+    assert dict(shown).keys() == {"priority", "optimal", "tuned", "mg_wfbp", "ddp", "single", "wfbp"}
     return {strategy: float(step) for strategy, step in shown}
 
 
@@ -104,8 +104,9 @@ def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(prog
 def test_the_timeline_and_the_sample_report_show_the_same_run():
     timeline, report = (" ".join((ROOT / "docs" / name).read_text("utf-8").split())
                         for name in ("images/timeline.svg", "sample-report.html"))
-    for step in demo_steps().values():
-        assert f": {step:.0f} ms" in timeline and f"{step} ms" in report
+    steps = demo_steps()
+    assert all(f"{step} ms" in report for step in steps.values())
+    assert all(f": {steps[drawn]:.0f} ms" in timeline for drawn in ("optimal", "mg_wfbp", "ddp", "single", "wfbp"))
 
 
 def test_the_picture_is_todays(program, tmp_path):
