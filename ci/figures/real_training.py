@@ -74,6 +74,7 @@ def _row(model: str, found: Json, setting: str) -> list[str]:
 
 
 def kept_gains(record: Json) -> str:
-    head = ["trained model", "Gbit/s", "ratio", "DDP's step, real and replayed", "plan", "real training", "replay", "kept"]
+    head = ["trained model", "Gbit/s", "ratio", "DDP's step, real and replayed", "plan",
+            "real training", "replay", "kept"]
     return table(head, (_row(model, found, setting) for model, found in record["models"].items()
                         for setting in (str(found["cap"]), "priority")))
