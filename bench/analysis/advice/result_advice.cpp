@@ -220,6 +220,7 @@ std::optional<SettingAdvice> advise_on_simulation(Question question, const Resul
   }
   if (question.candidates.empty()) return std::nullopt;
 
+  question.title += actual_ratio_text(result.cases[question.cases.front()]);
   link_cases(question.candidates, result.cases, question.cases);
   find_baseline(question);
   SettingAdvice advice = advise(std::move(question));

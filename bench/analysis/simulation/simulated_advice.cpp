@@ -225,7 +225,7 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   const Job job = resolve_job(simulation, scenario);
   add_other_checkpointing(simulation, job, detailed, setting);
   const CaseRecord& first = cases[setting.cases.front()];
-  Question question{setting_label(first), std::move(setting.cases)};
+  Question question{setting_label(first) + actual_ratio_text(first), std::move(setting.cases)};
   if (scenario.network != nullptr) {
     question.assumptions =
         assumptions_of(simulation, *scenario.workload, *scenario.network, scenario.ranks) +
