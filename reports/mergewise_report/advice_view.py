@@ -5,10 +5,11 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from mergewise_report import fields, gains, maps, metrics, untimed
+from mergewise_report import fields, maps, metrics, untimed
 from mergewise_report.advice import Candidate, SettingAdvice
 from mergewise_report.figures import timeline
 from mergewise_report.figures.advised_step import Step
+from mergewise_report.jobs import Job
 from mergewise_report.older_results import with_advice
 from mergewise_report.rendering import render
 from mergewise_report.results import Case, Result, load
@@ -52,7 +53,7 @@ def by_setting(result: Result) -> dict[Hashable, list[SettingAdvice]]:
     return found
 
 
-def steps(result: Result, advice: SettingAdvice | None, setting: gains.Scenario | None) -> list[Step]:
+def steps(result: Result, advice: SettingAdvice | None, setting: Job | None) -> list[Step]:
     """Returns the user's step and the advised one. Without advice, they are the default's and the shortest."""
     found = []
     if advice and advice.advised:
@@ -60,24 +61,21 @@ def steps(result: Result, advice: SettingAdvice | None, setting: gains.Scenario 
             found.append(_of_candidate(result, advice.baseline, ""))
         found.append(_of_candidate(result, advice.advised, "" if advice.outcome == "keep" else "advised: "))
     elif setting:
-        shortest = setting.plain[0].cases[0] if setting.plain else None
-        default = max(setting.default.cases, key=gains.is_default) if setting.default else None
+        shortest = setting.plain.timed[0].case if setting.plain.timed else None
+        default = setting.default.case if setting.default else None
         cases = {case.index: case for case in (default, shortest) if case and (case.fits or case is default)}
         found = [_of_case(case, case.full_name) for case in cases.values()]
     return [step for step in found if step.end_ns > 0]
 
 
-def strategy_steps(advice: SettingAdvice | None, setting: gains.Scenario | None) -> list[Step]:
+def strategy_steps(advice: SettingAdvice | None, setting: Job | None) -> list[Step]:
     """Returns a measured step of each strategy. Of many, it keeps the default, the advised and the fastest plans."""
-    if setting is None or setting.simulated:
+    if setting is None or setting.plain.simulated:
         return []
     advised = advice.advised.case if advice and advice.advised and advice.advised is not advice.baseline else None
     default = advice.baseline.case if advice and advice.baseline else None
-    places: dict[int, tuple[bool, int, int]] = {}
-    for compressor in {one.compressor for one in setting.candidates}:
-        for place, one in enumerate(one for one in setting.candidates if one.compressor == compressor):
-            places |= {case.index: (case.index not in (advised, default), twin, place)
-                       for twin, case in enumerate(one.cases)}
+    places = {row.case.index: (row.case.index not in (advised, default), bool(row.same_plan_as), place)
+              for section in setting.sections for place, row in enumerate(section.timed)}
     cases = [case for case in setting.cases
              if case.index in places and any(s.end_ns > 0 for s in timeline.spans_of(case))]
     kept = sorted(cases, key=lambda case: places[case.index])[:_MAX_STRATEGY_STEPS]

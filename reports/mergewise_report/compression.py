@@ -35,6 +35,7 @@ class Field:
     title: str
     ranks: int | None
     cases: dict  # compressor -> its cases in the order of the file
+    repeated: frozenset  # the indices of the cases whose plan an earlier row of their ranking has
 
     @property
     def strategies(self):
@@ -66,12 +67,13 @@ def fields(result):
         key = (work.title, work.batch, work.times, work.times_from, first.ranks)
         found.setdefault(key, {})[first.compressor] = cases
     made = []
+    repeated = frozenset(row.case for ranking in result.verdict.rankings for row in ranking.rows if row.same_plan_as is not None)
     for (name, *_, ranks), cases in found.items():
         if len(cases) < 2:
             continue
         ordered = dict(sorted(cases.items(), key=lambda item: item[0] != DENSE))
         title = name + (", " + plural(ranks, "rank") if ranks is not None else "")
-        made.append(Field(title, ranks, ordered))
+        made.append(Field(title, ranks, ordered, repeated))
     return made
 
 
@@ -139,7 +141,7 @@ def lead(field):
 
 def _doubt(best: Case, others: list[Case]) -> str:
     """Why the case may not be called faster than the others; "" where it may."""
-    verdicts = ["same" if metrics.same_plan(best, other) else metrics.compare(best, other) for other in others]
+    verdicts = [metrics.compare(best, other) for other in others]
     if "unclear" in verdicts:
         return "from too few samples to call it fastest"
     if any(metrics.stored_verdict(best, other) == "inconclusive" for other in others):
@@ -156,7 +158,6 @@ def _merging(field):
         for name, cases in field.cases.items()
         if name != DENSE and (gain := merging_gain(cases)) is not None
         and metrics.compare(alone(cases), merged_best(cases)) == "different"
-        and not metrics.same_plan(alone(cases), merged_best(cases))
     ]
     if not gains:
         return ""

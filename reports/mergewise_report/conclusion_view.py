@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mergewise_report import metrics, words
-from mergewise_report.gains import Scenario
+from mergewise_report.jobs import Job
 from mergewise_report.judgements import Conclusion
 from mergewise_report.results import Case, Result
 from mergewise_report.units import DASH, NBSP
@@ -27,7 +27,7 @@ class CompressorTable:
     sentences: tuple[str, ...]
 
 
-def tables(result: Result, jobs: Sequence[Scenario]) -> list[CompressorTable]:
+def tables(result: Result, jobs: Sequence[Job]) -> list[CompressorTable]:
     """Returns a table for each compressor, if several jobs were measured."""
     jobs = [job for job in jobs if "one_rank" not in job.cases[0].flags]
     if result.simulated or len(jobs) < 2:
@@ -43,7 +43,7 @@ def headline(result: Result) -> str:
     return min(ranked, key=lambda one: one.compressor != "none").sentences[0] if ranked else ""
 
 
-def _table(conclusion: Conclusion, jobs: Sequence[Scenario]) -> CompressorTable:
+def _table(conclusion: Conclusion, jobs: Sequence[Job]) -> CompressorTable:
     rows = []
     for job in jobs:
         own = [case for case in job.cases if case.compressor == conclusion.compressor and metrics.is_timed(case)]

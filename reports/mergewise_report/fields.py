@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Simulated cases laid out over networks and ranks, and who leads where: pure functions.
+"""Simulated cases laid out over networks and ranks, and whom the verdict has in the lead where: pure functions.
 
 A field is one network to train on one accelerator; its axes are clusters or bandwidths, and ranks.
 """
@@ -7,8 +7,8 @@ A field is one network to train on one accelerator; its axes are clusters or ban
 from dataclasses import dataclass, field
 from statistics import median
 
-from mergewise_report import gains, metrics
-from mergewise_report.metrics import BOUND, SAME, differs, display_names, facts, ratio
+from mergewise_report import metrics
+from mergewise_report.metrics import OPTIMAL, SAME, differs, facts, ratio
 from mergewise_report.units import NBSP, longer_by, plural
 
 LAYERWISE = "wfbp"
@@ -33,13 +33,26 @@ class Network:
 class Cell:
     """The predicted times of the strategies on one network with one number of ranks."""
 
-    times: dict  # display name -> ns, without the bound; in the order of the file
+    times: dict  # display name -> ns, in the verdict's order
+    leaders: tuple[str, ...]
     optimal_ns: float | None
     alone_ns: float | None
     default_ns: float | None = None  # of DDP's default
-    best_ns: float | None = None  # of all cases, that of the bound too
     one_node: bool = False
     too_large: frozenset = frozenset()  # These strategies do not fit into the GPU's memory.
+
+    @property
+    def best_ns(self) -> float:
+        return next(iter(self.times.values()))
+
+    @property
+    def runner_up(self) -> str:
+        """The first that fits and does not lead, or ""."""
+        return next((name for name in self.times if name not in self.leaders and name not in self.too_large), "")
+
+    @property
+    def lead(self) -> float | None:
+        return ratio(self.times[self.runner_up] - self.best_ns, self.best_ns) if self.runner_up else None
 
 
 @dataclass(frozen=True)
@@ -81,99 +94,76 @@ class Field:
 def fields(result):
     """The fields of a simulated result, in the order of the file."""
     found = {}
-    for case in result.cases:
-        if case.status not in ("ok", "partial") or case.predicted_ns is None or not case.ranks or not case.is_ranked:
-            continue
-        work = case.workload
-        key = (work.title, work.batch, work.times, work.times_from, case.accelerator)
-        found.setdefault(key, []).append(case)
-    return [made for cases in found.values() for made in _by_cluster(cases)]
+    for section in metrics.sections(result):
+        if section.timed and (case := section.timed[0].case).ranks:
+            work = case.workload
+            key = (work.title, work.batch, work.times, work.times_from, case.accelerator)
+            found.setdefault(key, []).append((case, section))
+    return [made for sections in found.values() for made in _by_cluster(sections)]
 
 
-def _by_cluster(cases):
+def _by_cluster(sections):
     """A field for each cluster with several bandwidths; the other clusters are rows of one."""
     rates = {}
-    for case in cases:
+    for case, _ in sections:
         rates.setdefault(case.cluster, set()).add(case.gbps)
     swept = [cluster for cluster, found in rates.items() if len(found) > 1]
     for cluster in swept:
-        yield _field([c for c in cases if c.cluster == cluster], cluster)
-    rest = [c for c in cases if c.cluster not in swept]
+        yield _field([(c, s) for c, s in sections if c.cluster == cluster], cluster)
+    rest = [(c, s) for c, s in sections if c.cluster not in swept]
     if rest:
-        yield _field(rest, rest[0].cluster if len(rates) - len(swept) == 1 else "")
+        yield _field(rest, rest[0][0].cluster if len(rates) - len(swept) == 1 else "")
 
 
-def _field(cases, where):
-    first = cases[0]
-    groups = {}
-    for case in cases:
-        key = (case.compressor, Network(case.cluster, case.gbps), case.ranks)
-        groups.setdefault(key, []).append(case)
-    strategies, cells = {}, {}
-    for key, found in groups.items():
-        names = display_names(found)
-        cells[key] = _cell(found, names)
-        strategies.update({n: c.strategy for n, c in zip(names, found) if c.strategy != BOUND})
-    networks = {network: None for _, network, _ in groups}
-    compressors = list(dict.fromkeys(compressor for compressor, _, _ in groups))
+def _field(sections, where):
+    rows = [row for _, section in sections for row in sorted(section.timed, key=lambda row: row.case.index)]
+    cells = {(c.compressor, Network(c.cluster, c.gbps), c.ranks): _cell(section) for c, section in sections}
+    networks = {network: None for _, network, _ in cells}
+    compressors = list(dict.fromkeys(compressor for compressor, _, _ in cells))
     return Field(
-        title=_title(first),
+        title=_title(rows[0].case),
         where=where,
-        facts=facts(first),
+        facts=facts(rows[0].case),
         networks=tuple(sorted(networks, key=lambda n: n.gbps or 0.0)),
-        ranks=tuple(sorted({ranks for _, _, ranks in groups})),
+        ranks=tuple(sorted({ranks for _, _, ranks in cells})),
         compressors=tuple(sorted(compressors, key=lambda c: c != DENSE)),
-        settings={(Network(c.cluster, c.gbps), c.ranks): metrics.job_of(c) for c in cases},
-        strategies=strategies,
+        settings={(Network(c.cluster, c.gbps), c.ranks): metrics.job_of(c) for c, _ in sections},
+        strategies={row.name: row.case.strategy for row in rows},
         cells=cells,
     )
 
 
-def _cell(cases, names):
-    times = {n: c.predicted_ns for n, c in zip(names, cases) if c.strategy != BOUND}
-    bounds = [c.predicted_ns for c in cases if c.strategy == BOUND]
+def _cell(section):
+    cases = [row.case for row in section.timed]
+    bounds = [c.predicted_ns for c in cases if c.strategy == OPTIMAL]
     bounds += [c.optimal_ns for c in cases if c.optimal_ns is not None]
     alone = [c.compute_alone_ns for c in cases if c.compute_alone_ns is not None]
-    default = next((c.predicted_ns for c in cases if gains.is_default(c)), None)
-    return Cell(times, min(bounds, default=None), min(alone, default=None), default, min(c.predicted_ns for c in cases),
-                cases[0].one_node, frozenset(n for n, c in zip(names, cases) if not c.fits))
+    return Cell(
+        times={row.name: row.case.predicted_ns for row in section.timed},
+        leaders=tuple(row.name for row in section.timed if row.entry is None or row.entry.leads),
+        optimal_ns=min(bounds, default=None),
+        alone_ns=min(alone, default=None),
+        default_ns=next((c.predicted_ns for c in cases if c.index == section.ranking.baseline), None),
+        one_node=cases[0].one_node,
+        too_large=frozenset(row.name for row in section.timed if not row.case.fits),
+    )
 
 
 def _title(case):
     return case.workload.title + (f" on {case.accelerator}" if case.accelerator else "")
 
 
-@dataclass(frozen=True)
-class Verdict:
-    """Who leads a cell."""
-
-    leaders: tuple[str, ...]  # all within SAME of the fastest, in the order of the file
-    best_ns: float
-    runner_up: str  # the fastest that does not lead; "" where all lead
-    lead: float | None  # runner-up / best - 1
-
-
-def verdict(times):
-    best = min(times.values())
-    leaders = tuple(n for n, t in times.items() if not differs(t, best))
-    rest = [(t, n) for n, t in times.items() if n not in leaders]
-    if not rest:
-        return Verdict(leaders, best, "", None)
-    time, runner_up = min(rest)
-    return Verdict(leaders, best, runner_up, ratio(time - best, best))
-
-
 def layerwise(one, cell):
     """The cell's layer-wise time, or None."""
     times = [t for n, t in cell.times.items() if one.strategies[n] == LAYERWISE]
-    return min(times, default=None)
+    return next(iter(times), None)
 
 
 def gain_of_merging(one, cell):
     """Layer-wise / best merging - 1: by how much longer it takes not to merge; None if unknown."""
     merging = [t for n, t in cell.times.items() if one.strategies[n] not in NOT_MERGING]
     base = layerwise(one, cell)
-    return None if base is None or not merging else _gain(base, min(merging))
+    return None if base is None or not merging else _gain(base, merging[0])
 
 
 def _gain(without: float, with_it: float) -> float | None:
@@ -182,10 +172,10 @@ def _gain(without: float, with_it: float) -> float | None:
     return None if gain == -1 else gain
 
 
-def gap_of_best(cell):
-    """Best / bound - 1; below 0 where the best reaches into the next forward pass."""
-    best = min(cell.times.values())
-    return None if cell.optimal_ns is None else ratio(best - cell.optimal_ns, cell.optimal_ns)
+def gap_of_best(one, cell):
+    """Best other than `optimal` / optimum - 1; below 0 where the best reaches into the next forward pass."""
+    best = next((t for n, t in cell.times.items() if one.strategies[n] != OPTIMAL), None)
+    return None if None in (best, cell.optimal_ns) else ratio(best - cell.optimal_ns, cell.optimal_ns)
 
 
 def gain_of_compressing(one, network, ranks):
@@ -194,7 +184,7 @@ def gain_of_compressing(one, network, ranks):
     for compressor in one.compressors:
         cell = one.cells.get((compressor, network, ranks))
         if cell is not None and cell.times:
-            best[compressor] = min(cell.times.values())
+            best[compressor] = cell.best_ns
     dense = best.pop(DENSE, None)
     if dense is None or not best:
         return None
@@ -229,7 +219,7 @@ class Standing:
 
 def standings(one, compressor):
     """A Standing for each strategy; those that lead in most cells first."""
-    cells = [(one.place(n, r), cell, verdict(cell.times)) for n, r, cell in one.of(compressor)]
+    cells = [(one.place(n, r), cell) for n, r, cell in one.of(compressor)]
     found = [_standing(one, name, cells) for name in one.strategies]
     found = [standing for standing in found if standing.cells]
     return sorted(found, key=lambda s: (-s.alone - s.shared, -s.alone, s.behind))
@@ -238,17 +228,17 @@ def standings(one, compressor):
 def _standing(one, name, cells):
     leads, wins, losses, behind = [], [], [], []
     alone = shared = 0
-    for place, cell, judged in cells:
+    for place, cell in cells:
         time = cell.times.get(name)
         if time is None:
             continue
-        if judged.best_ns:
-            behind.append(Extreme(time / judged.best_ns - 1, place))
-        if name in judged.leaders:
-            alone += len(judged.leaders) == 1
-            shared += len(judged.leaders) > 1
-            if len(judged.leaders) == 1 and judged.lead is not None:
-                leads.append(Extreme(judged.lead, place))
+        if cell.best_ns:
+            behind.append(Extreme(time / cell.best_ns - 1, place))
+        if name in cell.leaders:
+            alone += len(cell.leaders) == 1
+            shared += len(cell.leaders) > 1
+            if len(cell.leaders) == 1 and cell.lead is not None:
+                leads.append(Extreme(cell.lead, place))
         base = layerwise(one, cell)
         if base and time and differs(time, base):
             by = Extreme(max(base, time) / min(base, time) - 1, place)
@@ -256,7 +246,7 @@ def _standing(one, name, cells):
     largest = _largest(behind)
     return Standing(
         name=name,
-        cells=sum(name in cell.times for _, cell, _ in cells),
+        cells=sum(name in cell.times for _, cell in cells),
         alone=alone,
         shared=shared,
         largest_lead=_largest(leads),

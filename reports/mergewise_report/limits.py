@@ -11,9 +11,10 @@ MAX_UNITLESS = 1e40
 _MIN_MAGNITUDE = 1e-30  # What rounding leaves of a difference is larger than this.
 
 # Differences and instants may lie below zero, some of them only by rounding.
-_SIGNED = re.compile(r"\.(communication_cost|tax|observer|hidden|exposed|begin|end)_ns$|\.labels_ns\.")
+_SIGNED = re.compile(r"\.(communication_cost|tax|observer|hidden|exposed|begin|end|saved)_ns$|\.labels_ns\."
+                     r"|change(\.(value|low|high))?$")
 # These are neither times nor sizes, or come from a line that may fit badly.
-_UNITLESS = re.compile(r"^seed$|\.saved_against_ddp\.|\.(gap|prediction_error)$|\.(fit|error)\.|\.rows\[")
+_UNITLESS = re.compile(r"^seed$|\.saved_against_ddp\.|\.(gap|prediction_error)$|\.(fit|error)\.|^papers.*\.rows\[")
 
 
 def expectation(path: str, value: float) -> str | None:

@@ -77,18 +77,17 @@ def winners(one, compressor, marks):
         cell = _cell(one, compressor, network, ranks)
         if cell is None:
             return None
-        judged = fields.verdict(cell.times)
-        return _winner(cell.times, judged, marks, _said(one, network, ranks, cell, judged))
+        return _winner(cell, marks, _said(one, network, ranks, cell))
 
     return _of_strategies(one, square)
 
 
-def _winner(times, judged, marks, title):
-    fastest = min(judged.leaders, key=times.get)
-    colour, others = f"w{marks[fastest] % SERIES}", len(judged.leaders) - 1
+def _winner(cell, marks, title):
+    fastest = cell.leaders[0]
+    colour, others = f"w{marks[fastest] % SERIES}", len(cell.leaders) - 1
     if not others:
-        return Square(fastest, "" if judged.lead is None else f"by {percent(judged.lead)}", colour, title)
-    if len(judged.leaders) == len(times):
+        return Square(fastest, "" if cell.lead is None else f"by {percent(cell.lead)}", colour, title)
+    if len(cell.leaders) == len(cell.times):
         return Square("all equal", "", "same", title)
     return Square(fastest, f"and {others} more", colour + " pale", title)
 
@@ -132,7 +131,7 @@ def gaps(one, compressor):
 
     def square(network, ranks):
         cell = _cell(one, compressor, network, ranks)
-        gap = None if cell is None else fields.gap_of_best(cell)
+        gap = None if cell is None else fields.gap_of_best(one, cell)
         if gap is None:
             return None
         place = one.place(network, ranks)
@@ -152,12 +151,14 @@ def behind(one, compressor, name):
         cell = _cell(one, compressor, network, ranks)
         if cell is None or name not in cell.times:
             return None
-        best, place = min(cell.times.values()), one.place(network, ranks)
-        if not fields.differs(cell.times[name], best):
+        best, place = cell.best_ns, one.place(network, ranks)
+        if name in cell.leaders:
             return Square("=", "", "same", f"{place}: {name} leads or shares the lead")
         if not best:
             return Square(DASH, "", "same", f"{place}: the fastest takes no time")
         by = cell.times[name] / best - 1
+        if by < 0:
+            return Square(DASH, "", "same", f"{place}: {name} does not fit into memory")
         title = f"{place}: {name} takes {percent(by)} longer than the fastest"
         return Square(amount(by), "", f"far{shade_of(by)}", title)
 
@@ -209,11 +210,11 @@ def amount(share):
     return number(100 * share, 2, 0)
 
 
-def _said(one, network, ranks, cell, judged):
-    lead = f"{join_words(judged.leaders)} {duration(judged.best_ns)}"
-    if judged.lead is not None:
-        lead += f", next {judged.runner_up} +{percent(judged.lead)}"
+def _said(one, network, ranks, cell):
+    lead = f"{join_words(cell.leaders)} {duration(cell.best_ns)}"
+    if cell.lead is not None:
+        lead += f", next {cell.runner_up} +{percent(cell.lead)}"
     base = fields.layerwise(one, cell)
-    if base is not None and judged.best_ns and fields.differs(base, judged.best_ns):
-        lead += f", no bucketing +{percent(base / judged.best_ns - 1)}"
+    if base is not None and cell.best_ns and fields.differs(base, cell.best_ns):
+        lead += f", no bucketing +{percent(base / cell.best_ns - 1)}"
     return f"{one.place(network, ranks)}: {lead}"

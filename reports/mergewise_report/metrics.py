@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sections, rankings and derived numbers: pure functions of a result; defined in docs/methodology.md.
+"""Sections in the verdict's order, and derived numbers: pure functions of a result; defined in docs/methodology.md.
 
 Medians and intervals come from the result file; they are recomputed only to check the file.
 """
 
+from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass, field
 from statistics import median
@@ -13,12 +14,13 @@ from mergewise_report.result_types import Case
 from mergewise_report.step_parts import parts as parts, stands_for_several as stands_for_several
 from mergewise_report.units import duration, plural, ratio, size
 from mergewise_report.untimed import is_untimed
+from mergewise_report.verdict import RankedCase, Ranking
 
 # With fewer samples even [min, max] is no 90 % interval of the median (1 - 2 * 0.5^4 = 87.5 %).
 FEWEST_FOR_AN_INTERVAL = 5
 PREDICTION_BAND = 0.10
 SAME = 0.01  # predicted times that differ by less than this share are no different
-BOUND = "optimal"  # in simulations the least time of the model: a bound, not a contestant
+OPTIMAL = "optimal"
 _TOLERANCE = 0.001
 
 
@@ -30,10 +32,11 @@ class Row:
     name: str
     place: int | None = None  # among the timed cases, from 1
     shared: bool = False  # the place is shared with a neighbour that it cannot be told from
-    standing: str = "unranked"  # fastest | tied | slower | unclear | unranked | bound
+    standing: str = "unranked"  # fastest | tied | slower | unclear | unranked
     longer: float | None = None  # time / the fastest's - 1
     same_plan_as: str | None = None
     simulated: bool = False
+    entry: RankedCase | None = None  # its row of the verdict
 
 
 @dataclass(frozen=True)
@@ -42,14 +45,15 @@ class Section:
 
     title: str
     facts: tuple[str, ...]
+    ranking: Ranking
     rows: tuple[Row, ...]
-    timed: tuple[Row, ...] = field(default=())  # those with a place, fastest first
+    timed: tuple[Row, ...] = field(default=())  # those with a time, fastest first
     simulated: bool = False
 
     @property
     def has_fastest(self) -> bool:
         """Whether the first may be called fastest: there are others, and each is known to be slower."""
-        return {row.standing for row in self.timed[1:]} == {"slower"}
+        return self.ranking.outcome == "winner"
 
 
 def is_timed(case):
@@ -94,28 +98,6 @@ def compare(a: Case, b: Case):
     return {"faster": "different", "slower": "different", "too_few_samples": "unclear"}.get(verdict, "same")
 
 
-def same_plan(a: Case, b: Case, simulated: bool = False) -> bool:
-    """Different hashes prove nothing, because a hash covers the name of the strategy."""
-    if not (a.plan and b.plan and a.plan.groups) or (a.compressor, a.sweep) != (b.compressor, b.sweep):
-        return False
-    if a.within_optimal != b.within_optimal or (simulated and differs(a.predicted_ns or 0, b.predicted_ns or 0)):
-        return False
-    keys = ("groups", "group_bytes", "collectives", "schedule")
-    return a.plan.hash == b.plan.hash != "" or all(getattr(a.plan, key) == getattr(b.plan, key) for key in keys)
-
-
-def by_plan(cases, simulated=False):
-    """Lists of the cases that have the same plan, in the order of the first of each."""
-    found = []
-    for case in cases:
-        twins = next((twins for twins in found if same_plan(twins[0], case, simulated)), None)
-        if twins is None:
-            found.append([case])
-        else:
-            twins.append(case)
-    return found
-
-
 def hidden_share(case):
     """hidden / busy: the share of communication time that ran beside compute."""
     if "one_rank" in case.flags:
@@ -130,20 +112,23 @@ def job_of(case: Case) -> Hashable:
 
 
 def settings(result):
-    """The result's cases by (workload, ranks, compressor), in the order of the file."""
-    found = {}
-    for case in result.cases:
-        found.setdefault((job_of(case), case.compressor), []).append(case)
-    return list(found.values())
+    """The result's cases by job and compressor, in the order of the file."""
+    return [cases for _, cases in _rankings(result)]
+
+
+def _rankings(result):
+    """The result may have lost cases since it was read, such as those without meaningful times."""
+    kept = {case.index: case for case in result.cases}
+    found = ((ranking, [kept[index] for index in ranking.cases if index in kept]) for ranking in result.verdict.rankings)
+    return [(ranking, cases) for ranking, cases in found if cases]
 
 
 def sections(result):
     """A section for each of settings()."""
-    return [section(cases, result.simulated) for cases in settings(result)]
+    return [_section(ranking, cases, result.simulated) for ranking, cases in _rankings(result)]
 
 
-def section(cases, simulated):
-    first = cases[0]
+def title_of(first: Case, simulated: bool) -> str:
     title = first.workload.title
     if simulated and first.accelerator:
         title += f" on {first.accelerator}"
@@ -157,68 +142,41 @@ def section(cases, simulated):
         title += f" at {first.gbps:g}\u00a0Gbit/s"
     if first.compressor != "none":
         title += ", " + first.compressor
-    names = display_names(cases)
-    timed = [(c, n) for c, n in zip(cases, names) if time_of(c, simulated) is not None]
-    timed.sort(key=lambda pair: (not pair[0].fits, time_of(pair[0], simulated)))
-    bounds = [pair for pair in timed if simulated and pair[0].strategy == BOUND]
-    if len(bounds) < len(timed):
-        timed = [pair for pair in timed if pair not in bounds]
-    else:
-        bounds = []  # with nothing to bound, it is a strategy like any other
-    rest = [(c, n) for c, n in zip(cases, names) if time_of(c, simulated) is None]
-    rest.sort(key=lambda pair: ("ok", "partial", "failed", "skipped").index(pair[0].status))
-    ranked = tuple(_ranked(timed, simulated))
-    unranked = tuple(Row(case, name) for case, name in rest)
-    bound = tuple(_bound(case, name, timed[0][0]) for case, name in bounds)
-    exchange = dict.fromkeys(f"{case.topology} exchange" for case in cases if case.topology)
-    return Section(title, (*facts(first), *exchange), bound + ranked + unranked, ranked, simulated)
+    return title
 
 
-def _bound(case, name, fastest):
-    best = fastest.predicted_ns
-    return Row(case, name, standing="bound", longer=ratio(case.predicted_ns - best, best), simulated=True)
-
-
-def _ranked(timed, simulated):
-    """Rows in order of their time. Who cannot be told from the first of a place shares it.
-
-    Cases with the same plan differ only by noise, so they stand together and share place and standing.
-    """
-    names = {id(case): name for case, name in timed}
-    plans = by_plan([case for case, _ in timed], simulated)
-    plans.sort(key=lambda twins: (not twins[0].fits, time_of_plan(twins, simulated)))
-    places, leader, above = [], None, 0
-    for twins in plans:
-        if leader is None or _verdict(leader, twins, simulated) != "same":
-            leader, place = twins, above + 1
-        places += [place] * len(twins)
-        above += len(twins)
-    best = time_of_plan(plans[0], simulated) if timed else None
-    for index, (twins, case) in enumerate((twins, case) for twins in plans for case in twins):
-        verdict = "same" if twins is plans[0] else _verdict(plans[0], twins, simulated)
-        standing = {"same": "tied", "different": "slower", "unclear": "unclear"}[verdict]
-        yield Row(
-            case=case,
-            name=names[id(case)],
-            place=places[index],
-            shared=places.count(places[index]) > 1,
-            standing="fastest" if index == 0 else standing,
-            longer=ratio(time_of_plan(twins, simulated) - best, best),
-            same_plan_as=None if case is twins[0] else names[id(twins[0])],
+def _section(ranking, cases, simulated):
+    named = {case.index: (case, name) for case, name in zip(cases, display_names(cases))}
+    entries = [entry for entry in ranking.rows if entry.case in named]
+    sharing = Counter(entry.place for entry in entries)
+    ranked = tuple(
+        Row(
+            *named[entry.case],
+            place=entry.place,
+            shared=sharing[entry.place] > 1,
+            standing=_standing(entry, ranking),
+            longer=ratio(entry.step_ns - entries[0].step_ns, entries[0].step_ns),
+            same_plan_as=named[entry.same_plan_as][1] if entry.same_plan_as in named else None,
             simulated=simulated,
+            entry=entry,
         )
+        for entry in entries
+    )
+    placed = {entry.case for entry in entries}
+    rest = [Row(case, name, simulated=simulated) for index, (case, name) in named.items() if index not in placed]
+    rest.sort(key=lambda row: ("ok", "partial", "failed", "skipped").index(row.case.status))
+    # A single rank sends nothing, so its cases have times but no places.
+    timed = ranked or tuple(row for row in rest if time_of(row.case, simulated) is not None)
+    exchange = dict.fromkeys(f"{case.topology} exchange" for case in cases if case.topology)
+    return Section(title_of(cases[0], simulated), (*facts(cases[0]), *exchange), ranking, (*ranked, *rest), timed, simulated)
 
 
-def time_of_plan(twins: list[Case], simulated: bool) -> float:
-    """Stored verdicts rest on the middle one of a plan's medians, so a ranking by the lowest could reverse them."""
-    return time_of(twins[0 if simulated else (len(twins) - 1) // 2], simulated)
-
-
-def _verdict(ones, others, simulated):
-    if simulated:
-        apart = ones[0].fits != others[0].fits or differs(ones[0].predicted_ns, others[0].predicted_ns)
-        return "different" if apart else "same"
-    return compare(ones[0], others[0])
+def _standing(entry: RankedCase, ranking: Ranking) -> str:
+    if entry is ranking.rows[0]:
+        return "fastest"
+    if not entry.leads:
+        return "slower"
+    return "unclear" if ranking.outcome == "too_few_samples" and entry.same_plan_as != ranking.rows[0].case else "tied"
 
 
 def display_names(cases):

@@ -4,7 +4,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from mergewise_report import gains, metrics, strategy_names
+from mergewise_report import metrics, strategy_names
 from mergewise_report.options import differences
 from mergewise_report.results import Case, Result
 
@@ -35,7 +35,7 @@ def option_sweeps(result: Result) -> Iterator[OptionSweep]:
         cases = [case for case in setting if metrics.time_of(case, result.simulated)]
         found: dict[frozenset[frozenset[int]], tuple[str, list[list[Case]]]] = {}
         for strategy in dict.fromkeys(case.strategy for case in cases if case.variant):
-            own = [case for case in cases if case.strategy == strategy and not gains.is_default(case)]
+            own = [case for case in cases if case.strategy == strategy and not case.is_default]
             for option in dict.fromkeys(key for case in own for key in case.options):
                 if curves := max(_curves(own, option, False), _curves(own, option, True),
                                  key=lambda all_curves: max(map(len, all_curves), default=0)):
@@ -75,7 +75,7 @@ def _sweep(cases: list[Case], option: str, curves: list[list[Case]], simulated: 
     names = [f"{strategy} ({text})" if (text := differences(own, fixed)) else strategy for own in fixed]
     drawn = {case.index for curve in curves for case in curve}
     return OptionSweep(
-        f"{metrics.section(cases, simulated).title}, batch {cases[0].workload.batch}", strategy, option,
+        f"{metrics.title_of(cases[0], simulated)}, batch {cases[0].workload.batch}", strategy, option,
         {name: list(map(point, curve)) for name, curve in zip(names, curves, strict=True)},
-        {"ddp (default)" if gains.is_default(case) else case.name: metrics.time_of(case, simulated)
+        {"ddp (default)" if case.is_default else case.name: metrics.time_of(case, simulated)
          for case in cases if case.index not in drawn and case.fits})

@@ -4,7 +4,7 @@
 import json
 from dataclasses import dataclass, field
 
-from mergewise_report import advice, advice_view, buckets, compression, conclusion_view, conditions, doubts, exposure, fields, gains, gpu, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
+from mergewise_report import advice, advice_view, buckets, compression, conclusion_view, conditions, doubts, exposure, fields, gpu, jobs, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
 from mergewise_report.exposure import Table
 from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, option_sweep, overlap_slowdown, overview, prediction, samples, strategy_steps, time_against_memory, timeline
 from mergewise_report.option_sweeps import option_sweeps
@@ -145,17 +145,17 @@ def _run(whole, ident, left, errors, exported=False):
     timed = untimed.timed_part(whole)
     result = overlap.unswept(timed)
     views = []
-    found = metrics.settings(result)
+    found = metrics.sections(result)
     shown = found if not result.simulated or len(found) <= MOST_SIMULATED_SECTIONS else []
     illustrated = _one_of_each_model_first(shown)[: max(0, left)]
-    for index, cases in enumerate(shown):
-        section = metrics.section(cases, result.simulated)
+    for index, section in enumerate(shown):
+        cases = [row.case for row in sorted(section.rows, key=lambda row: row.case.index)]
         views.append(_section(section, f"{ident}s{index + 1}", index in illustrated))
         views[-1].doubts = doubts.noise(section, result) + doubts.uncertain_plans(section)
         views[-1].lead = doubts.qualified(views[-1].lead, cases)
         views[-1].has_throughput = result.simulated or conditions.has_real_compute(result)
         views[-1].buckets = buckets.rows(section, result)
-    settings = gains.scenarios(result)
+    settings = jobs.jobs(result)
     compressions = [_compression(one, f"{ident}c{index + 1}") for index, one in enumerate(compression.fields(result))]
     advised = advice_view.by_setting(whole)
     is_large = result.simulated and len(settings) > simulation.MOST_SETTINGS
@@ -228,13 +228,13 @@ def _groups(whole, advised, views, compressions, settings, ident):
 
 def _one_of_each_model_first(sections):
     """The indexes of the sections: the first of every model, then the second of every model, and so on."""
-    names = [cases[0].workload.name for cases in sections]
+    names = [section.rows[0].case.workload.name for section in sections]
     return sorted(range(len(names)), key=lambda index: names[:index].count(names[index]))
 
 
 def _overview(settings, ident, simulated, groups, exported=False):
     """A single ranking needs no overview, and measured compressors of one setting have a figure of their own."""
-    if not (len(settings) > 1 or (simulated and settings and settings[0].compressed)):
+    if not (len(settings) > 1 or (simulated and settings and len(settings[0].sections) > 1)):
         return None
     chart = overview.overview(settings, {key: one.ident for key, one in groups.items() if len(groups) > 1},
                               overview.MAX_EXPORTED_ROWS if exported else overview.MAX_ROWS)
@@ -314,8 +314,6 @@ def _figure(name, section, ident):
 def _rows_of(name, section):
     """The timed rows; the timeline shows predictions where no row is timed."""
     timed = [] if section.simulated and name not in ("bars", "timeline") else section.timed
-    if section.simulated and name == "bars":
-        timed = [row for row in section.rows if row.place or row.standing == "bound"]
     if name == "timeline" and not timed:
         timed = [r for r in section.rows if r.case.status != "failed"]
     return timed[:MOST_ROWS_IN_A_FIGURE]

@@ -9,6 +9,14 @@ from mergewise_report.advice import Advice
 from mergewise_report.host_records import HostRecords
 from mergewise_report.predicted_parts import PredictedParts
 from mergewise_report.spans import Span
+from mergewise_report.verdict import Verdict
+
+_MEBIBYTE = 2**20
+# With the default cap, "auto" means a first cap of 1 MiB.
+_DDP_DEFAULTS: dict[str, tuple[object, ...]] = {
+    "cap_bytes": (25 * _MEBIBYTE,), "first_cap_bytes": ("auto", _MEBIBYTE), "unit": ("tensor",), "caps": ("none",),
+    "find_unused_parameters": ("false", False),
+}
 
 
 @dataclass(frozen=True)
@@ -143,6 +151,11 @@ class Case:
     verdicts: dict[int, str] = field(default_factory=dict, compare=False, repr=False)
 
     @property
+    def is_default(self) -> bool:
+        """Whether the case has DDP's default buckets, with any compressor."""
+        return self.strategy == "ddp" and all(own in _DDP_DEFAULTS.get(key, ()) for key, own in self.options.items())
+
+    @property
     def label(self) -> str:
         return f"{self.strategy} ({self.variant})" if self.variant else self.strategy
 
@@ -208,6 +221,7 @@ class Result:
     calibrations: tuple[Calibration, ...]
     order: tuple[str, ...]
     cases: tuple[Case, ...]
+    verdict: Verdict  # It names cases by Case.index. The loader derives it if the file has none.
     advice: Advice | None = None
     distrust_text: str = ""
     low_power: str = ""

@@ -6,7 +6,8 @@ from dataclasses import replace
 from mergewise_report import advice, causes, document, gpu, judgements, limits, wire
 from mergewise_report.document import Node
 from mergewise_report.host_records import host_records
-from mergewise_report.interval_verdicts import interval_verdicts
+from mergewise_report.older_changes import Judge, SampleJudge, interval_verdicts
+from mergewise_report.older_rankings import derived_verdict
 from mergewise_report.options import differences
 from mergewise_report.predicted_parts import predicted_parts
 from mergewise_report.result_types import (
@@ -24,6 +25,8 @@ from mergewise_report.result_types import (
 )
 from mergewise_report.sent_bytes import sent_bytes
 from mergewise_report.spans import spans_from
+from mergewise_report.stored_verdict import verdict_from
+from mergewise_report.verdict import Verdict
 
 SCHEMA = "mergewise/result/1"
 STATUSES = ("ok", "partial", "failed", "skipped")
@@ -40,6 +43,7 @@ def result_from(root: Node):
     schema = root["schema"]
     if schema.value != SCHEMA:
         schema.fail(f'is {schema.value!r}, but this program reads only "{SCHEMA}"')
+    cases = _told_apart([_case(n) for n in root["cases"].items()], root.get("comparisons"))
     return Result(
         file=root.file,
         name=root["name"].text("unnamed") or "unnamed",
@@ -52,15 +56,23 @@ def result_from(root: Node):
         profiles=root["profiles"].as_given(),
         calibrations=tuple(_calibration(n) for n in root["calibrations"].items()),
         order=tuple(n.text() for n in root["order"].items()),
-        cases=_told_apart([_case(n) for n in root["cases"].items()], root.get("comparisons")),
-        advice=_optional(root.get("advice"), lambda node: advice.advice_from(node, len(root["cases"].items()))),
+        cases=cases,
+        verdict=_verdict(root, cases),
+        advice=_optional(root.get("advice"), lambda node: advice.advice_from(node, len(cases))),
         distrust_text=judgements.distrust_text(root),
         distrust_remedy=judgements.distrust_remedy(root),
-        conclusions=judgements.conclusions(root.get("conclusion"), len(root["cases"].items())),
+        conclusions=judgements.conclusions(root.get("conclusion"), len(cases)),
         repeats=_optional(root.get("setup"), lambda setup: setup.get("repeats").text()) or "",
         low_power=root.get("low_power").text(),
         pairs=judgements.pairs(root.get("comparisons")),
     )
+
+
+def _verdict(root: Node, cases: tuple[Case, ...]) -> Verdict:
+    simulated = root["simulated"].flag()
+    if not root.get("verdict").is_null():
+        return verdict_from(root["verdict"], cases, simulated)
+    return derived_verdict(Judge([cases]) if simulated else SampleJudge(cases, root.get("comparisons")))
 
 
 def _told_apart(cases: list[Case], comparisons: Node) -> tuple[Case, ...]:

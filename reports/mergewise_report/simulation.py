@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass, replace
 
-from mergewise_report import fields, gains, maps, simulation_words, units
+from mergewise_report import fields, jobs, maps, simulation_words, units
 from mergewise_report.figures import canvas, scaling
 from mergewise_report.strategy_styles import of as marks_of
 
@@ -64,8 +64,8 @@ class SimulationView:
 
 
 def view(result, ident, errors=None, settings=None, exported=False):
-    """`settings` are the result's gains.scenarios(), where the caller has them."""
-    settings = gains.scenarios(result) if settings is None else settings
+    """`settings` are the result's jobs.jobs(), where the caller has them."""
+    settings = jobs.jobs(result) if settings is None else settings
     found = fields.fields(result)
     marks = marks_of(name for one in found for name in one.strategies)
     left = len(result.cases) if exported else MOST_CHARTS
@@ -136,7 +136,8 @@ def _chart(one, compressor, network, marks, errors, ident):
     banded = _banded(one, cells) if errors else ()
     curves = [
         _curve(one, name, cells, marks, errors if name in banded else None)
-        for name in one.strategies
+        for name, strategy in one.strategies.items()
+        if strategy != fields.OPTIMAL  # It is the dotted line.
     ]
     curves = [curve for curve in curves if curve.points]
     first = _shown_first(one, curves[:MOST_CURVES], MOST_LINES - bool(bound))
@@ -153,7 +154,7 @@ def _chart(one, compressor, network, marks, errors, ident):
     named = [one.where, rate] if one.where or not network.cluster else [network.cluster]
     named.append(_named(compressor, one))
     unit = units.time_unit(min(ns for curve in curves for _, ns in curve.points))
-    rows = [(curve.name, dict(curve.points)) for curve in curves] + [(fields.BOUND, dict(bound))]
+    rows = [(curve.name, dict(curve.points)) for curve in curves] + [(fields.OPTIMAL, dict(bound))]
     return [
         ChartView(
             title=", ".join(text for text in named if text) or "Scaling",
@@ -180,7 +181,7 @@ def _banded(one, cells):
     """Whose band is drawn: all of few, else who leads on the most ranks, and layer-wise."""
     if len(one.strategies) <= MOST_BANDS:
         return tuple(one.strategies)
-    leader = fields.verdict(cells[max(cells)].times).leaders[0]
+    leader = next(iter(cells[max(cells)].times))
     layerwise = [name for name, strategy in one.strategies.items() if strategy == fields.LAYERWISE]
     return (leader, *layerwise[:1])
 

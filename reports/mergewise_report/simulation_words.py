@@ -144,7 +144,7 @@ def _more(share):
 
 
 def _bound(one, cells):
-    gaps = [(fields.gap_of_best(cell), one.place(n, r)) for n, r, cell in cells]
+    gaps = [(fields.gap_of_best(one, cell), one.place(n, r)) for n, r, cell in cells]
     gaps = [(gap, place) for gap, place in gaps if gap is not None]
     if not gaps:
         return []
@@ -187,13 +187,12 @@ def _within_error(one, cells, errors):
         return []
     doubtful = leads = 0
     for _, _, cell in cells:
-        judged = fields.verdict(cell.times)
-        if len(judged.leaders) != 1 or not judged.runner_up:
+        if len(cell.leaders) != 1 or not cell.runner_up:
             continue
         leads += 1
-        _, slowest = errors.of(one.strategies[judged.leaders[0]]).around(judged.best_ns)
-        runner = cell.times[judged.runner_up]
-        fastest, _ = errors.of(one.strategies[judged.runner_up]).around(runner)
+        _, slowest = errors.of(one.strategies[cell.leaders[0]]).around(cell.best_ns)
+        runner = cell.times[cell.runner_up]
+        fastest, _ = errors.of(one.strategies[cell.runner_up]).around(runner)
         doubtful += slowest > fastest
     if not leads:
         return []

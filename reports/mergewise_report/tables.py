@@ -101,8 +101,6 @@ def _interval(summary, unit):
 def _longer(row, section):
     if row.standing == "fastest":
         return "fastest" if section.has_fastest else DASH
-    if row.standing == "bound":
-        return "bound"
     if row.same_plan_as:
         return "same plan"
     return percent(row.longer, signed=True)

@@ -116,6 +116,8 @@ def headline(section):
             return "No case was measured.", ""
         return "No strategy has a timing here.", " ".join(_untimed(section))
     best = section.timed[0]
+    if best.place is None:
+        return "One rank sends nothing, so the strategies are not ranked.", " ".join(_untimed(section))
     tied = [r for r in section.timed if r.standing == "tied"]
     if section.simulated:
         lead = _simulated_lead(section, best, tied)
@@ -123,7 +125,7 @@ def headline(section):
         lead = _measured_lead(section, best, tied)
     if not best.case.fits:
         lead += f" But {best.name} {doubts.needs(best.case)}."
-    rest = [*_below(section), *_unclear(section), *_untimed(section)]
+    rest = [*_unclear(section), *_untimed(section)]
     return lead, " ".join(rest)
 
 
@@ -145,7 +147,7 @@ def _measured_lead(section, best, tied):
         names = [best.name] + [r.name for r in tied]
         if all(r.same_plan_as == best.name for r in tied):
             return f"{_leaders(names)} have the same plan, which takes {span}."
-        if any(metrics.stored_verdict(r.case, best.case) == "inconclusive" for r in tied):
+        if section.ranking.outcome == "inconclusive":
             return f"Too noisy to rank {_leaders(names)}, which take {span}."
         if len(names) == len(section.timed) > 2:
             return f"No measurable difference: all strategies take {span}."
@@ -162,22 +164,14 @@ def _simulated_lead(section, best, tied):
     time = best.case.predicted_ns
     if len(section.timed) == 1:
         return f"{best.name} is predicted to take {duration(time)}."
-    besides = f", apart from {metrics.BOUND}" if _below(section) else ""
+    besides = ""
     if best.case.fits and not all(r.case.fits for r in section.timed):
         besides = " of those that fit" + besides
-    if section.has_fastest:
+    if not tied:
         return f"{best.name} is predicted to be fastest{besides}, at {duration(time)}."
     span = between(time, max(r.case.predicted_ns for r in tied))
     names = _leaders([best.name] + [r.name for r in tied])
     return f"{names} are predicted to be fastest{besides}, at {span}, within 1\u00a0% of each other."
-
-
-def _below(section):
-    """The optimum has no place in a simulation, but a headline must not hide that it is faster."""
-    return [
-        f"The plan of {row.name} takes {duration(row.case.predicted_ns)}, {percent(-row.longer)} less."
-        for row in section.rows if row.standing == "bound" and row.case.fits and (row.longer or 0) <= -metrics.SAME
-    ]
 
 
 def _unclear(section):

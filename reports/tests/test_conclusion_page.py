@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the table of strategies by models, and the names and verdicts around it."""
 
-from mergewise_report import gains, page, strategy_styles
+from mergewise_report import jobs, page, strategy_styles
 from mergewise_report.export import csv_export
 from mergewise_report.figures import canvas, overview
 from test_page import words_of
@@ -35,7 +35,7 @@ def test_a_published_name_changes_no_colour_and_no_exported_table(read):
 
 def test_a_large_factor_from_few_samples_is_undecided(read):
     result = read(document_of(case("ddp", 100, 1, count=4), case("wfbp", 830, 1, count=4)))
-    chart = overview.overview(gains.scenarios(result))
+    chart = overview.overview(jobs.jobs(result))
     text, colour = chart.blocks[0].rows["dense"]["wfbp"]
     assert text == "8.3×" and dict(overview.legend(chart, False))[colour].startswith("undecided")
     assert all(f"var(--{colour})" in svg for _, svg in canvas.Drawing(overview, chart, "chart", canvas.WIDE))

@@ -62,7 +62,8 @@ def test_a_ranking_has_the_stored_direction_although_one_median_of_the_slower_pl
     twins = [case(name, ms, 1, [5]) for name, ms in (("single", 80), ("omgs", 120), ("xla", 121))]
     comparison = {"cases": [3], "against": [0, 1, 2], "verdict": "faster"}
     (section,) = metrics.sections(read(document_of(*twins, case("ddp", 100, 1), comparisons=[comparison])))
-    assert section.timed[0].name == "ddp" and section.timed[1].longer == pytest.approx(0.2)
+    assert [(row.case.strategy, row.place) for row in section.timed] == [
+        ("ddp", 1), ("single", 2), ("omgs", 2), ("xla", 2)]
 
 
 def test_distrust_of_all_cases_comes_first_as_text(unfolded: Page) -> None:

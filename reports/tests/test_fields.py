@@ -74,28 +74,28 @@ def test_a_simulation_by_an_older_program_is_a_field_without_a_network(read):
     assert one.title == "resnet50" and one.ranks == (2, 4) and one.where == ""
 
 
-def test_the_optimum_bounds_and_never_leads(field_of):
+def test_the_optimal_strategy_may_lead_and_the_gap_is_that_of_the_next(field_of):
     one = field_of({(1, 2): {"optimal": 90, "wfbp": 110, "single": 100}})
     (cell,) = (cell for _, _, cell in one.of("none"))
-    assert list(cell.times) == ["wfbp", "single"] and cell.optimal_ns == 90e6
-    assert fields.verdict(cell.times).leaders == ("single",)
-    assert fields.gap_of_best(cell) == pytest.approx(100 / 90 - 1)
+    assert list(cell.times) == ["optimal", "single", "wfbp"] and cell.optimal_ns == 90e6
+    assert cell.leaders == ("optimal",)
+    assert fields.gap_of_best(one, cell) == pytest.approx(100 / 90 - 1)
 
 
 @pytest.mark.parametrize(
     ("times", "leaders", "runner_up", "lead"),
     [
         ({"a": 100.0, "b": 110.0, "c": 120.0}, ("a",), "b", 0.10),
-        ({"a": 100.9, "b": 100.0, "c": 120.0}, ("a", "b"), "c", 0.20),
+        ({"a": 100.9, "b": 100.0, "c": 120.0}, ("b", "a"), "c", 0.20),
         ({"a": 101.1, "b": 100.0}, ("b",), "a", 0.011),
         ({"a": 100.0, "b": 100.0}, ("a", "b"), "", None),
         ({"a": 100.0}, ("a",), "", None),
     ],
 )
-def test_who_is_within_one_per_cent_of_the_fastest_shares_the_lead(times, leaders, runner_up, lead):
-    judged = fields.verdict(times)
-    assert judged.leaders == leaders and judged.runner_up == runner_up
-    assert judged.lead == (None if lead is None else pytest.approx(lead))
+def test_who_is_within_one_per_cent_of_the_fastest_shares_the_lead(field_of, times, leaders, runner_up, lead):
+    (cell,) = field_of({(1, 2): times}).cells.values()
+    assert cell.leaders == leaders and cell.runner_up == runner_up
+    assert cell.lead == (None if lead is None else pytest.approx(lead))
 
 
 def test_what_merging_gains_is_held_against_the_best_that_merges(field_of):

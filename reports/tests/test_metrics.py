@@ -202,13 +202,10 @@ def test_predictions_within_one_per_cent_are_no_different(read, document):
     assert "ddp and single are predicted to be fastest, at 200 to 202 ms" in said(section)
 
 
-def test_the_optimum_of_a_simulation_is_a_bound_and_no_contestant(read, document):
+def test_the_optimal_strategy_of_a_simulation_takes_a_place(read, document):
     document = predicted(document, wfbp=300, ddp=200, optimal=190)
     section = metrics.sections(read(document))[0]
-    assert [(r.name, r.standing) for r in section.rows] == [
-        ("optimal", "bound"), ("ddp", "fastest"), ("wfbp", "slower")]  # fmt: skip
-    assert said(section).startswith(
-        "ddp is predicted to be fastest, apart from optimal, at 200 ms. The plan of optimal takes 190 ms, 5.0 % less.")
+    assert [(r.name, r.place) for r in section.rows] == [("optimal", 1), ("ddp", 2), ("wfbp", 3)]
 
 
 def test_the_optimum_alone_is_a_strategy_like_any_other(read, document):

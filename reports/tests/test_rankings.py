@@ -9,7 +9,7 @@ import sample_results
 import sample_simulation
 from mergewise_report import (
     compression,
-    gains,
+    jobs,
     metrics,
     page,
     strategy_descriptions,
@@ -57,7 +57,7 @@ def test_the_page_names_the_topology(undrawn):
     ({"cap_bytes": 25 * MIB, "first_cap_bytes": 25 * MIB}, False),
     ({"cap_bytes": MIB}, False), ({"caps": "1,2"}, False), ({"find_unused_parameters": "true"}, False)])
 def test_only_ddp_with_its_default_options_is_the_default(read, options, expected):
-    assert gains.is_default(read(document_of(case("ddp", 1, options=options))).cases[0]) == expected
+    assert read(document_of(case("ddp", 1, options=options))).cases[0].is_default == expected
 
 
 def test_skipped_cases_dilute_no_warning(undrawn):
@@ -75,8 +75,8 @@ def test_strategies_with_the_same_plan_are_never_ranked_against_each_other(read)
     assert rows == {
         "MG-WFBP": ("=1", "–"), "single": ("=1", "same plan"), "ddp": ("=1", "+10 %"), "wfbp": ("4", "+100 %")}
     assert "fastest" not in words.headline(section)[0]
-    (block,) = overview.overview(gains.scenarios(result)).blocks
-    assert block.rows["dense"]["single"] == block.rows["dense"]["MG-WFBP"]
+    (block,) = overview.overview(jobs.jobs(result)).blocks
+    assert block.rows["dense"]["single"][1] == block.rows["dense"]["MG-WFBP"][1] == "page"
     (alone,) = metrics.sections(read(document_of(*twins)))
     assert plain(words.headline(alone)[0]) == "MG-WFBP and single have the same plan, which takes 100 to 120 ms."
 
@@ -111,7 +111,7 @@ def test_several_models_have_one_chart_against_the_default(read, undrawn):
 def test_a_chart_of_many_settings_keeps_every_model_and_says_what_it_leaves_out(read):
     cases = [case("ddp", 100, ranks=ranks, workload={**SIMULATED["cases"][0]["workload"], "name": name})
              for name in "ab" for ranks in range(1, 31)]
-    chart = overview.overview(gains.scenarios(read(document_of(*cases))))
+    chart = overview.overview(jobs.jobs(read(document_of(*cases))))
     assert chart.left_out == 12
     assert {(b.model, plain(b.place)) for b in chart.blocks} >= {("a", "1 rank"), ("b", "30 ranks")}
 

@@ -55,9 +55,8 @@ def test_few_settings_have_a_ranking_each(small_page):
     assert "median" not in ranking and "hidden" not in ranking and "predicted" in ranking
 
 
-def test_many_settings_have_maps_instead_of_rankings(swept_page):
-    text = words_of(swept_page)
-    assert "A ranking of each of the" not in text  # 24 of them still fit
+def test_24_comparison_groups_still_have_a_ranking_each(swept_page):
+    assert swept_page.count('<table class="ranking') == 24 and "would be too long" not in words_of(swept_page)
 
 
 def test_more_settings_are_left_out_and_that_is_said(page_of):
@@ -73,7 +72,7 @@ def test_maps_say_who_wins_what_merging_and_compressing_gain_and_what_is_left(sw
                     "Every strategy over all networks and ranks, topk"):  # fmt: skip
         assert heading in text
     maps = [a for t, a in _Outline(swept_page).tags if t == "table" and "map" in a.get("class", "")]
-    assert len(maps) == 9 + 2 * 9  # and one of each strategy and compressor
+    assert len(maps) == 9 + 2 * 10  # and one of each strategy and compressor
     assert "How far each strategy is behind the best, topk" in text
 
 
@@ -83,9 +82,9 @@ def test_every_square_of_a_map_is_said_in_words(swept_page):
         assert squares.count('title="') == 12
 
 
-def test_the_optimum_is_no_contestant_of_a_map(swept_page):
+def test_a_map_names_the_winner(swept_page):
     winners = re.search(r'Who wins where.*?</table>', swept_page, re.S)[0]
-    assert "dear" in winners and "optimal" not in winners
+    assert "<b>dear</b> by" in winners
 
 
 def test_without_measured_results_no_band_is_drawn_and_that_is_said(small_page):

@@ -7,7 +7,7 @@ from test_page import without_our_script
 
 
 def section_of(result):
-    return metrics.section(metrics.settings(result)[0], False)
+    return metrics.sections(result)[0]
 
 
 def test_the_late_rank_is_the_shaded_row_of_the_case_with_most_groups(read, document):

@@ -67,8 +67,6 @@ def draw(field, size):
         else:
             canvas.beside(ax, middle, name, weight="bold", size=11)
         fastest = min(_time(bar) for bar in cluster.bars)
-        plans = metrics.by_plan(sorted((bar.case for bar in cluster.bars), key=metrics.time_of))
-        repeated = {id(case) for twins in plans for case in twins[1:]}
         for index, bar in enumerate(cluster.bars):
             at = y + _GAP / 2 + above + _STEP * (index + 0.5)
             _bar(ax, bar, at, colour_of(bar.strategy, field), unit)
@@ -76,7 +74,7 @@ def draw(field, size):
             canvas.beside(ax, at, _tag(bar.strategy, field) + value, "right", offset=6, size=10)
             if not size.narrow and _time(bar) > fastest:
                 behind = percent(longer_by(_time(bar), fastest), signed=True)
-                behind = "same plan" if id(bar.case) in repeated else behind
+                behind = "same plan" if bar.case.index in field.repeated else behind
                 canvas.beside(ax, at, behind, "right", "muted", offset=88, size=10)
         y += height
     footer.explain(figure, [c.compressor for c in clusters], names)

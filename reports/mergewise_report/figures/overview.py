@@ -12,8 +12,8 @@ from matplotlib.figure import Figure
 from mergewise_report import doubts
 from mergewise_report.figures import canvas, footer
 from mergewise_report.figures.names import fitted
-from mergewise_report.gains import DENSE, Candidate, Scenario
-from mergewise_report.metrics import job_of
+from mergewise_report.jobs import Job
+from mergewise_report.metrics import Row, Section, job_of
 from mergewise_report.units import DASH, MINUS, duration, longer_by, number
 
 MAX_ROWS, MAX_EXPORTED_ROWS = 48, 200
@@ -53,16 +53,16 @@ class Overview:
                 for block in self.blocks for row in block.rows.values() for name in self.strategies]
 
 
-def overview(found: Sequence[Scenario], sections: Mapping[Hashable, str] | None = None,
+def overview(found: Sequence[Job], sections: Mapping[Hashable, str] | None = None,
              max_rows: int = MAX_ROWS) -> Overview | None:
     """Builds the chart's data. If no scenario has DDP's default, each is compared with its own fastest plan.
 
     `sections` maps the key of a scenario to the id of its details on the page.
     """
     has_default = any(one.default for one in found)
-    shown = _thinned([one for one in found if one.default or not has_default], max_rows)
+    shown = _thinned([one for one in found if one.default or (one.plain.timed and not has_default)], max_rows)
     ids = sections or {}
-    blocks = [_block(one, one.default or one.candidates[0], ids.get(job_of(one.cases[0]), "")) for one in shown]
+    blocks = [_block(one, one.default or one.plain.timed[0], ids.get(job_of(one.cases[0]), "")) for one in shown]
     order = {case.name: None for one in shown for case in one.cases}
     names = {name: None for block in blocks for row in block.rows.values() for name in row}
     strategies = [name for name in order | names if name in names]
@@ -71,12 +71,12 @@ def overview(found: Sequence[Scenario], sections: Mapping[Hashable, str] | None 
     return Overview("DDP's default" if has_default else "the fastest", strategies, blocks, len(found) - len(shown))
 
 
-def _thinned(found: Sequence[Scenario], max_rows: int) -> list[Scenario]:
+def _thinned(found: Sequence[Job], max_rows: int) -> list[Job]:
     """Selects about `max_rows` rows: each model's first and last scenario, and as many between them as fit."""
-    models: dict[str, list[Scenario]] = {}
+    models: dict[str, list[Job]] = {}
     for one in found:
         models.setdefault(one.model, []).append(one)
-    compressors = max((len({other.compressor for other in one.candidates}) for one in found), default=1)
+    compressors = max((sum(bool(section.timed) for section in one.sections) for one in found), default=1)
     if len(found) * compressors <= max_rows:
         return list(found)
     each = max(2, max_rows // compressors // len(models))
@@ -86,26 +86,28 @@ def _thinned(found: Sequence[Scenario], max_rows: int) -> list[Scenario]:
     ]
 
 
-def _block(one: Scenario, base: Candidate, section: str) -> Block:
-    rows: dict[str, dict[str, tuple[str, str]]] = {case.compressor: {} for case in one.cases}
-    for other in one.candidates:
-        rows[other.compressor] |= dict.fromkeys(other.names, _cell(one, other, base))
+def _block(one: Job, base: Row, ident: str) -> Block:
+    rows = {section.ranking.compressor: {row.name: _cell(section, row, base) for row in section.timed}
+            for section in one.sections}
     named = {_tag(one, compressor): row for compressor, row in rows.items() if row}
-    return Block(one.model, one.place, duration(base.time_ns), named, section)
+    return Block(one.model, one.place, duration(base.entry and base.entry.step_ns), named, ident)
 
 
-def _tag(one: Scenario, compressor: str) -> str:
+def _tag(one: Job, compressor: str) -> str:
     cases = [case for case in one.cases if case.compressor == compressor]
     flags = {flag for case in cases for flag in case.flags} | ({"distrusted"} if doubts.distrusted(cases) else set())
     signs = "".join(sign for flag, (sign, _) in _SIGNS.items() if flag in flags)
-    return ("dense" if compressor == DENSE else compressor) + signs
+    return ("dense" if compressor == "none" else compressor) + signs
 
 
-def _cell(one: Scenario, other: Candidate, base: Candidate) -> tuple[str, str]:
-    verdict, change = one.verdict(other, base), longer_by(other.time_ns, base.time_ns)
-    if not any(case.fits for case in other.cases):
+def _cell(section: Section, row: Row, base: Row) -> tuple[str, str]:
+    if not row.entry or not base.entry:
+        return DASH, "panel"
+    stored, change = section.ranking.change_in_job(row.entry), longer_by(row.entry.step_ns, base.entry.step_ns)
+    verdict = stored.verdict if stored else "no_difference" if row.entry.leads else "slower"
+    if not row.case.fits:
         return _SIGNS["exceeds_memory"][0], "panel"
-    if verdict == "same_plan":
+    if row.entry.plan == base.entry.plan:
         return "=", "page"
     if change is None:
         return DASH, "panel"
@@ -113,7 +115,7 @@ def _cell(one: Scenario, other: Candidate, base: Candidate) -> tuple[str, str]:
     text = ("+" if change > 0 else MINUS) + f"{size:.{1 if size < 9.95 else 0}f}" if size >= 0.05 else "0"
     if change >= 0.995:
         text = f"{number(1 + change, 2, 1)}×"
-    if verdict in ("noisy", "unclear"):
+    if verdict in ("inconclusive", "too_few_samples"):
         return text, "caution"
     shade = bisect_right(_SHADES, abs(change))
     return text, {"faster": f"gain{shade}", "slower": f"loss{shade}"}.get(verdict, "page")

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Groups the ranked sections of a result by their job, and names each job by what tells it from the others."""
+
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass
+
+from mergewise_report import metrics
+from mergewise_report.results import Case, Result
+from mergewise_report.units import NBSP, plural
+
+
+@dataclass(frozen=True)
+class Job:
+    """One model on one cluster with one number of ranks."""
+
+    model: str
+    place: str  # The cluster, bandwidth, GPU and ranks, as far as they differ between jobs. It may be "".
+    sections: tuple[metrics.Section, ...]  # There is one for each compressor.
+
+    @property
+    def title(self) -> str:
+        return ", ".join(filter(None, (self.model, self.place)))
+
+    @property
+    def cases(self) -> list[Case]:
+        return sorted((row.case for section in self.sections for row in section.rows), key=lambda case: case.index)
+
+    @property
+    def timed(self) -> list[metrics.Row]:
+        return [row for section in self.sections for row in section.timed]
+
+    @property
+    def plain(self) -> metrics.Section:
+        """The section without compression, or else the first."""
+        return min(self.sections, key=lambda section: section.ranking.compressor != "none")
+
+    @property
+    def default(self) -> metrics.Row | None:
+        return next((row for row in self.timed if row.case.index == self.plain.ranking.job_baseline), None)
+
+
+def jobs(result: Result) -> list[Job]:
+    """Returns the jobs that have at least one timed case, in the order of the file."""
+    grouped: dict[int, list[metrics.Section]] = {}
+    for section in metrics.sections(result):
+        grouped.setdefault(section.ranking.job, []).append(section)
+    firsts = [sections[0].rows[0].case for sections in grouped.values()]
+    found = [Job(model, place, tuple(sections))
+             for sections, model, place in zip(grouped.values(), _models(firsts), _places(firsts), strict=True)]
+    return [job for job in found if job.timed]
+
+
+def _models(cases: Sequence[Case]) -> list[str]:
+    """Returns each case's model name. A batch size or a number is added where several models have the same name."""
+    batches: dict[str, set[str]] = {}
+    origins: dict[Hashable, dict[Hashable, int]] = {}
+    for case in cases:
+        batches.setdefault(_name(case), set()).add(_batch(case))
+        own = origins.setdefault((_name(case), _batch(case), case.accelerator), {})
+        own.setdefault((case.workload.times, case.workload.times_from), len(own) + 1)
+    names = []
+    for case in cases:
+        own = origins[_name(case), _batch(case), case.accelerator]
+        text = ", ".join(filter(None, (_name(case), _batch(case) if len(batches[_name(case)]) > 1 else "")))
+        names.append(f"{text} #{own[case.workload.times, case.workload.times_from]}" if len(own) > 1 else text)
+    return names
+
+
+def _places(cases: Sequence[Case]) -> list[str]:
+    is_swept = len({(case.cluster, case.gbps) for case in cases}) > len({case.cluster for case in cases})
+    candidates = (_cluster, _rate, _gpu, _ranks) if is_swept else (_cluster, _gpu, _ranks)
+    parts = [part for part in candidates if len({part(case) for case in cases}) > 1]
+    return [", ".join(filter(None, (part(case) for part in parts))) for case in cases]
+
+
+def _gpu(case: Case) -> str:
+    return case.accelerator
+
+
+def _name(case: Case) -> str:
+    return case.workload.title
+
+
+def _batch(case: Case) -> str:
+    return f"batch {case.workload.batch:,}" if case.workload.batch else ""
+
+
+def _cluster(case: Case) -> str:
+    return case.cluster
+
+
+def _rate(case: Case) -> str:
+    return f"{case.gbps:g}{NBSP}Gbit/s" if case.gbps else ""
+
+
+def _ranks(case: Case) -> str:
+    return str(plural(case.ranks, "rank")) if case.ranks else ""

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the key `verdict` of a result or of launches.json, and checks that it fits the cases."""
+
+from collections import Counter
+from collections.abc import Sequence
+
+from mergewise_report import metrics
+from mergewise_report.document import Node
+from mergewise_report.result_types import Case
+from mergewise_report.verdict import (
+    BASES,
+    CAUSES,
+    HEADLINE_BASES,
+    ORDERINGS,
+    OUTCOMES,
+    Change,
+    GainCause,
+    Headline,
+    RankedCase,
+    Ranking,
+    Score,
+    ScoredStrategy,
+    Verdict,
+)
+
+_REMEDY = "if you edited the cases, remove the key `verdict` to have them ranked again"
+
+
+def verdict_from(node: Node, cases: Sequence[Case], simulated: bool) -> Verdict:
+    """Raises ResultError with the place of a wrong type, or of an index that names no suitable case."""
+    basis = _choice(node["basis"], BASES)
+    # Other launches may have timed a case that the first one did not.
+    timed = {case.index for case in cases if basis == "launches" or metrics.time_of(case, simulated) is not None}
+    rankings = tuple(_ranking(item, len(cases), timed) for item in node["rankings"].items())
+    counts = Counter(index for ranking in rankings for index in ranking.cases)
+    for index in range(len(cases)):
+        if counts[index] != 1:
+            node["rankings"].fail(f"has case {index} {counts[index]} times, expected once; {_REMEDY}")
+    ranked = {row.case for ranking in rankings for row in ranking.rows}
+    return Verdict(basis, _count(node["launches"]), rankings,
+                   tuple(_score(item, rankings) for item in node["scores"].items()),
+                   tuple(_headline(item, ranked) for item in node["headlines"].items()))
+
+
+def _ranking(node: Node, count: int, timed: set[int]) -> Ranking:
+    cases = tuple(item.index(count, "cases") for item in node["cases"].items())
+    if not cases:
+        node["cases"].fail(f"is empty, expected the cases of a job; {_REMEDY}")
+    with_row = {_case(item["case"], timed.intersection(cases), "a timed case of this ranking")
+                for item in node["rows"].items()}
+    if len(with_row) < len(node["rows"].items()):
+        node["rows"].fail(f"has a case twice, expected each once; {_REMEDY}")
+    return Ranking(
+        job=_count(node["job"]),
+        compressor=node["compressor"].required_text(),
+        cases=cases,
+        outcome=_choice(node["outcome"], OUTCOMES),
+        baseline=_optional_case(node["baseline"], with_row),
+        job_baseline=_optional_case(node["job_baseline"], timed),
+        bound_ns=node["bound_ns"].number(),
+        bound_change=node["bound_change"].number(),
+        rows=tuple(_row(item, with_row) for item in node["rows"].items()),
+    )
+
+
+def _row(node: Node, with_row: set[int]) -> RankedCase:
+    return RankedCase(
+        case=_count(node["case"]),
+        label=node["label"].required_text(),
+        place=_count(node["place"]),
+        leads=node["leads"].flag(),
+        same_plan_as=_optional_case(node["same_plan_as"], with_row),
+        for_ddp=node["for_ddp"].flag(),
+        step_ns=_number(node["step_ns"]),
+        low_ns=node["low_ns"].number(),
+        high_ns=node["high_ns"].number(),
+        change=_change(node["change"]),
+        job_change=_change(node.get("job_change")),
+        causes=tuple(GainCause(_choice(item["cause"], CAUSES), _number(item["saved_ns"]))
+                     for item in node["causes"].items()),
+    )
+
+
+def _score(node: Node, rankings: Sequence[Ranking]) -> Score:
+    covered, left_out = (tuple(item.index(len(rankings), "rankings") for item in node[key].items())
+                         for key in ("rankings", "left_out_rankings"))
+    with_row = [{row.case for row in rankings[index].rows} for index in covered]
+    return Score(
+        compressor=node["compressor"].required_text(),
+        comm_ratio=node["comm_ratio"].number(),
+        rankings=covered,
+        left_out_rankings=left_out,
+        left_out_strategies=tuple(item.required_text() for item in node["left_out_strategies"].items()),
+        outcome=_choice(node["outcome"], OUTCOMES),
+        bound_change=node["bound_change"].number(),
+        rows=tuple(_scored(item, with_row) for item in node["rows"].items()),
+    )
+
+
+def _scored(node: Node, with_row: Sequence[set[int]]) -> ScoredStrategy:
+    cases = node["cases"].items()
+    if len(cases) != len(with_row) or not cases:
+        node["cases"].fail(f"has {len(cases)} cases, expected one for each of the score's rankings; {_REMEDY}")
+    return ScoredStrategy(
+        label=node["label"].required_text(),
+        cases=tuple(_case(item, allowed, "a ranked case of its job")
+                    for item, allowed in zip(cases, with_row, strict=True)),
+        place=_count(node["place"]),
+        leads=node["leads"].flag(),
+        for_ddp=node["for_ddp"].flag(),
+        change=_change(node["change"]),
+    )
+
+
+def _headline(node: Node, ranked: set[int]) -> Headline:
+    return Headline(
+        compressor=node["compressor"].required_text(),
+        outcome=_choice(node["outcome"], OUTCOMES),
+        by=_choice(node["by"], HEADLINE_BASES),
+        jobs=_count(node["jobs"]),
+        jobs_led=_count(node["jobs_led"]),
+        leaders=tuple(_case(item, ranked, "a ranked case") for item in node["leaders"].items()),
+        change=_change(node["change"]),
+        for_ddp=_optional_case(node["for_ddp"], ranked),
+        for_ddp_change=_change(node["for_ddp_change"]),
+    )
+
+
+def _change(node: Node) -> Change | None:
+    if node.is_null():
+        return None
+    return Change(_fraction(node["value"]), node["low"].number(), node["high"].number(),
+                  _choice(node["verdict"], ORDERINGS))
+
+
+def _case(node: Node, allowed: set[int], expected: str) -> int:
+    index = _count(node)
+    if index not in allowed:
+        node.fail(f"is {index}, expected the index of {expected}; {_REMEDY}")
+    return index
+
+
+def _optional_case(node: Node, allowed: set[int]) -> int | None:
+    return None if node.is_null() else _case(node, allowed, "a ranked case")
+
+
+def _number(node: Node) -> float:
+    if node.is_null():
+        node.fail("must be a number, but is null")
+    return float(node.number())
+
+
+def _fraction(node: Node) -> float:
+    if (change := _number(node)) < -1:
+        node.fail(f"is {change:g}, expected -1 or more, because no step takes less than no time")
+    return change
+
+
+def _count(node: Node) -> int:
+    _number(node)
+    return int(node.whole())
+
+
+def _choice(node: Node, choices: Sequence[str]) -> str:
+    if node.value not in choices:
+        node.fail(f"is {node.value!r}, which is none of {', '.join(choices)}")
+    return str(node.value)

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Holds the verdict of a result: the order of the strategies, their ties and their changes against DDP's default.
+
+The binary decides it, and pages and exports only lay it out. A `case` is an index into the result's cases.
+docs/reference/formats.md defines the keys.
+"""
+
+from dataclasses import dataclass
+from functools import cached_property
+
+BASES = ("measured", "predicted", "launches")
+OUTCOMES = ("winner", "tie", "inconclusive", "too_few_samples", "alone", "unranked")
+ORDERINGS = ("faster", "slower", "no_difference", "inconclusive", "too_few_samples")
+CAUSES = ("communication", "overlap", "compute")
+HEADLINE_BASES = ("job", "score", "jobs_led")
+
+
+@dataclass(frozen=True)
+class Change:
+    """A step / its baseline's step - 1, so a negative value is faster. The 95 % interval may be missing."""
+
+    value: float
+    low: float | None
+    high: float | None
+    verdict: str  # one of ORDERINGS
+
+
+@dataclass(frozen=True)
+class GainCause:
+    cause: str  # one of CAUSES
+    saved_ns: float  # It is negative if this part works against the gain.
+
+
+@dataclass(frozen=True)
+class RankedCase:
+    case: int
+    label: str  # It identifies the strategy across jobs, and is not to be parsed.
+    place: int  # It counts from 1, and ties share it.
+    leads: bool  # The case is not measurably slower than the fastest.
+    same_plan_as: int | None
+    for_ddp: bool
+    step_ns: float  # It is pooled if there are several launches, unlike the case's summary.
+    low_ns: float | None
+    high_ns: float | None
+    change: Change | None  # against Ranking.baseline
+    job_change: Change | None = None  # against Ranking.job_baseline, if that is another case
+    causes: tuple[GainCause, ...] = ()  # of a measurable gain over Ranking.baseline, the largest first
+
+    @property
+    def plan(self) -> int:
+        """The first case of the ranking that has this row's plan."""
+        return self.case if self.same_plan_as is None else self.same_plan_as
+
+
+@dataclass(frozen=True)
+class Ranking:
+    """The cases of one job and one compressor."""
+
+    job: int
+    compressor: str
+    cases: tuple[int, ...]  # It includes those without a row.
+    outcome: str  # one of OUTCOMES
+    baseline: int | None  # DDP's default with this compressor
+    job_baseline: int | None  # DDP's default without compression, or else with the job's first compressor
+    bound_ns: float | None
+    bound_change: float | None
+    rows: tuple[RankedCase, ...]  # The fastest comes first, and those that exceed the memory come last.
+
+    def change_in_job(self, row: RankedCase) -> Change | None:
+        """Returns the change against the one baseline of all compressors of the job."""
+        return row.change if self.job_baseline == self.baseline else row.job_change
+
+
+@dataclass(frozen=True)
+class ScoredStrategy:
+    label: str
+    cases: tuple[int, ...]  # There is one for each of Score.rankings.
+    place: int
+    leads: bool
+    for_ddp: bool
+    change: Change | None  # It is None for the baseline.
+
+
+@dataclass(frozen=True)
+class Score:
+    """The geometric means of the changes over several jobs with one compressor."""
+
+    compressor: str
+    comm_ratio: float | None  # It is None for the score over all jobs.
+    rankings: tuple[int, ...]  # These are indices into Verdict.rankings.
+    left_out_rankings: tuple[int, ...]
+    left_out_strategies: tuple[str, ...]
+    outcome: str
+    bound_change: float | None
+    rows: tuple[ScoredStrategy, ...]  # The best comes first.
+
+
+@dataclass(frozen=True)
+class Headline:
+    compressor: str
+    outcome: str
+    by: str  # one of HEADLINE_BASES
+    jobs: int
+    jobs_led: int
+    leaders: tuple[int, ...]  # The first is the one to name.
+    change: Change | None  # of the first leader
+    for_ddp: int | None  # It is the fastest case that DDP can follow, if it cannot follow the first leader.
+    for_ddp_change: Change | None
+
+
+@dataclass(frozen=True)
+class Verdict:
+    basis: str  # one of BASES
+    launches: int
+    rankings: tuple[Ranking, ...]  # Each case belongs to exactly one.
+    scores: tuple[Score, ...]
+    headlines: tuple[Headline, ...]
+
+    @cached_property
+    def has_several_jobs(self) -> bool:
+        return len({ranking.job for ranking in self.rankings}) > 1
+
+    def shown_change(self, ranking: Ranking, row: RankedCase) -> Change | None:
+        """Returns the change that outputs show. All compressors of a single job share one baseline."""
+        return row.change if self.has_several_jobs else ranking.change_in_job(row)
