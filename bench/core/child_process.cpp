@@ -15,6 +15,7 @@
 #include <csignal>
 #include <fstream>
 #include <map>
+#include <optional>
 #include <thread>
 
 namespace mergewise {
@@ -133,29 +134,93 @@ ChildResult supervise(const std::function<int(const ChildStreams&, pid_t&)>& sta
   return result;
 }
 
+// Libraries such as Gloo open their sockets without FD_CLOEXEC. Other files stay open, because the
+// user's shell may have opened them for the command.
+void close_sockets(posix_spawn_file_actions_t& actions) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ignored)) {
+    const int file = std::atoi(entry.path().filename().c_str());
+    struct stat status {};
+    if (file > STDERR_FILENO && ::fstat(file, &status) == 0 && S_ISSOCK(status.st_mode))
+      posix_spawn_file_actions_addclose(&actions, file);
+  }
+}
+
+// Returns 0 or an errno. With a `group`, the child is isolated in it, and 0 makes a new one. It
+// does not fork, which is unsafe for a rank whose memory is registered for RDMA.
+int spawn_child(std::vector<std::string>& words, const std::array<int, 3>& streams,
+                std::optional<pid_t> group, pid_t& child) {
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  for (int stream = 0; stream < 3; ++stream)
+    posix_spawn_file_actions_adddup2(&actions, streams[stream], stream);
+  if (group) close_sockets(actions);
+  // A rank ignores SIGPIPE, on which a shell's pipelines rely.
+  sigset_t signals;
+  sigemptyset(&signals);
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  posix_spawnattr_setsigmask(&attributes, &signals);
+  sigaddset(&signals, SIGPIPE);
+  posix_spawnattr_setsigdefault(&attributes, &signals);
+  posix_spawnattr_setpgroup(&attributes, group.value_or(0));
+  constexpr short kFlags = POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF;
+  constexpr short kIsolatedFlags = kFlags | POSIX_SPAWN_SETPGROUP;
+  posix_spawnattr_setflags(&attributes, group ? kIsolatedFlags : kFlags);
+  const int error =
+      posix_spawnp(&child, words[0].c_str(), &actions, &attributes, argv_of(words).data(), environ);
+  posix_spawn_file_actions_destroy(&actions);
+  posix_spawnattr_destroy(&attributes);
+  return error;
+}
+
+// Kills a process group when this object or this process ends. No handler sees SIGKILL, so a shell
+// in the group waits for the end of a pipe that only we can write to. That member also keeps the
+// group's number from being used again.
+class GroupGuard {
+ public:
+  GroupGuard() = default;
+  ~GroupGuard() {
+    if (watcher_ > 0) {
+      ::kill(-group_, SIGKILL);
+      ::waitpid(watcher_, nullptr, 0);
+    }
+    if (pipe_[1] >= 0) ::close(pipe_[1]);
+  }
+  GroupGuard(const GroupGuard&) = delete;
+  GroupGuard& operator=(const GroupGuard&) = delete;
+
+  // Returns 0, or an errno after killing the group and reaping its leader.
+  [[nodiscard]] int watch(pid_t group, int output) {
+    group_ = group;
+    std::vector<std::string> words{"/bin/sh", "-c",
+                                   "trap '' HUP INT TERM; read -r line; kill -s KILL 0"};
+    const int error = ::pipe2(pipe_.data(), O_CLOEXEC) != 0
+                          ? errno
+                          : spawn_child(words, {pipe_[0], output, output}, group, watcher_);
+    if (pipe_[0] >= 0) ::close(pipe_[0]);
+    if (error == 0) return 0;
+    watcher_ = -1;
+    ::kill(-group, SIGKILL);
+    ::waitpid(group, nullptr, 0);
+    return error;
+  }
+
+ private:
+  pid_t group_ = -1;
+  pid_t watcher_ = -1;
+  std::array<int, 2> pipe_{-1, -1};
+};
+
 }  // namespace
 
-// It does not fork, which is unsafe for a rank whose memory is registered for RDMA.
 ChildResult run_program_as_child(std::vector<std::string> words, const ChildOptions& options) {
+  GroupGuard guard;
   const auto start = [&](const ChildStreams& streams, pid_t& child) {
-    posix_spawn_file_actions_t actions;
-    posix_spawn_file_actions_init(&actions);
-    for (int stream = 0; stream < 3; ++stream)
-      posix_spawn_file_actions_adddup2(&actions, streams.file(stream), stream);
-    // A rank ignores SIGPIPE, on which a shell's pipelines rely.
-    sigset_t signals;
-    sigemptyset(&signals);
-    posix_spawnattr_t attributes;
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &signals);
-    sigaddset(&signals, SIGPIPE);
-    posix_spawnattr_setsigdefault(&attributes, &signals);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    const int error = posix_spawnp(&child, words[0].c_str(), &actions, &attributes,
-                                   argv_of(words).data(), environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attributes);
-    return error;
+    const std::array files{streams.file(0), streams.file(1), streams.file(2)};
+    if (!options.isolated) return spawn_child(words, files, std::nullopt, child);
+    const int error = spawn_child(words, files, 0, child);
+    return error != 0 ? error : guard.watch(child, streams.file(STDERR_FILENO));
   };
   return supervise(start, options);
 }

@@ -17,6 +17,9 @@ struct ChildOptions {
   std::function<bool()> stop_requested{};
   std::string input{};          ///< the child's standard input
   std::filesystem::path log{};  ///< If it is set, this file also has the standard error.
+  /// A program then gets a process group of its own, and none of our sockets. The group is killed
+  /// when the program ends or is stopped, and when this process ends in any way.
+  bool isolated = false;
 };
 
 inline constexpr Bytes kMaxChildOutput = Bytes{256} << 20;
@@ -31,8 +34,8 @@ struct ChildResult {
   [[nodiscard]] bool succeeded() const { return kind == Kind::kExited && code == 0; }
 };
 
-/// Runs a program, which is looked for on PATH. It stays in our process group, so Ctrl-C reaches
-/// it. If it is killed, so are its descendants. Any thread may call this.
+/// Runs a program, which is looked for on PATH. Unless it is isolated, it stays in our process
+/// group, so Ctrl-C reaches it. If it is killed, so are its descendants. Any thread may call this.
 [[nodiscard]] ChildResult run_program_as_child(std::vector<std::string> words,
                                                const ChildOptions& options);
 

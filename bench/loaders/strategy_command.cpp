@@ -130,9 +130,12 @@ ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile
   std::string input =
       with_fitted_lines(profile).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) +
       "\n";
-  const ChildResult child = run_program_as_child(
-      {"/bin/sh", "-c", command.command},
-      {now() + static_cast<Stamp>(command.timeout_ns), stop_requested, std::move(input)});
+  const ChildResult child =
+      run_program_as_child({"/bin/sh", "-c", command.command},
+                           {.deadline = now() + static_cast<Stamp>(command.timeout_ns),
+                            .stop_requested = stop_requested,
+                            .input = std::move(input),
+                            .isolated = true});
   const auto failure = [&](const std::string& what) {
     return ReadyPlan{
         command.name,

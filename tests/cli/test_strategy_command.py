@@ -2,12 +2,14 @@
 """A user's own strategy, as a command that reads a profile and prints a plan."""
 
 import json
+import os
+import signal
 import sys
 import time
 from pathlib import Path
 
 import pytest
-from processes import ROOT, result_of
+from processes import ROOT, result_of, wait_until
 from schemas import validator
 
 JOB = ["--model", "resnet50", "--cluster", "ethernet_10g", "--ranks", 8]
@@ -90,6 +92,31 @@ def test_a_signal_ends_a_run_that_waits_for_the_command(program, make_config):
             time.sleep(0.05)
         run.terminate()
         assert run.wait(40) == 3
+
+
+def has_ended(pid):
+    try:
+        return "zombie" in Path(f"/proc/{pid}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+def test_it_has_its_own_group_and_no_socket_and_leaves_no_process(program, make_config):
+    command = "sleep 100 & echo $! >helper; ls -l /proc/$$/fd >files; cat /proc/$$/stat >stat; echo 'groups: [3]'"
+    assert program.run("run", make_config(strategies=["ddp"]), "--strategy-command", f"mine={command}").returncode == 0
+    pid, _, _, _, group, *_ = Path("stat").read_text().split()
+    assert group == pid and "socket:" not in Path("files").read_text()
+    wait_until(lambda: has_ended(int(Path("helper").read_text())), 20, "the helper's end")
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL], ids=lambda number: number.name)
+def test_its_group_ends_when_we_get_a_signal(program, number):
+    command = "trap '' INT TERM; (sleep 100 & echo $! $$ >starting); mv starting ids; sleep 100"
+    with program.start("plan", *JOB, "--strategy-command", f"mine={command}") as planning:
+        wait_until(Path("ids").exists, what="the command's start")
+        os.kill(planning.pid, number)
+        planning.wait(40)
+    wait_until(lambda: all(map(has_ended, Path("ids").read_text().split())), 20, "the group's end")
 
 
 @pytest.mark.parametrize("given", ["true", "=true", "mine=", "DDP=true", "plan=true", "a b=true", "<b>=true"])
