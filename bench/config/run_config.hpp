@@ -25,7 +25,18 @@ namespace mergewise {
 struct ChoiceConfig {
   std::string id;
   Options options;
-  friend bool operator==(const ChoiceConfig&, const ChoiceConfig&) = default;
+  std::vector<std::string> inherited{};  ///< the options that a profile or a plan file added
+
+  /// Returns the options that the user gave, with numbers in place of texts such as "25MiB".
+  [[nodiscard]] Options named_options() const {
+    Options named;
+    for (const auto& [name, value] : options.values()) named.set(name, in_own_unit(name, value));
+    for (const std::string& name : inherited) named.erase(name);
+    return named;
+  }
+  friend bool operator==(const ChoiceConfig& a, const ChoiceConfig& b) {
+    return a.id == b.id && a.options == b.options;
+  }
 };
 
 /// The ids and options that a config may use. The caller supplies them, because this library does

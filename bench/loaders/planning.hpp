@@ -46,6 +46,7 @@ struct ReadyPlan {
   bool failed = false;  ///< whether the reason is an error
   Options options{};
   bool within_optimal = true;
+  std::optional<Options> named_options = Options();  ///< nothing if an older result stored the plan
 };
 
 /// Predicts the iteration time of a strategy with its default options.

@@ -47,19 +47,21 @@ ProfileCases cases_of(const Profile& profile, const std::vector<ChoiceConfig>& s
   std::set<std::string> used;
   for (const ChoiceConfig& strategy : strategies) {
     Options options;
+    std::vector<std::string> inherited;
     const auto planner = make_strategy(strategy.id);
     if (planner->id() == kGivenPlan) {
       cases.strategies.push_back(
-          {strategy.id, options_of_plan_file(strategy, strategies, profile.tensors)});
+          {strategy.id, options_of_plan_file(strategy, strategies, profile.tensors), {"groups"}});
       continue;
     }
     for (const OptionSpec& spec : planner->options()) {
       if (!profile.options.contains(spec.name)) continue;
       options.set(spec.name, profile.options.values().at(spec.name));
       used.insert(spec.name);
+      if (!strategy.options.contains(spec.name)) inherited.push_back(spec.name);
     }
     for (const auto& [name, value] : strategy.options.values()) options.set(name, value);
-    cases.strategies.push_back({strategy.id, options});
+    cases.strategies.push_back({strategy.id, options, inherited});
     for (std::string& note : cap_notes(cases.strategies.back(), profile.tensors))
       cases.notes.push_back(std::move(note));
   }

@@ -212,6 +212,7 @@ void add_times(json& out, const CaseRecord& record) {
   out["prediction_error"] = number(predicted / median - 1);
   out["compute_alone_ns"] = number(alone);
   out["communication_cost_ns"] = number(median - alone);
+  if (record.collectives_ns) out["collectives_ns"] = number(*record.collectives_ns);
   if (record.enqueue_ns) out["enqueue_ns"] = number(*record.enqueue_ns);
   out["tax_ns"] = number(record.tax_ns.value_or(kUnknown));
 }
@@ -254,6 +255,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
            {"spans", spans_json(record.spans)},
            {"predicted_spans", predicted_json(record.predicted)},
            {"flags", record.flags}};
+  if (record.named_options) out["named_options"] = to_json(*record.named_options);
   if (!record.rounds.empty()) out["rounds"] = record.rounds;
   if (const Timeline& predicted = record.predicted; predicted.iteration_ns > 0) {
     out["predicted_parts"] = {{"busy_ns", number(predicted.comm_busy_ns)},
@@ -426,6 +428,7 @@ json to_json(const Result& result) {
            {"calibrations", std::move(calibrations)},
            {"order", result.order},
            {"cases", std::move(cases)}};
+  if (!result.run_id.empty()) out["run_id"] = result.run_id;
   if (!result.advice->is_null()) out["advice"] = *result.advice;
   if (!result.conclusion->is_null()) out["conclusion"] = *result.conclusion;
   if (!result.setup->is_null()) out["setup"] = *result.setup;

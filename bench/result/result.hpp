@@ -202,6 +202,12 @@ struct CaseRecord {
   std::optional<Nanoseconds> bound_ns{};  ///< No plan of all-reduces is predicted to be faster.
   bool updates_by_bucket = false;  ///< The plan needs such an optimizer, so DDP cannot follow it.
 
+  /// The options that the config names for this case, which identify it in a history. Older
+  /// results lack them.
+  std::optional<Options> named_options{};
+  /// The sum of a step's collectives, without the time that a rank waits for another.
+  std::optional<Nanoseconds> collectives_ns{};
+
   std::optional<double> comm_ratio{};   ///< what the job had, by its profile
   std::optional<RatioFit> ratio_fit{};  ///< only if the config asks for a ratio
 
@@ -221,6 +227,7 @@ struct Result {
   JsonMember environment;  ///< the software and hardware of the run
   JsonMember config;       ///< the parsed config, including defaults
   std::string started;     ///< UTC, ISO 8601
+  std::string run_id;      ///< random, and kept by --resume; "" in a simulation
   std::uint64_t seed = 0;
   bool complete = false;  ///< all cases that were asked for are here
   std::map<std::string, Profile> profiles;

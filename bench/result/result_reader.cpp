@@ -188,6 +188,8 @@ CaseRecord case_from_json(const json& document) {
   }
   record.strategy = document.at("strategy");
   record.options = options_from(document.at("options"));
+  if (document.contains("named_options"))
+    record.named_options = options_from(document["named_options"]);
   record.compressor = document.at("compressor");
   record.ranks = document.at("ranks");
   record.hosts = document.value("hosts", std::vector<std::string>{});

@@ -12,6 +12,7 @@
 #include <cmath>
 #include <map>
 #include <optional>
+#include <random>
 #include <set>
 #include <span>
 
@@ -163,6 +164,11 @@ void take_finished_sets(Result& result, const json& earlier) {
 
 }  // namespace
 
+std::string new_run_id() {
+  std::random_device entropy;
+  return fmt::format("{:08x}{:08x}", entropy(), entropy());
+}
+
 std::string set_id(const std::string& job, const std::string& compressor) {
   return compressor + "/" + job;
 }
@@ -217,6 +223,7 @@ void resume_from(Result& result, const std::filesystem::path& file) {
                       excerpt(change->now.dump(), 200)),
           "run it as it was, or ");
     }
+    result.run_id = earlier.value("run_id", result.run_id);
     take_finished_sets(result, earlier);
   } catch (const json::exception& error) {
     throw reject(fmt::format("it is damaged ({})", excerpt(error.what(), 200)), "");

@@ -11,6 +11,9 @@
 
 namespace mergewise {
 
+/// Returns 16 random hex digits. They do not depend on a config's seed.
+[[nodiscard]] std::string new_run_id();
+
 /// Returns the id of a case set. Within a run, exactly the cases that are compared with each other
 /// share an id.
 [[nodiscard]] std::string set_id(const std::string& job, const std::string& compressor);
@@ -19,9 +22,9 @@ namespace mergewise {
 [[nodiscard]] std::string job_id(const std::string& workload, std::int64_t batch,
                                  const std::optional<RatioFit>& ratio, int ranks);
 
-/// Copies the finished case sets of `file`, which are those without a partial case, into a result
-/// that has no cases yet. Throws InputError if the file is not a result, or if the setup or config
-/// differs; the message names the field. The budget and the timeout may differ.
+/// Copies the run id and the finished case sets of `file`, which are those without a partial case,
+/// into a result that has no cases yet. Throws InputError if the file is not a result, or if the
+/// setup or config differs; the message names the field. The budget and the timeout may differ.
 void resume_from(Result& result, const std::filesystem::path& file);
 
 /// Returns how many ranks each host has, in descending order. `hosts` is indexed by rank.

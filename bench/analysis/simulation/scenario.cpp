@@ -164,6 +164,7 @@ CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) 
   record.strategy = strategy.id;
   const auto planner = make_strategy(strategy.id);
   record.options = planner->recorded(strategy.options);
+  record.named_options = strategy.named_options();
   record.within_optimal = planner->within_optimal(record.options);
   record.compressor = label_of(*scenario.compressor);
   record.ranks = scenario.ranks;

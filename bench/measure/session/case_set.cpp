@@ -44,6 +44,7 @@ std::uint64_t hash_of(const CaseSet& set, const MergePlan& plan) {
 SkippedStrategy leave_out(const ChoiceConfig& choice, const std::string& reason) {
   PlannedStrategy strategy;
   strategy.strategy = choice.id;
+  strategy.named_options = choice.named_options();
   strategy.planned.options = make_strategy(choice.id)->recorded(choice.options);
   strategy.within_optimal = make_strategy(choice.id)->within_optimal(strategy.planned.options);
   strategy.planned.options.erase("groups");  // as for a plan file that is measured
@@ -57,6 +58,7 @@ PlannedStrategy plan_one(const ChoiceConfig& choice, const TimeModel& model, Opt
   const auto strategy = make_strategy(choice.id);
   PlannedStrategy planned;
   planned.strategy = choice.id;
+  planned.named_options = choice.named_options();
   if (!search || !strategy->searches()) {
     planned.planned = plan_case(choice.id, choice.options, model, optima);
     return planned;
@@ -97,6 +99,7 @@ void add_ready_plans(CaseSet& set, const std::vector<ReadyPlan>& plans) {
   for (const ReadyPlan& ready : plans) {
     PlannedStrategy strategy;
     strategy.strategy = ready.strategy;
+    strategy.named_options = ready.named_options;
     strategy.within_optimal = ready.within_optimal;
     strategy.planned.options = ready.options;
     if (ready.plan.groups.empty()) {

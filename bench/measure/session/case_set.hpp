@@ -47,6 +47,7 @@ struct PlannedStrategy {
   std::size_t choice = 0;                 ///< its index in the list of strategies that was planned
   std::optional<OtherPlan> other_plan{};  ///< Only rank 0 looks for it.
   bool within_optimal = true;
+  std::optional<Options> named_options{};  ///< see CaseRecord
 
   /// Returns the strategy's id for display, followed by the settings that a sweep changes.
   [[nodiscard]] std::string label() const {

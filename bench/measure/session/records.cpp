@@ -169,6 +169,7 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   record.times_from = set.times_from;
   record.strategy = strategy.strategy;
   record.options = strategy.planned.options;
+  record.named_options = strategy.named_options;
   record.compressor = label_of(set.compressor);
   record.compression = compression_of(set, strategy);
   if (set.spec.bits != 0) record.topology = set.topology.name();
@@ -222,6 +223,12 @@ CaseRecord make_record(const CaseSet& set, std::size_t index, const BenchmarkRes
   }
   if (record.compression && measured.messages) count(*record.compression, set, *measured.messages);
   record.breakdown = measured.breakdown;
+  // Cases with the same plan share one recording.
+  const auto& stamps = measured.stamps.empty() && measured.breakdown
+                           ? benchmark.cases[measured.same_plan_as.value_or(index)].stamps
+                           : measured.stamps;
+  if (!stamps.empty() && !sends_nothing(set.flags))
+    record.collectives_ns = collectives_time(stamps);
   record.launches = measured.launches;
   record.enqueue_ns = measured.enqueue_ns;
   record.account = measured.account;

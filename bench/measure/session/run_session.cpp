@@ -39,6 +39,7 @@ Result base_result(const RunConfig& config, const Backend& backend) {
   *result.environment = environment_of(backend);
   *result.config = to_json(config);
   result.started = utc_now();
+  result.run_id = new_run_id();
   result.seed = config.seed;
   return result;
 }

@@ -7,6 +7,7 @@
 #include "bench/stats/time_ranges.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <map>
 
 namespace mergewise {
@@ -230,6 +231,24 @@ SpanSummary summarize_spans(const std::vector<RankStamps>& ranks) {
   });
   summary.spans = std::move(spans_by_iteration[by_length[(by_length.size() - 1) / 2]]);
   return summary;
+}
+
+Nanoseconds collectives_time(const std::vector<RankStamps>& ranks) {
+  MERGEWISE_CHECK(!ranks.empty() && !ranks[0].iterations.empty(), "there are stamps");
+  const std::vector<StampedSpan>& spans = ranks[0].iterations[0].spans;
+  Stamp total = 0;
+  for (std::size_t i = 0; i < spans.size(); ++i) {
+    if (spans[i].activity != Activity::kTransfer || spans[i].stage != Stage::kWhole) continue;
+    Stamp shortest = std::numeric_limits<Stamp>::max();
+    for (const RankStamps& rank : ranks) {
+      for (const IterationStamps& iteration : rank.iterations) {
+        const StampedSpan& span = iteration.spans.at(i);
+        shortest = std::min(shortest, span.end - span.begin);
+      }
+    }
+    total += shortest;
+  }
+  return static_cast<Nanoseconds>(total);
 }
 
 }  // namespace mergewise

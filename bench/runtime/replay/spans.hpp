@@ -39,4 +39,10 @@ struct SpanSummary {
 /// rank 0's clock, assuming linear drift.
 [[nodiscard]] SpanSummary summarize_spans(const std::vector<RankStamps>& ranks);
 
+/// Returns the sum of an iteration's collectives, without the time that a rank waits for another.
+/// The last rank to arrive does not wait, and a disturbance only adds time. So each collective
+/// counts with its shortest duration on any rank and in any iteration, which needs no common clock.
+/// `ranks` must be as for summarize_spans().
+[[nodiscard]] Nanoseconds collectives_time(const std::vector<RankStamps>& ranks);
+
 }  // namespace mergewise

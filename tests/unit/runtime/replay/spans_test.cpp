@@ -50,6 +50,23 @@ TEST(Spans, LabelsSumToTheIteration) {
   EXPECT_DOUBLE_EQ(breakdown.iteration_ns, 310);
 }
 
+TEST(Spans, TheCollectivesOwnTimeHasNoWaitAndNeedsNoCommonClock) {
+  RankStamps early = rank(0, 1000);
+  early.iterations[0].spans[3].begin -= 50;
+  RankStamps late = rank(1, 1000, 7e6);
+  late.iterations[0].spans[4].end += 9;
+  late.before.offset_ns = late.after.offset_ns = 0;
+  EXPECT_DOUBLE_EQ(collectives_time({early, late}), 140);
+}
+
+TEST(Spans, TheCollectivesOwnTimeIgnoresDisturbedIterations) {
+  RankStamps stamps = rank(0, 0);
+  stamps.iterations.resize(2, iteration(0));
+  stamps.iterations[0].spans[3].end += 90;
+  stamps.iterations[1].spans[4].end += 5000;
+  EXPECT_DOUBLE_EQ(collectives_time({stamps}), 140);
+}
+
 TEST(Spans, ComputeHidesCommunication) {
   const Breakdown breakdown = summarize_spans({rank(0, 1000)}).breakdown;
   EXPECT_DOUBLE_EQ(label(breakdown, "compute"), 200);
