@@ -25,6 +25,7 @@
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
 #include "bench/measure/dry_run/dry_run.hpp"
+#include "bench/measure/repeat/added_strategies.hpp"
 #include "bench/measure/repeat/stored_run.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/result/output_checks.hpp"
@@ -77,16 +78,23 @@ struct RunSource {
   std::optional<StoredRun> stored{};
 };
 
+std::vector<std::string> built_in_strategies(const RunArguments& arguments) {
+  std::vector<std::string> built_in = arguments.strategies;
+  for (const StrategyCommand& own : arguments.own.parsed()) std::erase(built_in, own.name);
+  return built_in;
+}
+
 RunSource from_result(const RunArguments& arguments, const std::filesystem::path& file) {
   StoredRun stored = load_stored_run(file);
-  if (!arguments.strategies.empty() || !arguments.compressors.empty() || !arguments.link.empty() ||
-      arguments.model.grad_dtype ||
+  if (!arguments.compressors.empty() || !arguments.link.empty() || arguments.model.grad_dtype ||
       (!arguments.device.empty() && arguments.device != stored.config.device)) {
     throw InputError(
-        fmt::format("{} is repeated as it was measured: leave out --strategy, --compressor, "
+        fmt::format("{} is repeated as it was measured: leave out --compressor, "
                     "--link, --device and --grad-dtype, or run its config",
                     file.string()));
   }
+  add_strategies(stored, strategies_named(built_in_strategies(arguments), vocabulary()),
+                 names_all(arguments.strategies));
   return {.config = stored.config,
           .notes = stored.notes,
           .takes_all_ranks = false,
@@ -141,9 +149,8 @@ RunSource source_of(const RunArguments& arguments) {
   source.named.compressors = source.named.compressors || !arguments.compressors.empty();
   source.named.all_compressors = names_all(arguments.compressors);
   source.named.grad_dtype = source.named.grad_dtype || arguments.model.grad_dtype;
-  std::vector<std::string> built_in = arguments.strategies;
-  for (const StrategyCommand& own : arguments.own.parsed()) std::erase(built_in, own.name);
-  if (!arguments.strategies.empty()) {
+  if (!arguments.strategies.empty() && !source.stored) {
+    std::vector<std::string> built_in = built_in_strategies(arguments);
     if (built_in.empty()) built_in = {kDdpBaseline};  // A time means little without the baseline's.
     config.strategies = strategies_named(built_in, vocabulary());
     config.strategies_by_compressor.clear();
@@ -389,7 +396,8 @@ void add_run_command(CLI::App& app, Action& action) {
                         "Compressor to use instead of the config's (may be repeated)");
   command
       ->add_option("--strategy", arguments->strategies,
-                   "Strategies to use instead of the config's, or of the main ones")
+                   "Strategies to use instead of the config's or of the main ones, or to add to a "
+                   "result.json")
       ->delimiter(',');
   add_strategy_command_options(*command, arguments->own);
   add_link_option(*command, arguments->link);

@@ -311,16 +311,20 @@ void check_workload(const RunConfig& config, const LoadedWorkload& workload) {
   check_kept_kernels(config, workload.workload);
 }
 
+std::string name_suffix(const WorkloadConfig& config) {
+  std::string suffix;
+  if (config.image_size != 0) {
+    suffix = fmt::format(" at {0} x {0} pixels", config.image_size);
+  } else if (config.sequence_length != 0) {
+    suffix = fmt::format(" at length {}", config.sequence_length);
+  }
+  return config.arithmetic.empty() ? suffix : suffix + " in " + config.arithmetic;
+}
+
 Workload modeled_workload(const WorkloadConfig& config, const Model& model,
                           const Accelerator& device) {
   Workload workload = make_workload(model, config.batch, device, config.arithmetic);
-  // Results tell workloads apart by name and batch.
-  if (config.image_size != 0) {
-    workload.name += fmt::format(" at {0} x {0} pixels", config.image_size);
-  } else if (config.sequence_length != 0) {
-    workload.name += fmt::format(" at length {}", config.sequence_length);
-  }
-  if (!config.arithmetic.empty()) workload.name += " in " + config.arithmetic;
+  workload.name += name_suffix(config);
   return workload;
 }
 

@@ -103,6 +103,9 @@ void check_workload(const RunConfig& config, const LoadedWorkload& workload);
 /// ratio, the caller must check this once the layer times are known.
 void check_budget(const RunConfig& config, const Workload& workload);
 
+/// Returns what follows a model's name in results, which tell workloads apart by name and batch.
+[[nodiscard]] std::string name_suffix(const WorkloadConfig& config);
+
 /// Returns the layer times of the config's model, which the caller has built, under its name in
 /// results.
 [[nodiscard]] Workload modeled_workload(const WorkloadConfig& config, const Model& model,

@@ -70,7 +70,8 @@ def test_what_would_be_another_run_is_refused(program, make_config):
     first = program.json("run", make_config(iterations=FEW), "-o", "launch-1", "--json")
     stored = Path("launch-1/result.json").read_bytes()
     for flags, why in [(["-o", "launch-1"], "file to read"), (["-o", ".", "--launches", 2], "file to read"),
-                       (["--ranks", 3], "measured on 2 ranks"), (["--strategy", "ddp"], "as it was measured")]:
+                       (["--ranks", 3], "measured on 2 ranks"), (["--compressor", "topk"], "as it was measured"),
+                       (["--strategy", "dear"], "no cost of"), (["--strategy", "fsdp"], "cannot be replayed")]:
         assert why in refusal(program, "launch-1/result.json", *flags)
     case = first["cases"][0]
     for change, why in [({"simulated": True}, "simulation"), ({"cases": []}, "no cases"), ({"profiles": {}}, "damaged"),
@@ -84,3 +85,72 @@ def test_what_would_be_another_run_is_refused(program, make_config):
 def test_a_result_of_an_earlier_release_keeps_its_plans(program):
     file = ROOT / "tests/golden/b025aeb5/result.json"
     assert planned(program.json("run", file, "--json")) == planned(json.loads(file.read_text()))
+
+
+def test_a_run_keeps_its_id_only_when_it_is_resumed(program, make_config):
+    config = make_config(strategies=["ddp"], iterations=FEW)
+    first = program.json("run", config, "-o", "first", "--json")
+    assert program.json("run", config, "-o", "first", "--resume", "--json")["run_id"] == first["run_id"]
+    stopped = first | {"complete": False, "cases": [case | {"status": "partial"} for case in first["cases"]]}
+    Path("first/result.json").write_text(json.dumps(stopped))
+    assert program.json("run", config, "-o", "first", "--resume", "--json")["run_id"] == first["run_id"]
+    assert program.run("run", "first", "--launches", 2, "-o", "again").returncode == 0
+    assert len({first["run_id"], *(result_of(Path(f"again/launch-{n}"))["run_id"] for n in (1, 2))}) == 3
+
+
+def test_a_case_records_its_named_options_and_its_collectives(program, make_config):
+    strategies = ["ddp", {"ddp": {"cap_bytes": ["1kB", "25MiB"]}}]
+    # 44,400 bytes take 35.5 ms on this link.
+    config = make_config(strategies=strategies, iterations=FEW, link={"a_us": 0, "gbps": 0.01})
+    for result in (program.json("run", config, "--json"), program.json("run", "out/small", "--json")):
+        assert [case["named_options"] for case in result["cases"]] == [{}, {"cap_bytes": 1000}, {"cap_bytes": 25 << 20}]
+        assert all(35e6 < case["collectives_ns"] < 35e7 for case in result["cases"])
+
+
+def test_a_strategy_is_added_with_the_stored_costs(program, make_config):
+    config = make_config(strategies=["ddp", "optimal"], compressors=["none", "topk"], iterations=FEW,
+                         strategies_by_compressor={"topk": ["ddp"]})
+    first = program.json("run", config, "-o", "first", "--json")
+    added = program.json("run", "first", "--strategy", "optimal,mg_wfbp", "-o", "added", "--json")
+    assert [(case["compressor"], case["strategy"], case["status"]) for case in added["cases"]] == [
+        (compressor, strategy, "ok") for compressor in ("none", "topk") for strategy in ("ddp", "optimal", "mg_wfbp")]
+    assert (added["profiles"], added["calibrations"]) == (first["profiles"], [])
+    for case in added["cases"][2::3]:
+        Path("profile.json").write_text(json.dumps(first["profiles"][case["profile"]]))
+        expected = program.json("plan", "--profile", "profile.json", "--strategy", "mg_wfbp", "--json")
+        assert (case["plan"]["groups"], case["named_options"]) == (expected["groups"], {})
+    assert planned(program.json("run", "added", "--json")) == planned(added)
+
+
+def test_an_edit_that_names_something_without_a_case_is_refused(program, make_config):
+    first = program.json("run", make_config(strategies=[{"ddp": {"cap_bytes": 1000}}], iterations=FEW), "--json")
+    config, model = first["config"], {"model": "resnet50", "batch": 2}
+
+    def edited(**changes):
+        Path("edited.json").write_text(json.dumps(first | {"config": config | changes}))
+        return "edited.json"
+
+    for changes, name in [({"strategies": [*config["strategies"], "mg_wfbp"]}, "strategy 'mg_wfbp'"),
+                          ({"strategies": [*config["strategies"], "dear"]}, "strategy 'dear'"),
+                          ({"strategies": [*config["strategies"], "ddp"]}, "strategy 'ddp'"),
+                          ({"strategies": [{"ddp": {"cap_bytes": "4MiB"}}]}, "4MiB"),
+                          ({"strategies_by_compressor": {"none": ["wfbp"]}}, "strategy 'wfbp'"),
+                          ({"compressors": ["none", "topk"]}, "compressor 'topk'"),
+                          ({"workloads": [*config["workloads"], model]}, "resnet50"),
+                          ({"workloads": [model]}, "resnet50")]:
+        said = refusal(program, edited(**changes))
+        assert name in said and "has no case" in said
+    again = program.json("run", edited(iterations={"block": 1, "max": 3, "target": 1e-9},
+                                       workloads=[{"file": "moved.yaml"}]), "--json")
+    assert len(again["cases"][0]["samples_ns"]) == 3
+
+
+def test_all_strategies_of_a_profile_can_be_repeated(program, make_config):
+    Path("profile.json").write_text(json.dumps({
+        "schema": "mergewise/profile/1", "name": "net", "ranks": 2, "forward_ns": 1000,
+        "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1000}],
+        "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}}))
+    config = make_config(workloads=[{"profile": "profile.json"}], strategies="all", iterations=FEW)
+    first = program.json("run", config, "--json")
+    assert "dear" in first["config"]["strategies"] and "dear" not in {case["strategy"] for case in first["cases"]}
+    assert planned(program.json("run", "out/small", "--strategy", "all", "--json")) == planned(first)

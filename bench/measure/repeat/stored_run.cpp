@@ -7,6 +7,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/resized_workload.hpp"
 #include "bench/loaders/vocabulary.hpp"
+#include "bench/measure/repeat/edited_config.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/result/result_reader.hpp"
 #include "bench/result/resume.hpp"
@@ -62,6 +63,7 @@ ReadyPlan plan_to_repeat(const CaseRecord& record, const json& stored, const Pro
   ReadyPlan ready{record.strategy, {},
                   record.reason,   false,
                   record.options,  stored.value("within_optimal", true)};
+  ready.named_options = record.named_options;
   if (record.status == CaseStatus::kSkipped || record.plan.groups.empty()) return ready;
   check(record.plan, profile.tensors.size());
   const TimeModel model(profile);
@@ -210,7 +212,14 @@ StoredRun stored_run(const std::filesystem::path& file) {
     run.notes.emplace_back(
         "the stored run is not complete, so only the cases that it planned are measured");
   const std::vector<std::size_t> entries = config_entries(run.workloads);
+  check_config_has_cases(document, entries, run);
+  // The next result must not name what an incomplete one never began.
   run.config.workloads.resize(std::ranges::max(entries) + 1);
+  std::erase_if(run.config.compressors,
+                [&](const ChoiceConfig& compressor) { return !has_cases(run, compressor); });
+  std::erase_if(run.config.strategies_by_compressor, [&](const auto& pair) {
+    return std::ranges::count(run.config.compressors, pair.first, &ChoiceConfig::id) == 0;
+  });
   for (std::size_t i = 0; i < run.workloads.size() && run.config.compute.mode == "gemm"; ++i)
     add_stored_layers(run.config, run.config.workloads[entries[i]], run.workloads[i]);
   return run;

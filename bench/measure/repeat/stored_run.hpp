@@ -20,8 +20,8 @@ struct StoredRun {
 };
 
 /// Only real GEMMs need the model, whose file is looked for at its stored path and beside the
-/// result. Throws InputError for a simulation, a damaged result, and a model that is missing or has
-/// other tensors.
+/// result. Throws InputError for a simulation, a damaged result, a config that names something
+/// without a case, and a model that is missing or has other tensors.
 [[nodiscard]] StoredRun load_stored_run(const std::filesystem::path& file);
 
 }  // namespace mergewise
