@@ -244,3 +244,26 @@ def test_real_steps_are_found_without_their_ranges(diagnose: Diagnose, tmp_path:
     _, layers = real_export("send_recv_2_gpus", tmp_path)
     sql(layers, "DELETE FROM NVTX_EVENTS", also)
     assert diagnose([layers])["steps"] == 0, "its layers repeat, but it has no training step"
+
+
+@pytest.mark.parametrize(("edits", "cause"), [
+    (["UPDATE NVTX_EVENTS SET binaryData = NULL"], "`nsys export --include-blobs=true` keeps them"),
+    (["UPDATE NVTX_EVENTS SET binaryData = x'00' WHERE binaryData IS NOT NULL"], "did not record them"),
+    (["UPDATE NVTX_EVENTS SET binaryData = NULL", "DROP TABLE NVTX_PAYLOAD_SCHEMA_ENTRIES"], "did not record them"),
+    (["DELETE FROM NVTX_EVENTS WHERE binaryData IS NOT NULL"], "no NVTX ranges of NCCL's own calls"),
+    (["UPDATE NVTX_EVENTS SET start = start - 9, end = start - 8 WHERE binaryData IS NOT NULL"], "each kernel serves"),
+], ids=["exported without", "unreadable", "an old NCCL", "no ranges", "unmatched"])
+def test_another_export_is_asked_for_only_if_it_helps(diagnose: Diagnose, tmp_path: Path, edits: list[str],
+                                                      cause: str) -> None:
+    file = export_of(training(), tmp_path / "run.sqlite")
+    sql(file, *edits)
+    (note,) = [note for note in diagnose([file])["notes"] if "sizes and process groups are missing" in note]
+    assert cause in note
+
+
+def test_a_call_of_nccl_is_not_proposed_as_a_step(diagnose: Diagnose, tmp_path: Path) -> None:
+    file = export_of(training(Mesh(shards=4)), tmp_path / "run.sqlite")
+    sql(file, "DELETE FROM NVTX_EVENTS WHERE binaryData IS NULL",
+        "DELETE FROM CUPTI_ACTIVITY_KIND_RUNTIME WHERE start NOT IN (SELECT start FROM NVTX_EVENTS)")
+    notes = " ".join(diagnose([file])["notes"])
+    assert "NVTX range" in notes and "'nccl" not in notes

@@ -24,13 +24,17 @@ class Collective:
     communicator: int | None  # It is the same on all ranks.
 
 
+def is_nccl_call(marked: Range) -> bool:
+    return bool(_CALL.fullmatch(marked.name))
+
+
 def collectives_of(launched: list[tuple[Call, Work]], ranges: list[Range]) -> dict[Work, Collective]:
     """Both lists are sorted by their time on the host."""
     annotations = RangeIndex(one for one in ranges if one.name.startswith("nccl:"))
     group_ends = RangeIndex(one for one in ranges if one.name == "ncclGroupEnd")
     pending: defaultdict[int, deque[Range]] = defaultdict(deque)
     for one in ranges:
-        if _CALL.fullmatch(one.name):
+        if is_nccl_call(one):
             pending[one.thread].append(one)
     kernels = [(call, work) for call, work in launched if work.is_nccl]
     per_group = Counter(group.start for call, _ in kernels if (group := group_ends.around(call.start, call.thread)))

@@ -144,6 +144,12 @@ class Export:
     def has(self, table: str) -> bool:
         return any(self._rows(table, "start"))
 
+    def dropped_payloads(self) -> bool:
+        """Whether NVTX payloads were declared in the recording, and the export has none of them as bytes."""
+        asked = any("blobs" in str(name).lower() and str(value).lower() in ("true", "1")
+                    for name, value in self._rows("META_DATA_EXPORT", "", "name value"))
+        return bool(self._fields) and not asked and not any(data for data, in self._rows(_RANGES, "", "binaryData"))
+
     def processes_with_range(self, pattern: re.Pattern[str]) -> list[int]:
         rows = self._rows(_RANGES, "globalTid", "text textId", distinct=True)
         return sorted({thread >> 24 for thread, text, key in rows if pattern.fullmatch(self._text(text, key))})

@@ -8,11 +8,12 @@ from dataclasses import dataclass, field
 
 from mergewise_report.document import ResultError
 from mergewise_report.nsight import steps
-from mergewise_report.nsight.collectives import COMMUNICATOR, Collective, collectives_of
+from mergewise_report.nsight.collectives import COMMUNICATOR, SIZE, Collective, collectives_of, is_nccl_call
 from mergewise_report.nsight.database import KERNELS, Call, Export, Range, RangeIndex, Work
-from mergewise_report.nsight.files import WITH_PAYLOADS
+from mergewise_report.nsight.files import REPORTS, WITH_PAYLOADS
 from mergewise_report.nsight.inferred_steps import infer_steps
 
+_NCCL_RANGE = re.compile(r"nccl[A-Z:]|NCCL$|record_param_comms")
 _RANKS = "No. of ranks"
 _LAUNCHERS = (("RANK", "WORLD_SIZE"), ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"), ("PMI_RANK", "PMI_SIZE"),
               ("SLURM_PROCID", "SLURM_NTASKS"))
@@ -25,6 +26,7 @@ class Rank:
     device: int
     collectives: dict[Work, Collective]
     communicators: list[dict[str, int]]  # These are the payloads of those whose creation was recorded.
+    nccl_calls: list[Range]
     autograd_threads: set[int]
     steps: list[Range]
     possible_steps: list[str]
@@ -58,8 +60,20 @@ def training_in(exports: list[Export], step: str, world_size: int | None) -> Tra
     _number_ranks(training)
     _number_steps(training, step)
     if not any(one.bytes for rank in training.ranks for one in rank.collectives.values()):
-        training.notes.append(f"NCCL's sizes and process groups are missing: `nsys export {WITH_PAYLOADS}` keeps them")
+        training.notes.append(f"NCCL's sizes and process groups are missing: {_why_no_sizes(training.ranks)}")
     return training
+
+
+def _why_no_sizes(ranks: list[Rank]) -> str:
+    """Asks for another export only if that can help."""
+    with_calls = [rank.export for rank in ranks if rank.nccl_calls]
+    if not with_calls:
+        return "the profile has no NVTX ranges of NCCL's own calls, which carry them"
+    if any(SIZE in (call.payload or {}) for rank in ranks for call in rank.nccl_calls):
+        return "the profile does not show which of NCCL's calls each kernel serves"
+    if any(export.file.suffix not in REPORTS and export.dropped_payloads() for export in with_calls):
+        return f"`nsys export {WITH_PAYLOADS}` keeps them"
+    return "this version of NCCL or nsys did not record them"
 
 
 def _ranks_in(export: Export, step: str) -> list[Rank]:
@@ -76,7 +90,9 @@ def _ranks_in(export: Export, step: str) -> list[Rank]:
 def _ranks_of_process(export: Export, process: int, step: str) -> Iterator[Rank]:
     ranges, launched = export.ranges(process), export.launched(process)
     collectives = collectives_of(launched, ranges)
-    possible = steps.possible_steps(ranges, [call.start for call, _ in launched])
+    # NCCL's ranges, and those that PyTorch puts around them, hold most launches of a job that mainly communicates.
+    possible = steps.possible_steps([one for one in ranges if not _NCCL_RANGE.match(one.name)],
+                                    [call.start for call, _ in launched])
     marks = steps.named_steps(ranges, step) if step else possible.get(next(filter(steps.is_step, possible), ""), [])
     names = [steps.plain_name(members[0].name)[:60] for family, members in possible.items() if "::" not in family]
     created = [one.payload for one in ranges if one.payload and _RANKS in one.payload]
@@ -87,7 +103,7 @@ def _ranks_of_process(export: Export, process: int, step: str) -> Iterator[Rank]
         own, evidence = inferred or (marks, "")
         yield Rank(export, process, device, {key: one for key, one in collectives.items() if key.device == device},
                    [one for one in created if one.get("CUDA device", device) == device],
-                   named or _second_threads(launched, own), own, names, evidence)
+                   list(filter(is_nccl_call, ranges)), named or _second_threads(launched, own), own, names, evidence)
 
 
 def _second_threads(launched: list[tuple[Call, Work]], marks: list[Range]) -> set[int]:
