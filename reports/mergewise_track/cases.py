@@ -67,6 +67,7 @@ class LegacyKey:
 
     fields: Fields
     machine: Fields
+    until: int = 2  # The version of the naming rules that replaced it.
 
 
 class TablePlace(NamedTuple):
@@ -74,6 +75,14 @@ class TablePlace(NamedTuple):
 
     test: str  # The collective, with the settings that tell it from other tests of the log.
     position: int  # It counts from 1, among the log's tables with this case on the same hosts.
+
+
+@dataclass(frozen=True)
+class MessageSize:
+    """Places a case of nccl-tests or `mergewise calibrate` on the curve of its test."""
+
+    test: tuple[str, ...]  # The collective, followed by the settings that all sizes of the test share.
+    bytes: int
 
 
 @dataclass(frozen=True)
@@ -91,6 +100,7 @@ class Measurement:
     legacy: LegacyKey | None = None  # None if earlier releases used the same name and machine.
     details: Details = NO_DETAILS
     table: TablePlace | None = None
+    size: MessageSize | None = None
     # The relative standard deviation of single samples, where it may stand in for the noise between runs.
     sample_noise: float | None = None
 
@@ -167,6 +177,12 @@ def short_change(change: str) -> str:
         return change
     old, _, new = (set(side.split()) - {"and"} for side in values.partition(" -> "))
     return f"{key}: {len(old)} -> {len(new)} hosts, of which {len(old & new)} are on both sides"
+
+
+def size_text(count: int) -> str:
+    """Formats a size without rounding, because it is part of a case's name: 1 MiB, 1048580 B."""
+    text = str(units.binary_size(count)).replace(units.NBSP, " ")
+    return text if text.endswith("iB") else f"{count} B"
 
 
 def value_text(value: float | None, unit: str) -> str:

@@ -4,15 +4,16 @@
 import math
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import combinations, pairwise
+from itertools import combinations, pairwise, zip_longest
 from statistics import median
 
 from mergewise_report.lists import listed
 
-from mergewise_track import causes, details, inference, release_changes
+from mergewise_track import causes, collectives, details, inference, release_changes
 from mergewise_track.cases import (
     TOO_SHORT,
     Measurement,
+    MessageSize,
     Run,
     all_skipped,
     changes,
@@ -126,9 +127,19 @@ def _finish(row: Row, old: list[Measurement], new: list[Measurement]) -> None:
         row.advice = f"{row.advice} (a time below {value_text(resolution, row.unit)} counts as that)".strip()
 
 
+def _size(old: Measurement, new: Measurement) -> MessageSize | None:
+    """Returns the place of a pair on a curve. --match may have paired the cases of two tests."""
+    if not old.size or not new.size:
+        return None
+    test = [before if before == after else f"{before} -> {after}"
+            for before, after in zip_longest(old.size.test, new.size.test, fillvalue="none")]
+    return MessageSize((name_of(old.fields | {"name": ", ".join(test)}),), old.size.bytes)
+
+
 def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
     """Builds the row of a case. Its verdict stays empty if the statistical test has to decide it."""
-    row = Row(name, "", unit=(old or new)[0].unit, base_launches=run_values(old), new_launches=run_values(new))
+    row = Row(name, "", unit=(old or new)[0].unit, base_launches=run_values(old), new_launches=run_values(new),
+              size=_size((old or new)[0], (new or old)[0]))
     row.doubt(*([flag for one in _details(side) for flag in one.distrust] for side in (old, new)))
     if resolution := max(one.details.resolution for one in old + new):
         row.base_launches, row.new_launches = ([max(value, resolution) for value in values]
@@ -187,6 +198,26 @@ def _outlier_runs(case: list[Measurement], logs: list[float], kept: list[float])
     return [launch for launch, log in zip(launches, logs, strict=True) if log not in kept]
 
 
+def _judge_collectives(cases: list[tuple[Row, tuple[list[Measurement], list[Measurement]]]], threshold: float,
+                       alpha: float) -> list[Row]:
+    """Judges the collectives of comparable cases. Returns the rows of those that are slower while their step is not."""
+    threshold, pairs = collectives.threshold_for(threshold), []
+    for step, (old, new) in cases:
+        if plan := collectives.shared_plan(_details(old), _details(new)):
+            base, now = (collectives.durations(_details(side), plan) for side in (old, new))
+            if min(len(base), len(now)) >= inference.MIN_RUNS:
+                pairs.append((step, Row(collectives.PREFIX + step.name, "", base_launches=base, new_launches=now)))
+    kept = [inference.without_outliers(list(map(math.log, own.base_launches)), list(map(math.log, own.new_launches)))
+            for _, own in pairs]
+    findings, slower = inference.judge(kept, threshold, alpha * collectives.ALPHA_SHARE), []
+    for (step, own), sides, finding in zip(pairs, kept, findings, strict=True):
+        own.take(finding)
+        own.base, own.new = (math.exp(median(side)) for side in sides)
+        own.advice = _advice(own, threshold)
+        slower += collectives.attach(step, own)
+    return slower
+
+
 def compare(base: list[Measurement], new: list[Measurement], threshold: float, rules: list[str],
             alpha: float = inference.FALSE_ALARMS, notes: list[Note] | None = None) -> list[Row]:
     """Returns a row with a verdict for each case.
@@ -224,4 +255,4 @@ def compare(base: list[Measurement], new: list[Measurement], threshold: float, r
         _finish(row, *measurements)
     _advise_match([row for row, (_, now) in cases if not now],
                   [row for row, (old, now) in cases if not old and pooled_measurement(now).value])
-    return [row for row, _ in cases]
+    return [row for row, _ in cases] + _judge_collectives(to_test, threshold, alpha)

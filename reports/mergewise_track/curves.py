@@ -2,17 +2,12 @@
 """Arranges the cases of nccl-tests and `mergewise calibrate` as curves over the message size."""
 
 import math
-import re
 from dataclasses import dataclass
 
 from mergewise_track import texts
-from mergewise_track.cases import value_text
+from mergewise_track.cases import size_text, value_text
 from mergewise_track.scales import Scale
 from mergewise_track.verdicts import Row
-
-_BYTES = {"B": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
-# The readers write the size into a case's name, which is all that remains of it after --match.
-_SIZED = re.compile(rf"(.+?) of (([1-9]\d*) ({'|'.join(_BYTES)})), (.+)")
 
 
 @dataclass(frozen=True)
@@ -71,8 +66,8 @@ def curves_of(rows: list[Row], threshold: float) -> list[Curve]:
     """Returns a curve for each test with several sizes, in the order of their first rows."""
     tests: dict[str, dict[int, tuple[int, str, Row]]] = {}
     for row in rows:
-        if (found := _SIZED.fullmatch(row.name)) and row.unit in ("ns", "B/s") and (row.base or row.new):
-            size = int(found[3][:30]) * _BYTES[found[4]]
-            tests.setdefault(f"{found[1]}, {found[5].replace(', algbw', '')}", {})[size] = size, found[2], row
+        if row.size and row.size.bytes > 0 and (row.base or row.new):
+            size = row.size.bytes
+            tests.setdefault(", ".join(row.size.test), {})[size] = size, size_text(size), row
     return [_curve(name, [cases[size] for size in sorted(cases)], threshold) for name, cases in tests.items()
             if max(cases) > 1.001 * min(cases)]

@@ -30,6 +30,10 @@ class Details(Struct, frozen=True, omit_defaults=True):
     earlier_batch: int = 0  # The batch that the same shipped config had in earlier releases, if that was another.
     ratio_batch: int = 0  # The batch of a case that asks for a `comm_ratio`, which identifies it instead.
     scaled: bool = False  # The run multiplied the simulated layer times to reach that ratio.
+    # The sum of a step's collectives in ns, without the waits for other ranks. The key names what was sent.
+    collectives: dict[str, Amount] = {}
+    # Each run's id and its value, which is 0 if it has none. Other benchmarks and older results have no ids.
+    runs: dict[str, Amount] = {}
 
 
 NO_DETAILS = Details()
@@ -52,6 +56,11 @@ def by_key(tables: Iterable[dict[str, float]]) -> dict[str, list[float]]:
     return found
 
 
+def run_ids(runs: Sequence[Details]) -> dict[str, float]:
+    """Returns the ids of all runs, or none if one of them lacks its id and may therefore be new."""
+    return dict(sorted(pair for run in runs for pair in run.runs.items())) if all(run.runs for run in runs) else {}
+
+
 def pooled(runs: Sequence[Details]) -> Details:
     """Combines the details of several runs. Numbers become medians, and a doubt about any run applies to all."""
     if len(runs) == 1:
@@ -65,4 +74,6 @@ def pooled(runs: Sequence[Details]) -> Details:
                    resolution=max(run.resolution for run in runs), modeled=all(run.modeled for run in runs),
                    planner=max(run.planner for run in runs), work=max(run.work for run in runs),
                    earlier_batch=max(run.earlier_batch for run in runs),
-                   ratio_batch=max(run.ratio_batch for run in runs), scaled=any(run.scaled for run in runs))
+                   ratio_batch=max(run.ratio_batch for run in runs), scaled=any(run.scaled for run in runs),
+                   collectives={key: median(values) for key, values in by_key(run.collectives for run in runs).items()},
+                   runs=run_ids(runs))

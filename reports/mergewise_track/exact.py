@@ -79,6 +79,11 @@ def _row(name: str, old: DeterministicFields, new: DeterministicFields) -> Row:
 
 
 def compare(base: list[DeterministicFields], new: list[DeterministicFields], rules: list[str]) -> list[Row]:
+    base_names = {name_of(case.fields) for case in base}
+    for case in new:
+        earlier = case.earlier_fields
+        if earlier and name_of(case.fields) not in base_names and name_of(earlier) in base_names:
+            case.fields = earlier
     match(rules, [(case.fields, {}) for case in base], [(case.fields, {}) for case in new])
     cases: dict[str, tuple[list[DeterministicFields], list[DeterministicFields]]] = {}
     for index, side in enumerate((base, new)):

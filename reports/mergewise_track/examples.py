@@ -27,6 +27,7 @@ EXAMPLES = {
     "history add": [
         _ADD,
         ("Add an older commit at its place in time", "mergewise history add out/base --label v0 --date 2025-01-31"),
+        ("Record a night whose job failed", "mergewise history add --failed --label v4"),
     ],
     "history list": [
         ("List the entries", "mergewise history list"),

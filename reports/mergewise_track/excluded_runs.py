@@ -15,6 +15,7 @@ from mergewise_track.cases import ExcludedRun, Measurement, Run, direction, name
 
 FAR_SLOWER = math.log(1.5)
 SLOW_HOSTS = "slow hosts"
+NO_RESULT = "no result"  # The kind of a note that stands for a whole job of a history.
 # The singular and plural words with which the headline counts each kind.
 _COUNTED = {"died": ("run that died", "runs that died"),
             "incomplete": ("incomplete run", "incomplete runs"),

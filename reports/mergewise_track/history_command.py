@@ -12,12 +12,23 @@ from pathlib import Path
 import msgspec
 from mergewise_report.lists import listed
 
-from mergewise_track import excluded_runs, output, terminal, texts, trust
+from mergewise_track import collectives, excluded_runs, output, terminal, texts, trust
 from mergewise_track.cases import ExcludedRun, changes, printable, value_text
 from mergewise_track.compare import by_case, pooled_measurement
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.examples import EXAMPLES
-from mergewise_track.history import baselines, check, corrections, ingest, links, lookup, outcome, page, store
+from mergewise_track.history import (
+    baselines,
+    check,
+    corrections,
+    ingest,
+    known_runs,
+    links,
+    lookup,
+    outcome,
+    page,
+    store,
+)
 from mergewise_track.history.records import History
 from mergewise_track.readers.content import content_of
 from mergewise_track.readers.files import MEASUREMENTS, read_side
@@ -56,21 +67,37 @@ def _position(history: History, name: str) -> str:
     return f"{name} is placed {where}, so `check` tests {labels[-1]}."
 
 
+def _add_failure(options: argparse.Namespace, label: str) -> int:
+    with store.editing(options.db, create=True) as history:
+        addition, added = known_runs.add_no_result(history, label, options.date or "", known_runs.FAILED)
+        _place(history, name := history.entry_of(addition), options)
+    said = [f"Recorded that {name} has no result.", _position(history, name) * (name != history.labels[-1])]
+    return _print_result(options, " ".join(filter(None, said)), label=label, added=added, entry=name,
+                         trust=trust.summary([]), left_out=[])
+
+
 def _add(options: argparse.Namespace) -> int:
     """Add a result, or the median of the runs in a directory."""
     label = _label(options.label)
+    if options.failed == bool(options.results):
+        raise BadInput("expected either a RESULT to add, or --failed for a job that has none")
+    if options.failed:
+        return _add_failure(options, label)
     left_out: list[ExcludedRun] = []
     measurements = read_side(options.results, options.machine, left_out=left_out)
     notes = excluded_runs.notes_of("new", measurements, left_out)
     with store.editing(options.db, create=True) as history:
-        addition, added, said = ingest.add(history, label, measurements, notes)
+        addition, added, said = ingest.add(history, label, measurements, notes, options.date or "")
         _place(history, name := history.entry_of(addition), options)
     count = len(addition.values)
     doubts = trust.summary({"": list(pooled_measurement(case).details.distrust)}
                            for case in by_case(measurements).values())
-    first = [f"Added {count} case{'s' * (count != 1)} to {name}." if added else f"{name} has this already.",
-             str(doubts["text"]), excluded_runs.counted(notes), _position(history, name) * (name != history.labels[-1]),
-             "" if history.anchors else outcome.no_baseline(options.db, label)]
+    head = f"Added {count} case{'s' * (count != 1)} to {name}." if added else f"{name} has this already."
+    if why := known_runs.without_result(history).get(name):
+        head = printable(f"{name} has no result: {why}.")
+    first = [head, str(doubts["text"]), excluded_runs.counted(notes),
+             _position(history, name) * (name != history.labels[-1]),
+             "" if history.anchors or why else outcome.no_baseline(options.db, label)]
     return _print_result(
         options,
         "\n".join([" ".join(filter(None, first)), *texts.note_lines(notes), *said]),
@@ -88,6 +115,9 @@ def _list(options: argparse.Namespace) -> int:
     entries = [{"added": additions[0].added[:19] + "Z", "cases": sum(len(one.values) for one in additions),
                 "label": label, "date": date[:19] + "Z"} for label, date, additions in history.dated]
     remarks = {label: ["baseline"] * (label == history.baseline) for label in history.labels}
+    empty = known_runs.without_result(history)
+    for label in empty:
+        remarks[label].append("no result")
     for name, label in history.case_anchors.items():
         remarks.get(label, []).append(printable(f"baseline of {name}"))
     rows = [[*(str(entry[key]) for key in ("date", "cases", "label")), listed(remark, 3)]
@@ -98,6 +128,7 @@ def _list(options: argparse.Namespace) -> int:
         anchor=history.baseline,
         entries=entries,
         case_anchors=history.case_anchors,
+        without_result=empty,
     )
 
 
@@ -105,6 +136,8 @@ def _show(options: argparse.Namespace) -> int:
     """Show a case's value in every entry."""
     history = store.read(options.db)
     lines, labels, software = check.lines_of(history), history.labels, check.software_of(history)
+    if options.case.startswith(collectives.PREFIX) and not lookup.family(history, options.case):
+        lines = list(filter(None, (line.of_collectives(-1) for line in lines if line.entries)))
     words = options.case.lower().split()
     found = [line for line in lines if options.case in (line.name, line.series.name)] or [
         line for line in lines if all(word in line.name.lower() for word in words)]
@@ -113,7 +146,7 @@ def _show(options: argparse.Namespace) -> int:
     changed = [changes(software[max(at - 1, 0)], software[at]) for at in range(len(labels))]
     tables, cases = [], []
     for line in found:
-        baseline = history.baseline_of(line.series.name)
+        baseline = history.baseline_of(line.series.name.removeprefix(collectives.PREFIX))
         remarks = ["; ".join(["baseline"] * (label == baseline) + changed[at]) for at, label in enumerate(labels)]
         values = dict(zip(line.entries, line.values, strict=True))
         flags = {at: list(details.distrust) for at, details in line.details.items() if details.distrust}
@@ -134,13 +167,30 @@ def _accepted(rows: list[Row]) -> list[str]:
     return [head, *(f"  {texts.finding(row)}" for row in rows)] if rows else []
 
 
+def _new_baseline(history: History, options: argparse.Namespace) -> tuple[str, str]:
+    """Returns the entry that becomes the baseline, and the newest one with its label. Both have a result."""
+    measured = known_runs.with_result(history)
+    if options.label is None:
+        if not measured:
+            raise NotMeasured(f"{options.db} has no entry with a result: add one with `mergewise history add`")
+        return measured[-1], measured[-1]
+    label, entries = lookup.entry(history, options.label), history.entries
+    namesakes = [name for name in measured if entries[name][0].label == entries[label][0].label]
+    if not namesakes or (label not in namesakes and not options.latest):
+        raise BadInput(f"{label} has no result, expected an entry with one: see `mergewise history list`")
+    return namesakes[-1] if options.latest else label, namesakes[-1]
+
+
 def _baseline(options: argparse.Namespace) -> int:
     """Set the baseline of all or some cases, and list what that accepts."""
+    if options.label is None and not options.latest:
+        raise BadInput("expected the LABEL of the new baseline, or --latest for the newest entry")
     with store.editing(options.db) as history, baselines.accepting(history, options.threshold) as accepted:
-        label = lookup.entry(history, options.label)
-        latest = lookup.latest_like(history, label)
-        label = latest if options.latest else label
-        names = list(dict.fromkeys(name for text in options.case for name in lookup.cases(history, text, True)))
+        label, latest = _new_baseline(history, options)
+        # A case and its collectives have one baseline.
+        cases = [text if lookup.family(history, text) else text.removeprefix(collectives.PREFIX)
+                 for text in options.case]
+        names = list(dict.fromkeys(name for text in cases for name in lookup.cases(history, text, True)))
         before = history.baseline_of(names[0]) if names else history.baseline
         baselines.move(history, label, names)
     whose = printable(f" of {listed(names, 3)}") * bool(names)
@@ -168,7 +218,7 @@ def _remove(options: argparse.Namespace) -> int:
         names = list(dict.fromkeys(name for text in options.case for name in lookup.cases(history, text, False)))
         if label and not names:
             own = history.entries[label][0].label
-            corrections.remove_entry(history, label)
+            corrections.remove_additions(history, history.entries[label])
             repeated = any(addition.label == own for addition in history.additions)
             text = f"Removed the entry {label}." + f" Other entries of the label {own} remain." * repeated
         elif count := corrections.remove_values(history, names, label):
@@ -282,15 +332,17 @@ def declare(parser: argparse.ArgumentParser) -> None:
         each.add_argument("--db", type=Path, default=argparse.SUPPRESS, metavar="FILE",
                           help="history file (default: MERGEWISE_HISTORY, else mergewise-history.db)")
     parser.set_defaults(db=Path(os.environ.get("MERGEWISE_HISTORY") or "mergewise-history.db"))
-    below["add"].add_argument("results", type=Path, nargs="+", metavar="RESULT", help=f"a directory, or {MEASUREMENTS}")
+    below["add"].add_argument("results", type=Path, nargs="*", metavar="RESULT", help=f"a directory, or {MEASUREMENTS}")
+    below["add"].add_argument("--failed", action="store_true",
+                              help="instead of a RESULT: record that the job has none, so that `check` exits with 3")
     below["add"].add_argument("--label", required=True, metavar="LABEL",
                               help="name of the entry, e.g. a commit or a date")
     output.add_machine(below["add"])
     below["show"].add_argument("case", metavar="CASE", help="case name, or words from it")
-    for name in ("baseline", "move"):
-        below[name].add_argument("label", metavar="LABEL", help=_LABEL)
+    below["move"].add_argument("label", metavar="LABEL", help=_LABEL)
+    below["baseline"].add_argument("label", nargs="?", metavar="LABEL", help=_LABEL)
     below["baseline"].add_argument("--latest", action="store_true",
-                                   help="of several entries with this label, take the newest instead of the first")
+                                   help="take the newest entry that has a result, or the newest one with this label")
     below["remove"].add_argument("label", nargs="?", metavar="LABEL", help=_LABEL)
     for name, verb in (("baseline", "move the baseline of"), ("remove", "remove")):
         below[name].add_argument("--case", action="append", default=[], metavar="CASE",

@@ -49,7 +49,8 @@ def tests_to_split(*sides: Sequence[Measurement]) -> set[str]:
 def numbered(one: Measurement) -> Measurement:
     """Gives a measurement the name of its table's own case."""
     position = one.table.position if one.table else 1
-    return replace(one, fields=one.fields | {"name": f"{one.fields['name']}, table {position}"}, legacy=None)
+    return replace(one, fields=one.fields | {"name": f"{one.fields['name']}, table {position}"}, legacy=None,
+                   size=one.size and replace(one.size, test=(*one.size.test, f"table {position}")))
 
 
 def split(side: Sequence[Measurement], tests: set[str]) -> list[Measurement]:

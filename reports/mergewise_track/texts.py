@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 from mergewise_report.lists import listed
 
+from mergewise_track import collectives
 from mergewise_track.cases import printable, short_change, value_text
 from mergewise_track.excluded_runs import SLOW_HOSTS, Note
 from mergewise_track.terminal import fit, footnotes, table
@@ -72,6 +73,7 @@ def context(comparison: Comparison) -> list[str]:
     changed = plans[:_MAX_PLANS] + [f"{len(plans) - _MAX_PLANS} more plans"] * (len(plans) > _MAX_PLANS)
     changed += [short_change(change) for change in comparison.changed if not change.startswith("plan of ")]
     lines += [f"Changed: {'; '.join(changed)}"] * bool(changed)
+    lines += filter(None, [collectives.summary(comparison.rows)])
     # A run that fails the comparison has a row of its own.
     return lines + comparison.remarks + note_lines([note for note in comparison.notes if not note.fails])
 

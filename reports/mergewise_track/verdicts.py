@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from mergewise_report.lists import listed
 
 from mergewise_track import trust
-from mergewise_track.cases import direction
+from mergewise_track.cases import MessageSize, direction
 from mergewise_track.causes import Cause
 from mergewise_track.excluded_runs import FAR_SLOWER, SLOW_HOSTS, Note, counted
 from mergewise_track.inference import Finding
@@ -44,6 +44,8 @@ class Row:
     low_power: bool = False  # The case could have become twice as slow without the verdict "slower".
     distrust: dict[str, list[str]] = field(default_factory=dict)  # The flags of each side that has any.
     cause: Cause | None = None  # Only a slower case has one.
+    size: MessageSize | None = None
+    collectives: "Row | None" = None  # The verdict on their own durations, if both sides timed the same plan.
 
     @property
     def slowdown(self) -> float:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Simulates the whole procedures of `ab` and `history check`, seeded, and prints the rates of docs/results.md.
 
-Usage: .venv/bin/python tests/tracking/false_alarms.py [ab|history|young]
+Usage: .venv/bin/python tests/tracking/false_alarms.py [ab|history|young|collectives]
 """
 
 import math
@@ -9,11 +9,12 @@ import sys
 from pathlib import Path
 
 import numpy as np
-from mergewise_track import sequential_testing
+from mergewise_track import collectives, sequential_testing
 from mergewise_track.cases import Measurement, Run
 from mergewise_track.compare import compare
+from mergewise_track.details import Details
 from mergewise_track.excluded_runs import notes_of
-from mergewise_track.history import changepoints
+from mergewise_track.history import changepoints, check
 from mergewise_track.history.outcome import outcome
 from mergewise_track.history.records import Addition, Baseline, History, Series
 from mergewise_track.verdicts import Comparison, Row
@@ -103,6 +104,51 @@ def steps_found(seed, noise, stepping=10):
     return np.logical_or.accumulate([alarms(logs[:, :at + night])[:stepping] for night in (1, 2, 3)]).mean(axis=1)
 
 
+def collective_logs(seed, spread, shape):
+    """The noise has heavy tails, and half of its variance is common to all cases of a run, as its placement is."""
+    random = np.random.default_rng([seed, 2])
+    return spread * math.sqrt(0.5) * (heavy(random, shape) + heavy(random, (*shape[:-1], 1)))
+
+
+def collectives_session(seed, spread, factor=1, cases=20):
+    """Whether `ab` fails. The steps are steady, and the new side's collectives take `factor` times as long."""
+    times = np.exp(collective_logs(seed, spread, (2, sequential_testing.CONFIRMED, cases))) * [[[1]], [[factor]]]
+    sides = [[Measurement({"name": str(case)}, 1.0, details=Details(collectives={"plan": time}))
+              for launch in side for case, time in enumerate(launch)] for side in times.tolist()]
+    rows = sequential_testing.decide(
+        lambda pairs, alpha: compare(*(side[: pairs * cases] for side in sides), 0.05, [], alpha))
+    return any(row.fails for row in rows)
+
+
+def collectives_alarm(logs):
+    """Whether the last night fails. `logs` has a row for each night, and the eighth is the baseline."""
+    trends = changepoints.trends([(case, changepoints.MIN_ENTRIES - 1) for case in logs.T],
+                                 collectives.threshold_for(0.05), check.COLLECTIVES_CARE)
+    return any(trend.finding.verdict == "slower" for trend in trends)
+
+
+def halved_link(seed, spread, quiet_nights, cases=20):
+    """Whether collectives that take twice as long are found by the first night, and by the second."""
+    logs = collective_logs(seed, spread, (quiet_nights + 2, cases))
+    logs[quiet_nights:] += math.log(2)
+    return np.logical_or.accumulate([collectives_alarm(logs[:-1]), collectives_alarm(logs)])
+
+
+def print_collectives(count=200, years=3, cases=20):
+    print("| noise | false alarms of `ab` | `ab` finds half the bandwidth | false nights in each year | false at "
+          "entries 9 to 15 | found by the first, second night after 8 nights | after 60 |")
+    print("| --- " * 7 + "|")
+    for spread in (0.02, 0.05, 0.1, 0.2):
+        false, found = (sum(collectives_session(seed, spread, factor) for seed in range(count)) for factor in (1, 2))
+        all_years = [collective_logs(1000 + seed, spread, (365, cases)) for seed in range(years)]
+        yearly = [sum(collectives_alarm(logs[:night]) for night in range(9, 366)) for logs in all_years]
+        young = np.mean([collectives_alarm(collective_logs(seed, spread, (15, cases))[:night])
+                         for seed in range(count) for night in range(9, 16)])
+        shares = [np.mean([halved_link(seed, spread, quiet) for seed in range(count)], axis=0) for quiet in (8, 60)]
+        print(f"| {100 * spread:g} % | {false} of {count} | {found} of {count} | {', '.join(map(str, yearly))} | "
+              f"{100 * young:.1f} % | {' | '.join(f'{100 * a:.0f}, {100 * b:.0f} %' for a, b in shares)} |", flush=True)
+
+
 def print_ab(count=300):
     print("| cases | run-to-run noise | really slower | detected | false `slower` or `faster` | exit code 3 "
           "| mean number of pairs |")
@@ -137,5 +183,5 @@ def print_history(years=8):
 
 
 if __name__ == "__main__":
-    for table in sys.argv[1:] or ["ab", "history", "young"]:
-        {"ab": print_ab, "history": print_history, "young": print_young}[table]()
+    for table in sys.argv[1:] or ["ab", "history", "young", "collectives"]:
+        {"ab": print_ab, "history": print_history, "young": print_young, "collectives": print_collectives}[table]()

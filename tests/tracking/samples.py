@@ -75,3 +75,15 @@ def nccl_json(factor=1):
         "results": [{"size": size, "count": size // 4, "type": "float", "redop": "sum", "root": "    -1",
                      **dict.fromkeys(("out_of_place", "in_place"), {"time": factor * time, "nwrong": 0})}
                     for size, time in ((1024, 10), (1 << 20, 100))]})
+
+
+def run_result(run_id, steps=None, collectives=1.0, groups=(2,), noise=1.0):
+    """A result with an id. `steps` maps strategies to factors, or to None for a case that was stopped."""
+    document = json.loads(result({key: noise * (factor or 1) for key, factor in (steps or {"ddp": 1}).items()},
+                                 plan={"groups": list(groups)}))
+    for case in document["cases"]:
+        if collectives:
+            case["collectives_ns"] = 1e4 * collectives * noise
+        if steps and not steps[case["strategy"]]:
+            case |= {"status": "partial", "reason": "stopped by a signal"}
+    return json.dumps(document | ({"run_id": run_id} if run_id else {}))

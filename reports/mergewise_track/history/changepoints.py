@@ -26,6 +26,18 @@ _MIN_BURST = 0.1  # Smaller spikes count only as noise.
 _RECENT = 5  # A lost gain is reported for this many entries, even if the case is no slower than its baseline.
 
 
+@dataclass(frozen=True)
+class Care:
+    """Adapts the test to series that are noisy, and that must add few false alarms to those of the others."""
+
+    alpha_share: float = 1  # It scales the significance level.
+    least_alone: float = 0  # The newest entry alone must deviate by this logarithm.
+    gross: float = math.inf  # A loss of this logarithm that lasts for three entries counts, whatever the noise is.
+
+
+USUAL_CARE = Care()
+
+
 @dataclass
 class Trend:
     finding: Finding
@@ -211,7 +223,23 @@ class _Levels:
         return Trend(finding, trend.reference, self.steps, "unconfirmed")
 
 
-def trends(all_series: list[tuple[Array, int]], threshold: float) -> list[Trend]:
+def _with_gross_loss(trend: Trend, series: Array, baseline: int, scale: _Scale, gross: float) -> Trend:
+    """A few spikes in a short series make its noise seem so large that no step is significant."""
+    end = max(baseline + 1, MIN_ENTRIES)
+    usual = series[end - MIN_ENTRIES:end]
+    # The baseline's own value counts too, because it may have accepted a step that had only just begun.
+    limit = max(float(np.quantile(usual, 0.75)), float(series[baseline])) + max(gross, math.log1p(scale.threshold))
+    began = int(np.flatnonzero(series < limit)[-1]) + 1
+    if trend.finding.verdict == "slower" or len(series) - max(began, end) < 3:
+        return trend
+    reference = float(np.median(usual))
+    change = float(np.median(series[began:])) - reference
+    margin = scale.quantile * scale.spread * math.sqrt(1 / len(usual) + 1 / (len(series) - began))
+    finding = Finding("slower", change, change - margin, change + margin, math.log1p(scale.threshold))
+    return Trend(finding, reference, [began], "step", began, began, began, trend.margin)
+
+
+def trends(all_series: list[tuple[Array, int]], threshold: float, care: Care = USUAL_CARE) -> list[Trend]:
     """Returns the trend of each (series, index of its baseline). Each series needs at least MIN_ENTRIES values."""
     if not all_series:
         return []
@@ -220,7 +248,7 @@ def trends(all_series: list[tuple[Array, int]], threshold: float) -> list[Trend]
     recent = [series[begins[-1]:] for series, begins in zip(values, periods, strict=True)]
     present, degrees = inference.moderated(*np.array([noise.variance_of(series) for series in recent]).T)
     spreads = [noise.spreads_of(*one) for one in zip(values, periods, present.tolist(), strict=True)]
-    criticals = (-special.stdtrit(degrees, _ALPHA / max(len(all_series), _MIN_TESTS))).tolist()
+    criticals = (-special.stdtrit(degrees, care.alpha_share * _ALPHA / max(len(all_series), _MIN_TESTS))).tolist()
     quantiles = special.stdtrit(degrees, 0.975).tolist()
     # The size of spikes is estimated from all cases, because real machines have heavier tails than a t distribution.
     spikes = [(np.abs(series - _median_filter(series)) / own)[2:-1]
@@ -229,7 +257,8 @@ def trends(all_series: list[tuple[Array, int]], threshold: float) -> list[Trend]
     found = []
     for at, (series, baseline) in enumerate(all_series):
         spike = max(lately, float(spikes[at][-min(len(recent[at]), noise.MEMORY):].max()))
-        alone = max(criticals[at], 1.5 * ever), max(criticals[at], 1.5 * spike)
+        alone = max(criticals[at], 1.5 * ever), max(criticals[at], 1.5 * spike, care.least_alone / present[at])
         scale = _Scale(threshold, float(present[at]), quantiles[at], criticals[at], alone)
-        found.append(_Levels(series, spreads[at], baseline, scale).trend())
+        trend = _Levels(series, spreads[at], baseline, scale).trend()
+        found.append(_with_gross_loss(trend, series, baseline, scale, care.gross) if care.gross < math.inf else trend)
     return found

@@ -8,8 +8,9 @@ from dataclasses import dataclass, field, replace
 from statistics import median
 
 import numpy as np
+from msgspec import structs
 
-from mergewise_track import causes, release_changes
+from mergewise_track import causes, collectives, release_changes
 from mergewise_track.cases import (
     TOO_SHORT,
     Fields,
@@ -22,11 +23,12 @@ from mergewise_track.cases import (
 )
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS, Details
-from mergewise_track.history import changepoints, slow_nodes
+from mergewise_track.history import changepoints, known_runs, slow_nodes
 from mergewise_track.history.records import History, Series
 from mergewise_track.software_changes import SoftwareChanges, host_set, software_changes
 from mergewise_track.verdicts import Row
 
+COLLECTIVES_CARE = changepoints.Care(collectives.ALPHA_SHARE, least_alone=math.log(1.5), gross=math.log(2))
 _CAUSES = {"step": "a step at {}", "drift": "a slow drift that began near {}", "relapse": "a gain was lost again at {}"}
 _NOISY = "too noisy, or too near the threshold: more entries may settle it"
 _WINDOW = 10  # A cause is taken from at most this many entries of each level.
@@ -50,6 +52,8 @@ class Line:
     resolution: float = 0  # Smaller values are raised to this, because they cannot be told apart.
     software: dict[int, Fields] = field(default_factory=dict)  # By entry.
     bad_nodes: list[slow_nodes.SlowNode] = field(default_factory=list)
+    repeated: set[int] = field(default_factory=set)  # The entries that only repeat a run which is counted already.
+    own_baseline: int | None = None  # The entry that replaces the baseline of its case.
 
     def software_between(self, old: range, new: range) -> SoftwareChanges:
         """Compares the software of two levels, which are given by the indices of their values."""
@@ -94,7 +98,26 @@ class Line:
         return max(0, bisect_right(self.entries, baseline) - 1)
 
     def has(self, entry: int) -> bool:
-        return entry in self.problems or entry in self.entries
+        return entry in self.problems or entry in self.entries or entry in self.repeated
+
+    def of_collectives(self, baseline: int) -> "Line | None":
+        """Returns the durations of the collectives, in the entries that have the newest one's plan.
+
+        If the baseline's entry is not among them, the first eight after it take its place.
+        """
+        newest = self.details.get(self.entries[-1], NO_DETAILS)
+        all_details = [self.details.get(entry, NO_DETAILS) for entry in self.entries]
+        plan = max(newest.collectives, key=lambda own: len(collectives.durations(all_details, own)), default="")
+        times = {entry: time for entry, details in zip(self.entries, all_details, strict=True)
+                 if (time := details.collectives.get(plan))}
+        if (accepted := self.entries[self.at(baseline)]) > baseline or accepted not in times:
+            times = {entry: time for entry, time in times.items() if entry > baseline}
+            accepted = max(list(times)[:changepoints.MIN_ENTRIES], default=0)
+        if self.entries[-1] not in times:
+            return None
+        return Line(structs.replace(self.series, name=collectives.PREFIX + self.series.name),
+                    collectives.PREFIX + self.name, list(times), list(times.values()), software=self.software,
+                    own_baseline=accepted)
 
 
 def lines_of(history: History) -> list[Line]:
@@ -103,16 +126,21 @@ def lines_of(history: History) -> list[Line]:
     for series in history.series:
         machine = ", ".join(value for key, value in series.machine if key != "ranks")
         lines.append(Line(series, printable(series.name + f" [{machine}]" * (same_name[series.name] > 1))))
+    counted = known_runs.Counted()
     for entry, additions in enumerate(history.entries.values()):
+        for index, details in (item for addition in additions for item in addition.details.items()):
+            lines[index].details[entry] = details
         for index, value, software in ((*item, one.software) for one in additions for item in one.values.items()):
             lines[index].software[entry] = software
             if isinstance(value, str):
                 lines[index].problems[entry] = printable(value)
+            elif counted.has(index, lines[index].details.get(entry, NO_DETAILS).runs):
+                lines[index].repeated.add(entry)
             else:
                 lines[index].entries.append(entry)
                 lines[index].values.append(value)
-        for index, details in (item for addition in additions for item in addition.details.items()):
-            lines[index].details[entry] = details
+        for addition in additions:
+            counted.add(addition)
     for line in lines:
         if resolution := max((details.resolution for details in line.details.values()), default=0):
             line.values, line.resolution = [max(value, resolution) for value in line.values], resolution
@@ -120,14 +148,19 @@ def lines_of(history: History) -> list[Line]:
 
 
 def software_of(history: History) -> list[Fields]:
-    """Returns the software versions of each entry."""
-    return [merge_fields(addition.software for addition in additions) for additions in history.entries.values()]
+    """Returns the software versions of each entry. A night without a result changes none."""
+    found: list[Fields] = []
+    for additions in history.entries.values():
+        is_empty = found and all(addition.has_no_result for addition in additions)
+        found.append(found[-1] if is_empty else merge_fields(addition.software for addition in additions))
+    return found
 
 
 class _Check:
-    def __init__(self, history: History, lines: list[Line]) -> None:
-        self.labels, self.software = history.labels, software_of(history)
-        self.newest = len(self.labels) - 1
+    def __init__(self, history: History, lines: list[Line], newest: str) -> None:
+        self.labels = history.labels
+        self.newest = self.labels.index(newest)
+        self.software = software_of(history)[:self.newest + 1]
         self.places = {label: place for place, label in enumerate(self.labels)}
         self.history = history
         self.by_name: dict[str, list[Line]] = {}
@@ -137,7 +170,9 @@ class _Check:
                          for line in lines}
 
     def baseline_of(self, line: Line) -> int:
-        return self.places.get(self.history.baseline_of(line.series.name) or "", 0)
+        if line.own_baseline is not None:
+            return line.own_baseline
+        return min(self.places.get(self.history.baseline_of(line.series.name) or "", 0), self.newest)
 
     def _succeeds(self, new: Line, old: Line) -> bool:
         """Whether `new` replaces `old` in the newest entry: the case moved to another machine, and does not run on
@@ -148,7 +183,7 @@ class _Check:
     def absent(self, line: Line) -> Row | None:
         """Reports a case without a new value. Returns None if it ended before the baseline or moved to another machine.
         """
-        expected = bool(line.entries) and line.entries[-1] >= self.baseline_of(line)
+        expected = bool(line.entries) and max([line.entries[-1], *line.repeated]) >= self.baseline_of(line)
         if problem := line.problems.get(self.newest):
             verdict = "skipped" if not expected and all_skipped([problem]) else "missing"
             return Row(line.name, verdict, problem, expected, line.series.unit,
@@ -210,6 +245,9 @@ class _Check:
         if plan := causes.plan_change([old], [new]):
             row.changed = [*row.changed, printable(f"plan of {line.name}: {plan}")]
         row.low_power |= not row.fails and line.values[-1] <= line.resolution
+        if self.newest in line.repeated:
+            own = f"it was not measured again since {self.labels[line.entries[-1]]}"
+            row.advice = "; ".join(filter(None, [own, row.advice]))
         return self.with_changed_work(line, row)
 
     def with_changed_work(self, line: Line, row: Row) -> Row:
@@ -255,15 +293,51 @@ class _Check:
             row.advice = "only the newest entry deviates: the next one will decide" if trend.kind else _NOISY
         return row
 
+    def tested(self, lines: list[Line], threshold: float,
+               care: changepoints.Care = changepoints.USUAL_CARE) -> list[Row]:
+        """Returns a row for each line, and marks its changepoints. Each line needs MIN_ENTRIES comparable values."""
+        recent = [line.since_changed_work()[0] for line in lines]
+        all_nodes = slow_nodes.slow_nodes([line.hosts_and_values() for line in recent], threshold)
+        for line, current, nodes in zip(lines, recent, all_nodes, strict=True):
+            line.bad_nodes = current.bad_nodes = nodes
+        healthy = [line.without_bad_nodes() for line in recent]
+        series = [(direction(line.series.unit) * np.log(line.values), line.at(self.baseline_of(line)))
+                  for line in healthy]
+        rows = []
+        for line, own, trend in zip(lines, healthy, changepoints.trends(series, threshold, care), strict=True):
+            boundaries = trend.boundaries
+            if trend.kind == "drift" and trend.began:  # The levels of a drift only approximate a slope.
+                boundaries = [boundary for boundary in boundaries if boundary < trend.began] + [trend.began]
+                line.drift = own.entries[trend.began]
+            line.boundaries = [own.entries[boundary] for boundary in boundaries]
+            line.margin = trend.margin
+            rows.append(self.with_bad_nodes(line, self.judged(own, trend)))
+        return rows
+
+    def slower_collectives(self, steps: list[tuple[Line, Row]], threshold: float) -> list[tuple[Line, Row]]:
+        """Judges the collectives of comparable cases. Returns those that are slower while their step is not."""
+        pairs = [(step, own) for line, step in steps if step.verdict != "not comparable"
+                 and (own := line.since_changed_work()[0].of_collectives(self.baseline_of(line)))
+                 and len(own.entries) >= changepoints.MIN_ENTRIES]
+        rows = self.tested([line for _, line in pairs], collectives.threshold_for(threshold), COLLECTIVES_CARE)
+        # The split of a loss into compute and communication describes a step.
+        return [(line, slower) for (step, line), row in zip(pairs, rows, strict=True)
+                for slower in collectives.attach(step, replace(row, cause=None))]
+
 
 def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
-    """Returns a row for each case that the newest entry has or should have, and all lines with their changepoints."""
+    """Judges the newest entry that has a result.
+
+    Returns a row for each case that it has or should have, and all lines with their changepoints.
+    """
     lines = lines_of(history)
-    judge = _Check(history, lines)
+    if not (measured := known_runs.with_result(history)):
+        return [], lines
+    judge = _Check(history, lines, measured[-1])
     rows, testable = [], []
     for line in lines:
         current, _ = line.since_changed_work()
-        if line.entries[-1:] != [judge.newest]:
+        if judge.newest not in line.entries and judge.newest not in line.repeated:
             rows.append(judge.absent(line))
         elif from_zero := judge.from_zero(line):
             rows.append(judge.with_details(line, from_zero))
@@ -271,20 +345,7 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
             rows.append(judge.with_details(line, judge.moved(line) or judge.young(current)))
         else:
             testable.append(line)
-    recent = [line.since_changed_work()[0] for line in testable]
-    all_nodes = slow_nodes.slow_nodes([line.hosts_and_values() for line in recent], threshold)
-    for line, current, nodes in zip(testable, recent, all_nodes, strict=True):
-        line.bad_nodes = current.bad_nodes = nodes
-    healthy = [line.without_bad_nodes() for line in recent]
-    series = [(direction(line.series.unit) * np.log(line.values), line.at(judge.baseline_of(line)))
-              for line in healthy]
-    for line, tested, trend in zip(testable, healthy, changepoints.trends(series, threshold), strict=True):
-        boundaries = trend.boundaries
-        if trend.kind == "drift" and trend.began:  # The levels of a drift only approximate a slope.
-            boundaries = [boundary for boundary in boundaries if boundary < trend.began] + [trend.began]
-            line.drift = tested.entries[trend.began]
-        line.boundaries = [tested.entries[boundary] for boundary in boundaries]
-        line.margin = trend.margin
-        row = judge.with_bad_nodes(line, judge.judged(tested, trend))
-        rows.append(judge.with_details(line, row if row.fails else judge.moved(line) or row))
-    return [row for row in rows if row], lines
+    steps = [(line, judge.with_details(line, row if row.fails else judge.moved(line) or row))
+             for line, row in zip(testable, judge.tested(testable, threshold), strict=True)]
+    slower = judge.slower_collectives(steps, threshold)
+    return [*filter(None, rows), *(row for _, row in steps + slower)], lines + [line for line, _ in slower]

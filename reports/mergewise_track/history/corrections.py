@@ -127,9 +127,9 @@ def _drop(history: History, additions: list[Addition]) -> None:
     history.additions = [addition for addition in history.additions if id(addition) not in dropped]
 
 
-def remove_entry(history: History, name: str) -> None:
+def remove_additions(history: History, additions: list[Addition]) -> None:
     with _baselines_preserved(history):
-        _drop(history, history.entries[name])
+        _drop(history, additions)
 
 
 def remove_values(history: History, names: list[str], entry: str | None) -> int:

@@ -11,9 +11,9 @@ from msgspec import structs
 from mergewise_track import inference, repeated_tables
 from mergewise_track.cases import Fields, Measurement, merge_fields, name_of, printable
 from mergewise_track.compare import pooled_measurement, run_values
-from mergewise_track.details import NO_DETAILS, Details
+from mergewise_track.details import NO_DETAILS, Details, run_ids
 from mergewise_track.excluded_runs import Note
-from mergewise_track.history import corrections, gpu_numbers, lookup
+from mergewise_track.history import corrections, gpu_numbers, known_runs, lookup
 from mergewise_track.history.records import NAMING, Addition, History, Series
 
 _POOLED = "pooled: "
@@ -31,25 +31,27 @@ def _present(history: History, all_series: Iterable[Series]) -> list[Series]:
     return [structs.replace(series, name=renamed.get(series.name, series.name)) for series in all_series]
 
 
-def _continue_series(history: History, cases: dict[Series, list[Measurement]]) -> list[str]:
-    """Migrates the series of earlier releases to the current names and machines. Returns messages for the user.
+def _continue_series(history: History, cases: dict[Series, list[Measurement]], naming: int) -> list[str]:
+    """Migrates the series from before this version of the naming rules. Returns messages for the user.
 
     An old series that pooled several cases matches none of them. It continues as a separate series, which is added to
     `cases`.
     """
-    old, current = ({index for addition in history.additions if (addition.naming < NAMING) == earlier
+    old, current = ({index for addition in history.additions if (addition.naming < naming) == earlier
                      for index in addition.values} for earlier in (True, False))
     stored = {history.series[index]: index for index in old}
     successors: dict[Series, dict[Series, list[Measurement]]] = {}
     for series, measurements in cases.items():
         for one in measurements:
             legacy = series
-            if one.legacy:
+            if one.legacy and one.legacy.until == naming:
                 legacy = _series(one.legacy.fields, one.unit, one.legacy.machine)
                 legacy = structs.replace(legacy, name=history.renamed.get(legacy.name, legacy.name))
             successors.setdefault(legacy, {}).setdefault(series, []).append(one)
     moves = {}
     for legacy, found in successors.items():
+        if naming > 2 and list(found) == [legacy]:  # It must not join a series that an earlier migration pooled.
+            continue
         pooled = structs.replace(legacy, name=_POOLED + legacy.name)
         successor = pooled if len(found) > 1 or pooled in stored else next(iter(found))
         if (index := stored.get(legacy)) is not None and index not in current and history.series[index] != successor:
@@ -105,15 +107,13 @@ def _details(case: list[Measurement]) -> Details:
     """Returns the details of a case's entry. Its interval comes from its runs, if it has enough of them."""
     pooled = pooled_measurement(case)
     if not pooled.value:
-        return NO_DETAILS
+        return Details(runs=run_ids([run.details for run in case]))
     margin = inference.margin_of([math.log(value) for value in run_values(case)])
     return pooled.details if margin is None else structs.replace(pooled.details, margin=round(margin, 5))
 
 
-def add(
-    history: History, label: str, measurements: list[Measurement], notes: list[Note]
-) -> tuple[Addition, bool, list[str]]:
-    """Adds measurements. Returns the addition, whether it is new, and messages about renamed or migrated series."""
+def _by_index(history: History, measurements: list[Measurement]) -> tuple[dict[int, list[Measurement]], list[str]]:
+    """Finds or creates the series of each case. Also returns messages about renamed or migrated series."""
     by_series: dict[Series, list[Measurement]] = {}
     for one in _with_tables(history, gpu_numbers.continue_series(history, measurements)):
         by_series.setdefault(_series(one.fields, one.unit, one.machine), []).append(one)
@@ -124,24 +124,68 @@ def add(
         cases.setdefault(older.get(series, series), []).extend(found)
         renamed += [f"'{own.name}' as '{series.name}'"] * (series != own)
     said = [printable(f"Stored under the name that `history rename` gave: {listed(renamed, 1)}.")] * bool(renamed)
-    said += _continue_series(history, cases)
-    indexed = dict(zip(corrections.index_of(history, list(cases)), cases.values(), strict=True))
-    pooled = {index: pooled_measurement(case) for index, case in indexed.items()}
-    details = {index: _details(case) for index, case in indexed.items()}
-    values = {index: one.value or printable(one.problem) for index, one in pooled.items()}
-    for other in history.additions:
-        if (other.label, other.values) == (label, values):
-            other.left_out = notes
-            return other, False, said
-    addition = Addition(
+    for naming in range(2, NAMING + 1):
+        said += _continue_series(history, cases, naming)
+    return dict(zip(corrections.index_of(history, list(cases)), cases.values(), strict=True)), said
+
+
+def _addition(label: str, date: str, cases: dict[int, list[Measurement]], notes: list[Note]) -> Addition:
+    pooled = {index: pooled_measurement(case) for index, case in cases.items()}
+    return Addition(
         label,
         lookup.now(),
-        merge_fields(measurement.software for measurement in measurements),
-        values,
-        naming=NAMING,
+        merge_fields(run.software for case in cases.values() for run in case),
+        {index: one.value or printable(one.problem) for index, one in pooled.items()},
+        date,
+        NAMING,
         left_out=notes,
-        details={index: one for index, one in details.items() if one != NO_DETAILS},
+        details={index: own for index, case in cases.items() if (own := _details(case)) != NO_DETAILS},
     )
+
+
+def _complete(history: History, stopped: Addition, resumed: Addition) -> None:
+    """Puts a resumed run in the place of its earlier state. A failure that was recorded in between is over."""
+    entry = history.entries[history.entry_of(stopped)]
+    stopped.origin = stopped.origin or history.fingerprint(stopped)
+    stopped.software, stopped.left_out = resumed.software, resumed.left_out
+    stopped.values |= resumed.values
+    stopped.details |= resumed.details
+    if failures := [addition for addition in entry if addition.has_no_result]:
+        corrections.remove_additions(history, failures)
+
+
+def add(history: History, label: str, measurements: list[Measurement], notes: list[Note],
+        date: str = "") -> tuple[Addition, bool, list[str]]:
+    """Adds measurements. Returns the addition, whether it is new, and messages about renamed or migrated series."""
+    cases, said = _by_index(history, measurements)
+    runs = {name for run in measurements for name in run.details.runs}
+    known = {name for addition in history.additions for name in addition.runs} if runs else set()
+    # A retried job and a resumed run come again with their label, and bring no run that is unknown.
+    earlier = next((addition for addition in reversed(history.additions)
+                    if addition.label == label and runs <= known and addition.runs & runs), None)
+    counted = known_runs.Counted(addition for addition in history.additions if addition is not earlier)
+    # A known run would pull the median towards its own night. It stays only where no other run has the case.
+    addition = _addition(label, date, {index: counted.new_in(index, case) or case for index, case in cases.items()},
+                         notes)
+    if earlier:
+        counted.add(earlier)
+        changed = [index for index, value in addition.values.items() if value != earlier.values.get(index)]
+        fresh = [index for index in changed if any(run.value for run in counted.new_in(index, cases[index]))]
+        name, its_date = next((name, own) for name, own, members in history.dated
+                              if any(member is earlier for member in members))
+        if not fresh and date > its_date and counted.has_all(addition):
+            return *known_runs.add_no_result(history, label, date, known_runs.known_text([name])), said
+        if not fresh:
+            return earlier, False, said
+        only_adds = all(isinstance(earlier.values.get(index, ""), str) for index in fresh)
+        replaces = date <= its_date and all(run.details.runs for index in fresh for run in cases[index])
+        if earlier.runs <= runs and (only_adds or replaces):
+            _complete(history, earlier, addition)
+            return earlier, True, said
+    for other in history.additions:
+        if other.values == addition.values and other.identity in ([label], addition.identity):
+            other.left_out = notes
+            return other, False, said
     history.additions.append(addition)
     return addition, True, said
 

@@ -46,12 +46,6 @@ def entry(history: History, text: str) -> str:
     return found[0]
 
 
-def latest_like(history: History, name: str) -> str:
-    """Returns the newest entry that has the same label as the entry `name`."""
-    entries = history.entries
-    return next(other for other in reversed(entries) if entries[other][0].label == entries[name][0].label)
-
-
 def names_of(history: History) -> list[str]:
     return list(dict.fromkeys(series.name for series in history.series))
 

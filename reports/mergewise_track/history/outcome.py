@@ -9,7 +9,7 @@ from mergewise_report.lists import listed
 
 from mergewise_track.cases import direction, printable
 from mergewise_track.excluded_runs import FAR_SLOWER, Note
-from mergewise_track.history import check
+from mergewise_track.history import check, known_runs
 from mergewise_track.history.records import Addition, History
 from mergewise_track.verdicts import Comparison
 
@@ -58,11 +58,14 @@ def _bad_nodes(lines: list[check.Line]) -> list[str]:
 def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison, list[check.Line]]:
     labels = history.labels
     rows, lines = check.check(history, threshold)
+    has_baseline, empty = history.baseline in labels, known_runs.without_result(history)
+    first = next((label for label in labels if label not in empty), labels[0])
+    base = f"the baseline {history.baseline}" if has_baseline else first
+    if why := empty.get(labels[-1]):
+        return Comparison(base, labels[-1], [], threshold, printable(f"{labels[-1]} has no result: {why}.")), lines
     obstacle, remark = _repetition(history, lines)
     remarks = [remark] * bool(remark) + _bad_nodes(lines)
     if own := [f"{name} at {label}" for name, label in history.case_anchors.items()]:
         remarks.append(printable(f"Cases with their own baseline: {listed(own)}."))
-    has_baseline = history.baseline in labels
-    return Comparison(f"the baseline {history.baseline}" if has_baseline else labels[0], labels[-1], rows, threshold,
-                      obstacle if has_baseline else no_baseline(file, labels[0]), _notes(history.entries[labels[-1]]),
-                      remarks), lines
+    return Comparison(base, labels[-1], rows, threshold, obstacle if has_baseline else no_baseline(file, first),
+                      _notes(history.entries[labels[-1]]), remarks), lines

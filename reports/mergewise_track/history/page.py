@@ -123,9 +123,10 @@ def _chart(row: Row, line: Line, threshold: float, entries: list[Entry], baselin
 def _entries(history: History, software: list[Fields], repository: str) -> list[Entry]:
     dated = history.dated
     addresses = links.links_of([label for label, _, _ in dated], repository)
-    return [Entry(label, date[:16].replace("T", " "), link, own.get("hosts") or own.get("host", ""),
+    return [Entry(label, date[:16].replace("T", " "), link,
+                  (own.get("hosts") or own.get("host", "")) * any(addition.values for addition in additions),
                   list(map(short_change, changes(previous, own))))
-            for (label, date, _), link, previous, own
+            for (label, date, additions), link, previous, own
             in zip(dated, addresses, software[:1] + software, software, strict=False)]
 
 
@@ -138,7 +139,8 @@ def build(history: History, lines: list[Line], repository: str, comparison: Comp
     entries = _entries(history, software, repository)
     places = {entry.label: place for place, entry in enumerate(entries)}
     charts = [(row, _chart(row, line, comparison.threshold or 0, entries,
-                           places.get(history.baseline_of(line.series.name) or ""))
+                           places.get(history.baseline_of(line.series.name) or "")
+                           if line.own_baseline is None else line.own_baseline)
                if (line := by_name.get(row.name)) else None) for row in rows]
     return str(render("history.html.j2", comparison=comparison, context=texts.context(comparison), cells=texts.cells,
                       percent_change=texts.change, rows=charts, entries=entries, repository=repository))

@@ -9,10 +9,10 @@ from msgspec import Meta, Struct, msgpack
 
 from mergewise_track.cases import Fields, printable
 from mergewise_track.details import Details
-from mergewise_track.excluded_runs import Note
+from mergewise_track.excluded_runs import NO_RESULT, Note
 
 # The version of the naming rules. It increases when a release changes the name or machine of some cases.
-NAMING = 2
+NAMING = 3
 
 
 class Series(Struct, frozen=True, order=True):
@@ -36,6 +36,27 @@ class Addition(Struct, omit_defaults=True):
     origin: str = ""  # The fingerprint before the first correction. An import recognizes older copies by it.
     left_out: list[Note] = []
     details: dict[int, Details] = {}  # By index into History.series. Earlier releases stored none.
+
+    @property
+    def runs(self) -> set[str]:
+        return {run for details in self.details.values() for run in details.runs}
+
+    @property
+    def has_no_result(self) -> bool:
+        """Whether it only records that a job brought nothing new. Its one note has the reason."""
+        return not self.values and any(note.kind == NO_RESULT for note in self.left_out)
+
+    @property
+    def identity(self) -> list[str]:
+        """What tells it from other additions with the same values. Only its time does, if it has no result."""
+        return [self.label, self.added] if self.has_no_result else [self.label, *sorted(self.runs)]
+
+    def joins(self, entry: list["Addition"]) -> bool:
+        """Whether it belongs to an entry of its label. A night without a result stays apart from other dates."""
+        date = next((other.date for other in entry if other.date), self.date)
+        if self.date not in ("", date) and (self.has_no_result or all(other.has_no_result for other in entry)):
+            return False
+        return all(other.values.keys().isdisjoint(self.values) for other in entry)
 
 
 class Baseline(Struct):
@@ -65,7 +86,7 @@ class History(Struct, omit_defaults=True, tag_field="schema", tag="mergewise/his
 
     def fingerprint(self, addition: Addition) -> str:
         values = sorted((msgpack.encode(self.series[index]), value) for index, value in addition.values.items())
-        return hashlib.sha256(msgpack.encode([addition.label, values])).hexdigest()[:32]
+        return hashlib.sha256(msgpack.encode([*addition.identity, values])).hexdigest()[:32]
 
     def _grouped(self) -> dict[str, list[Addition]]:
         """Groups the additions by label. An addition that repeats a case of its entry starts a new entry, "LABEL (2)".
@@ -76,7 +97,7 @@ class History(Struct, omit_defaults=True, tag_field="schema", tag="mergewise/his
             label = addition.label
             for number in count(rounds.get(label, 1)):
                 entry = entries.setdefault(label if number == 1 else f"{label} ({number})", [])
-                if all(other.values.keys().isdisjoint(addition.values) for other in entry):
+                if addition.joins(entry):
                     rounds[label] = number
                     entry.append(addition)
                     break

@@ -151,7 +151,7 @@ def save(db: sqlite3.Connection, history: History) -> None:
     for place, addition in enumerate(history.additions):
         values = sorted({keys[index]: value for index, value in addition.values.items()}.items())
         used.update(addition.values)
-        if (digest := hashlib.sha256(msgspec.msgpack.encode([addition.label, values])).hexdigest()) in digests:
+        if (digest := hashlib.sha256(msgspec.msgpack.encode([*addition.identity, values])).hexdigest()) in digests:
             continue
         digests.add(digest)
         if (key := stale.pop(digest, None)) is None:

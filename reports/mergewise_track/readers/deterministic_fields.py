@@ -30,6 +30,7 @@ class DeterministicFields(Struct, omit_defaults=True):
     numbers: dict[str, float] = {}  # Keyed by the name in messages. The name of a time ends in "time".
     planner: int = 1  # The latest method that changed how this case gets its plan.
     model: int = 1  # The latest method that changed the times of a simulated cluster.
+    earlier_fields: Fields = {}  # What a file of --save from an earlier release calls this case. It is not saved.
 
 
 class Plan(Struct):
@@ -98,8 +99,10 @@ def _of_result(result: Result) -> list[DeterministicFields]:
     calibrated = {str(calibration.get("profile")) for calibration in result.calibrations}
     tables = {key for key, profile in result.profiles.items() if msgspec.convert(profile, Profile).has_table()}
     found = []
-    for case, fields in zip(result.cases, mergewise_json.fields_of(list(result.cases), result.config), strict=True):
+    all_fields = mergewise_json.fields_of(list(result.cases), result.config)
+    for case, (fields, earlier) in zip(result.cases, all_fields, strict=True):
         facts = _of_plan(fields, case.plan) if case.plan else DeterministicFields(fields)
+        facts.earlier_fields = earlier if earlier != fields else {}
         facts.tensors = names.get(case.profile or "", [])
         facts.planner = mergewise_json.planner_of(case, result.method, case.profile in tables)
         facts.model = 4 if result.method >= 4 and case.cluster else 1
@@ -141,5 +144,6 @@ def read_side(side: Path, inputs: list[Path]) -> list[DeterministicFields]:
 
 def as_file(cases: list[DeterministicFields]) -> str:
     """Formats one case per line, which keeps git diffs readable. Tensor names are omitted: the other side has them."""
-    lines = (msgspec.json.encode(msgspec.structs.replace(case, tensors=[])).decode() for case in cases)
+    lines = (msgspec.json.encode(msgspec.structs.replace(case, tensors=[], earlier_fields={})).decode()
+             for case in cases)
     return f'{{"schema": "{FACTS}", "cases": [\n' + ",\n".join(lines) + "\n]}\n"

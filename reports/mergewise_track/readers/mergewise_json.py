@@ -4,16 +4,27 @@
 Only the keys that the structs declare are decoded, which keeps large files fast.
 """
 
+import hashlib
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from itertools import cycle
 from typing import Any
 
 import msgspec
-from mergewise_report.units import NBSP, binary_size
 from msgspec import Struct
 
 from mergewise_track import trust
-from mergewise_track.cases import USUAL_DTYPE, Fields, Measurement, median_of, name_of, nonempty_fields
+from mergewise_track.cases import (
+    USUAL_DTYPE,
+    Fields,
+    LegacyKey,
+    Measurement,
+    MessageSize,
+    median_of,
+    name_of,
+    nonempty_fields,
+    size_text,
+)
 from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details, amounts, margin_between
 from mergewise_track.readers.mergewise_details import Plan, Profile, costs_of, plan_text
@@ -71,6 +82,7 @@ class Case(Struct):
     status: str
     reason: str | None = None
     options: dict[str, int | float | str] = {}
+    named_options: dict[str, int | float | str] | None = None
     compressor: str = "none"
     accelerator: str | None = None
     cluster: str | None = None
@@ -97,6 +109,7 @@ class TimedCase(Case):
     profile: str | None = None
     plan: Plan | None = None
     compute_alone_ns: float | None = None
+    collectives_ns: float | None = None
     trust: Trust | None = None
 
 
@@ -120,6 +133,7 @@ class Result(Struct):
     simulated: bool = False
     method: int = 1
     started: str = ""
+    run_id: str = ""
     environment: Environment = msgspec.field(default_factory=Environment)
     config: Config = msgspec.field(default_factory=Config)
     profiles: dict[str, Profile] = {}
@@ -143,6 +157,7 @@ class Record(Struct):
     ranks: int
     environment: Environment
     calibrations: list[Calibration]
+    started: str = ""
     hosts: list[str] | None = None
     communicator: str | None = None
     link: Link | None = None
@@ -176,14 +191,7 @@ def _dtype_field(dtype: str) -> Fields:
     return {} if dtype == USUAL_DTYPE else {"grad_dtype": dtype}
 
 
-def _fields(case: Case, config: Config) -> Fields:
-    # Only the options that the config names count, so that a release with a new option still finds its cases.
-    listed = config.strategies_by_compressor.get(case.compressor.partition(" ")[0], config.strategies)
-    given = [entry[case.strategy] for entry in listed if isinstance(entry, dict) and case.strategy in entry]
-    # A result contains the value that "auto" was resolved to.
-    fitting = [options for options in given
-               if all(value in ("auto", case.options.get(name)) for name, value in options.items())]
-    named: dict[str, Any] = max(fitting, key=len, default={})
+def _fields(case: Case, config: Config, named: Mapping[str, object]) -> Fields:
     ratio = case.workload.requested_comm_ratio
     return nonempty_fields({**named, "file": case.options.get("file"), "strategy": case.strategy,
                   "workload": case.workload.name, "ranks": case.ranks,
@@ -193,9 +201,46 @@ def _fields(case: Case, config: Config) -> Fields:
                   "accelerator": case.accelerator, "cluster": case.cluster, "gbps": case.gbps and f"{case.gbps:g}"})
 
 
-def fields_of(cases: Sequence[Case], config: Config) -> list[Fields]:
-    """Returns the fields that distinguish each case from all others in its result."""
-    found = [_fields(case, config) for case in cases]
+def _config_entries(case: Case, config: Config) -> list[dict[str, Any]]:
+    """Returns the options of each entry that the config has for this case's strategy."""
+    listed = config.strategies_by_compressor.get(case.compressor.partition(" ")[0], config.strategies)
+    return [{} if isinstance(entry, str) else entry[case.strategy] for entry in listed
+            if (entry == case.strategy if isinstance(entry, str) else case.strategy in entry)]
+
+
+def _recorded(named: Mapping[str, Any], case: Case) -> dict[str, Any]:
+    """Keeps the options that the case has. It has what "auto" was resolved to, and lacks some that are at defaults."""
+    return {name: value for name, value in named.items() if value in ("auto", case.options.get(name))}
+
+
+def _longest_fit(case: Case, config: Config) -> dict[str, Any]:
+    return max((named for named in _config_entries(case, config) if _recorded(named, case) == named), key=len,
+               default={})
+
+
+def _named_options(cases: Sequence[Case], config: Config) -> list[dict[str, Any]]:
+    """Returns the options that the config names for each case.
+
+    Only those count, so that a release with a new option still finds its cases. Older results do not record them, but
+    have the cases of a strategy in the config's order.
+    """
+    found = [_recorded(case.named_options or {}, case) for case in cases]
+    older: dict[str, list[int]] = {}
+    for index, case in enumerate(cases):
+        if case.named_options is None and any(_config_entries(case, config)):
+            older.setdefault(name_of(_fields(case, config, {})), []).append(index)
+    for indices in older.values():
+        entries = _config_entries(cases[indices[0]], config)
+        in_order = len(indices) % len(entries) == 0 and all(
+            entry.keys() & cases[index].options.keys() <= _recorded(entry, cases[index]).keys()
+            for index, entry in zip(indices, cycle(entries)))
+        for index, entry in zip(indices, cycle(entries)):
+            found[index] = _recorded(entry, cases[index]) if in_order else _longest_fit(cases[index], config)
+    return found
+
+
+def _distinct(cases: Sequence[Case], config: Config, named: list[dict[str, Any]]) -> list[Fields]:
+    found = [_fields(case, config, own) for case, own in zip(cases, named, strict=True)]
     same_name: dict[str, list[int]] = {}
     for index, fields in enumerate(found):
         same_name.setdefault(name_of(fields), []).append(index)
@@ -207,6 +252,13 @@ def fields_of(cases: Sequence[Case], config: Config) -> list[Fields]:
             for index in indices:
                 found[index] |= nonempty_fields({"batch": cases[index].workload.batch})
     return found
+
+
+def fields_of(cases: Sequence[Case], config: Config) -> list[tuple[Fields, Fields]]:
+    """Returns the fields that distinguish each case from all others in its result, and those of earlier releases."""
+    named, guessed = _named_options(cases, config), [_longest_fit(case, config) for case in cases]
+    fields = _distinct(cases, config, named)
+    return list(zip(fields, fields if guessed == named else _distinct(cases, config, guessed), strict=True))
 
 
 def gpu_model(name: object) -> str:
@@ -279,11 +331,14 @@ def _work_of(case: TimedCase, result: Result) -> int:
     return 3 if result.method >= 3 and result.environment.gpu and changed else 1
 
 
-def _details(case: TimedCase, result: Result) -> Details:
+def _details(case: TimedCase, result: Result, value: float | None) -> Details:
     workload, profile, plan = case.workload, result.profiles.get(case.profile or ""), case.plan
     costs = costs_of(profile, plan, case.compressor, workload.bytes or 0) if profile and plan else {}
     calibrated = any(one.profile == case.profile for one in result.calibrations)
+    sent = f"{plan_text(plan)}, {workload.bytes} B, {case.compressor}, {case.ranks} ranks" if plan else ""
     return Details(
+        runs={result.run_id: value or 0} if result.run_id else {},
+        collectives=amounts({sent: case.collectives_ns}) if sent else {},
         # Any calibration can give a table, so the planner must not depend on the form that this one gave.
         planner=planner_of(case, result.method, calibrated or bool(profile and profile.has_table()),
                            calibrated and result.config.compute.get("mode") == "gemm"),
@@ -308,7 +363,7 @@ def measurements(result: Result) -> list[Measurement]:
     settings = nonempty_fields({**config.compute, "buffers": config.buffers, "accumulation": config.accumulation})
     software = {text: _software(result.environment, text) | settings
                 for text in {case.communicator for case in result.cases}}
-    for case, fields in zip(result.cases, fields_of(result.cases, config), strict=True):
+    for case, (fields, earlier) in zip(result.cases, fields_of(result.cases, config), strict=True):
         value, problem = _measured(case)
         machine = _machine(result.environment, case.ranks, case.link, case.communicator) | _arithmetic(case, result)
         if config.compute.get("compressors") == "simulated" and case.compressor != "none":
@@ -322,14 +377,9 @@ def measurements(result: Result) -> list[Measurement]:
             options["throttling"] = "yes"
         options |= nonempty_fields({"exchange": case.topology})  # It follows the hosts, unless an option sets it.
         found.append(Measurement(fields, value, "ns", machine, software[case.communicator] | options, problem,
-                                 details=_details(case, result)))
+                                 legacy=LegacyKey(earlier, machine, until=3) if earlier != fields else None,
+                                 details=_details(case, result, value)))
     return found
-
-
-def size_text(count: int) -> str:
-    """Formats a size without rounding, because it is part of a case's name: 1 MiB, 1048580 B."""
-    text = str(binary_size(count)).replace(NBSP, " ")
-    return text if text.endswith("iB") else f"{count} B"
 
 
 def _points(record: Record) -> list[Measurement]:
@@ -337,8 +387,12 @@ def _points(record: Record) -> list[Measurement]:
     software = _software(record.environment, record.communicator)
     if len(hosts := sorted(set(record.hosts or []))) > 1:
         software["hosts"] = " ".join(hosts)
+    # A calibration cannot be resumed, so its start and its times identify it.
+    digest = hashlib.sha256(msgspec.json.encode([record.started, record.calibrations])).hexdigest()[:16]
     # The sizes between the powers of two are there for the fit, and would only repeat their neighbours' verdicts.
     return [Measurement({"name": f"{one.collective} of {size_text(point.bytes)}, {one.variant}",
                      "ranks": str(record.ranks), **_dtype_field(record.grad_dtype)}, point.ns, "ns", machine, software,
-                        details=Details(margin=margin_between(point.low_ns, point.high_ns)))
+                        details=Details(margin=margin_between(point.low_ns, point.high_ns),
+                                        runs={digest: point.ns} if record.started else {}),
+                        size=MessageSize((one.collective, one.variant), point.bytes))
             for one in record.calibrations for point in one.points if point.bytes.bit_count() == 1]

@@ -7,10 +7,19 @@ from collections import Counter, defaultdict
 from dataclasses import replace
 from statistics import median
 
-from mergewise_track.cases import ExcludedRun, Fields, LegacyKey, Measurement, Run, TablePlace, nonempty_fields
+from mergewise_track.cases import (
+    ExcludedRun,
+    Fields,
+    LegacyKey,
+    Measurement,
+    MessageSize,
+    Run,
+    TablePlace,
+    nonempty_fields,
+    size_text,
+)
 from mergewise_track.readers import nccl_legacy
 from mergewise_track.readers.launches import FinishedRun
-from mergewise_track.readers.mergewise_json import size_text
 from mergewise_track.readers.nccl_run import NcclRun, Row, Timing, collective_of
 
 _MIN_BANDWIDTH_BYTES = 1 << 20  # Smaller sizes are reported as latency.
@@ -47,11 +56,14 @@ def _machine(run: NcclRun) -> Fields:
                   "groups": f"{len(groups)}, each on {spans} host{'s' * (spans != '1')}" if len(groups) > 1 else None})
 
 
+def _settings(row: Row, place: str, remark: str) -> str:
+    root = f", root {row.root}" if row.root > 0 else ""
+    return f"{row.type} {row.redop}".removesuffix(" none") + f"{root}, {place}{remark}"
+
+
 def _fields(collective: str, row: Row, place: str, remark: str, ranks: int | None) -> Fields:
-    what = f"{collective} of {size_text(row.size)}, {row.type} {row.redop}".removesuffix(" none")
-    return nonempty_fields(
-        {"name": what + (f", root {row.root}" if row.root > 0 else "") + f", {place}{remark}", "ranks": ranks}
-    )
+    return nonempty_fields({"name": f"{collective} of {size_text(row.size)}, {_settings(row, place, remark)}",
+                            "ranks": ranks})
 
 
 def _measured(run: NcclRun, collective: str, variant: str, launch: Run, file_name: str) -> FinishedRun:
@@ -63,6 +75,7 @@ def _measured(run: NcclRun, collective: str, variant: str, launch: Run, file_nam
     for row, place, timings in cycles_of(run):
         us, problem = median(timing.us for timing in timings), problem_of(run, timings)
         value, unit, remark = us * 1e3, "ns", ", cputime" if timings[0].on_cpu else ""
+        size = MessageSize((collective, _settings(row, place, remark + variant)), row.size)
         if not remark and row.size >= _MIN_BANDWIDTH_BYTES:
             # The table's own bandwidths have two decimals, which on a slow link are steps of 10 %.
             value, unit, remark = us and row.size / us * 1e6, "B/s", ", algbw"
@@ -70,7 +83,8 @@ def _measured(run: NcclRun, collective: str, variant: str, launch: Run, file_nam
         legacy = LegacyKey(_fields(legacy_name or nccl_legacy.guessed(row), row, run.legacy_place or place, remark,
                                 run.legacy_ranks or None), legacy_machine)
         found.measurements.append(Measurement(fields, None if problem else value, unit, machine, software, problem,
-                                      launch=launch, legacy=None if legacy == LegacyKey(fields, machine) else legacy))
+                                      launch=launch, legacy=None if legacy == LegacyKey(fields, machine) else legacy,
+                                      size=size))
         found.rounding.append(us and max(timing.rounding for timing in timings) / us)
     return found
 

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a history counts each run once, and that a night without a new result does not pass."""
+
+import json
+from pathlib import Path
+
+import pytest
+from samples import hyperfine, name, run_result
+
+BOTH = {"ddp": 1, "wfbp": 1}
+
+
+def night(run_id, steps=None, file="night.json"):
+    Path(file).write_text(run_result(run_id, steps or BOTH, noise=1 + sum(run_id.encode()) % 7 / 1000))
+    return file
+
+
+def add(mergewise, options, *files):
+    """Returns the exit code of the next check."""
+    assert mergewise(f"history add {options}", *files).code == 0
+    return mergewise("history check").code
+
+
+def counts(mergewise):
+    """Returns the number of entries, and that of each case's values."""
+    cases = json.loads(mergewise("history show net --format json").out)["cases"]
+    return (len(json.loads(mergewise("history list --format json").out)["entries"]),
+            *(sum(bool(entry["value"]) for entry in case["entries"]) for case in cases))
+
+
+@pytest.fixture(params=["--label n{}", "--label nightly --date 2026-03-{:02}"], ids=["labels", "dates"])
+def at(request, mergewise):
+    """Adds eight nights, and returns the options that name a night."""
+    for number in range(1, 9):
+        add(mergewise, request.param.format(number), night(f"r{number}"))
+    assert mergewise("history baseline --latest").code == mergewise("history check").code == 0
+    return request.param.format
+
+
+def test_a_known_run_is_no_new_night_and_a_retried_job_passes(mergewise, at):
+    assert add(mergewise, at(8), night("r8")) == 0
+    assert [add(mergewise, at(number), night("r8")) for number in (9, 9, 10)] == [3, 3, 3]
+    assert "holds only runs that were added as" in mergewise("history check --html page.html").out
+    assert counts(mergewise) == (10, 8, 8)
+    assert add(mergewise, at(10), night("r10")) == add(mergewise, at(11), night("r11")) == 0
+
+
+def test_a_failed_night_is_red_until_it_is_retried(mergewise, at):
+    assert [add(mergewise, f"--failed {at(number)}") for number in (9, 9)] == [3, 3]
+    assert "its job failed" in mergewise("history check --html page.html --junit speed.xml").out
+    assert "<error" in Path("speed.xml").read_text()
+    assert add(mergewise, at(9), night("r9")) == 0
+    assert [add(mergewise, f"--failed {at(number)}") for number in (10, 11)] == [3, 3]
+    assert counts(mergewise) == (11, 9, 9) and mergewise("history list").out.count("no result") == 2
+    mergewise("history export -o export.json")
+    assert "Added 12 of 12" in mergewise("history import export.json --db copy.db").out
+    assert mergewise("history check --db copy.db").code == 3
+    assert add(mergewise, at(12), night("r12")) == 0
+
+
+def test_a_failed_night_neither_clears_a_regression_nor_becomes_the_baseline(mergewise, at):
+    slow = {"ddp": 2, "wfbp": 1}
+    assert add(mergewise, at(9), night("r9", slow)) == 1
+    assert (add(mergewise, f"--failed {at(10)}"), add(mergewise, at(11), night("r11", slow))) == (3, 1)
+    add(mergewise, f"--failed {at(12)}")
+    labels = [entry["label"] for entry in json.loads(mergewise("history list --format json").out)["entries"]]
+    assert mergewise("history baseline", labels[-1]).code == 2
+    said = mergewise("history baseline --latest").out
+    assert f"is now {labels[-2]};" in said and "This accepts 1 change" in said
+
+
+@pytest.mark.parametrize("later", [0, 1], ids=["the same night", "the next night"])
+@pytest.mark.parametrize("failure", [False, True])
+def test_a_run_that_was_stopped_and_resumed_counts_once(mergewise, at, later, failure):
+    assert add(mergewise, at(9), night("r9", {"ddp": 1, "wfbp": None})) == 1
+    if failure:
+        assert add(mergewise, f"--failed {at(9)}") == 3
+    assert add(mergewise, at(9 + later), night("r9")) == 0
+    assert counts(mergewise)[1:] == (9, 9) and (later or counts(mergewise)[0] == 9)
+    assert add(mergewise, at(9 + later), night("r9", {"ddp": 1, "wfbp": None})) == 0
+    assert add(mergewise, at(11), night("r9")) == 3
+
+
+def test_beside_a_new_run_a_known_one_does_not_count_again(mergewise, at):
+    assert add(mergewise, at(9), night("r8"), night("r9", {"ddp": 1.02}, "new.json")) == 0
+    done = mergewise("history check --format json")
+    assert "not measured again" in done.cases[name("wfbp")]["advice"] and counts(mergewise) == (9, 9, 8)
+    (case,) = json.loads(mergewise("history show ddp --format json").out)["cases"]
+    assert case["entries"][-1]["value"] == json.loads(Path("new.json").read_text())["cases"][0]["samples_ns"][0]
+
+
+def test_a_copy_with_other_samples_is_another_run(mergewise, at):
+    assert add(mergewise, at(9), night("r8", {"ddp": 2, "wfbp": 2})) == 1 and counts(mergewise) == (9, 9, 9)
+
+
+def test_other_benchmarks_and_older_results_are_exempt(mergewise):
+    Path("sort.json").write_text(hyperfine())
+    for file in ("sort.json", night("")):
+        for number in range(9):
+            mergewise(f"history add --label n{number} --db {file}.db", file)
+        mergewise(f"history baseline --latest --db {file}.db")
+        assert mergewise(f"history check --db {file}.db").code == 0
+
+
+def test_a_history_may_begin_with_a_failure(mergewise):
+    assert add(mergewise, "--failed --label n1") == mergewise("history baseline --latest").code == 3
+    assert mergewise("history html").code == 0
+    add(mergewise, "--label n2", night("r2"))
+    assert "history baseline n2" in mergewise("history check").out
+    for words in ("add --label n3", "add night.json --failed --label n3", "baseline"):
+        assert mergewise(f"history {words}").code == 2
