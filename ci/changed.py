@@ -80,7 +80,7 @@ RULES: dict[str, list[str]] = {
                            "tests/torch/test_convergence.py", "ci/tests/test_wheel.py"],
     "examples/*.py": ["tests/torch/test_tune_frameworks.py"],
     "examples/selftest.ipynb": ["ci/tests/test_wheel.py"],
-    "examples/ci/*": ["tests/tracking/test_examples.py"],
+    "examples/ci/*": ["tests/tracking/test_examples.py", "tests/launchers/test_nightly_job.py"],
     "examples/cluster/*": ["tests/launchers/*"],
     "tests/golden/*": [*BINARY, *MODELS, "tests/browser/*", "tests/torch/test_saved_objects.py"],
     "tests/consumer/*": ["ci/tests/test_install.py"],

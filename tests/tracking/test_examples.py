@@ -54,8 +54,8 @@ def checkout(directory, program):
 
 def run(recipe, **variables):
     text = (RECIPES / recipe).read_text()
-    pattern = {"github": r"run: \|\n((?: {10}.*\n)+)", "gitlab": r"(?m)^    - (.*)", "Jenkinsfile": r"sh '(.*)'",
-               "slurm": r"(?s).+"}[recipe.partition("-")[0]]
+    pattern = {"github": r"run: \|\n((?: {10}.*\n)+)", "gitlab": r"(?m)^    - (.*)",
+               "Jenkinsfile": r"sh '+([^']+)'", "slurm": r"(?s).+"}[recipe.partition("-")[0]]
     done = subprocess.run(["sh", "-ec", "\n".join(map(textwrap.dedent, re.findall(pattern, text)))], check=False,
                           capture_output=True, text=True, timeout=1200, env=os.environ | variables)
     assert all(Path(file).exists() for file in re.findall(r"[\w-]+\.(?:html|xml)", text)), done.stderr
@@ -72,16 +72,19 @@ def runner(empty_directory, tmp_path, monkeypatch):
 def repeat_first_night(mergewise, *options):
     """Fills the history with copies of the run in out/1, which differ by 0.5 %. The first entry is the baseline."""
     first = json.loads(mergewise("history list --format json", *options).out)["entries"][0]["label"]
-    (file,) = [*Path("out/1").glob("result.json"), *Path("out/1").glob("*.calibration.json")]
-    document = json.loads(file.read_text())
+    documents = [json.loads(file.read_text())
+                 for file in [*Path("out/1").glob("result.json"), *Path("out/1").glob("*.calibration.json")]]
+    Path("night").mkdir()
     for night in range(8):
         factor = 1.005 if night % 2 else 1 / 1.005
-        for case in document.get("cases", []):
-            case["samples_ns"] = [sample * factor for sample in case["samples_ns"]]
-        for point in (point for one in document.get("calibrations", []) for point in one["points"]):
-            point["ns"] *= factor
-        Path("night.json").write_text(json.dumps(document))
-        assert mergewise(f"history add night.json --label n{night} --after", first, *options).code == 0
+        for index, document in enumerate(documents):
+            for case in document.get("cases", []):
+                case["samples_ns"] = [sample * factor for sample in case["samples_ns"]]
+            for point in (point for one in document.get("calibrations", []) for point in one["points"]):
+                point["ns"] *= factor
+            own = {"run_id": f"n{night}", "started": f"2026-01-0{night + 1}T00:00:00Z"}
+            Path(f"night/{index}.json").write_text(json.dumps(document | own))
+        assert mergewise(f"history add night --label n{night} --after", first, *options).code == 0
     assert mergewise("history baseline", first, *options).code == mergewise("history check", *options).code == 0
 
 
@@ -114,6 +117,9 @@ def test_a_slower_nccl_turns_the_gitlab_job_red(mergewise):
     done = job(9, 1.3, "22809")
     assert done.returncode == 1 and "Changed software and hosts: NCCL: 2.27.3 -> 2.28.9" in done.stdout
     assert 'href="https://example.com/a/b/commit/3fa9c1d0"' in Path("history.html").read_text()
+    script("tools/all_reduce_perf", "exit 1")
+    done = job(10, 1, "22703")
+    assert done.returncode == 3 and "its job failed" in done.stdout, done.stderr
 
 
 @pytest.mark.extended
@@ -138,6 +144,15 @@ def test_slower_code_turns_the_jenkins_job_red(mergewise):
     repeat_first_night(mergewise, "--db", "speed.db")
     done = job(2, install("slow", forward_ms=100))
     assert done.returncode == 1 and f"a step at {COMMIT[:-1]}2" in done.stdout, done.stderr
+    done = job(3, "false")
+    assert done.returncode == 3 and "its job failed" in done.stdout, done.stderr
+
+
+def test_a_failed_launcher_turns_the_slurm_job_red(mergewise):
+    script("tools/srun", "exit 1")
+    done = run("slurm-cluster.sh", SLURM_JOB_ID="1")
+    assert done.returncode == 3 and "its job failed" in done.stdout, done.stderr
+    assert mergewise("history check").code == 3 and not Path("reference").exists()
 
 
 @pytest.mark.extended
@@ -146,6 +161,7 @@ def test_a_throttled_cluster_turns_the_slurm_job_red(mergewise, monkeypatch):
         needs.skip_or_fail("needs root and network namespaces")
     monkeypatch.setenv("PATH", str(install("installed").parent), prepend=":")
     monkeypatch.setenv("DEVICE", "cpu")
+    monkeypatch.setenv("CONFIG", "ci")
     monkeypatch.setenv("LARGEST", "256KiB")
     script("tools/srun", f'shift 2; exec {ROOT}/ci/cluster.sh 2 "$RATE" -- "$@" --interface eth0')
     done = run("slurm-cluster.sh", SLURM_JOB_ID="1", RATE="10gbit")
