@@ -165,20 +165,6 @@ def merge_fields(all_fields: Iterable[Fields]) -> Fields:
     return {printable(key): printable(" and ".join(sorted(values[key]))) for key in sorted(values)}
 
 
-def changes(old: Fields, new: Fields) -> list[str]:
-    return [f"{key}: {old.get(key, 'none')} -> {new.get(key, 'none')}" for key in sorted(old | new)
-            if old.get(key) != new.get(key) and (key not in NOT_ALWAYS_RECORDED or (key in old and key in new))]
-
-
-def short_change(change: str) -> str:
-    """Replaces a long list of changed hosts with counts. The JSON output keeps all names."""
-    key, _, values = change.partition(": ")
-    if key not in ("host", "hosts") or len(change) < 200:
-        return change
-    old, _, new = (set(side.split()) - {"and"} for side in values.partition(" -> "))
-    return f"{key}: {len(old)} -> {len(new)} hosts, of which {len(old & new)} are on both sides"
-
-
 def size_text(count: int) -> str:
     """Formats a size without rounding, because it is part of a case's name: 1 MiB, 1048580 B."""
     text = str(units.binary_size(count)).replace(units.NBSP, " ")

@@ -11,8 +11,9 @@ from mergewise_report import units
 from mergewise_report.lists import listed
 
 from mergewise_track import inference
-from mergewise_track.cases import printable, short_change, value_text
+from mergewise_track.cases import printable, value_text
 from mergewise_track.details import Details, by_key
+from mergewise_track.differences import Difference
 from mergewise_track.software_changes import SoftwareChanges
 
 PLAN, LAYERS, COSTS, SOFTWARE = "plan", "layer times", "calibrated costs", "software and hosts"
@@ -29,20 +30,21 @@ class Cause:
 
     compute_ns: float | None = None  # This and `exposed_ns` add up to the loss.
     exposed_ns: float | None = None
-    changed: dict[str, list[str]] = field(default_factory=dict)
+    changed: dict[str, list[Difference | str]] = field(default_factory=dict)
     unchanged: list[str] = field(default_factory=list)
     not_recorded: list[str] = field(default_factory=list)
     varying: list[str] = field(default_factory=list)  # These differ between runs, whether slow or fast.
 
-    def add(self, aspect: str, found: list[str] | None) -> None:
+    def add(self, aspect: str, found: Sequence[Difference | str] | None) -> None:
         if found:
-            self.changed[aspect] = list(map(printable, found))
+            self.changed[aspect] = [printable(change) if isinstance(change, str) else change for change in found]
         else:
             (self.not_recorded if found is None else self.unchanged).append(aspect)
 
     @property
     def sentences(self) -> list[str]:
-        found = [f"Changed {aspect}: {'; '.join(map(short_change, texts))}." for aspect, texts in self.changed.items()]
+        found = [f"Changed {aspect}: {'; '.join(own if isinstance(own, str) else own.short for own in changes)}."
+                 for aspect, changes in self.changed.items()]
         found += [f"No change found in: {', '.join(self.unchanged)}."] * bool(self.unchanged)
         if self.varying:
             found.append(f"These vary, but do not separate the slow runs from the fast: {', '.join(self.varying)}.")
@@ -70,21 +72,21 @@ def _plans_text(plans: Counter[str]) -> str:
     return listed([f"{size} ({count} variants)" if count > 1 else size for size, count in sizes.items()], 3, " or ")
 
 
-def plan_change(old: Sequence[Details], new: Sequence[Details]) -> str:
-    """Describes the change if no run of the new side has a plan of the base side. Returns "" otherwise."""
+def plan_change(case: str, old: Sequence[Details], new: Sequence[Details]) -> Difference | None:
+    """Describes the change if no run of the new side has a plan of the base side."""
     before, after = _plans(old), _plans(new)
     if not before or not after or before.keys() & after.keys():
-        return ""
-    texts = _plans_text(before), _plans_text(after)
-    return " -> ".join(texts) + " with other boundaries or collectives" * (texts[0] == texts[1])
+        return None
+    was, now = _plans_text(before), _plans_text(after)
+    return Difference(case, was, now + " with other boundaries or collectives" * (was == now), is_plan=True)
 
 
 def _plan_changes(old: Sequence[Details], new: Sequence[Details]) -> list[str] | None:
     before, after = _plans(old), _plans(new)
     if not before or not after:
         return None
-    if change := plan_change(old, new):
-        return [change]
+    if change := plan_change("", old, new):
+        return [f"{change.old} -> {change.new}"]
     # Every run calibrates again, so a plan that is near a tie differs between the runs of unchanged code.
     usual, count = after.most_common(1)[0]
     if count / after.total() - before[usual] / before.total() < 0.5:

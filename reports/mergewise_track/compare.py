@@ -16,7 +16,6 @@ from mergewise_track.cases import (
     MessageSize,
     Run,
     all_skipped,
-    changes,
     direction,
     merge_fields,
     name_of,
@@ -24,6 +23,7 @@ from mergewise_track.cases import (
     value_text,
     without_ranks,
 )
+from mergewise_track.differences import changes
 from mergewise_track.excluded_runs import Note, note_on
 from mergewise_track.matching import match
 from mergewise_track.software_changes import software_changes
@@ -82,11 +82,11 @@ def _pairs(
 def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
     sides = [[one.machine | {"unit": one.unit} for one in side if one.value] for side in (old, new)]
     if differing := changes(merge_fields(sides[0]), merge_fields(sides[1])):
-        work = all(one.startswith(("precision:", "cudnn_", "compressors:")) for one in differing)
+        work = all(change.key in ("precision", "cudnn_convolutions", "compressors") for change in differing)
         same = "in the same way" if work else "on one machine"
-        return "; ".join(differing) + f"; measure both {same}, or pair them with --match"
+        return "; ".join(map(str, differing)) + f"; measure both {same}, or pair them with --match"
     mixed = changes(merge_fields(sides[0][:1]), merge_fields(sides[0]))
-    return f"the runs of one side differ in {mixed[0].partition(':')[0]}: compare them separately" if mixed else ""
+    return f"the runs of one side differ in {mixed[0].key}: compare them separately" if mixed else ""
 
 
 def _releases_differ(old: list[Measurement], new: list[Measurement]) -> release_changes.Change | None:
@@ -158,8 +158,8 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
         return replace(row, verdict="missing", advice=why, due=any(one.failed for one in old),
                        low_power=_is_zero(old))
     row.changed = changes(*(merge_fields(one.software for one in side) for side in (old, new)))
-    if plan := causes.plan_change(_details(old), _details(new)):
-        row.changed.append(printable(f"plan of {name}: {plan}"))
+    if plan := causes.plan_change(name, _details(old), _details(new)):
+        row.changed.append(plan)
     if why := _machines_differ(old, new):
         row.new = row.new if new[0].unit == row.unit else None
         return replace(row, verdict="not comparable", advice=why, low_power=True)

@@ -13,8 +13,9 @@ import msgspec
 from mergewise_report.lists import listed
 
 from mergewise_track import collectives, excluded_runs, output, terminal, texts, trust
-from mergewise_track.cases import ExcludedRun, changes, printable, value_text
+from mergewise_track.cases import ExcludedRun, printable, value_text
 from mergewise_track.compare import by_case, pooled_measurement
+from mergewise_track.differences import changes
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.examples import EXAMPLES
 from mergewise_track.history import (
@@ -42,7 +43,7 @@ _LABEL = "a label from `list`, its first 6 or more letters, or the commit's hash
 def _print_result(options: argparse.Namespace, text: str, **data: object) -> int:
     # Tables fit the terminal already, and a path stays whole.
     shown = text if options.action in (_list, _show, _html) else terminal.fit(text)
-    output.write("-", (json.dumps(data, indent=1) if options.format == "json" else shown) + "\n")
+    output.write("-", (json.dumps(data, indent=1, default=str) if options.format == "json" else shown) + "\n")
     return 0
 
 
@@ -143,7 +144,7 @@ def _show(options: argparse.Namespace) -> int:
         line for line in lines if all(word in line.name.lower() for word in words)]
     if not found:
         raise lookup.no_case(history, options.case)
-    changed = [changes(software[max(at - 1, 0)], software[at]) for at in range(len(labels))]
+    changed = [list(map(str, changes(software[max(at - 1, 0)], software[at]))) for at in range(len(labels))]
     tables, cases = [], []
     for line in found:
         baseline = history.baseline_of(line.series.name.removeprefix(collectives.PREFIX))

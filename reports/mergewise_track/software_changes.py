@@ -12,6 +12,7 @@ from itertools import pairwise
 from mergewise_report.lists import listed
 
 from mergewise_track.cases import GPU_NUMBERS, NOT_ALWAYS_RECORDED, Fields
+from mergewise_track.differences import Difference
 
 _HOSTS, _NCCL_SETTINGS, _OPTIONS = "hosts", "NCCL_* settings", "the test's options"
 _TEST_OPTION = re.compile(r"nThread x nGpus|(\w+ )?iters|validation|graph|unalign|blocking|parallel init|per-iteration")
@@ -22,7 +23,7 @@ _ALPHA = 0.05  # The probability that a host is in exactly the slow runs by chan
 
 @dataclass
 class SoftwareChanges:
-    changed: list[str] = field(default_factory=list)  # Each reads "key: old -> new". The other lists have names.
+    changed: list[Difference | str] = field(default_factory=list)  # A text is a sentence about hosts.
     unchanged: list[str] = field(default_factory=list)
     varying: list[str] = field(default_factory=list)
     not_recorded: list[str] = field(default_factory=list)
@@ -39,7 +40,7 @@ def _rotates(*sides: list[str]) -> bool:
     return sum(steps) > max(1, len(steps) / 4)
 
 
-def _among_rotating_hosts(old: list[str], new: list[str]) -> str:
+def _among_rotating_hosts(old: list[str], new: list[str]) -> Difference | str:
     """Describes a host that only the new runs have, or a move to another pool of hosts. Returns "" otherwise."""
     before, after = (Counter(host for text in side for host in host_set(text)) for side in (old, new))
     as_frequent = [host for host, count in (before + after).items() if count == len(new)]
@@ -47,17 +48,17 @@ def _among_rotating_hosts(old: list[str], new: list[str]) -> str:
     if only_new and len(as_frequent) / math.comb(len(old) + len(new), len(new)) <= _ALPHA:
         return f"{listed(only_new)} took part in all {len(new)} new runs, and in none of the {len(old)} before"
     if before.keys().isdisjoint(after) and all(side.total() >= 2 * len(side) for side in (before, after)):
-        return f"hosts: {' '.join(sorted(before))} -> {' '.join(sorted(after))}"
+        return Difference(_HOSTS, " ".join(sorted(before)), " ".join(sorted(after)))
     return ""
 
 
-def _change(key: str, old: list[str], new: list[str], in_order: bool) -> str:
+def _change(key: str, old: list[str], new: list[str], in_order: bool) -> Difference | str:
     if not set(old).isdisjoint(new):
         return ""
     if _ASSIGNED.fullmatch(key) and _rotates(old, new):
         return _among_rotating_hosts(old, new) if key in ("host", _HOSTS) else ""
     before, after = (old[-1], new[0]) if in_order else (" and ".join(sorted(set(side))) for side in (old, new))
-    return f"{key}: {before} -> {after}"
+    return Difference(key, before, after)
 
 
 def _topic(key: str) -> str:

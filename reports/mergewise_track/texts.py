@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 from mergewise_report.lists import listed
 
 from mergewise_track import collectives
-from mergewise_track.cases import printable, short_change, value_text
+from mergewise_track.cases import printable, value_text
 from mergewise_track.excluded_runs import SLOW_HOSTS, Note
 from mergewise_track.terminal import fit, footnotes, table
 from mergewise_track.verdicts import Comparison, Row
@@ -51,10 +51,10 @@ def cause_lines(comparison: Comparison) -> list[str]:
 
 def finding(row: Row) -> str:
     """Describes what happened to a case, without advice."""
-    _, name, base, new, ratio, _, advice = cells(row)
+    _, name, base, new, ratio, *_ = cells(row)
     figures = f", {base} -> {new}, ratio {ratio}" if row.ratio else ""
     return f"{name}: {row.verdict}{figures}" + (f", since {row.began}" if row.began else
-                                                f" ({advice.rpartition('; ')[0]})" * (row.verdict == "not comparable"))
+                                                f" ({row.why_not_comparable})" * bool(row.why_not_comparable))
 
 
 def note_lines(notes: list[Note]) -> list[str]:
@@ -69,9 +69,9 @@ def context(comparison: Comparison) -> list[str]:
     """Returns the lines above the table."""
     how = "exactly" if comparison.threshold is None else f"with a threshold of {100 * comparison.threshold:g} %"
     lines = [printable(f"Base: {comparison.base}. New: {comparison.new}. Compared {how}.")]
-    plans = [change for change in comparison.changed if change.startswith("plan of ")]
+    plans = [str(change) for change in comparison.changed if change.is_plan]
     changed = plans[:_MAX_PLANS] + [f"{len(plans) - _MAX_PLANS} more plans"] * (len(plans) > _MAX_PLANS)
-    changed += [short_change(change) for change in comparison.changed if not change.startswith("plan of ")]
+    changed += [change.short for change in comparison.changed if not change.is_plan]
     lines += [f"Changed: {'; '.join(changed)}"] * bool(changed)
     lines += filter(None, [collectives.summary(comparison.rows)])
     # A run that fails the comparison has a row of its own.
@@ -122,7 +122,8 @@ def junit(comparison: Comparison) -> str:
             ElementTree.SubElement(case, "system-out").text = sentence(row)
         else:
             kind = "failure" if row.fails else "skipped"
-            ElementTree.SubElement(case, kind, message=sentence(row)).text = "\n".join([_explained(row), *row.changed])
+            text = "\n".join([_explained(row), *map(str, row.changed)])
+            ElementTree.SubElement(case, kind, message=sentence(row)).text = text
     if comparison.exit_code == 3:  # A suite of skipped tests would be green.
         case = ElementTree.SubElement(suite, "testcase", classname="mergewise", name="something was decided")
         ElementTree.SubElement(case, "error", message=comparison.headline)
@@ -140,7 +141,7 @@ def as_json(comparison: Comparison) -> str:
                        "low_power": comparison.low_power,
                        "sides": {name: asdict(side) for name, side in comparison.sides.items()},
                        "left_out": [asdict(note) for note in comparison.notes],
-                       "cases": [asdict(row) for row in comparison.rows]}, indent=1) + "\n"
+                       "cases": [asdict(row) for row in comparison.rows]}, indent=1, default=str) + "\n"
 
 
 def annotations(comparison: Comparison) -> str:

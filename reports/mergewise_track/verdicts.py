@@ -11,6 +11,7 @@ from mergewise_report.lists import listed
 from mergewise_track import trust
 from mergewise_track.cases import MessageSize, direction
 from mergewise_track.causes import Cause
+from mergewise_track.differences import Difference
 from mergewise_track.excluded_runs import FAR_SLOWER, SLOW_HOSTS, Note, counted
 from mergewise_track.inference import Finding
 from mergewise_track.sides import Side
@@ -39,10 +40,11 @@ class Row:
     began: str | None = None
     base_launches: list[float] = field(default_factory=list)
     new_launches: list[float] = field(default_factory=list)
-    changed: list[str] = field(default_factory=list)
+    changed: list[Difference] = field(default_factory=list)
     due: bool = True  # False where no verdict can be expected: of a new case, a skipped one, or a young series.
     low_power: bool = False  # The case could have become twice as slow without the verdict "slower".
     distrust: dict[str, list[str]] = field(default_factory=dict)  # The flags of each side that has any.
+    why_not_comparable: str = ""  # The part of `advice` that is no remedy. Only a history has it.
     cause: Cause | None = None  # Only a slower case has one.
     size: MessageSize | None = None
     collectives: "Row | None" = None  # The verdict on their own durations, if both sides timed the same plan.
@@ -153,6 +155,6 @@ class Comparison:
         return [row.name for row in self.rows if row.low_power]
 
     @property
-    def changed(self) -> list[str]:
+    def changed(self) -> list[Difference]:
         """The plans, software versions and settings that differ between the sides."""
-        return sorted({change for row in self.rows for change in row.changed})
+        return sorted({change for row in self.rows for change in row.changed}, key=str)

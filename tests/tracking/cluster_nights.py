@@ -43,7 +43,7 @@ def blamed(fault: str, seed: int, pool: int = 8) -> set[str]:
         factor = FAULTS[fault](night, hosts, random.random())
         nights.append((software, (factor * np.exp(15 + 0.02 * random.standard_t(5, 4))).tolist()))
     rows, lines = check.check(history_of(nights), 0.05)
-    texts = [text for row in rows if row.cause for changes in row.cause.changed.values() for text in changes]
+    texts = [str(text) for row in rows if row.cause for changes in row.cause.changed.values() for text in changes]
     return {text.split()[0].rstrip(":") for text in texts if not text.startswith("the last")} | {
         name for line in lines for node in line.bad_nodes for name in node.names}
 

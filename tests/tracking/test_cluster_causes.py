@@ -60,7 +60,8 @@ def test_a_node_is_named_after_it_broke_and_until_it_is_repaired(mergewise):
     ("host", "abcdabcd", "eee", ["e took part in all 3 new runs, and in none of the 8 before"])])
 def test_only_what_separates_the_sides_has_changed(key, old, new, changed):
     found = software_changes(*([{key: value} for value in values] for values in (old, new)), in_order=True)
-    assert found.changed == changed and bool(found.varying) != bool(changed) and not found.unchanged
+    assert list(map(str, found.changed)) == changed
+    assert bool(found.varying) != bool(changed) and not found.unchanged
 
 
 def cause_with(mergewise, old, new):

@@ -15,7 +15,6 @@ from mergewise_track.cases import (
     TOO_SHORT,
     Fields,
     all_skipped,
-    changes,
     direction,
     merge_fields,
     printable,
@@ -23,6 +22,7 @@ from mergewise_track.cases import (
 )
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS, Details
+from mergewise_track.differences import changes
 from mergewise_track.history import changepoints, known_runs, slow_nodes
 from mergewise_track.history.records import History, Series
 from mergewise_track.software_changes import SoftwareChanges, host_set, software_changes
@@ -192,7 +192,8 @@ class _Check:
             return None
         if line.series.name in self.replaced:
             return Row(line.name, "not comparable", f"{release_changes.BATCH_CHANGED.text}: move the baseline",
-                       unit=line.series.unit, base=line.values[-1], due=False)
+                       unit=line.series.unit, base=line.values[-1], due=False,
+                       why_not_comparable=release_changes.BATCH_CHANGED.text)
         advice = (f"last measured at {self.labels[line.entries[-1]]}: measure it again, `history rename` it, or end it "
                   "with `history baseline --case`")
         return Row(line.name, "missing", advice, True, line.series.unit, base=line.values[-1])
@@ -202,9 +203,10 @@ class _Check:
         baseline = self.baseline_of(line)
         for other in self.by_name[without_ranks(line.series.name)]:
             if line.entries[0] > baseline and baseline in other.entries and self._succeeds(line, other):
-                differing = changes(dict(other.series.machine), dict(line.series.machine))
-                advice = printable("; ".join([*differing, "move the baseline to accept this machine"]))
+                differing = list(map(str, changes(dict(other.series.machine), dict(line.series.machine))))
+                advice = "; ".join([*differing, "move the baseline to accept this machine"])
                 return Row(line.name, "not comparable", advice, unit=line.series.unit, new=line.values[-1],
+                           why_not_comparable="; ".join(differing),
                            base=other.values[other.at(baseline)] if other.series.unit == line.series.unit else None,
                            changed=changes(self.software[baseline], self.software[-1]), low_power=True)
         return None
@@ -242,8 +244,8 @@ class _Check:
         old, new = (line.details.get(entry, NO_DETAILS)
                     for entry in (line.entries[line.at(self.baseline_of(line))], self.newest))
         row.doubt(old.distrust if len(line.entries) > 1 else (), new.distrust)
-        if plan := causes.plan_change([old], [new]):
-            row.changed = [*row.changed, printable(f"plan of {line.name}: {plan}")]
+        if plan := causes.plan_change(line.name, [old], [new]):
+            row.changed = [*row.changed, plan]
         row.low_power |= not row.fails and line.values[-1] <= line.resolution
         if self.newest in line.repeated:
             own = f"it was not measured again since {self.labels[line.entries[-1]]}"
@@ -258,6 +260,7 @@ class _Check:
         own = f"at {self.labels[current.entries[0]]}, {change.text}: earlier entries are not compared"
         verdict = row.verdict if len(current.entries) >= changepoints.MIN_ENTRIES else "not comparable"
         return replace(row, verdict=verdict, advice="; ".join(filter(None, [own, row.advice])),
+                       why_not_comparable=own * (verdict == "not comparable"),
                        due=row.due and (change.due or verdict != "not comparable"))
 
     def young(self, line: Line) -> Row:
@@ -287,7 +290,7 @@ class _Check:
                 begin = max((at for at in trend.boundaries if at < trend.began), default=0)
                 end = min((at for at in trend.boundaries if at > trend.began), default=len(line.entries))
                 changed = line.software_between(range(begin, trend.began), range(trend.began, end)).changed
-                row.advice += printable(f" ({'; '.join(changed)})") * bool(changed)
+                row.advice += printable(f" ({'; '.join(map(str, changed))})") * bool(changed)
             row.advice += ": fix it, or accept it by moving the baseline" if row.fails else f": {GAIN_ADVICE}"
         elif row.verdict == "unclear":
             row.advice = "only the newest entry deviates: the next one will decide" if trend.kind else _NOISY

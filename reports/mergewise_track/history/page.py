@@ -10,8 +10,9 @@ import numpy as np
 from mergewise_report.rendering import render
 
 from mergewise_track import causes, terminal, texts
-from mergewise_track.cases import Fields, changes, direction, printable, short_change, value_text
+from mergewise_track.cases import Fields, direction, printable, value_text
 from mergewise_track.details import NO_DETAILS
+from mergewise_track.differences import changes
 from mergewise_track.history import links
 from mergewise_track.history.check import Line, software_of
 from mergewise_track.history.records import History
@@ -125,7 +126,7 @@ def _entries(history: History, software: list[Fields], repository: str) -> list[
     addresses = links.links_of([label for label, _, _ in dated], repository)
     return [Entry(label, date[:16].replace("T", " "), link,
                   (own.get("hosts") or own.get("host", "")) * any(addition.values for addition in additions),
-                  list(map(short_change, changes(previous, own))))
+                  [change.short for change in changes(previous, own)])
             for (label, date, additions), link, previous, own
             in zip(dated, addresses, software[:1] + software, software, strict=False)]
 

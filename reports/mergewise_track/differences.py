@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Defines what differs between two sides: a version, a setting, the hosts, the machine or a plan."""
+
+from msgspec import Struct
+
+from mergewise_track.cases import NOT_ALWAYS_RECORDED, Fields, printable
+
+_LONGEST = 200
+
+
+class Difference(Struct, frozen=True, order=True):
+    """The JSON output has its text."""
+
+    key: str
+    old: str
+    new: str
+    is_plan: bool = False  # `key` is then the name of the case.
+
+    def __str__(self) -> str:
+        return printable(f"{'plan of ' * self.is_plan}{self.key}: {self.old} -> {self.new}")
+
+    @property
+    def short(self) -> str:
+        """Replaces a long list of hosts with counts."""
+        if self.key not in ("host", "hosts") or len(str(self)) < _LONGEST:
+            return str(self)
+        old, new = (set(side.split()) - {"and"} for side in (self.old, self.new))
+        return f"{self.key}: {len(old)} -> {len(new)} hosts, of which {len(old & new)} are on both sides"
+
+
+def changes(old: Fields, new: Fields) -> list[Difference]:
+    return [Difference(key, old.get(key, "none"), new.get(key, "none")) for key in sorted(old | new)
+            if old.get(key) != new.get(key) and (key not in NOT_ALWAYS_RECORDED or (key in old and key in new))]
