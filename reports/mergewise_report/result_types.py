@@ -32,6 +32,7 @@ class Workload:
     grad_dtype: str = "fp32"
     comm_ratio: float | None = None  # that the job had
     requested_comm_ratio: float | None = None
+    time_scale: float | None = None  # The simulated layer times were multiplied by it, to reach that ratio.
 
     @property
     def title(self) -> str:
@@ -79,6 +80,10 @@ class Plan:
     hash: str
     collectives: tuple[str, ...] = ()  # in the order in which they are first sent
     schedule: str = ""  # its `sends` and `chunking`; "" if each bucket is sent whole when it is ready
+    # These three are as the file has them. A plan has either `sends`, or one `collective` for all buckets.
+    collective: str = field(default="", compare=False)
+    sends: tuple[dict[str, Any], ...] = field(default=(), compare=False)
+    chunking: dict[str, int] | None = field(default=None, compare=False)
 
     @property
     def is_plain(self) -> bool:
@@ -130,6 +135,11 @@ class Case:
     account: gpu.Account | None = None
     launches: gpu.Launches | None = None
     gemm_convolutions: int | None = None
+    cudnn_convolutions: int = 0
+    precision: str = ""  # of real GEMMs on a GPU; "" if the case does not record it
+    communicator: str = ""
+    named_options: dict[str, Any] | None = None  # Its config names these. Older results do not record them.
+    collectives_ns: float | None = None  # Their sum in a step, without the waits for other ranks.
     within_optimal: bool = True  # else it may end in the next forward pass, and beat `optimal`
     sweep: str = ""  # its setting in a sweep of NCCL's
     not_used: str = ""
@@ -229,3 +239,5 @@ class Result:
     distrust_remedy: str = ""
     conclusions: tuple[judgements.Conclusion, ...] = ()
     repeats: str = ""
+    run_id: str = ""
+    method: int = 1

@@ -10,19 +10,17 @@ from mergewise_report.older_changes import Judge, SampleJudge, interval_verdicts
 from mergewise_report.older_rankings import derived_verdict
 from mergewise_report.options import differences
 from mergewise_report.predicted_parts import predicted_parts
-from mergewise_report.result_types import (
-    Breakdown as Breakdown,
-    Calibration as Calibration,
-    Case as Case,
-    Fit as Fit,
-    Link as Link,
-    Plan as Plan,
-    Point as Point,
-    Probe as Probe,
-    Result as Result,
-    Summary as Summary,
-    Workload as Workload,
-)
+from mergewise_report.result_types import Breakdown as Breakdown
+from mergewise_report.result_types import Calibration as Calibration
+from mergewise_report.result_types import Case as Case
+from mergewise_report.result_types import Fit as Fit
+from mergewise_report.result_types import Link as Link
+from mergewise_report.result_types import Plan as Plan
+from mergewise_report.result_types import Point as Point
+from mergewise_report.result_types import Probe as Probe
+from mergewise_report.result_types import Result as Result
+from mergewise_report.result_types import Summary as Summary
+from mergewise_report.result_types import Workload as Workload
 from mergewise_report.sent_bytes import sent_bytes
 from mergewise_report.spans import spans_from
 from mergewise_report.stored_verdict import verdict_from
@@ -39,23 +37,36 @@ def load(path):
     return result_from(document.read(path))
 
 
-def result_from(root: Node):
+def unranked_from(root: Node, profiles=None) -> Result:
+    """Reads what was measured, and leaves the verdict empty. `profiles` replaces those of the document."""
     schema = root["schema"]
     if schema.value != SCHEMA:
         schema.fail(f'is {schema.value!r}, but this program reads only "{SCHEMA}"')
-    cases = _told_apart([_case(n) for n in root["cases"].items()], root.get("comparisons"))
+    cases = tuple(_case(n) for n in root["cases"].items())
     return Result(
         file=root.file,
         name=root["name"].text("unnamed") or "unnamed",
         started=root["started"].text(),
+        run_id=root.get("run_id").text(),
+        method=root.get("method").whole() or 1,
         seed=root["seed"].whole(),
         simulated=root["simulated"].flag(),
         complete=root["complete"].flag(),
         environment=root["environment"].as_given(),
         config=root["config"].as_given(),
-        profiles=root["profiles"].as_given(),
+        profiles=root["profiles"].as_given() if profiles is None else profiles,
         calibrations=tuple(_calibration(n) for n in root["calibrations"].items()),
         order=tuple(n.text() for n in root["order"].items()),
+        cases=cases,
+        verdict=Verdict("", 0, (), (), ()),
+    )
+
+
+def result_from(root: Node):
+    result = unranked_from(root)
+    cases = _told_apart(list(result.cases), root.get("comparisons"))
+    return replace(
+        result,
         cases=cases,
         verdict=_verdict(root, cases),
         advice=_optional(root.get("advice"), lambda node: advice.advice_from(node, len(cases))),
@@ -134,6 +145,11 @@ def _case(node):
         account=_optional(node.get("account"), gpu.account),
         launches=_optional(node.get("launches"), gpu.launches),
         gemm_convolutions=_optional(node.get("compute"), lambda compute: compute["gemm_convolutions"].whole()),
+        cudnn_convolutions=_optional(node.get("compute"), lambda part: part.get("cudnn_convolutions").whole()) or 0,
+        precision=_optional(node.get("compute"), lambda compute: compute.get("precision").text()) or "",
+        communicator=node.get("communicator").text(),
+        named_options=_optional(node.get("named_options"), Node.as_given),
+        collectives_ns=node.get("collectives_ns").number(),
         within_optimal=_within_optimal(node),
         sweep=node.get("sweep").text(),
         not_used=node.get("not_used").text(),
@@ -159,6 +175,11 @@ def _numbers(node):
     """A list of numbers; nulls in it are left out."""
     if node.value in (None, []):
         return ()
+    values = node.value
+    # Samples are most of what a comparison reads, so valid ones get no Node each. A NaN makes the sum fail.
+    if (isinstance(values, list) and set(map(type, values)) <= {int, float} and min(values) >= 1
+            and max(values) <= limits.MAX_MAGNITUDE and sum(values) > 0):
+        return tuple(values)
     return tuple(v for v in (n.number() for n in node.items()) if v is not None)
 
 
@@ -175,6 +196,7 @@ def _workload(node):
         grad_dtype=node.get("grad_dtype").text("fp32"),
         comm_ratio=node.get("comm_ratio").number(),
         requested_comm_ratio=node.get("requested_comm_ratio").number(),
+        time_scale=node.get("time_scale").number(),
     )
 
 
@@ -194,6 +216,9 @@ def _plan(node):
         hash=node["hash"].text(),
         collectives=tuple(dict.fromkeys(name for name in names if name)),
         schedule="".join(repr(part.value) for part in (node.get("sends"), node.get("chunking")) if part.value),
+        collective=node.get("collective").text(),
+        sends=tuple(n.value for n in sends),
+        chunking=_optional(node.get("chunking"), lambda part: {key: n.whole() for key, n in part.members()}),
     )
 
 

@@ -8,10 +8,11 @@ from pathlib import Path
 import jsonschema
 import numpy as np
 import pytest
+from mergewise_report.result_types import Plan
 from mergewise_track import causes
 from mergewise_track.details import Details
 from mergewise_track.readers.files import read_side
-from mergewise_track.readers.mergewise_details import Compressor, Cost, Plan, Profile, costs_of
+from mergewise_track.readers.mergewise_details import Compressor, Cost, Profile, costs_of
 from samples import ROOT, google, name, result, results, side
 
 ASPECTS = ["plan", "layer times", "calibrated costs", "software and hosts"]
@@ -33,7 +34,7 @@ def test_the_costs_of_int8_are_those_of_both_rounds(own, named):
     cost = Cost(a_ns=1)
     compressors = {"int8": Compressor(**{own: cost})}
     profile = Profile(all_reduce=cost, all_gather=cost, all_to_all=cost, compressors=compressors)
-    costs = costs_of(profile, Plan(groups=[1], collective="all_to_all"), "int8 seed=1", 1)
+    costs = costs_of(profile, Plan((1,), (), "", ("all_to_all",)), "int8", 1)
     assert set(costs) == {f"{name} latency" for name in named}
 
 

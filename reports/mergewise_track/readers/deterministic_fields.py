@@ -7,10 +7,13 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+from mergewise_report import bare_results, result_types
+from mergewise_report.result_types import Result
 from msgspec import Struct
 
 from mergewise_track.cases import Fields, nonempty_fields
 from mergewise_track.readers import files, mergewise_json
+from mergewise_track.readers.case_identity import Config, fields_of
 from mergewise_track.readers.content import Content
 from mergewise_track.readers.mergewise_details import Profile
 
@@ -34,6 +37,8 @@ class DeterministicFields(Struct, omit_defaults=True):
 
 
 class Plan(Struct):
+    """A file of `mergewise plan`."""
+
     groups: list[int]
     strategy: str = "plan"
     workload: str = ""
@@ -47,27 +52,6 @@ class Plan(Struct):
     comm_busy_ns: float | None = None
     exposed_ns: float | None = None
     optimal_iteration_ns: float | None = None
-
-
-class Compression(Struct):
-    planned_bytes: int
-
-
-class Case(mergewise_json.Case):
-    plan: Plan | None = None
-    profile: str | None = None
-    predicted_ns: float | None = None
-    optimal_ns: float | None = None
-    compression: Compression | None = None
-
-
-class Result(Struct):
-    cases: list[Case]
-    simulated: bool
-    config: mergewise_json.Config
-    method: int = 1
-    profiles: dict[str, dict[str, Any]] = {}
-    calibrations: list[dict[str, Any]] = []
 
 
 class Tensor(Struct):
@@ -93,17 +77,22 @@ def _of_plan(fields: Fields, plan: Plan) -> DeterministicFields:
                  sending=_digest(sends) if sends else plan.collective, numbers=numbers)
 
 
+def _as_plan_file(plan: result_types.Plan) -> Plan:
+    return Plan(list(plan.groups), group_bytes=[size or 0 for size in plan.group_bytes], collective=plan.collective,
+                sends=list(plan.sends), chunking=plan.chunking)
+
+
 def _of_result(result: Result) -> list[DeterministicFields]:
     names = {key: [tensor.name for tensor in msgspec.convert(profile.get("tensors", []), list[Tensor])]
              for key, profile in result.profiles.items()}
-    calibrated = {str(calibration.get("profile")) for calibration in result.calibrations}
+    calibrated = {calibration.profile for calibration in result.calibrations}
     tables = {key for key, profile in result.profiles.items() if msgspec.convert(profile, Profile).has_table()}
     found = []
-    all_fields = mergewise_json.fields_of(list(result.cases), result.config)
+    all_fields = fields_of(result.cases, msgspec.convert(result.config, Config))
     for case, (fields, earlier) in zip(result.cases, all_fields, strict=True):
-        facts = _of_plan(fields, case.plan) if case.plan else DeterministicFields(fields)
+        facts = _of_plan(fields, _as_plan_file(case.plan)) if case.plan else DeterministicFields(fields)
         facts.earlier_fields = earlier if earlier != fields else {}
-        facts.tensors = names.get(case.profile or "", [])
+        facts.tensors = names.get(case.profile, [])
         facts.planner = mergewise_json.planner_of(case, result.method, case.profile in tables)
         facts.model = 4 if result.method >= 4 and case.cluster else 1
         sent = case.compression.planned_bytes if case.compression else None
@@ -112,7 +101,7 @@ def _of_result(result: Result) -> list[DeterministicFields]:
         if case.status in ("failed", "skipped") or not facts.numbers:
             facts.problem = f"{case.status}: {case.reason}"
         if not result.simulated:
-            facts.costs = _digest(result.profiles.get(case.profile or ""))
+            facts.costs = _digest(result.profiles.get(case.profile))
             if case.profile in calibrated:
                 facts.unpinned = "a run calibrated its own costs: pin them with `workloads: [{profile: FILE}]`"
             elif case.probes:
@@ -125,7 +114,7 @@ def read_side(side: Path, inputs: list[Path]) -> list[DeterministicFields]:
     def read(content: Content, file: Path) -> list[DeterministicFields] | None:
         document = content.document()
         if mergewise_json.has_schema(document, mergewise_json.RESULT):
-            return _of_result(msgspec.convert(document, Result))
+            return _of_result(bare_results.from_document(document))
         if mergewise_json.has_schema(document, "mergewise/plan/1"):
             plan = msgspec.convert(document, Plan)
             # A plan file does not record all of its inputs, so in a directory its path identifies it.

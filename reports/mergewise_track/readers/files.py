@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TypeVar
 
 import msgspec
+from mergewise_report import bare_results
 
 from mergewise_track.cases import (
     TOO_SHORT,
@@ -192,7 +193,7 @@ def _launch(run: Run, measurements: list[Measurement], mark: str, program: str =
 
 
 def _launches_in(content: Content, file: Path, side: Path) -> list[FinishedRun | ExcludedRun] | None:
-    if result := mergewise_json.clean_result(content.json_bytes()):
+    if result := bare_results.from_bytes(content.json_bytes()):
         # Mergewise's results always have a start time. Without one, two files are never taken for the same run.
         run = Run(str(file), date=result.started)
         return [_launch(run, mergewise_json.measurements(result), result.started or str(file))]

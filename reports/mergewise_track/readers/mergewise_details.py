@@ -4,21 +4,14 @@
 import hashlib
 from bisect import bisect_left
 from itertools import accumulate
-from typing import Any
 
 import msgspec
+from mergewise_report.result_types import Plan
 from msgspec import Struct
 
 from mergewise_track.details import amounts
 
 _MIB = 1 << 20
-
-
-class Plan(Struct):
-    groups: list[int]
-    collective: str = ""
-    sends: list[dict[str, Any]] = []
-    chunking: dict[str, int] | None = None
 
 
 class Cost(Struct):
@@ -75,10 +68,10 @@ def plan_text(plan: Plan) -> str:
     return f"{len(plan.groups)} bucket{'s' * (len(plan.groups) != 1)} #{digest[:8]}"
 
 
-def costs_of(profile: Profile, plan: Plan, compressor: str, size: int) -> dict[str, float]:
+def costs_of(profile: Profile, plan: Plan, compressor_id: str, size: int) -> dict[str, float]:
     """Returns the latency of each operation that the plan uses, and its time per MiB for `size` bytes of gradients."""
-    used = {plan.collective, *(str(send.get("collective")) for send in plan.sends), "pack", "unpack"}
-    own = profile.compressors.get(compressor) or profile.compressors.get(compressor.partition(" ")[0])
+    used = {*plan.collectives, "pack", "unpack"}
+    own = profile.compressors.get(compressor_id)
     if own and own.rounds:  # They replace both collectives of int8 and int4, and the kernel between them.
         used.discard("all_to_all")
     elif "all_to_all" in used:
