@@ -10,17 +10,19 @@ from mergewise_report.older_changes import Judge, SampleJudge, interval_verdicts
 from mergewise_report.older_rankings import derived_verdict
 from mergewise_report.options import differences
 from mergewise_report.predicted_parts import predicted_parts
-from mergewise_report.result_types import Breakdown as Breakdown
-from mergewise_report.result_types import Calibration as Calibration
-from mergewise_report.result_types import Case as Case
-from mergewise_report.result_types import Fit as Fit
-from mergewise_report.result_types import Link as Link
-from mergewise_report.result_types import Plan as Plan
-from mergewise_report.result_types import Point as Point
-from mergewise_report.result_types import Probe as Probe
-from mergewise_report.result_types import Result as Result
-from mergewise_report.result_types import Summary as Summary
-from mergewise_report.result_types import Workload as Workload
+from mergewise_report.result_types import (
+    Breakdown as Breakdown,
+    Calibration as Calibration,
+    Case as Case,
+    Fit as Fit,
+    Link as Link,
+    Plan as Plan,
+    Point as Point,
+    Probe as Probe,
+    Result as Result,
+    Summary as Summary,
+    Workload as Workload,
+)
 from mergewise_report.sent_bytes import sent_bytes
 from mergewise_report.spans import spans_from
 from mergewise_report.stored_verdict import verdict_from
