@@ -5,12 +5,14 @@
 #include "bench/plan/timeline_limits.hpp"
 #include "bench/runtime/replay/gradients.hpp"
 #include "bench/runtime/replay/message_compressor.hpp"
+#include "bench/runtime/replay/order_check.hpp"
 #include "bench/runtime/replay/replayable.hpp"
 #include "bench/runtime/replay/two_round_compressor.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <limits>
 #include <span>
 
 namespace mergewise {
@@ -260,6 +262,7 @@ void Replayer::enqueue_communicating_backward(const Pass& pass) {
     }
     close(pass, Activity::kBackward, i);
     enqueue_packing(pass, i);
+    if (pass.order != nullptr) pass.order->set_ready(compute, bucket.planned);
     compute.record(*bucket.ready);
     while (to_send < pass.plan.backward_buckets &&
            pass.plan.buckets[to_send].planned.end <= bucket.planned.end) {
@@ -282,6 +285,8 @@ void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
       communication.wait(*pass.plan.buckets[*before_forward->issued_with].worked);
     }
   }
+  if (pass.order != nullptr && index < pass.plan.backward_buckets)
+    pass.order->before_sending(communication, bucket.planned);
   open(pass, Lane::kCommunication);
   const Range range = open_range(communication, pass, RangeKind::kCollective, index);
   if (compressor_) {
@@ -300,6 +305,8 @@ void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
             communication);
   }
   close(pass, Activity::kTransfer, index);
+  if (pass.order != nullptr && bucket.planned.collective != Collective::kReduceScatter)
+    pass.order->set_arrived(communication, bucket.planned);
   communication.record(*bucket.done);
   if (pass.spans != nullptr) pass.spans->resume_compute();
 }
@@ -332,6 +339,7 @@ void Replayer::enqueue_arrival(const Pass& pass, std::size_t index) {
   compute_stream_->wait(*bucket.done);
   const Range update = open_range(*compute_stream_, pass, RangeKind::kUpdate, index);
   if (buffers_ != Buffers::kCopy && !compressor_) return;
+  if (pass.order != nullptr) pass.order->before_unpacking(*compute_stream_, bucket.planned);
   open(pass, Lane::kCompute);
   if (compressor_) {
     const Range range = open_range(*compute_stream_, pass, RangeKind::kDecompress, index);
@@ -368,6 +376,7 @@ void Replayer::enqueue_waiting_forward(const Pass& pass) {
     open(pass, Lane::kCompute);
     const Range range = ranges_.open(*compute_stream_, {RangeKind::kForward, pass.plan.strategy});
     const std::size_t end = next < order.size() ? buckets[order[next]].forward_step : steps;
+    if (pass.order != nullptr) pass.order->before_forward(*compute_stream_, end);
     enqueue_forward(pass, step, end);
     close(pass, Activity::kForward, next == 0 ? 0 : order[next - 1]);
     step = end;
@@ -397,6 +406,9 @@ void Replayer::enqueue_iteration(const Pass& pass) {
   } else {
     for (std::size_t i = 0; i < pass.plan.buckets.size(); ++i) enqueue_arrival(pass, i);
   }
+  // The next iteration may use every tensor.
+  if (pass.order != nullptr && !pass.plan.buckets.empty())
+    pass.order->before_forward(*compute_stream_, std::numeric_limits<std::size_t>::max());
   if (on_bucket_) on_bucket_(*communication_stream_, -1);
   if (pass.plan.messages) compressor_->end_iteration();
 }

@@ -24,6 +24,8 @@
 
 namespace mergewise {
 
+class OrderCheck;
+
 /// Enqueues a collective in place on `count` elements. For an all-gather, `count` includes the
 /// shards of all ranks. An all-to-all does not work in place, and is not allowed.
 void enqueue(Collective collective, Communicator& communicator, std::byte* data, std::size_t count,
@@ -152,7 +154,9 @@ class Replayer {
   /// order), element, both values and the compressor. Afterwards the gradients are zero, so that
   /// timed iterations never overflow. With a compressor they are nearly normal instead, because its
   /// work may depend on the values, and its state and message totals are cleared.
-  /// It always runs the compressor's real kernels.
+  /// It always runs the compressor's real kernels. It also throws if a collective started before
+  /// its gradients were ready, or if a bucket was used before it had arrived. A plan with a graph
+  /// takes a second iteration for that.
   Nanoseconds verify(PreparedPlan& plan);
 
   [[nodiscard]] bool simulates_kernels() const { return compression_.simulated.has_value(); }
@@ -180,10 +184,13 @@ class Replayer {
     Event& backward_start;
     SpanRecorder* spans;          // null but in the span pass
     Stamp* drained_ns = nullptr;  // null but in time_enqueueing()
+    OrderCheck* order = nullptr;  // null but in verify()
   };
   enum class Kernels { kAsConfigured, kReal };
 
-  void run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps, Kernels kernels);
+  void run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps, Kernels kernels,
+           OrderCheck* order = nullptr);
+  [[nodiscard]] std::unique_ptr<Graph> capture(PreparedPlan& plan, OrderCheck* order);
   void begin_block(PreparedPlan& plan, int iterations, Kernels kernels = Kernels::kAsConfigured);
   [[nodiscard]] const SimulatedKernels* simulated_kernels(const Pass& pass) const;
   void enqueue_packing(const Pass& pass, std::size_t index);
@@ -215,6 +222,7 @@ class Replayer {
   void clear_outputs();
   void reset_gradients();
   void fill_known_gradients(const PreparedPlan& plan);
+  void check_results(const PreparedPlan& plan, std::uint32_t iteration);
   void check_sums(const PreparedPlan& plan);
   void check_means(const PreparedPlan& plan, std::uint32_t iteration);
   void check_two_rounds(const PreparedPlan& plan, std::uint32_t iteration);

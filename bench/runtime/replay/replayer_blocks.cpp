@@ -58,10 +58,12 @@ void Replayer::synchronize() {
   if (failure) std::rethrow_exception(failure);
 }
 
-void Replayer::capture(PreparedPlan& plan) {
+void Replayer::capture(PreparedPlan& plan) { plan.graph = capture(plan, nullptr); }
+
+std::unique_ptr<Graph> Replayer::capture(PreparedPlan& plan, OrderCheck* order) {
   MERGEWISE_CHECK(!compressor_, "an iteration that compresses was to be repeated");
-  plan.graph = device_.capture({compute_stream_.get(), communication_stream_.get()}, [&] {
-    enqueue_iteration({plan, *captured_backward_start_, nullptr});
+  return device_.capture({compute_stream_.get(), communication_stream_.get()}, [&] {
+    enqueue_iteration({plan, *captured_backward_start_, nullptr, nullptr, order});
   });
 }
 
@@ -75,8 +77,8 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
   run(plan, iterations, stamps, Kernels::kAsConfigured);
 }
 
-void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps,
-                   Kernels kernels) {
+void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps, Kernels kernels,
+                   OrderCheck* order) {
   const BlockRange block = ranges_.open_block();
   begin_block(plan, iterations, kernels);
   const auto count = static_cast<std::size_t>(iterations);
@@ -84,7 +86,7 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
     if (plan.graph) {
       launch(plan);
     } else {
-      enqueue_iteration({plan, *backward_starts_[i], nullptr});
+      enqueue_iteration({plan, *backward_starts_[i], nullptr, nullptr, order});
     }
     compute_stream_->record(*ends_[i]);
   }

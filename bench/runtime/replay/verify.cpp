@@ -5,6 +5,7 @@
 #include "bench/runtime/replay/compressed_reference.hpp"
 #include "bench/runtime/replay/gradients.hpp"
 #include "bench/runtime/replay/half_gradients.hpp"
+#include "bench/runtime/replay/order_check.hpp"
 #include "bench/runtime/replay/replayer.hpp"
 #include "kernels/blocks/reference_means.hpp"
 #include "kernels/compress/widening.hpp"
@@ -14,6 +15,7 @@
 #include <algorithm>
 #include <cstring>
 #include <exception>
+#include <utility>
 
 namespace mergewise {
 namespace {
@@ -86,11 +88,35 @@ void Replayer::fill_known_gradients(const PreparedPlan& plan) {
 }
 
 Nanoseconds Replayer::verify(PreparedPlan& plan) {
+  OrderCheck order(device_, plan.tensor_count, iteration_.forward_step);
+  std::vector<Stamp> stamps;
+  if (plan.graph) {
+    // The timed graph must stay free of the check's work, so a second capture has it.
+    auto timed = std::exchange(plan.graph, capture(plan, &order));
+    run(plan, 1, stamps);
+    plan.graph = std::move(timed);
+  }
   clear_outputs();
   fill_known_gradients(plan);
   const std::uint32_t iteration = compressor_ ? compressor_->iteration() : 0;
-  std::vector<Stamp> stamps;
-  run(plan, 1, stamps, Kernels::kReal);
+  run(plan, 1, stamps, Kernels::kReal, &order);
+  // The other ranks need this one to check their results, so a wrong order is reported afterwards.
+  const std::string violation = order.violation();
+  try {
+    check_results(plan, iteration);
+  } catch (const VerificationError&) {
+    if (violation.empty()) throw;
+  }
+  if (plan.messages) plan.messages->totals = {};
+  reset_gradients();
+  if (violation.empty()) return static_cast<Nanoseconds>(stamps.back() - stamps.front());
+  throw VerificationError(fmt::format(
+      "strategy '{}' on rank {}: {}: the streams do not wait for each other, so this plan would "
+      "look faster than it is",
+      plan.strategy, communicator_.rank(), violation));
+}
+
+void Replayer::check_results(const PreparedPlan& plan, std::uint32_t iteration) {
   if (!plan.messages) {
     check_sums(plan);
   } else if (compression_.blocks != nullptr) {
@@ -98,9 +124,6 @@ Nanoseconds Replayer::verify(PreparedPlan& plan) {
   } else {
     check_means(plan, iteration);
   }
-  if (plan.messages) plan.messages->totals = {};
-  reset_gradients();
-  return static_cast<Nanoseconds>(stamps.back() - stamps.front());
 }
 
 void Replayer::check_sums(const PreparedPlan& plan) {

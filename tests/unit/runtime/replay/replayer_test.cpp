@@ -142,6 +142,58 @@ TEST_P(ReplayerBuffers, ALostElementIsNamed) {
 
 INSTANTIATE_TEST_SUITE_P(Both, ReplayerBuffers, testing::Values(Buffers::kSlice, Buffers::kCopy));
 
+// The stream of one role ignores its waits. The other stream starts only once that one is idle.
+class DeviceWithoutWaits : public FarDevice {
+ public:
+  explicit DeviceWithoutWaits(StreamRole hasty) : hasty_role_(hasty) {}
+  [[nodiscard]] std::unique_ptr<Stream> create_stream(StreamRole role) override {
+    auto stream = std::make_unique<LazyStream>(FarDevice::create_stream(role), role != hasty_role_);
+    if (role == hasty_role_) hasty_ = stream.get();
+    stream->hasty = &hasty_;
+    return stream;
+  }
+
+ private:
+  struct LazyStream : HostStream {
+    LazyStream(std::unique_ptr<Stream> own, bool is_late) : stream(std::move(own)), late(is_late) {}
+    void record(Event& event) override { stream->record(event); }
+    void wait(Event&) override {}
+    void enqueue(HostTask task) override {
+      if (!late) return as_host(*stream).enqueue(task);
+      deferred.push_back(task);
+    }
+    void synchronize() override {
+      (*hasty)->stream->synchronize();
+      for (const HostTask& task : std::exchange(deferred, {})) as_host(*stream).enqueue(task);
+      stream->synchronize();
+    }
+    std::unique_ptr<Stream> stream;
+    bool late;
+    LazyStream** hasty = nullptr;
+    std::vector<HostTask> deferred;
+  };
+  StreamRole hasty_role_;
+  LazyStream* hasty_ = nullptr;
+};
+
+TEST(Replayer, VerificationNamesAStreamThatDoesNotWait) {
+  const auto verify = [](StreamRole hasty, Buffers buffers, const MergePlan& plan) {
+    return [=] {
+      Rig rig(buffers, 1, false, 1, {}, std::make_unique<DeviceWithoutWaits>(hasty));
+      auto prepared = rig.replayer->prepare(plan);
+      rig.replayer->verify(prepared);
+    };
+  };
+  for (const MergePlan& plan : {plan_from_ends("test", {2, 5}), scatter_and_gather()}) {
+    EXPECT_THAT(verify(StreamRole::kCommunication, Buffers::kSlice, plan),
+                ThrowsMessage<VerificationError>(HasSubstr("a collective started before")));
+    EXPECT_THAT(verify(StreamRole::kCompute, Buffers::kSlice, plan),
+                ThrowsMessage<VerificationError>(HasSubstr("a layer used tensor 0")));
+    EXPECT_THAT(verify(StreamRole::kCompute, Buffers::kCopy, plan),
+                ThrowsMessage<VerificationError>(HasSubstr("was unpacked before")));
+  }
+}
+
 TEST(Replayer, RefusesPlansItCannotReplay) {
   Rig rig;
   const auto rejected = [&](const MergePlan& plan) {
