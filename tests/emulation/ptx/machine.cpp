@@ -4,7 +4,9 @@
 #include "tests/emulation/mocks/cuda/state.hpp"
 #include "tests/emulation/mocks/nccl/fake_nccl.hpp"
 
+#include <array>
 #include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <fstream>
 #include <map>
@@ -27,6 +29,7 @@ class Machine {
     if (const char* capability = std::getenv("PTX_CAPABILITY")) {
       fake_cuda::state().capability = std::stoi(capability);
     }
+    defer_streams(std::getenv("PTX_STREAMS"));
     fake_nccl::use_processes();
     if (const char* version = std::getenv("PTX_NCCL_VERSION"))
       fake_nccl::set_version(std::stoi(version));
@@ -36,6 +39,41 @@ class Machine {
   }
 
  private:
+  // By default the ranks take different orders, so that one run tries several.
+  void defer_streams(const char* setting) const {
+    using fake_cuda::StreamOrder;
+    const std::map<std::string, StreamOrder> orders{{"newest", StreamOrder::kNewest},
+                                                    {"first", StreamOrder::kFirst},
+                                                    {"last", StreamOrder::kLast},
+                                                    {"random", StreamOrder::kRandom}};
+    const auto rank = static_cast<unsigned>(std::strtoul(rank_.c_str(), nullptr, 10));
+    const std::string name =
+        setting != nullptr ? setting : std::array{"newest", "last", "first", "random"}.at(rank % 4);
+    if (name == "immediate") return;
+    if (!orders.contains(name))
+      reject("PTX_STREAMS", name, "newest, first, last, random or immediate");
+    fake_cuda::state().engine = fake_cuda::make_deferring_engine(orders.at(name), rank + 1);
+  }
+
+  // No exception can leave the loading of a module.
+  [[noreturn]] static void reject(const char* variable, const std::string& value,
+                                  const char* expected) {
+    std::fprintf(stderr, "mergewise: %s is '%s', expected %s\n", variable, value.c_str(), expected);
+    std::_Exit(2);
+  }
+
+  // The replay creates its compute stream just before its communication stream.
+  static void drop_waits(bool of_compute) {
+    using fake_cuda::Call;
+    const auto recorders = std::make_shared<std::map<int, int>>();  // the stream of each event
+    fake_cuda::state().observer = [recorders](const Call& call) {
+      if (call.name == "cudaEventRecord") (*recorders)[call.event] = call.stream;
+    };
+    fake_cuda::state().drops_wait = [recorders, of_compute](const Call& call) {
+      return (call.stream < (*recorders)[call.event]) == of_compute;
+    };
+  }
+
   void make_trouble(const std::string& trouble) {
     const std::map<std::string, Trouble::Kind> kinds{
         {"wrong_sums", Trouble::Kind::kWrongSums},
@@ -52,6 +90,8 @@ class Machine {
         "refused_gpu", "refused_strides", "hot_gpu",    "no_nvml"};
     if (of_other_mocks.contains(kind)) {
       fake_cuda::state().trouble = kind;
+    } else if (kind == "compute_never_waits" || kind == "communication_never_waits") {
+      drop_waits(kind == "compute_never_waits");
     } else if (kind.starts_with("hang:") || kind.starts_with("crash:")) {
       fake_cuda::state().observer = [kind](const fake_cuda::Call& call) {
         if (call.name.find(kind.substr(kind.find(':') + 1)) == std::string::npos) return;

@@ -45,7 +45,13 @@ cudaError_t note(Call call) {
   return cudaSuccess;
 }
 
+bool is_asynchronous() { return state().engine != nullptr; }
+
 cudaError_t enqueue(Call call, cudaStream_t stream, const std::function<cudaError_t()>& work) {
+  return enqueue(std::move(call), stream, Job{work});
+}
+
+cudaError_t enqueue(Call call, cudaStream_t stream, const Job& job) {
   {
     const std::lock_guard lock(state().mutex);
     const bool valid = exists(stream);
@@ -53,13 +59,16 @@ cudaError_t enqueue(Call call, cudaStream_t stream, const std::function<cudaErro
     if (const cudaError_t error = note(std::move(call)); error != cudaSuccess) return error;
     if (!valid) return result(cudaErrorInvalidResourceHandle);
     if (stream != nullptr && stream->capture != nullptr) {
-      stream->capture->nodes.push_back(work);
-      ++stream->capture->streams[stream][stream];
+      capture_node(stream, {job});
+      return cudaSuccess;
+    }
+    if (stream != nullptr && is_asynchronous()) {
+      state().engine->submit(*stream, job);
       return cudaSuccess;
     }
   }
   const DeviceAccess access;
-  return result(work());
+  return result(job.work());
 }
 
 FakeGpus::FakeGpus(int count) {
@@ -79,7 +88,19 @@ FakeGpus::~FakeGpus() {
   all.gpus = 1;
   all.noting = false;
   all.calls.clear();
+  all.engine = nullptr;
+  all.drops_wait = nullptr;
   fail_call(0);
+}
+
+void FakeGpus::defer(StreamOrder order, unsigned seed) {
+  const std::lock_guard lock(state().mutex);
+  state().engine = make_deferring_engine(order, seed);
+}
+
+void FakeGpus::drop_waits(std::function<bool(const Call&)> is_dropped) {
+  const std::lock_guard lock(state().mutex);
+  state().drops_wait = std::move(is_dropped);
 }
 
 std::vector<Call> FakeGpus::calls() const {

@@ -29,6 +29,15 @@ struct Call {
 };
 std::ostream& operator<<(std::ostream& out, const Call& call);
 
+/// Decides which stream runs next where several could. Between two streams, kFirst and kLast
+/// together reverse every pair of tasks that no event orders.
+enum class StreamOrder {
+  kNewest,  ///< the one whose next task was enqueued last
+  kFirst,   ///< the one that was created first
+  kLast,
+  kRandom
+};
+
 /// Provides the process's mock GPUs during its lifetime. Only one instance may exist at a time.
 /// Without an instance there is one GPU, and no calls are recorded.
 class FakeGpus {
@@ -38,6 +47,12 @@ class FakeGpus {
   ~FakeGpus();
   FakeGpus(const FakeGpus&) = delete;
   FakeGpus& operator=(const FakeGpus&) = delete;
+
+  /// From now on, streams run their work only while the host waits, and in this order. Call it
+  /// while they are idle. A failed job is then reported by all later waits, not by its launch.
+  void defer(StreamOrder order, unsigned seed = 1);
+  /// Makes cudaStreamWaitEvent() do nothing wherever this returns true. An empty one drops none.
+  void drop_waits(std::function<bool(const Call&)> is_dropped);
 
   /// Returns the calls since construction or since the record was last cleared.
   [[nodiscard]] std::vector<Call> calls() const;
@@ -73,10 +88,18 @@ class DeviceOnly {
   DeviceOnly& operator=(const DeviceOnly&) = delete;
 };
 
+/// The work of a kernel, a copy or a collective.
+struct Job {
+  std::function<cudaError_t()> work;  ///< It may access device memory.
+};
+
 /// Submits a mock library's work to a stream. It records the call with its stream number and GPU,
-/// and fails if a test requested that. The work runs at once or, during capture, at each launch of
-/// the graph. The work may access device memory.
+/// and fails if a test requested that. The work runs at once unless it is deferred. During capture,
+/// it runs at each launch of the graph.
+cudaError_t enqueue(Call call, cudaStream_t stream, const Job& job);
 cudaError_t enqueue(Call call, cudaStream_t stream, const std::function<cudaError_t()>& work);
+/// Whether enqueue() returns before the work has run.
+[[nodiscard]] bool is_asynchronous();
 /// Records a call that uses no stream, and returns the error if the call must fail.
 [[nodiscard]] cudaError_t note(Call call);
 /// Marks memory that enqueued work has written. tests/emulation/ptx rejects kernels that read

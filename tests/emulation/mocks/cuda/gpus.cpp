@@ -194,7 +194,8 @@ cudaError_t cudaFuncSetAttribute(const void* /*function*/, cudaFuncAttribute /*a
 
 cudaError_t cudaDeviceSynchronize() {
   const cudaError_t error = note({.name = "cudaDeviceSynchronize"});
-  return error == cudaSuccess ? reject_in_capture() : error;
+  if (error != cudaSuccess) return error;
+  return reject_in_capture() == cudaSuccess ? finish_gpu() : cudaErrorStreamCaptureUnsupported;
 }
 
 cudaError_t cudaRuntimeGetVersion(int* version) {

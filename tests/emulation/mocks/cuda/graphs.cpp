@@ -20,7 +20,53 @@ cudaError_t reject_in_capture() {
   return cudaSuccess;
 }
 
+void capture_node(cudaStream_t stream, GraphNode node) {
+  NodesBefore& before = stream->capture->streams[stream];
+  node.branch = stream;
+  node.number = stream->number;
+  node.before = before;
+  stream->capture->nodes.push_back(std::move(node));
+  ++before[stream];
+}
+
 namespace {
+
+cudaError_t run_at_once(const GraphNodes& nodes) {
+  for (const GraphNode& node : nodes) {
+    if (node.event != nullptr) {
+      const std::lock_guard lock(state().mutex);
+      node.event->mark = mark_of(nullptr);
+    } else if (const cudaError_t error = node.job.work(); error != cudaSuccess) {
+      return error;
+    }
+  }
+  return cudaSuccess;
+}
+
+// Each branch gets a stream of its own, so that only the graph's edges order the nodes.
+void submit_branches(const GraphNodes& nodes, CUstream_st& stream, Engine& engine) {
+  struct Branch {
+    CUstream_st stream;
+    std::vector<SharedMark> ends{};  // of its nodes
+  };
+  std::map<cudaStream_t, Branch> branches;
+  const int launch = ++state().graph_launches;
+  const SharedMark start = engine.record(stream);
+  for (const GraphNode& node : nodes) {
+    const auto [entry, is_new] =
+        branches.try_emplace(node.branch, Branch{{node.number, stream.gpu, nullptr, launch}});
+    Branch& branch = entry->second;
+    if (is_new) engine.wait(branch.stream, start);
+    for (const auto& [other, count] : node.before) {
+      if (other != node.branch && count > 0)
+        engine.wait(branch.stream, branches.at(other).ends.at(count - 1));
+    }
+    if (node.event == nullptr) engine.submit(branch.stream, node.job);
+    branch.ends.push_back(engine.record(branch.stream));
+    if (node.event != nullptr) node.event->mark = branch.ends.back();
+  }
+  for (const auto& [captured, branch] : branches) engine.wait(stream, branch.ends.back());
+}
 
 // Whether all nodes of all streams come before the next one of this stream.
 bool joined(const CUgraph_st& graph, cudaStream_t stream) {
@@ -97,12 +143,15 @@ cudaError_t cudaGraphInstantiate(cudaGraphExec_t* executable, cudaGraph_t graph,
 }
 
 cudaError_t cudaGraphLaunch(cudaGraphExec_t executable, cudaStream_t stream) {
-  return enqueue({.name = "cudaGraphLaunch"}, stream, [executable] {
-    for (const auto& node : executable->nodes) {
-      if (const cudaError_t error = node(); error != cudaSuccess) return error;
-    }
-    return cudaSuccess;
-  });
+  if (stream == nullptr || !is_asynchronous()) {
+    return enqueue({.name = "cudaGraphLaunch"}, stream,
+                   [executable] { return run_at_once(executable->nodes); });
+  }
+  const std::lock_guard lock(state().mutex);
+  if (!exists(stream)) return result(cudaErrorInvalidResourceHandle);
+  const cudaError_t error = note({.name = "cudaGraphLaunch", .stream = stream->number});
+  if (error == cudaSuccess) submit_branches(executable->nodes, *stream, *state().engine);
+  return error;
 }
 
 cudaError_t cudaGraphDestroy(cudaGraph_t graph) {

@@ -52,6 +52,8 @@ cudaError_t allocate(const char* call, void** pointer, std::size_t bytes, Memory
 
 // Does so even if the call shall fail.
 cudaError_t release(const char* call, void* pointer) {
+  // CUDA waits for the GPU before it frees memory.
+  if (pointer != nullptr) (void)finish_gpu();
   State& all = state();
   const std::lock_guard lock(all.mutex);
   const cudaError_t error = note({.name = call});

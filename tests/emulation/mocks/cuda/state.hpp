@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/core/units.hpp"
+#include "tests/emulation/mocks/cuda/engine.hpp"
 #include "tests/emulation/mocks/cuda/fake_gpus.hpp"
 
 #include <cuda_runtime_api.h>
@@ -16,10 +17,17 @@
 #include <thread>
 #include <vector>
 
-// In the order of enqueueing, which is legal.
-using GraphNodes = std::vector<std::function<cudaError_t()>>;
 // Of a stream that is being captured: how many nodes of each stream come before its next one.
 using NodesBefore = std::map<cudaStream_t, std::size_t>;
+struct GraphNode {
+  mergewise::fake_cuda::Job job{};
+  cudaEvent_t event = nullptr;    // The node records it instead of running the job.
+  cudaStream_t branch = nullptr;  // the captured stream, which serves only as a key
+  int number = 0;                 // of that stream
+  NodesBefore before{};
+};
+// In the order of enqueueing, which is legal.
+using GraphNodes = std::vector<GraphNode>;
 
 struct CUgraph_st {
   GraphNodes nodes;
@@ -34,14 +42,15 @@ struct CUstream_st {
   int number;
   int gpu;
   cudaGraph_t capture = nullptr;
+  int launch = 0;  // numbers the launches of graphs, for the streams that run their branches
 };
 struct CUevent_st {
   int number;
   int gpu;
   bool timed;
-  mergewise::Stamp stamp = 0;     // 0: never recorded
-  bool captured = false;          // by its latest record
-  cudaGraph_t capture = nullptr;  // while that goes on
+  mergewise::fake_cuda::SharedMark mark{};  // of its latest record
+  bool captured = false;                    // by its latest record
+  cudaGraph_t capture = nullptr;            // while that goes on
   NodesBefore before = {};
 };
 
@@ -59,6 +68,10 @@ struct State {
   std::recursive_mutex mutex;  // guards all of it, not the work on streams
   int gpus = 1;
   int capability = 990;  // 99.0, so that kernels for any target run
+
+  std::unique_ptr<Engine> engine;  // null where work runs at once
+  std::function<bool(const Call&)> drops_wait;
+  int graph_launches = 0;
 
   std::function<void(const Call&)> observer;  // of every call; may be empty
   std::map<int, std::size_t> allowed_shared;  // by GPU, from cudaFuncSetAttribute()
@@ -114,6 +127,13 @@ class DeviceAccess {
 /// Whether a stream can be used; the default one always.
 bool exists(cudaStream_t stream);
 bool exists(cudaEvent_t event);
+
+/// Returns the point that a stream's work so far leads to.
+SharedMark mark_of(cudaStream_t stream);
+/// Waits for all streams of the current GPU.
+cudaError_t finish_gpu();
+/// Adds a node to the graph that this stream is captured into.
+void capture_node(cudaStream_t stream, GraphNode node);
 
 /// For calls that a thread may not make while it captures: breaks the capture.
 cudaError_t reject_in_capture();

@@ -16,7 +16,26 @@ bool exists(cudaEvent_t event) {
   return state().events.count(event) > 0;
 }
 
+SharedMark mark_of(cudaStream_t stream) {
+  if (stream != nullptr && is_asynchronous()) return state().engine->record(*stream);
+  return std::make_shared<Mark>(Mark{current_gpu(), now()});
+}
+
+cudaError_t finish_gpu() {
+  return is_asynchronous() ? state().engine->finish(current_gpu()) : cudaSuccess;
+}
+
 namespace {
+
+bool is_reached(const SharedMark& mark) {
+  return !mark || !is_asynchronous() || state().engine->reached(*mark);
+}
+
+// Gives up the lock, because other threads call CUDA while this one waits.
+cudaError_t finish(SharedMark mark, std::unique_lock<std::recursive_mutex>& lock) {
+  lock.unlock();
+  return mark && is_asynchronous() ? state().engine->finish(*mark) : cudaSuccess;
+}
 
 int number(cudaStream_t stream) { return stream != nullptr && exists(stream) ? stream->number : 0; }
 int number(cudaEvent_t event) { return exists(event) ? event->number : 0; }
@@ -55,19 +74,14 @@ cudaError_t record(cudaEvent_t event, cudaStream_t stream, unsigned flags) {
   cudaGraph_t graph = stream == nullptr ? nullptr : stream->capture;
   const bool external = (flags & cudaEventRecordExternal) != 0;
   if (graph == nullptr && external) return result(cudaErrorInvalidValue);
-  const auto reach = [event] {
-    event->stamp = now();
-    return cudaSuccess;
-  };
   event->captured = graph != nullptr && !external;
   event->capture = event->captured ? graph : nullptr;
   if (event->captured) {
     event->before = graph->streams[stream];
   } else if (external) {
-    graph->nodes.emplace_back(reach);
-    ++graph->streams[stream][stream];
+    capture_node(stream, {.event = event});
   } else {
-    reach();
+    event->mark = mark_of(stream);
   }
   return cudaSuccess;
 }
@@ -108,11 +122,12 @@ cudaError_t cudaStreamDestroy(cudaStream_t stream) {
 }
 
 cudaError_t cudaStreamSynchronize(cudaStream_t stream) {
-  const std::lock_guard lock(state().mutex);
+  std::unique_lock lock(state().mutex);
   const cudaError_t error = note({.name = "cudaStreamSynchronize", .stream = number(stream)});
   if (error != cudaSuccess) return error;
   if (!exists(stream)) return result(cudaErrorInvalidResourceHandle);
-  return stream != nullptr && stream->capture != nullptr ? reject_in_capture() : cudaSuccess;
+  if (stream != nullptr && stream->capture != nullptr) return reject_in_capture();
+  return finish(mark_of(stream), lock);
 }
 cudaError_t cudaStreamQuery(cudaStream_t stream) {
   const std::lock_guard lock(state().mutex);
@@ -123,15 +138,18 @@ cudaError_t cudaStreamQuery(cudaStream_t stream) {
 
 cudaError_t cudaStreamWaitEvent(cudaStream_t stream, cudaEvent_t event, unsigned flags) {
   const std::lock_guard lock(state().mutex);
-  const cudaError_t error = note({.name = "cudaStreamWaitEvent",
-                                  .stream = number(stream),
-                                  .event = number(event),
-                                  .flags = flags});
-  if (error != cudaSuccess) return error;
+  const Call call{.name = "cudaStreamWaitEvent",
+                  .stream = number(stream),
+                  .event = number(event),
+                  .flags = flags};
+  if (const cudaError_t error = note(call); error != cudaSuccess) return error;
   if (!exists(stream) || !exists(event)) return result(cudaErrorInvalidResourceHandle);
+  if (state().drops_wait && state().drops_wait(call)) return cudaSuccess;
   if (event->capture != nullptr) return join(stream, *event);
   if (event->captured) return result(cudaErrorCapturedEvent);
   const bool capturing = stream != nullptr && stream->capture != nullptr;
+  if (!capturing && stream != nullptr && event->mark && is_asynchronous())
+    state().engine->wait(*stream, event->mark);
   if (!capturing || (flags & cudaEventWaitExternal) != 0) return cudaSuccess;
   stream->capture->broken = true;
   return result(cudaErrorStreamCaptureIsolation);
@@ -160,18 +178,19 @@ cudaError_t cudaEventRecordWithFlags(cudaEvent_t event, cudaStream_t stream, uns
 }
 
 cudaError_t cudaEventSynchronize(cudaEvent_t event) {
-  const std::lock_guard lock(state().mutex);
+  std::unique_lock lock(state().mutex);
   const cudaError_t error = note({.name = "cudaEventSynchronize", .event = number(event)});
   if (error != cudaSuccess) return error;
   if (!exists(event)) return result(cudaErrorInvalidResourceHandle);
-  return event->captured ? result(cudaErrorCapturedEvent) : cudaSuccess;
+  return event->captured ? result(cudaErrorCapturedEvent) : finish(event->mark, lock);
 }
 cudaError_t cudaEventQuery(cudaEvent_t event) {
   const std::lock_guard lock(state().mutex);
   const cudaError_t error = note({.name = "cudaEventQuery", .event = number(event)});
   if (error != cudaSuccess) return error;
   if (!exists(event)) return result(cudaErrorInvalidResourceHandle);
-  return event->captured ? result(cudaErrorCapturedEvent) : cudaSuccess;
+  if (event->captured) return result(cudaErrorCapturedEvent);
+  return is_reached(event->mark) ? cudaSuccess : cudaErrorNotReady;
 }
 
 cudaError_t cudaEventElapsedTime(float* milliseconds, cudaEvent_t start, cudaEvent_t end) {
@@ -179,9 +198,11 @@ cudaError_t cudaEventElapsedTime(float* milliseconds, cudaEvent_t start, cudaEve
   const cudaError_t error = note({.name = "cudaEventElapsedTime", .event = number(end)});
   if (error != cudaSuccess) return error;
   for (cudaEvent_t event : {start, end}) {
-    const bool has_stamp = exists(event) && event->timed && !event->captured && event->stamp != 0;
+    const bool has_stamp = exists(event) && event->timed && !event->captured && event->mark;
     if (!has_stamp) return result(cudaErrorInvalidResourceHandle);
+    if (!is_reached(event->mark)) return cudaErrorNotReady;
   }
-  *milliseconds = static_cast<float>(static_cast<double>(end->stamp - start->stamp) / 1e6);
+  *milliseconds =
+      static_cast<float>(static_cast<double>(end->mark->stamp - start->mark->stamp) / 1e6);
   return cudaSuccess;
 }

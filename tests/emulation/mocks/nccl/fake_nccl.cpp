@@ -140,29 +140,64 @@ ncclResult_t result_of(cudaError_t error) {
 using namespace mergewise::fake_nccl;
 using mergewise::fake_cuda::note;
 
+/// What the deferred collectives of a communicator share with it. The state's mutex guards it.
+struct Progress {
+  bool meeting = false;  // A collective waits for its peers.
+  bool lost_peer = false;
+  bool aborted = false;
+};
+
 struct ncclComm {
   std::shared_ptr<Clique> clique;
   int rank;
+  std::shared_ptr<Progress> progress = std::make_shared<Progress>();
 };
 
 namespace {
 
+void spoil_results(const Requests& requests) {
+  if (has(Trouble::Kind::kWrongSums) && requests[0].function == Function::kAllReduce) {
+    requests[0].receive[type_of(requests[0].type).size - 1] ^= std::byte{0x40};
+  }
+  if (has(Trouble::Kind::kWrongGathers) && requests.back().function == Function::kAllGather) {
+    const Request& gather = requests.back();
+    const std::size_t part = gather.count * type_of(gather.type).size;
+    std::copy_n(gather.receive, part, gather.receive + part);
+  }
+}
+
+cudaError_t run_in_call(const ncclComm& comm, const Requests& requests) {
+  if (!meet(*comm.clique, comm.rank, requests)) return cudaErrorUnknown;
+  std::unique_lock lock(state().mutex);
+  state().changed.wait(lock, [] { return !has(Trouble::Kind::kHangingLaunches); });
+  spoil_results(requests);
+  return cudaSuccess;
+}
+
+// Like a kernel of NCCL, it stays on the stream after the loss of a peer, until it is aborted.
+cudaError_t run_deferred(const ncclComm& comm, const Requests& requests) {
+  Progress& progress = *comm.progress;
+  std::unique_lock lock(state().mutex);
+  if (progress.aborted) return cudaSuccess;
+  progress.meeting = true;
+  lock.unlock();
+  const bool met = meet(*comm.clique, comm.rank, requests);
+  lock.lock();
+  progress.meeting = false;
+  progress.lost_peer = !met;
+  state().changed.notify_all();
+  state().changed.wait(
+      lock, [&] { return progress.aborted || (met && !has(Trouble::Kind::kHangingLaunches)); });
+  spoil_results(requests);
+  return cudaSuccess;
+}
+
 ncclResult_t launch(const char* name, ncclComm_t comm, cudaStream_t stream, Requests requests) {
-  return result_of(mergewise::fake_cuda::enqueue(
-      {.name = name}, stream, [clique = comm->clique, rank = comm->rank, requests] {
-        if (!meet(*clique, rank, requests)) return cudaErrorUnknown;
-        std::unique_lock lock(state().mutex);
-        state().changed.wait(lock, [] { return !has(Trouble::Kind::kHangingLaunches); });
-        if (has(Trouble::Kind::kWrongSums) && requests[0].function == Function::kAllReduce) {
-          requests[0].receive[type_of(requests[0].type).size - 1] ^= std::byte{0x40};
-        }
-        if (has(Trouble::Kind::kWrongGathers) && requests.back().function == Function::kAllGather) {
-          const Request& gather = requests.back();
-          const std::size_t part = gather.count * type_of(gather.type).size;
-          std::copy_n(gather.receive, part, gather.receive + part);
-        }
-        return has(Trouble::Kind::kFailingLaunches) ? cudaErrorUnknown : cudaSuccess;
-      }));
+  const auto run = mergewise::fake_cuda::is_asynchronous() ? &run_deferred : &run_in_call;
+  const cudaError_t error = mergewise::fake_cuda::enqueue(
+      {.name = name}, stream, [run, own = *comm, requests] { return run(own, requests); });
+  const std::lock_guard lock(state().mutex);
+  return has(Trouble::Kind::kFailingLaunches) ? ncclUnhandledCudaError : result_of(error);
 }
 
 // Grouped shards are exempt, and so is the single word that announces a message's size.
@@ -301,12 +336,18 @@ ncclResult_t ncclCommAbort(ncclComm_t comm) {
   {
     std::unique_lock lock(state().mutex);
     state().changed.wait(lock, [] { return !has(Trouble::Kind::kHangingAborts); });
+    if (!state().communicators.contains(comm)) return ncclInvalidArgument;
+    comm->progress->aborted = true;
+    state().changed.notify_all();
+    // The mock cannot interrupt a wait for its peers, so the abort lasts as long as that.
+    state().changed.wait(lock, [comm] { return !comm->progress->meeting; });
   }
   return leave("ncclCommAbort", comm);
 }
-ncclResult_t ncclCommGetAsyncError(ncclComm_t /*comm*/, ncclResult_t* error) {
+ncclResult_t ncclCommGetAsyncError(ncclComm_t comm, ncclResult_t* error) {
   const std::lock_guard lock(state().mutex);
-  *error = has(Trouble::Kind::kLostPeer) ? ncclRemoteError : ncclSuccess;
+  const bool lost = state().communicators.contains(comm) && comm->progress->lost_peer;
+  *error = lost || has(Trouble::Kind::kLostPeer) ? ncclRemoteError : ncclSuccess;
   return ncclSuccess;
 }
 

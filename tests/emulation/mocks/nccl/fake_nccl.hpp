@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lets tests configure and inspect the mock NCCL, which runs on the GPUs of
-// tests/emulation/mocks/cuda. Ranks are threads or processes. A launch blocks until all ranks have
-// made the same one, and its work is done when it returns. FakeGpus records each call, for example
-// as "ncclBroadcast of 5 fp32 from 1", and can make it fail. A group of sends and receives waits
-// only for its peers if ranks are threads, but needs such a group on all ranks if they are
-// processes.
+// tests/emulation/mocks/cuda. Ranks are threads or processes. A collective blocks until all ranks
+// run the same one. It does so in its call, or else when its deferred stream runs. FakeGpus records
+// each call, for example as "ncclBroadcast of 5 fp32 from 1", and can make it fail. A group of
+// sends and receives waits only for its peers if ranks are threads, but needs such a group on all
+// ranks if they are processes.
 #pragma once
 
 namespace mergewise::fake_nccl {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs whole iterations of every strategy with the CUDA device, NCCL and the CUDA compressors, on
 // mocks of NVIDIA's libraries. It compares the order of the work on both streams with the plan.
+#include "bench/core/error.hpp"
 #include "bench/device/cuda/cuda_device.hpp"
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
 #include "bench/runtime/replay/replayer.hpp"
@@ -127,8 +128,9 @@ class CudaReplay : public testing::TestWithParam<std::string> {
             std::find_if(calls.rbegin(), calls.rend(), is_stamp).base()};
   }
 
- private:
   fake_cuda::FakeGpus gpus_{3};
+
+ private:
   fake_cuda::DeviceOnly device_only_;
   fake_nccl::Trouble strict_{fake_nccl::Trouble::Kind::kStrictAlignment};
 };
@@ -159,6 +161,66 @@ TEST_P(CudaReplay, LosesNoGradientOfAnyRank) {
       });
     });
   }
+}
+
+TEST_P(CudaReplay, IsVerifiedInEveryOrderOfTheStreams) {
+  using enum fake_cuda::StreamOrder;
+  for (const auto order : {kNewest, kFirst, kLast, kRandom}) {
+    gpus_.defer(order);
+    run_ranks(2, [](ControlPlane& control) {
+      for_each_way([&](const MergePlan& plan, const Way& way) {
+        const Rank rank(control, way);
+        PreparedPlan prepared = rank.replayer->prepare(plan);
+        EXPECT_NO_THROW(rank.replayer->verify(prepared));
+        if (rank.compressor) return;
+        rank.replayer->capture(prepared);
+        EXPECT_NO_THROW(rank.replayer->verify(prepared));
+      });
+    });
+  }
+}
+
+// One rank's sums are right in any order, so only the check of the order can fail here.
+TEST_P(CudaReplay, FailsItsVerificationWithoutAnyOneWaitForGradients) {
+  const MergePlan plan = plan_of(GetParam(), "none");
+  const auto control = ControlPlane::connect({}, {}, {}, nullptr);
+  const Rank rank(*control, {Buffers::kSlice, "none"});
+  PreparedPlan prepared = rank.replayer->prepare(plan);
+  int waits = 0;
+  const auto fails_without = [&](int dropped, fake_cuda::StreamOrder order) {
+    gpus_.defer(order);
+    waits = 0;
+    gpus_.drop_waits([&waits, dropped](const Call&) { return waits++ == dropped; });
+    try {
+      rank.replayer->verify(prepared);
+    } catch (const VerificationError& error) {
+      EXPECT_THAT(error.what(), testing::HasSubstr("the streams do not wait for each other"));
+      return true;
+    }
+    return false;
+  };
+  ASSERT_FALSE(fails_without(-1, fake_cuda::StreamOrder::kNewest));
+  int early_collectives = 0;
+  int early_layers = 0;
+  for (int wait = 0, all = waits; wait < all; ++wait) {
+    early_collectives += fails_without(wait, fake_cuda::StreamOrder::kLast) ? 1 : 0;
+    early_layers += fails_without(wait, fake_cuda::StreamOrder::kFirst) ? 1 : 0;
+  }
+  // A wait is redundant if its stream has already waited for a later point of the other stream.
+  const auto& buckets = prepared.buckets;
+  int needed_by_collectives = 0;
+  for (std::size_t i = 0, ready = 0; i < prepared.backward_buckets; ++i) {
+    if (buckets[i].planned.end > ready) ++needed_by_collectives;
+    ready = std::max(ready, buckets[i].planned.end);
+  }
+  int needed_by_layers = prepared.reaches_forward() ? 0 : 1;
+  std::size_t arrived = 0;
+  for (const std::size_t i : prepared.forward_order) {
+    if (i >= arrived) ++needed_by_layers;
+    arrived = std::max(arrived, i + 1);
+  }
+  EXPECT_EQ(early_collectives, needed_by_collectives);
+  EXPECT_EQ(early_layers, needed_by_layers);
 }
 
 TEST_P(CudaReplay, SendsTensorsFromWhereTheyAreInOneCallOfAGroup) {

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that plans are right in every order of the emulated streams, and that a missing wait fails them."""
+
+from itertools import product
+
+import pytest
+
+LINK = {"a_us": 20, "gbps": 400, "ranks": 8}
+# On so small a model `priority` may keep the ready order, so a command supplies a plan that certainly has another.
+REORDERED = ("--strategy-command", 'reordered=echo \'{"groups": [1, 3, 5], "order": [1, 2, 0]}\'')
+KINDS = ["wfbp", "single", "horovod", "dear", "priority"]
+
+
+@pytest.mark.parametrize("order", ["first", "last"])
+def test_a_plan_of_each_kind_is_verified_in_hostile_orders(machine, order):
+    machine.run(*REORDERED, ranks=[2], strategies=KINDS, compressors=["none", "int8"], buffers="copy",
+                strategies_by_compressor={"int8": ["wfbp"]}, PTX_STREAMS=order)
+    assert machine.verified() >= {*product([*KINDS, "reordered"], ["none"]), ("wfbp", "int8")}
+
+
+@pytest.mark.parametrize("keys", [{"ranks": [2]}, {"link": LINK, "nccl": {"max_ctas": 1}}], ids=["NCCL", "one GPU"])
+@pytest.mark.parametrize(("stream", "symptom"), [("communication", "a collective started before the gradient"),
+                                                 ("compute", "before its bucket had arrived")])
+def test_a_stream_that_never_waits_fails_every_uncompressed_plan(machine, keys, stream, symptom):
+    strategies = [strategy for strategy in KINDS if strategy != "horovod"]
+    machine.run(*REORDERED, strategies=strategies, status=3, PTX_TROUBLE=f"{stream}_never_waits", **keys)
+    cases = machine.result()["cases"]
+    assert len(cases) == len(strategies) + 1
+    for case in cases:
+        assert case["status"] == "failed" and symptom in case["reason"], case["strategy"]
+
+
+def test_a_held_collective_that_never_waits_reads_a_time_that_nobody_wrote(machine):
+    output = machine.run(strategies=["horovod"], link=LINK, nccl={"max_ctas": 1}, status=3,
+                         PTX_TROUBLE="communication_never_waits")
+    assert "cudaErrorLaunchFailure" in output, output
+
+
+def test_an_unknown_order_is_rejected(machine):
+    assert "PTX_STREAMS is 'latest', expected newest" in machine.run(status=2, PTX_STREAMS="latest")

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// Declares what executes the streams of the mock CUDA runtime when their work does not run at once.
+#pragma once
+
+#include "bench/core/units.hpp"
+#include "tests/emulation/mocks/cuda/fake_gpus.hpp"
+
+#include <cuda_runtime_api.h>
+
+#include <memory>
+#include <string>
+
+namespace mergewise::fake_cuda {
+
+/// A point in the order of a stream.
+struct Mark {
+  int gpu = 0;
+  Stamp stamp = 0;  ///< when the stream reaches it; 0 while that is unknown
+};
+using SharedMark = std::shared_ptr<Mark>;
+
+/// All methods are thread-safe. The caller must not hold the mock's mutex in those that wait. A
+/// stream may be deleted while its work is pending.
+class Engine {
+ public:
+  virtual ~Engine() = default;
+  virtual void submit(CUstream_st& stream, const Job& job) = 0;
+  [[nodiscard]] virtual SharedMark record(CUstream_st& stream) = 0;
+  /// Later work of the stream starts only after the mark.
+  virtual void wait(CUstream_st& stream, const SharedMark& mark) = 0;
+  [[nodiscard]] virtual bool reached(const Mark& mark) = 0;
+  /// These wait for a mark, or for all streams of a GPU. Once a job has failed, they return its
+  /// error, as CUDA does after a kernel's fault.
+  virtual cudaError_t finish(const Mark& mark) = 0;
+  virtual cudaError_t finish(int gpu) = 0;
+};
+
+/// Creates an engine that runs work only while a thread waits, in that thread.
+[[nodiscard]] std::unique_ptr<Engine> make_deferring_engine(StreamOrder order, unsigned seed);
+
+}  // namespace mergewise::fake_cuda
