@@ -53,7 +53,7 @@ ALLOWED = {
     "bench/analysis/papers": [*PLANNING, "bench/loaders"],
     FRAMEWORK_EXPORT: [*PLANNING, "bench/loaders"],
     "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
-    "bench/analysis/ranking": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
+    "bench/verdict": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE, SIMULATION, SIMULATION_INPUTS],
     "bench/traces/fsdp": [
         *PLANNING, "bench/stats", TRACE_READER, TRACE_STEPS, ADVICE, "bench/analysis/sharding",
@@ -72,7 +72,7 @@ ALLOWED = {
     TERMINAL: ["bench/core", "bench/config", "bench/loaders", CONTROL, RESULT, CLUSTER_CHECK],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
-        ADVICE, "bench/analysis/ranking", TIMING, TERMINAL, "bench/measure/ratio",
+        ADVICE, "bench/verdict", TIMING, TERMINAL, "bench/measure/ratio",
     ],
     "bench/measure/dry_run": [*PLANNING, "bench/loaders", RESULT, SESSION],
     "bench/measure/ratio": [*PLANNING, "bench/loaders", RESULT],

@@ -3,7 +3,7 @@
 // says whether and how to bucket the gradients.
 #include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/framework_export/export_ddp.hpp"
-#include "bench/analysis/ranking/ranking.hpp"
+#include "bench/verdict/ranking.hpp"
 #include "bench/analysis/recommend/recommendation.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/compressor_option.hpp"

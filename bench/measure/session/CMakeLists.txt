@@ -5,5 +5,5 @@ mergewise_library(session
           records.cpp result_writer.cpp resume_session.cpp run_session.cpp session.cpp
           session_costs.cpp stop_signals.cpp sweep.cpp
           budget.cpp memory_need.cpp session_budget.cpp session_ratios.cpp shared_command.cpp
-  DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check mergewise::ranking mergewise::ratio mergewise::terminal
+  DEPENDS mergewise::backend mergewise::calibration mergewise::cluster_check mergewise::verdict mergewise::ratio mergewise::terminal
   PRIVATE fmt::fmt mergewise::advice mergewise::diagnose)

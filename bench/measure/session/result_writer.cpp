@@ -4,7 +4,7 @@
 #include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
-#include "bench/analysis/ranking/conclusion_text.hpp"
+#include "bench/verdict/conclusion_text.hpp"
 #include "bench/core/error.hpp"
 #include "bench/distributed/net/host_name.hpp"
 #include "bench/result/resume.hpp"

@@ -2,8 +2,8 @@
 #include "bench/measure/session/run_session.hpp"
 
 #include "bench/analysis/advice/advice_text.hpp"
-#include "bench/analysis/ranking/conclusion_text.hpp"
-#include "bench/analysis/ranking/ranking.hpp"
+#include "bench/verdict/conclusion_text.hpp"
+#include "bench/verdict/ranking.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_test(unit_session
-  SOURCES budget_test.cpp compressed_set_test.cpp conclusion_test.cpp
-          ranking_test.cpp ratio_test.cpp records_test.cpp sweep_table_test.cpp verdict_test.cpp workload_compute_test.cpp
+  SOURCES budget_test.cpp compressed_set_test.cpp
+          ratio_test.cpp records_test.cpp verdict_test.cpp workload_compute_test.cpp
   DEPENDS mergewise::advice mergewise::session
   LABELS unit)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/records.hpp"
 
-#include "bench/analysis/ranking/ranking.hpp"
+#include "bench/verdict/ranking.hpp"
 #include "bench/loaders/workload_profile.hpp"
 
 #include <gmock/gmock.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/analysis/advice/result_advice.hpp"
-#include "bench/analysis/ranking/ranking.hpp"
+#include "bench/verdict/ranking.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/session/plan_sensitivity.hpp"
 #include "bench/measure/session/records.hpp"

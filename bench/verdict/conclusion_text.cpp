@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/ranking/conclusion_text.hpp"
+#include "bench/verdict/conclusion_text.hpp"
 
 #include "bench/analysis/advice/strategy_names.hpp"
-#include "bench/analysis/ranking/conclusion_table.hpp"
+#include "bench/verdict/conclusion_table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"

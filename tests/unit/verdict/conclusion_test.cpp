@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/ranking/conclusion.hpp"
+#include "bench/verdict/conclusion.hpp"
 
-#include "bench/analysis/ranking/conclusion_text.hpp"
+#include "bench/verdict/conclusion_text.hpp"
 #include "bench/result/untimed.hpp"
 
 #include <gmock/gmock.h>

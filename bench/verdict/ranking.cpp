@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/ranking/ranking.hpp"
+#include "bench/verdict/ranking.hpp"
 
 #include "bench/analysis/advice/result_advice.hpp"
-#include "bench/analysis/ranking/conclusion.hpp"
-#include "bench/analysis/ranking/sweep_table.hpp"
-#include "bench/analysis/ranking/verdict_text.hpp"
+#include "bench/verdict/conclusion.hpp"
+#include "bench/verdict/sweep_table.hpp"
+#include "bench/verdict/verdict_text.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"

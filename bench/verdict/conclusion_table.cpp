@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/ranking/conclusion_table.hpp"
+#include "bench/verdict/conclusion_table.hpp"
 
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"

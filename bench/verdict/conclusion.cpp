@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/ranking/conclusion.hpp"
+#include "bench/verdict/conclusion.hpp"
 
 #include "bench/analysis/advice/bucket_caps.hpp"
 #include "bench/analysis/advice/result_advice.hpp"
-#include "bench/analysis/ranking/sweep_table.hpp"
+#include "bench/verdict/sweep_table.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/trust.hpp"

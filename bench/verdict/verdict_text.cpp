@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/analysis/ranking/verdict_text.hpp"
+#include "bench/verdict/verdict_text.hpp"
 
 #include "bench/core/text.hpp"
 #include "bench/result/trust.hpp"

@@ -2,7 +2,7 @@
 // Formats the table of strategies by models.
 #pragma once
 
-#include "bench/analysis/ranking/conclusion.hpp"
+#include "bench/verdict/conclusion.hpp"
 
 #include <span>
 #include <string>
