@@ -60,6 +60,7 @@ RULES: dict[str, list[str]] = {
     "bench/traces/*": [*ANALYSIS, "asan"],
     "bench/analysis/*": [*ANALYSIS, *ADVISED_CODE, "*/test_measuring_commands.py"],
     "bench/measure/calibration/*": [*MEASURING, "tsan"],
+    "bench/verdict/*": [*ANALYSIS, *MEASURING, *PAGES],
     "bench/result/*": [*MEASURING, *PAGES, *PACKAGES],
     "bench/measure/*": [*MEASURING, *PAGES, *PACKAGES],
     "bench/runtime/backend/*": [*MEASURING, *PACKAGES],

@@ -12,7 +12,7 @@ from pathlib import Path
 COLLECTIVE, BACKEND, REPLAY, NVTX = (f"bench/runtime/{name}" for name in ("collective", "backend", "replay", "nvtx"))
 NET, CONTROL, LAUNCH = (f"bench/distributed/{name}" for name in ("net", "control", "launch"))
 SESSION, CALIBRATION, CLUSTER_CHECK = (f"bench/measure/{name}" for name in ("session", "calibration", "cluster_check"))
-DEVICE, RESULT = "bench/device", "bench/result"
+DEVICE, RESULT, VERDICT = "bench/device", "bench/result", "bench/verdict"
 TRACE_READER, TRACE_STEPS = "bench/traces/reader", "bench/traces/steps"
 FRAMEWORK_EXPORT, DIAGNOSE = "bench/analysis/framework_export", "bench/analysis/diagnose"
 ADVICE, TIMING, TERMINAL = "bench/analysis/advice", "bench/runtime/timing", "bench/measure/terminal"
@@ -45,15 +45,17 @@ ALLOWED = {
     TIMING: ["bench/core", "bench/stats", "bench/plan", *REPLAYING],
     RESULT: ["bench/core", "bench/config", "bench/stats", "bench/cost", "bench/plan"],
     "bench/loaders": [*PLANNING, "workloads/models"],
-    ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
+    VERDICT: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
+    ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, VERDICT],
     "bench/analysis/describe": [*PLANNING, "bench/loaders"],
     "bench/analysis/sharding": [*PLANNING, "bench/stats", RESULT, ADVICE],
-    SIMULATION: [*PLANNING, "workloads/models", "bench/stats", "bench/loaders", RESULT, ADVICE, "bench/analysis/sharding"],
+    SIMULATION: [
+        *PLANNING, "workloads/models", "bench/stats", "bench/loaders", RESULT, VERDICT, ADVICE, "bench/analysis/sharding",
+    ],
     SIMULATION_INPUTS: [*PLANNING, "workloads/models", "bench/loaders", RESULT, ADVICE, "bench/analysis/sharding", SIMULATION],
     "bench/analysis/papers": [*PLANNING, "bench/loaders"],
     FRAMEWORK_EXPORT: [*PLANNING, "bench/loaders"],
     "bench/analysis/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
-    "bench/verdict": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
     DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE, SIMULATION, SIMULATION_INPUTS],
     "bench/traces/fsdp": [
         *PLANNING, "bench/stats", TRACE_READER, TRACE_STEPS, ADVICE, "bench/analysis/sharding",
@@ -72,7 +74,7 @@ ALLOWED = {
     TERMINAL: ["bench/core", "bench/config", "bench/loaders", CONTROL, RESULT, CLUSTER_CHECK],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
-        ADVICE, "bench/verdict", TIMING, TERMINAL, "bench/measure/ratio",
+        ADVICE, VERDICT, TIMING, TERMINAL, "bench/measure/ratio",
     ],
     "bench/measure/dry_run": [*PLANNING, "bench/loaders", RESULT, SESSION],
     "bench/measure/ratio": [*PLANNING, "bench/loaders", RESULT],

@@ -28,7 +28,7 @@ foreach(directory core stats config workloads traces cost plan strategies device
                distributed/control runtime/collective kernels runtime/replay result loaders analysis/simulation
                analysis/papers analysis/framework_export analysis/recommend analysis/diagnose distributed/launch
                runtime/backend measure/cluster_check measure/calibration measure/session cli emulation/simt
-               emulation/ptx distributed/net analysis/advice)
+               emulation/ptx distributed/net analysis/advice verdict)
   add_subdirectory(unit/${directory})
 endforeach()
 if(TARGET mergewise::device_activity)

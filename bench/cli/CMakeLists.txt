@@ -25,6 +25,7 @@ mergewise_library(cli
     python_commands.cpp
     options/query_options.cpp
     options/rank_options.cpp
+    rank_command.cpp
     recommend_command.cpp
     options/report_option.cpp
     reproduce_command.cpp

@@ -122,7 +122,7 @@ void add_commands(CLI::App& app, Action& action) {
        {add_run_command, add_recommend_command, add_check_command, add_calibrate_command,
         add_simulate_command, add_plan_command, add_import_command, add_reproduce_command,
         add_diagnose_command, add_describe_command, add_list_command, add_version_command,
-        add_selftest_command}) {
+        add_selftest_command, add_rank_command}) {
     add(app, action);
   }
   add_python_commands(app);

@@ -30,6 +30,7 @@ void add_plan_command(CLI::App& app, Action& action);
 void add_check_command(CLI::App& app, Action& action);
 void add_calibrate_command(CLI::App& app, Action& action);
 void add_run_command(CLI::App& app, Action& action);
+void add_rank_command(CLI::App& app, Action& action);
 void add_recommend_command(CLI::App& app, Action& action);
 void add_diagnose_command(CLI::App& app, Action& action);
 void add_reproduce_command(CLI::App& app, Action& action);

@@ -3,7 +3,6 @@
 // says whether and how to bucket the gradients.
 #include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/framework_export/export_ddp.hpp"
-#include "bench/verdict/ranking.hpp"
 #include "bench/analysis/recommend/recommendation.hpp"
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/compressor_option.hpp"
@@ -28,6 +27,7 @@
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/strategies/priority.hpp"
 #include "bench/strategies/registry.hpp"
+#include "bench/verdict/run_text.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -125,7 +125,7 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   const RecommendationFiles files{writer.file("plan"), writer.file("profile"),
                                   writer.file("result")};
   Recommendation found =
-      recommend(result.cases, options.local_launch, advised_case(*result.advice));
+      recommend(result.cases, result.verdict, options.local_launch, advised_case(*result.advice));
   if (found.advised) {
     found.undecided =
         result.advice->value("/settings/0/advised"_json_pointer, nlohmann::json()).is_null();
@@ -143,14 +143,14 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     if (timed && writer.saved()) add_to_result(result, advice, files);
   } catch (const BackendError&) {
     fmt::print(options.format == "json" ? stderr : stdout, "{}\n{}", device_line(result),
-               ranking(result.cases));
+               run_tables(result.cases, result.verdict));
     throw;
   }
   if (options.format == "json") {
     fmt::print(standard_output(), "{}\n", advice.dump(2));
   } else {
     const std::string text =
-        fmt::format("{}\n{}{}\n{}\n", device_line(result), ranking(result.cases),
+        fmt::format("{}\n{}{}\n{}\n", device_line(result), run_tables(result.cases, result.verdict),
                     placement_summary(result.cases), recommendation_text(found, files));
     fmt::print("{}{}{}", fit_to_terminal(text), advice_text(*result.advice), writer.files_text());
   }

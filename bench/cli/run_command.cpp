@@ -349,7 +349,9 @@ ExitCode run(const RunArguments& arguments) {
   check_device_rules(config);  // Profiles may have brought compressors.
   if (should_log && !source.stored) print_workload_notes(config, workloads);
   if (arguments.launches > 1 && !alone && !local) {
-    throw InputError("--launches starts the ranks anew each time: leave it out under a launcher");
+    throw InputError(
+        "--launches starts the ranks anew each time: leave it out under a launcher, and pool the "
+        "runs with `mergewise rank`");
   }
   if (arguments.dry_run) {
     const std::string text = dry_run(config, workloads, arguments.launches, arguments.format);
@@ -360,7 +362,8 @@ ExitCode run(const RunArguments& arguments) {
   if (alone && (ranks > 1 || arguments.launches > 1)) {
     prepare_output_directory(out);
     const Launch launch = std::bind_front(launch_local_ranks, ranks);
-    return arguments.launches > 1 ? run_launches(arguments.launches, out, launch) : launch(out, {});
+    if (arguments.launches == 1) return launch(out, {});
+    return run_launches(arguments.launches, out, {arguments.format, arguments.report}, launch);
   }
 
   SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
@@ -411,8 +414,8 @@ void add_run_command(CLI::App& app, Action& action) {
                       "config (docs/clusters.md)");
   command
       ->add_option("--launches", arguments->launches,
-                   "Repeat the whole run this many times in new processes, and show the run-to-run "
-                   "variation")
+                   "Repeat the whole run this many times in new processes, and rank the "
+                   "strategies over all of them")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
   command

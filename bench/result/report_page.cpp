@@ -36,6 +36,7 @@ std::string not_started(const std::string& command, int error) {
 
 std::filesystem::path report_file(const std::filesystem::path& result) {
   std::string stem = result.stem();
+  if (stem == "launches") return result.parent_path() / "report.html";
   const bool ours = stem == "result" || stem.starts_with("result-");
   stem = ours ? "report" + stem.substr(std::strlen("result")) : stem + ".report";
   return result.parent_path() / (stem + ".html");

@@ -9,8 +9,8 @@
 
 namespace mergewise {
 
-/// Returns the report's path: report.html for result.json, report-TIME.html for result-TIME.json,
-/// and otherwise STEM.report.html.
+/// Returns the report's path: report.html for result.json and launches.json, report-TIME.html for
+/// result-TIME.json, and otherwise STEM.report.html.
 [[nodiscard]] std::filesystem::path report_file(const std::filesystem::path& result);
 
 /// Writes report_file(result). It looks for mergewise-report in `directories` and then on PATH, and

@@ -8,6 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <cmath>
 #include <limits>
 
@@ -305,7 +306,7 @@ void add_earlier(json& out, const json& earlier) {
 }
 
 // The cases of a resumed run are judged too, since an older version may have written them.
-void add_verdicts(json& out, const std::vector<CaseRecord>& cases) {
+void add_trust_and_comparisons(json& out, const std::vector<CaseRecord>& cases) {
   for (std::size_t i = 0; i < cases.size(); ++i) {
     if (is_timed(cases[i])) out["cases"][i]["trust"] = trust_json(cases[i]);
   }
@@ -321,7 +322,12 @@ void add_verdicts(json& out, const std::vector<CaseRecord>& cases) {
 void CaseRecord::set_plan(MergePlan planned) {
   plan = std::move(planned);
   updates_by_bucket = mergewise::updates_by_bucket(plan);
-  if (!plan.groups.empty()) within_optimal = !is_before_forward(plan.groups.back());
+  if (plan.groups.empty()) return;
+  within_optimal = !is_before_forward(plan.groups.back());
+  for_ddp = !plan.chunking && std::ranges::all_of(plan.groups, [](const Group& bucket) {
+    return std::holds_alternative<WhenReady>(bucket.release) &&
+           bucket.collective != Collective::kReduceScatter;
+  });
 }
 
 bool has_real_compute(const Result& result) {
@@ -430,10 +436,11 @@ json to_json(const Result& result) {
            {"cases", std::move(cases)}};
   if (!result.run_id.empty()) out["run_id"] = result.run_id;
   if (!result.advice->is_null()) out["advice"] = *result.advice;
+  if (!result.verdict.rankings.empty()) out["verdict"] = to_json(result.verdict);
   if (!result.conclusion->is_null()) out["conclusion"] = *result.conclusion;
   if (!result.setup->is_null()) out["setup"] = *result.setup;
   if (!result.earlier->is_null()) add_earlier(out, *result.earlier);
-  if (!result.simulated) add_verdicts(out, result.cases);
+  if (!result.simulated) add_trust_and_comparisons(out, result.cases);
   return out;
 }
 

@@ -15,6 +15,7 @@
 #include "bench/plan/timeline.hpp"
 #include "bench/result/gpu_records.hpp"
 #include "bench/result/host_records.hpp"
+#include "bench/result/verdict.hpp"
 #include "bench/stats/summary.hpp"
 
 #include <nlohmann/json_fwd.hpp>
@@ -201,6 +202,7 @@ struct CaseRecord {
   std::optional<Nanoseconds> compression_ns{};
   std::optional<Nanoseconds> bound_ns{};  ///< No plan of all-reduces is predicted to be faster.
   bool updates_by_bucket = false;  ///< The plan needs such an optimizer, so DDP cannot follow it.
+  bool for_ddp = true;             ///< The plan sends each whole bucket as soon as it is ready.
 
   /// The options that the config names for this case, which identify it in a history. Older
   /// results lack them.
@@ -239,8 +241,9 @@ struct Result {
   /// profiles, calibrations and cases from the earlier file. Those cases are also the first ones in
   /// `cases`, but they are written from this JSON.
   JsonMember earlier;
-  JsonMember conclusion;  ///< which strategies won the finished case sets; null in a simulation
-  JsonMember advice;      ///< which setting to train with; null until the run has ended
+  StrategyVerdict verdict;  ///< on all of `cases`
+  JsonMember conclusion;    ///< which strategies won the finished case sets; null in a simulation
+  JsonMember advice;        ///< which setting to train with; null until the run has ended
 };
 
 /// Returns whether the layers ran as real GEMMs, instead of waiting for their times.

@@ -211,6 +211,8 @@ CaseRecord case_from_json(const json& document) {
         plan_from_ends(record.strategy, plan.at("groups").get<std::vector<std::size_t>>());
     *record.stored_sends = plan.value("sends", json());
     record.updates_by_bucket = document.value("updates_by_bucket", record.strategy == "dear");
+    record.for_ddp = !plan.contains("sends") && !plan.contains("chunking") &&
+                     plan.value("collective", "") != name_of(Collective::kReduceScatter);
   }
   if (const json other = document.value("other_plan", json()); !other.is_null()) {
     record.other_plan = OtherPlan{other.at("costs"), other.at("groups"), other.at("predicted_ns")};

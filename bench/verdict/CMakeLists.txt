@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(verdict
-  SOURCES conclusion.cpp conclusion_table.cpp conclusion_text.cpp ranking.cpp sweep_table.cpp verdict_text.cpp
+  SOURCES baseline.cpp conclusion_json.cpp decide.cpp headline_text.cpp job_rankings.cpp job_tables.cpp
+          pooled_launches.cpp run_text.cpp scores.cpp shortlist.cpp step_evidence.cpp summary_tables.cpp sweep_table.cpp
   DEPENDS mergewise::result
-  PRIVATE fmt::fmt mergewise::advice)
+  PRIVATE fmt::fmt mergewise::loaders)

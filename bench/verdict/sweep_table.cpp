@@ -78,10 +78,6 @@ std::string sweep_table(const SweptRecords& records) {
 
 }  // namespace
 
-bool is_swept(const CaseRecord& record) {
-  return !record.sweep.empty() && record.sweep != kUnswept;
-}
-
 std::string sweep_tables(const std::vector<CaseRecord>& set) {
   std::string text;
   for (const CaseRecord& unchanged : set) {

@@ -10,9 +10,6 @@
 
 namespace mergewise {
 
-/// Returns whether the case ran with NCCL settings other than the config's own.
-[[nodiscard]] bool is_swept(const CaseRecord& record);
-
 /// Returns a table and a conclusion for each strategy of one case set, or "" without a sweep.
 [[nodiscard]] std::string sweep_tables(const std::vector<CaseRecord>& set);
 

@@ -28,8 +28,8 @@ def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
     cases, page = result["cases"], page_of(tmp_path / "result.json")
     assert [case["strategy"] for case in cases] == ["ddp", "wfbp", "mg_wfbp", "ddp", "omgs", "mergecomp"] * 2
     assert done.stdout.count("link_emulated") == 1 and done.stdout.count("Uncertain costs") <= 1
-    between = done.stdout[done.stdout.index("All cases:"):done.stdout.index("Measured:")]
-    assert len(re.findall(r"strategy +net0 +net1\n", between)) == 2
+    between = done.stdout[done.stdout.index("Hosts:"):done.stdout.index("Result:")]
+    assert len(re.findall(r"\n +net0 +net1\n", between)) == between.count("score [95 %]") == 2
     assert "With topk density=0.01 ddp OMGS-SGD MergeComp net0" in page
     dense, compressed = result["conclusion"]
     assert compressed["compression_text"] in between and "net1" in compressed["compression_text"]
@@ -54,7 +54,7 @@ def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_wor
     assert text.index(conditions) < text.index("vs DDP") < text.index(winner) < text.index(f"Advice: {advice}")
     assert text.count("step [95 %]") == 1 and "against default" not in text and "samples/s" not in text + page
     name, gain = re.match(r"`(\w+)` saves ([\d.]+ %)", advice).groups()
-    assert f"`{name}` saves" in winner and f"({gain})" in winner and re.search(rf"(?m)^{name} +none .* -{gain}", text)
+    assert f"`{name}` is at -{gain}" in winner and re.search(rf"(?m)^{name} +none .* -{gain}", text)
     assert page.index(conditions) < page.index("there is a tie") < page.index(f"{gain} of the step")
     phases = [line.partition(", at most")[0] for line in done.stderr.splitlines()]
     assert len(phases) == len(set(phases)) and "optimal" not in done.stderr

@@ -22,8 +22,7 @@ def test_the_first_line_names_the_cpu_and_gloo(program, make_config, tmp_path, m
     monkeypatch.chdir(tmp_path)
     make_config(strategies=["single"], ranks="all")
     done = program.run(*command)
-    doubt = r"(\. (Do not trust these times|The times of \d+ of \d+ cases are unsure|Too noisy to rank all plans)\.)?"
-    assert re.match(rf"Device: cpu( \(.+ on rank 0\))?; collective library: Gloo{doubt}\n", done.stdout), done.stderr
+    assert re.match(r"Device: cpu( \(.+ on rank 0\))?; collective library: Gloo\n", done.stdout), done.stderr
     assert "--device cuda measures" not in done.stderr
 
 

@@ -26,7 +26,7 @@ from mergewise_track import ab_command  # noqa: E402
 from mergewise_track import cli as track_cli  # noqa: E402
 
 GROUPS = {"measure": "run recommend check selftest calibrate export", "predict": "simulate plan import reproduce",
-          "explain": "diagnose describe report", "track": "compare ab history",
+          "explain": "diagnose rank describe report", "track": "compare ab history",
           "look up": "list version completion help"}
 COMMANDS = " ".join(GROUPS.values()).split()
 
@@ -111,6 +111,9 @@ def write_inputs(program, command):
             shutil.copy("out/demo/result.json", name)
     if command == "diagnose":
         subprocess.run([sys.executable, ROOT / "examples/simulated_traces.py", "traces"], check=True, timeout=120)
+    if command == "rank":
+        flags = f"--file {ROOT}/configs/models/tiny.yaml --strategy ddp --budget 20s --launches 2 -o out/standard"
+        assert program.run("run", *flags.split()).returncode == 0
     if command == "history":
         labels = [*(f"night{number}" for number in range(6)), "v1", "v2"]  # A verdict needs eight entries.
         for words in (*(f"add out/base --label {label}" for label in labels), "baseline v1", "export -o history.json"):

@@ -3,6 +3,7 @@
 
 #include "bench/core/size_list.hpp"
 #include "bench/strategies/ddp.hpp"
+#include "bench/verdict/baseline.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -33,16 +34,10 @@ double roundest_mebibytes(const CapRange& range) {
 }  // namespace
 
 DdpSetting ddp_setting(const Options& options) {
-  const std::vector<OptionSpec> specs = Ddp().options();
-  const Options complete = resolve(specs, options);
+  const Options complete = resolve(Ddp().options(), options);
   DdpSetting setting{ddp_caps(complete), complete.is_word(kFindUnused, "true")};
   std::vector<Bytes>& caps = setting.caps;
-  const std::vector<Bytes> usual = ddp_caps(resolve(specs, {}));
-  // A result records the default as the usual cap with an automatic first one.
-  const bool recorded_default = complete.is_word("caps", "none") &&
-                                options.is_word("first_cap_bytes", "auto") &&
-                                caps.back() == usual.back();
-  if (recorded_default || caps == usual) caps.clear();
+  if (has_default_caps(options)) caps.clear();
   while (caps.size() > 1 && caps.back() == caps[caps.size() - 2]) caps.pop_back();
   return setting;
 }

@@ -11,6 +11,7 @@
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/strategies/priority.hpp"
+#include "bench/verdict/baseline.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -238,25 +239,6 @@ DdpSetting current_setting(std::span<const Options> ddp_options, const Framework
     if (std::ranges::any_of(ddp_options, is_usual, ddp_setting)) return {{}, find_unused};
   }
   return ddp_options.empty() ? DdpSetting() : ddp_setting(ddp_options.front());
-}
-
-bool is_default_ddp(const CaseRecord& record) {
-  if (record.strategy != kDdpBaseline) return false;
-  const DdpSetting setting = ddp_setting(record.options);
-  return setting.caps.empty() && !setting.find_unused;
-}
-
-std::size_t named_case(std::span<const CaseRecord> cases, const std::vector<std::size_t>& of_plan) {
-  std::size_t named = typical_case(cases, of_plan);
-  for (const std::size_t i : of_plan) {
-    // Neither name is worth a worse measurement.
-    if (cases[i].summary.value().count < kMinSamplesForInterval ||
-        trust_json(cases[i]).at("causes").size() > trust_json(cases[named]).at("causes").size())
-      continue;
-    if (is_default_ddp(cases[i])) return i;
-    if (cases[i].strategy == kRobustStrategy) named = i;
-  }
-  return named;
 }
 
 double samples_per_step(const CaseRecord& record, const Training& training) {

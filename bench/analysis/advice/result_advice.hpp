@@ -33,11 +33,4 @@ void link_cases(std::span<Candidate> candidates, std::span<const CaseRecord> cas
 void add_timelines(SettingAdvice& advice,
                    const std::function<std::optional<Profile>(const std::string&)>& profile_with);
 
-[[nodiscard]] bool is_default_ddp(const CaseRecord& record);
-
-/// Returns the case whose name and time stand for several timed cases of one plan, in the
-/// conclusion and in the advice. It is DDP's default, or else `robust`, or else typical_case().
-[[nodiscard]] std::size_t named_case(std::span<const CaseRecord> cases,
-                                     const std::vector<std::size_t>& of_plan);
-
 }  // namespace mergewise

@@ -7,10 +7,10 @@
 
 namespace mergewise {
 
-/// Returns the name in the strategy's paper, such as "MG-WFBP", or else its id in backticks.
+/// Returns the id in backticks, so that sentences and tables have one name for a strategy.
 [[nodiscard]] std::string strategy_name(const std::string& id);
 
-/// Names up to three of these strategies, the papers' first, as in "MG-WFBP and `optimal`".
+/// Names up to three of these strategies, the papers' first, as in "`mg_wfbp` and `optimal`".
 [[nodiscard]] std::string strategy_names(std::vector<std::string> ids);
 
 }  // namespace mergewise

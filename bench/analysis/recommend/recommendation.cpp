@@ -123,8 +123,8 @@ std::optional<std::size_t> advised_case(const nlohmann::json& advice) {
   return setting.at("candidates").at(index).at("case").get<std::size_t>();
 }
 
-Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host,
-                         std::optional<std::size_t> advised) {
+Recommendation recommend(const std::vector<CaseRecord>& cases, const StrategyVerdict& verdict,
+                         bool one_host, std::optional<std::size_t> advised) {
   Recommendation found;
   if (!cases.empty()) found.compressor = cases.front().compressor;
   if (!cases.empty() && why_untimed(cases.front().flags)) {
@@ -134,17 +134,15 @@ Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host,
   for (const CaseRecord& record : cases) {
     if (record.status == CaseStatus::kSkipped) {
       found.left_out.push_back(record);
-    } else if (record.status == CaseStatus::kOk && record.summary) {
-      found.measured.push_back(record);
-    } else {
+    } else if (record.status != CaseStatus::kOk || !record.summary) {
       found.failed.push_back(record);
     }
   }
-  // The sort is stable, so a tie goes to the earlier strategy, which is the simpler one.
-  std::stable_sort(found.measured.begin(), found.measured.end(),
-                   [](const CaseRecord& a, const CaseRecord& b) {
-                     return a.summary->median < b.summary->median;
-                   });
+  for (const JobRanking& ranking : verdict.rankings) {
+    for (const RankedCase& row : ranking.rows) {
+      if (cases[row.index].status == CaseStatus::kOk) found.measured.push_back(cases[row.index]);
+    }
+  }
   compare(found);
   if (advised) found.advised = cases.at(*advised);
   find_missed_plan(found);

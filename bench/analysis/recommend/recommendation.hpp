@@ -38,7 +38,7 @@ struct Difference {
 
 struct Recommendation {
   Verdict verdict = Verdict::kUnknown;
-  std::vector<CaseRecord> measured;  ///< those with status ok, fastest first
+  std::vector<CaseRecord> measured;  ///< those with status ok, in the verdict's order
   std::vector<CaseRecord> failed;    ///< the others that were to be measured
   std::vector<CaseRecord> left_out;  ///< skipped because of their predictions
   /// The fraction of the iteration that measured[0] saves compared with wfbp, which sends every
@@ -65,10 +65,11 @@ struct Recommendation {
   bool undecided = false;           ///< The result's advice names no setting. The caller sets it.
 };
 
-/// All cases must have the same workload, number of ranks and compressor. `one_host` means that all
-/// ranks ran on this host, so that nothing went over a network. `advised` is the index of the case
-/// whose plan the result's advice has chosen.
-[[nodiscard]] Recommendation recommend(const std::vector<CaseRecord>& cases, bool one_host,
+/// All cases must have the same workload, number of ranks and compressor, and `verdict` is that on
+/// them. `one_host` means that all ranks ran on this host, so that nothing went over a network.
+/// `advised` is the index of the case whose plan the result's advice has chosen.
+[[nodiscard]] Recommendation recommend(const std::vector<CaseRecord>& cases,
+                                       const StrategyVerdict& verdict, bool one_host,
                                        std::optional<std::size_t> advised);
 
 /// The paths of the files that the recommendation refers to.

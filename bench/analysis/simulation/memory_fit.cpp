@@ -13,9 +13,6 @@
 namespace mergewise {
 namespace {
 
-constexpr const char* kExceedsMemory = "exceeds_memory";
-constexpr const char* kGatherNotCounted = "gather_not_counted";
-
 std::optional<Activations> kept_activations(const SimulatedWorkload& workload, bool autocast) {
   std::optional<Activations> all = activations_of(workload, autocast);
   if (!all || !workload.profile.checkpointing) return all;
@@ -67,14 +64,6 @@ void check_memory_fit(CaseRecord& record, const MergePlan& plan, const Simulated
   }
   if (memory.exceeds_gpu()) record.flags.emplace_back(kExceedsMemory);
   if (memory.exceeds_gpu() || !memory.lower_bound) record.memory = memory;
-}
-
-bool exceeds_memory(const CaseRecord& record) {
-  return std::ranges::count(record.flags, kExceedsMemory) > 0;
-}
-
-bool is_ranked(const CaseRecord& record) {
-  return std::ranges::count(record.flags, kGatherNotCounted) == 0;
 }
 
 std::string memory_warning(std::span<const CaseRecord> cases) {

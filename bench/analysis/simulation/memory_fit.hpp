@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/analysis/simulation/simulation.hpp"
+#include "bench/result/memory_flags.hpp"
 #include "workloads/activations.hpp"
 
 #include <optional>
@@ -22,10 +23,6 @@ namespace mergewise {
 /// `device` has. Where `deepspeed` needs ZeRO's sharding, it gets the flag gather_not_counted.
 void check_memory_fit(CaseRecord& record, const MergePlan& plan, const SimulatedWorkload& workload,
                       const KernelDevice& device);
-
-[[nodiscard]] bool exceeds_memory(const CaseRecord& record);
-/// Returns false if the case's time leaves out communication that its memory depends on.
-[[nodiscard]] bool is_ranked(const CaseRecord& record);
 
 /// Returns sentences on the cases that do not fit or are not ranked, or "" if there are none.
 [[nodiscard]] std::string memory_warning(std::span<const CaseRecord> cases);

@@ -16,6 +16,7 @@
 #include "bench/result/environment.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
+#include "bench/verdict/decide.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -428,6 +429,7 @@ Result simulate(const Simulation& simulation, int threads) {
     std::move(simulated[i].records.begin(), simulated[i].records.end(),
               std::back_inserter(result.cases));
   }
+  result.verdict = decide_verdict(StepEvidence(result.cases, true));
   if (simulation.advises)
     *result.advice = advice_of(simulation, scenarios, std::move(simulated), result.cases, threads);
   result.complete = true;

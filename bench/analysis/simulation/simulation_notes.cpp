@@ -128,10 +128,10 @@ std::string remarks_text(SimulatedCases cases) {
   return text + skipped_text(cases);
 }
 
-std::string skipped_scenarios(const std::vector<CaseRecord>& cases) {
+std::string skipped_scenarios(const Result& result) {
   std::vector<CaseRecord> unanswered;
-  for (const SimulatedCases set : split_into_scenarios(cases)) {
-    if (!std::isfinite(fastest_time(set))) unanswered.push_back(set.front());
+  for (const JobRanking& scenario : result.verdict.rankings) {
+    if (scenario.rows.empty()) unanswered.push_back(result.cases[scenario.cases.front()]);
   }
   return skipped_text(unanswered);
 }

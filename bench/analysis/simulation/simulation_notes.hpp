@@ -19,7 +19,7 @@ namespace mergewise {
 [[nodiscard]] std::string remarks_text(SimulatedCases cases);
 
 /// Says why some scenarios have no time for any strategy. Returns "" if all have one.
-[[nodiscard]] std::string skipped_scenarios(const std::vector<CaseRecord>& cases);
+[[nodiscard]] std::string skipped_scenarios(const Result& result);
 
 /// Names the model, GPU and cluster of one case, and says if it exceeds the GPU's memory or if its
 /// costs are modeled or scaled.

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// Ranks the strategies of a small simulation for the terminal.
+// Lays out the verdict of a small simulation for the terminal.
 #pragma once
 
 #include "bench/result/result.hpp"
 
 #include <string>
-#include <vector>
 
 namespace mergewise {
 
 /// Returns a table for each combination of workload, cluster, number of ranks and compressor. The
 /// fastest case comes first, and skipped cases come last, with their reason.
-[[nodiscard]] std::string simulated_ranking(const std::vector<CaseRecord>& cases);
+[[nodiscard]] std::string simulated_ranking(const Result& result);
 
 }  // namespace mergewise

@@ -9,9 +9,10 @@
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
-#include "bench/loaders/planning.hpp"
 #include "bench/result/case_labels.hpp"
-#include "bench/strategies/registry.hpp"
+#include "bench/verdict/baseline.hpp"
+#include "bench/verdict/step_evidence.hpp"
+#include "bench/verdict/summary_tables.hpp"
 
 #include <fmt/format.h>
 
@@ -20,7 +21,6 @@
 namespace mergewise {
 namespace {
 
-constexpr double kSame = 0.01;  // Times closer than this count as equal, as in the reports.
 constexpr std::size_t kMaxListedScenarios = 50;
 
 // An iteration without compute on one rank takes no time, by every strategy alike.
@@ -34,18 +34,12 @@ std::string workload_text(const CaseRecord& record) {
   return text;
 }
 
-const CaseRecord* find(SimulatedCases set, const std::string& strategy) {
-  const auto found = std::find_if(set.begin(), set.end(), [&](const CaseRecord& record) {
-    return record.strategy == strategy && record.predicted_ns;
-  });
-  return found == set.end() ? nullptr : &*found;
+const RankedCase* row_with_strategy(SimulatedCases cases, const JobRanking& scenario,
+                                    const std::string& strategy) {
+  const auto found = std::ranges::find(
+      scenario.rows, strategy, [&](const RankedCase& row) { return cases[row.index].strategy; });
+  return found == scenario.rows.end() ? nullptr : &*found;
 }
-
-bool is_slower(const CaseRecord& record, Nanoseconds time) {
-  return ranked_time(record) / time - 1 >= kSame;
-}
-
-bool is_fastest(const CaseRecord& record, Nanoseconds least) { return !is_slower(record, least); }
 
 // Counts the scenarios in which a condition holds, and those in which it could be evaluated.
 struct Tally {
@@ -64,68 +58,72 @@ struct Tally {
 // The performance of one of the config's strategies over all scenarios in which it has a time.
 struct StrategyStats {
   std::string label;
-  Tally fastest;
-  Tally slower_than_wfbp;
-  Tally slower_than_single;
-  std::vector<double> over_fastest;
+  Tally fastest{};
+  Tally slower_than_wfbp{};
+  Tally slower_than_single{};
+  std::vector<double> over_fastest{};
 
-  void count(const CaseRecord& record, SimulatedCases set, Nanoseconds least) {
-    if (!record.predicted_ns || !is_ranked(record)) return;
+  void count(SimulatedCases cases, const JobRanking& scenario, const RankedCase& row) {
     const auto compare = [&](const char* strategy, Tally& slower) {
-      const CaseRecord* other = find(set, strategy);
-      if (other != nullptr) slower.add(is_slower(record, ranked_time(*other)));
+      if (const RankedCase* other = row_with_strategy(cases, scenario, strategy))
+        slower.add(predicted_ordering(row.step_ns, other->step_ns) == Ordering::kSlower);
     };
-    over_fastest.push_back(times_as_long(ranked_time(record), least) - 1);
-    fastest.add(is_fastest(record, least));
+    fastest.add(row.leads);
+    over_fastest.push_back(times_as_long(row.step_ns, scenario.rows[0].step_ns) - 1);
     compare("wfbp", slower_than_wfbp);
     compare("single", slower_than_single);
   }
-
-  [[nodiscard]] std::vector<std::string> row() const {
-    const bool known = !over_fastest.empty();
-    return {label,
-            fastest.text(),
-            known ? change_text(median(over_fastest)) : "-",
-            known ? change_text(*std::max_element(over_fastest.begin(), over_fastest.end())) : "-",
-            slower_than_wfbp.text(),
-            slower_than_single.text()};
-  }
 };
 
-std::string strategies_table(const std::vector<SimulatedCases>& scenarios) {
+std::string strategies_table(SimulatedCases cases, std::span<const JobRanking> scenarios) {
   std::vector<StrategyStats> all_stats;
-  for (const std::string& label : labels_of(scenarios.front()))
-    all_stats.emplace_back().label = label;
-  for (const SimulatedCases set : scenarios) {
-    const Nanoseconds least = fastest_time(set);
-    for (std::size_t i = 0; i < set.size(); ++i) all_stats[i].count(set[i], set, least);
+  for (const std::string& label : strategy_labels(cases_in(cases, scenarios.front())))
+    all_stats.push_back({label});
+  for (const JobRanking& scenario : scenarios) {
+    for (const RankedCase& row : scenario.rows) {
+      auto stats = std::ranges::find(all_stats, row.label, &StrategyStats::label);
+      if (stats == all_stats.end()) stats = all_stats.insert(stats, {row.label});
+      stats->count(cases, scenario, row);
+    }
   }
-  std::stable_sort(all_stats.begin(), all_stats.end(),
-                   [](const StrategyStats& a, const StrategyStats& b) {
-                     return a.fastest.holds > b.fastest.holds;
-                   });
+  std::ranges::stable_sort(all_stats, std::greater<>(),
+                           [](const StrategyStats& stats) { return stats.fastest.holds; });
+  // Next to the scores against DDP's default, the fastest would be a second baseline.
+  const bool against_fastest = std::ranges::none_of(
+      scenarios, [](const JobRanking& scenario) { return scenario.baseline.has_value(); });
+  std::vector<std::string> header{"strategy", "fastest or equal in", "slower than wfbp in",
+                                  "slower than single in"};
+  if (against_fastest)
+    header.insert(header.begin() + 2, {"median over fastest", "worst over fastest"});
   std::vector<std::vector<std::string>> rows;
-  for (const StrategyStats& stats : all_stats) rows.push_back(stats.row());
-  return format_table({"strategy", "fastest or equal in", "median over fastest",
-                       "worst over fastest", "slower than wfbp in", "slower than single in"},
-                      rows);
+  for (const StrategyStats& stats : all_stats) {
+    std::vector<std::string> row{stats.label, stats.fastest.text(), stats.slower_than_wfbp.text(),
+                                 stats.slower_than_single.text()};
+    const std::vector<double>& over = stats.over_fastest;
+    if (against_fastest) {
+      row.insert(row.begin() + 2, {over.empty() ? "-" : change_text(median(over)),
+                                   over.empty() ? "-" : change_text(std::ranges::max(over))});
+    }
+    rows.push_back(std::move(row));
+  }
+  return format_table(header, rows);
 }
 
 // Whether merging is worth it, for one workload under one compressor.
-std::vector<std::string> workload_row(std::span<const SimulatedCases> scenarios) {
+std::vector<std::string> workload_row(SimulatedCases cases, std::span<const JobRanking> scenarios) {
   Tally by_wfbp;
   Tally by_single;
   std::vector<double> gains;
-  for (const SimulatedCases set : scenarios) {
-    const Nanoseconds least = fastest_time(set);
-    if (const CaseRecord* single = find(set, "single")) by_single.add(is_fastest(*single, least));
-    const CaseRecord* wfbp = find(set, "wfbp");
+  for (const JobRanking& scenario : scenarios) {
+    if (const RankedCase* single = row_with_strategy(cases, scenario, "single"))
+      by_single.add(single->leads);
+    const RankedCase* wfbp = row_with_strategy(cases, scenario, "wfbp");
     if (wfbp == nullptr) continue;
-    by_wfbp.add(is_fastest(*wfbp, least));
-    gains.push_back(times_as_long(ranked_time(*wfbp), least));
+    by_wfbp.add(wfbp->leads);
+    gains.push_back(times_as_long(wfbp->step_ns, scenario.rows[0].step_ns));
   }
   const auto factor = [&](double gain) { return fmt::format("{:.2f} x", gain); };
-  const CaseRecord& first = scenarios.front().front();
+  const CaseRecord& first = cases[scenarios.front().cases.front()];
   return {workload_text(first),
           first.compressor,
           by_wfbp.text(),
@@ -135,14 +133,15 @@ std::vector<std::string> workload_row(std::span<const SimulatedCases> scenarios)
 }
 
 // Returns "" if each workload has one scenario, and the table of gains has a row for each.
-std::string workloads_table(const std::vector<SimulatedCases>& scenarios, bool gains_are_listed) {
+std::string workloads_table(SimulatedCases cases, std::span<const JobRanking> scenarios,
+                            bool gains_are_listed) {
   std::vector<std::vector<std::string>> rows;
   for (std::size_t begin = 0; begin < scenarios.size();) {
     std::size_t end = begin + 1;
     while (end < scenarios.size() &&
-           same_workload(scenarios[begin].front(), scenarios[end].front()))
+           same_workload(cases[scenarios[begin].cases[0]], cases[scenarios[end].cases[0]]))
       ++end;
-    rows.push_back(workload_row(std::span(scenarios).subspan(begin, end - begin)));
+    rows.push_back(workload_row(cases, scenarios.subspan(begin, end - begin)));
     begin = end;
   }
   if (gains_are_listed && rows.size() == scenarios.size()) return "";
@@ -155,52 +154,54 @@ std::string workloads_table(const std::vector<SimulatedCases>& scenarios, bool g
          "\n";
 }
 
-// Returns the case of DDP with its default options, or null if it has no time.
-const CaseRecord* default_ddp(SimulatedCases set) {
-  const auto ddp = std::find_if(set.begin(), set.end(), [](const CaseRecord& record) {
-    return record.strategy == kDdpBaseline && record.predicted_ns &&
-           record.options == make_strategy(kDdpBaseline)->recorded({});
-  });
-  return ddp == set.end() ? nullptr : &*ddp;
-}
-
 // Tabulates the gain over DDP's default in each scenario. Returns "" without DDP, or if there are
 // too many scenarios.
-std::string gains_table(const std::vector<SimulatedCases>& scenarios) {
-  if (scenarios.size() > kMaxListedScenarios) return "";
+std::string gains_table(SimulatedCases cases, const StrategyVerdict& verdict) {
+  if (verdict.rankings.size() > kMaxListedScenarios) return "";
   std::vector<std::vector<std::string>> rows;
-  for (const SimulatedCases set : scenarios) {
-    const CaseRecord* ddp = default_ddp(set);
-    if (ddp == nullptr) continue;
-    const Nanoseconds least = fastest_time(set);
-    std::string network = ddp->cluster.empty() ? "the profile's" : ddp->cluster;
-    if (ddp->gbps > 0 && !ddp->one_node) network += fmt::format(" at {:.6g} Gbit/s", ddp->gbps);
+  for (const JobRanking& scenario : verdict.rankings) {
+    if (!scenario.baseline) continue;
+    const CaseRecord& ddp = cases[*scenario.baseline];
+    const RankedCase& fastest = scenario.rows.front();
+    const std::optional<StepChange> change = verdict.shown_change(fastest);
+    std::string network = ddp.cluster.empty() ? "the profile's" : ddp.cluster;
+    if (ddp.gbps > 0 && !ddp.one_node) network += fmt::format(" at {:.6g} Gbit/s", ddp.gbps);
     rows.push_back(
-        {workload_text(*ddp), ddp->compressor, network, fmt::format("{}", ddp->ranks),
-         time_cell(ranked_time(*ddp)) + (exceeds_memory(*ddp) ? " (exceeds memory)" : ""),
-         time_cell(least), change_text(times_as_long(ranked_time(*ddp), least) - 1)});
+        {workload_text(ddp), ddp.compressor, network, fmt::format("{}", ddp.ranks),
+         time_cell(ddp.predicted_ns.value_or(0)) + (exceeds_memory(ddp) ? " (exceeds memory)" : ""),
+         time_cell(fastest.step_ns), change_text(change ? change->value : 0)});
   }
   if (rows.empty()) return "";
-  return wrapped_line("DDP's default against the fastest strategy:") +
-         format_table({"workload", "compressor", "cluster", "ranks", "ddp, ms", "fastest, ms",
-                       "ddp over fastest"},
-                      rows, 3) +
+  return wrapped_line("The fastest strategy against DDP's default:") +
+         format_table(
+             {"workload", "compressor", "cluster", "ranks", "ddp, ms", "fastest, ms", "vs DDP"},
+             rows, 3) +
          "\n";
+}
+
+std::string simulated_scores(const Result& result) {
+  std::string text;
+  for (const Headline& headline : result.verdict.headlines) {
+    const std::string table = scores_table(result.cases, result.verdict, headline.compressor);
+    if (!table.empty()) text += table + "\n";
+  }
+  return text;
 }
 
 }  // namespace
 
-std::string simulated_summary(const std::vector<CaseRecord>& cases) {
-  const std::vector<SimulatedCases> scenarios = split_into_scenarios(cases);
-  const std::string gains = gains_table(scenarios);
+std::string simulated_summary(const Result& result) {
+  const SimulatedCases cases = result.cases;
+  const std::vector<JobRanking>& scenarios = result.verdict.rankings;
+  const std::string gains = gains_table(cases, result.verdict);
   return memory_warning(cases) +
          fmt::format(
              "Simulated, nothing was run: {} cases, {} strategies on {} combinations of workload, "
              "cluster, ranks and compressor.\n"
              "Times that differ by less than {:.0f} % count as equal.\n\n",
-             cases.size(), scenarios.front().size(), scenarios.size(), kSame * 100) +
-         strategies_table(scenarios) + "\n" + workloads_table(scenarios, !gains.empty()) + gains +
-         remarks_text(cases);
+             cases.size(), scenarios.front().cases.size(), scenarios.size(), kMinDifference * 100) +
+         strategies_table(cases, scenarios) + "\n" +
+         workloads_table(cases, scenarios, !gains.empty()) + gains + remarks_text(cases);
 }
 
 std::string simulation_text(const Result& result, bool all) {
@@ -214,12 +215,12 @@ std::string simulation_text(const Result& result, bool all) {
   if (std::ranges::all_of(cases, skipped_alike)) return "";
   const std::string advice = advice_text(*result.advice);
   if (!all && !advice.empty()) {
-    return skipped_scenarios(cases) + advice;
+    return skipped_scenarios(result) + advice;
   }
   const bool few = cases.size() <= kMaxListedCases;
-  return fit_to_terminal(few ? simulated_ranking(cases)
-                             : simulated_summary(cases) + not_for_ddp_note(cases) + "\n") +
-         advice;
+  return fit_to_terminal(few ? simulated_ranking(result)
+                             : simulated_summary(result) + not_for_ddp_note(cases) + "\n") +
+         simulated_scores(result) + advice;
 }
 
 }  // namespace mergewise

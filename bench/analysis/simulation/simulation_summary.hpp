@@ -11,7 +11,7 @@ namespace mergewise {
 
 /// Summarizes many cases: how often each strategy is the fastest, how far it is from the fastest,
 /// where bucketing is slower than no bucketing, and what was skipped.
-[[nodiscard]] std::string simulated_summary(const std::vector<CaseRecord>& cases);
+[[nodiscard]] std::string simulated_summary(const Result& result);
 
 /// Returns the advice. With `all`, or without advice, the strategies' ranking or summary precedes
 /// it.

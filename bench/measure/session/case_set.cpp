@@ -8,6 +8,7 @@
 #include "bench/result/case_labels.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/strategies/registry.hpp"
+#include "bench/verdict/shortlist.hpp"
 
 #include <fmt/format.h>
 
@@ -114,48 +115,28 @@ void add_ready_plans(CaseSet& set, const std::vector<ReadyPlan>& plans) {
 
 void keep_best(CaseSet& set, std::size_t max_count) {
   const std::vector<PlannedStrategy>& all = set.strategies;
-  const auto iteration = [&](std::size_t i) { return all[i].planned.timeline.iteration_ns; };
-  const auto robust = std::ranges::find(all, kRobustStrategy, &PlannedStrategy::strategy);
-  // same_as[i] is the strategy under whose name the plan of i is ranked. That is the first with
-  // this plan, or `robust` unless the first is a baseline.
-  std::vector<std::size_t> same_as;
-  std::vector<std::size_t> ranked;
-  for (std::size_t i = 0; i < all.size(); ++i) {
+  std::vector<PredictedPlan> plans;
+  for (const PlannedStrategy& strategy : all) {
+    const MergePlan& plan = strategy.planned.plan;
     std::size_t first = 0;
-    while (!same_plan(all[first].planned.plan, all[i].planned.plan)) ++first;
-    if (robust != all.end() && all[first].strategy != kPerTensorBaseline &&
-        same_plan(robust->planned.plan, all[i].planned.plan) && all[first].strategy != kDdpBaseline)
-      first = static_cast<std::size_t>(robust - all.begin());
-    same_as.push_back(first);
-    if (first == i) ranked.push_back(i);
+    while (!same_plan(all[first].planned.plan, plan)) ++first;
+    plans.push_back({strategy.strategy, strategy.planned.timeline.iteration_ns, first,
+                     suits_training(plan, set.compressor.id != "none")});
   }
-  std::stable_sort(ranked.begin(), ranked.end(),
-                   [&](std::size_t a, std::size_t b) { return iteration(a) < iteration(b); });
-  std::vector<bool> kept(all.size());
-  for (std::size_t place = 0; place < ranked.size(); ++place) {
-    kept[ranked[place]] = place < max_count || all[ranked[place]].strategy == kPerTensorBaseline;
-  }
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    const std::string& id = all[i].strategy;
-    if (id == kDdpBaseline || id == "optimal" || id == kRobustStrategy) kept[same_as[i]] = true;
-  }
-  const auto usable = std::find_if(ranked.begin(), ranked.end(), [&](std::size_t i) {
-    return suits_training(all[i].planned.plan, set.compressor.id != "none");
-  });
-  if (usable != ranked.end()) kept[*usable] = true;
+  const std::vector<ShortlistEntry> entries = choose_shortlist(plans, max_count);
   std::vector<PlannedStrategy> best;
   for (std::size_t i = 0; i < all.size(); ++i) {
-    if (kept[i]) {
+    if (entries[i].kept) {
       best.push_back(all[i]);
       continue;
     }
-    const std::string predicted =
-        why_untimed(set.flags) ? "" : ": predicted " + human_time(iteration(i));
-    const bool repeats = same_as[i] != i && kept[same_as[i]];
+    const std::size_t named = entries[i].measured_as;
+    const std::string reason =
+        entries[named].kept ? "the same plan as " + all[named].strategy
+                            : fmt::format("not among the {} with the best predictions", max_count);
     set.left_out.push_back(
-        {all[i], repeats ? fmt::format("the same plan as {}{}", all[same_as[i]].strategy, predicted)
-                         : fmt::format("not among the {} with the best predictions{}", max_count,
-                                       predicted)});
+        {all[i],
+         reason + (why_untimed(set.flags) ? "" : ": predicted " + human_time(plans[i].step_ns))});
   }
   set.strategies = std::move(best);
 }

@@ -4,11 +4,12 @@
 #include "bench/analysis/advice/advice_text.hpp"
 #include "bench/analysis/advice/result_advice.hpp"
 #include "bench/analysis/diagnose/case_diagnosis.hpp"
-#include "bench/verdict/conclusion_text.hpp"
 #include "bench/core/error.hpp"
 #include "bench/distributed/net/host_name.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/result/untimed.hpp"
+#include "bench/verdict/conclusion_json.hpp"
+#include "bench/verdict/decide.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -28,6 +29,7 @@ void ResultWriter::write() {
   failure_.clear();
   current_ = false;
   try {
+    result_.verdict = decide_verdict(result_.cases);
     directory_.save(result_);
     current_ = directory_.saved();
     if (current_) caps_line_ = write_caps_file(*result_.advice, file(kCapsFile));
@@ -39,6 +41,7 @@ void ResultWriter::write() {
     failure_ = error.what();
   }
   result_.cases.resize(finished);
+  if (!partial_.empty()) result_.verdict = decide_verdict(result_.cases);
 }
 
 std::string ResultWriter::saved_files_message() const {
@@ -107,7 +110,7 @@ void ResultWriter::resume() {
   if (std::filesystem::exists(directory / "result.json"))
     resume_from(result_, directory / "result.json");
   if (result_.cases.empty()) return;
-  *result_.conclusion = conclusion_json(result_.cases);
+  *result_.conclusion = conclusion_json(result_.cases, decide_verdict(result_.cases));
   *earlier_events_ = read_chrome_events(directory / "trace.json");
   write();
 }
@@ -136,7 +139,7 @@ void ResultWriter::finish_set(std::vector<CaseRecord> cases, std::vector<TraceCa
                  std::make_move_iterator(traces.end()));
   result_.order.insert(result_.order.end(), order.begin(), order.end());
   diagnose_cases(std::span(result_.cases).last(cases.size()), result_.profiles, false);
-  *result_.conclusion = conclusion_json(result_.cases);
+  *result_.conclusion = conclusion_json(result_.cases, decide_verdict(result_.cases));
   partial_.clear();
   trace_.clear();
   next_write_ = 0;

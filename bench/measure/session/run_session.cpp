@@ -2,8 +2,6 @@
 #include "bench/measure/session/run_session.hpp"
 
 #include "bench/analysis/advice/advice_text.hpp"
-#include "bench/verdict/conclusion_text.hpp"
-#include "bench/verdict/ranking.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"
@@ -18,6 +16,7 @@
 #include "bench/result/resume.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/backend.hpp"
+#include "bench/verdict/run_text.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -50,11 +49,16 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   if (options.format == "json") {
     fmt::print(standard_output(), "{}\n", to_json(result).dump(2));
   } else {
-    const std::string details = placement_summary(result.cases) +
-                                costs_text(config, workloads, result, writer.file("result"));
-    fmt::print("{}\n{}\n{}{}{}{}", fit_to_terminal(device_line(result)), ranking(result.cases),
-               conclusion_text(result.cases), advice_text(*result.advice, AdviceLength::kBrief),
-               fit_to_terminal(details), writer.files_text());
+    const std::string summary = run_summary(result.cases, result.verdict);
+    const std::string details =
+        advice_text(*result.advice, AdviceLength::kBrief) +
+        fit_to_terminal(placement_summary(result.cases) +
+                        costs_text(config, workloads, result, writer.file("result")));
+    // The many tables of several jobs scroll away, so their summary comes last.
+    fmt::print("{}\n{}\n{}{}", fit_to_terminal(device_line(result)),
+               run_tables(result.cases, result.verdict),
+               result.verdict.jobs == 1 ? summary + details : details + "\n" + summary,
+               writer.files_text());
   }
   writer.check_saved();
   const bool skipped =
@@ -96,7 +100,9 @@ void share_table(ControlPlane& control, const ResultWriter* writer, ShutdownHand
   std::string table;
   if (writer) {
     const Result result = writer->snapshot();
-    table = device_line(result) + "\n" + ranking(result.cases) + writer->files_text();
+    table = device_line(result) + "\n" + run_tables(result.cases, result.verdict);
+    if (result.verdict.jobs > 1) table += "\n" + run_summary(result.cases, result.verdict);
+    table += writer->files_text();
   }
   shutdown.keep_table(control.broadcast(table),
                       options.format == "json" ? STDERR_FILENO : STDOUT_FILENO);

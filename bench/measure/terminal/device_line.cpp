@@ -2,7 +2,6 @@
 #include "bench/measure/terminal/device_line.hpp"
 
 #include "bench/measure/cluster_check/rank_facts.hpp"
-#include "bench/result/comparisons.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
 
@@ -57,22 +56,9 @@ std::string device_line(const nlohmann::json& environment, const std::string& co
 }
 
 std::string device_line(const Result& result) {
-  std::string line = device_line(*result.environment,
-                                 result.cases.empty() ? "" : result.cases.front().communicator);
-  // The full sentences stand above the tables that they concern, which may be far below.
-  const auto timed = std::ranges::count_if(result.cases, is_timed);
-  const auto distrusted = std::ranges::count_if(result.cases, [](const CaseRecord& record) {
-    return !distrust_text({&record, 1}).empty();
-  });
-  if (distrusted > 0) {
-    line.insert(line.size() - 1,
-                distrusted == timed
-                    ? ". Do not trust these times."
-                    : fmt::format(". The times of {} of {} cases are unsure.", distrusted, timed));
-  } else if (!low_power_text(result.cases, compare_plans(result.cases)).empty()) {
-    line.insert(line.size() - 1, ". Too noisy to rank all plans.");
-  }
-  return line + conditions_line(result);
+  return device_line(*result.environment,
+                     result.cases.empty() ? "" : result.cases.front().communicator) +
+         conditions_line(result);
 }
 
 }  // namespace mergewise

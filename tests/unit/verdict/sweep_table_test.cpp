@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/verdict/ranking.hpp"
+#include "tests/support/ranking_text.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -197,7 +197,7 @@ TEST_F(MeasuredAdvice, ATieGoesToRobustButNoLossDoes) {
   add({1, 2, 4}, 90.5, 0).strategy = "robust";
   EXPECT_THAT(advice().headline, HasSubstr("`robust` saves 9.5 %"));
   add({2, 4}, 85, 0).strategy = "mg_wfbp";
-  EXPECT_THAT(advice().headline, HasSubstr("MG-WFBP saves 15.0 %"));
+  EXPECT_THAT(advice().headline, HasSubstr("`mg_wfbp` saves 15.0 %"));
 }
 
 TEST_F(MeasuredAdvice, ANoisySimpleSettingDoesNotDisplaceAProvenOne) {
@@ -247,14 +247,15 @@ TEST_F(MeasuredAdvice, FewSamplesAreUndecided) {
   CaseRecord& rival = add({4}, 60, 0);
   rival.strategy = "mg_wfbp";
   rival.summary->count = 4;
-  EXPECT_EQ(advice().headline, "Undecided: MG-WFBP was 40.0 % faster, but 4 samples are too few.");
+  EXPECT_EQ(advice().headline,
+            "Undecided: `mg_wfbp` was 40.0 % faster, but 4 samples are too few.");
   EXPECT_THAT(advice().action, HasSubstr("iterations.max"));
   EXPECT_FALSE(advice().choice.advised);
   rival.stopped = "budget";
   EXPECT_THAT(advice().action, HasSubstr("--budget"));
   add({2, 4}, 90, 0);
   EXPECT_EQ(advice().outcome, AdviceOutcome::kBuckets);
-  EXPECT_THAT(advice().doubt, HasSubstr("MG-WFBP was 33.3 % faster"));
+  EXPECT_THAT(advice().doubt, HasSubstr("`mg_wfbp` was 33.3 % faster"));
 }
 
 TEST_F(MeasuredAdvice, ARivalWithoutATimeIsUndecided) {
@@ -284,7 +285,7 @@ TEST_F(MeasuredAdvice, NamesTheStrategiesAndALargerGainThatItDoesNotAdvise) {
   add({1, 4}, 100, 0);
   for (const char* strategy : {"optimal", "omgs", "mg_wfbp"}) add({4}, 97, 0).strategy = strategy;
   add({1, 4}, 40, 0, "topk");
-  EXPECT_EQ(advice().notes.at(0), "The buckets are those of MG-WFBP, OMGS-SGD and `optimal`.");
+  EXPECT_EQ(advice().notes.at(0), "The buckets are those of `mg_wfbp`, `omgs` and `optimal`.");
   EXPECT_THAT(advice_json(std::vector(2, advice())).at("headline").get<std::string>(),
               HasSubstr("3.0 % without loss. With topk, a step is up to 60.0 % shorter, but"));
 }

@@ -232,6 +232,11 @@ TEST(Papers, OfResNet50OnlyTheUncompressedScalingIsAnInput) {
   EXPECT_NEAR(number(paper.tables[0], none, "ours"), 24, 0.01);
   EXPECT_NEAR(number(faster.tables[0], none, "ours"), 40, 0.01);
   EXPECT_THAT(paper.tables[0].notes, ElementsAre(HasSubstr("24 % is an input")));
+  EXPECT_THAT(faster.tables[0].notes, ElementsAre(HasSubstr("40 % is an input")));
+  // Compute hides the smaller messages on both links, but not those of fp16.
+  constexpr std::size_t kFp16 = 2;
+  EXPECT_EQ(std::get<std::string>(paper.tables[0].rows.at(kFp16).at(0)), "fp16");
+  EXPECT_GT(number(faster.tables[0], kFp16, "ours"), number(paper.tables[0], kFp16, "ours") + 10);
   EXPECT_EQ(faster.claims[0].fitted, paper.claims[0].fitted);
   EXPECT_TRUE(edited_mergecomp("dgc: [18.0, 69.4]", "dgc: [90, 1]").tables[2].rows ==
               paper.tables[2].rows);

@@ -7,6 +7,7 @@
 #include "bench/measure/session/run_session.hpp"
 #include "bench/result/comparisons.hpp"
 #include "bench/stats/random.hpp"
+#include "bench/verdict/decide.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -53,7 +54,7 @@ CaseRecord failed(const std::string& strategy) {
 
 // `advised` stands for the choice of the result's advice.
 Recommendation of(const std::vector<CaseRecord>& cases, std::optional<std::size_t> advised = {}) {
-  return recommend(cases, false, advised);
+  return recommend(cases, decide_verdict(cases), false, advised);
 }
 
 TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
@@ -176,7 +177,8 @@ TEST(Recommendation, IsNotToBeTrustedForAClusterWithFlags) {
     EXPECT_THAT(recommendation_text(found, kFiles),
                 AllOf(HasSubstr("may not hold on your cluster"), HasSubstr(flag)));
   }
-  const auto local = recommend({alone, measured("ddp", 90e6)}, true, 1);
+  const std::vector cases{alone, measured("ddp", 90e6)};
+  const auto local = recommend(cases, decide_verdict(cases), true, 1);
   EXPECT_THAT(local.flags, Contains("one_host"));
 }
 

@@ -7,6 +7,7 @@
 #include "bench/plan/time_model.hpp"
 #include "bench/plan/timeline.hpp"
 #include "bench/strategies/registry.hpp"
+#include "bench/verdict/decide.hpp"
 #include "tests/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
@@ -106,7 +107,7 @@ TEST(Simulation, ACaseSaysWhatWasSimulatedAndThatNothingRan) {
   EXPECT_FALSE(record.verified);
   EXPECT_THAT(record.samples_ns, IsEmpty());
   EXPECT_EQ(record.compute_alone_ns, 1000 + 3 * 500);
-  EXPECT_THAT(simulated_ranking(result.cases), HasSubstr("Simulated"));
+  EXPECT_THAT(simulated_ranking(result), HasSubstr("Simulated"));
 }
 
 TEST(Simulation, ACaseSaysWhetherItsStrategyMayBeatTheOptimum) {
@@ -193,8 +194,7 @@ TEST(Simulation, WhatANetworkHasNoCostsForIsSkippedWithTheReason) {
   EXPECT_FALSE(result.cases[0].predicted_ns.has_value());
   EXPECT_EQ(result.cases[2].status, CaseStatus::kOk);
   EXPECT_EQ(result.cases[2].gbps, 0);
-  EXPECT_THAT(simulated_ranking(result.cases),
-              ::testing::ContainsRegex("skipped:[ \n]+cluster 'lines'"));
+  EXPECT_THAT(simulated_ranking(result), ::testing::ContainsRegex("skipped:[ \n]+cluster 'lines'"));
 }
 
 TEST(Simulation, WhatAStrategyCannotDoIsSkippedWithTheReason) {
@@ -278,8 +278,15 @@ TEST(Simulation, AWorkloadThatCannotBePlannedIsAnError) {
   }
 }
 
+std::string summary_of_simulation(std::vector<CaseRecord> cases) {
+  Result result;
+  result.cases = std::move(cases);
+  result.verdict = decide_verdict(StepEvidence(result.cases, true));
+  return simulated_summary(result);
+}
+
 TEST(SimulationTables, TheSummaryCountsWhoIsFastestAndWhereMergingLoses) {
-  const std::string text = simulated_summary(simulate(large(), 1).cases);
+  const std::string text = simulated_summary(simulate(large(), 1));
   EXPECT_THAT(text, HasSubstr("nothing was run"));
   EXPECT_THAT(text, HasSubstr("486 cases, 3 strategies on 162 combinations"));
   EXPECT_THAT(text, ::testing::ContainsRegex("optimal +162 of 162 +\\+0.0 % +\\+0.0 % +0 of 162"));
@@ -288,12 +295,12 @@ TEST(SimulationTables, TheSummaryCountsWhoIsFastestAndWhereMergingLoses) {
 TEST(SimulationTables, AWorkloadsRowIsLeftOutWhereItWouldRepeatItsOnlyCombination) {
   std::vector<CaseRecord> cases = simulate(simulation({"wfbp", "single", "ddp"}), 1).cases;
   ASSERT_GT(cases.size(), 3U);
-  EXPECT_THAT(simulated_summary(cases), HasSubstr("What bucketing gains"));
+  EXPECT_THAT(summary_of_simulation(cases), HasSubstr("What bucketing gains"));
   cases.resize(3);
-  EXPECT_THAT(simulated_summary(cases),
-              AllOf(Not(HasSubstr("What bucketing gains")), HasSubstr("DDP's default against")));
+  EXPECT_THAT(summary_of_simulation(cases),
+              AllOf(Not(HasSubstr("What bucketing gains")), HasSubstr("against DDP's default")));
   cases.resize(2);
-  EXPECT_THAT(simulated_summary(cases), HasSubstr("What bucketing gains"));
+  EXPECT_THAT(summary_of_simulation(cases), HasSubstr("What bucketing gains"));
 }
 
 TEST(SimulationTables, SkippedCasesShareTheirAdvice) {
@@ -306,7 +313,7 @@ TEST(SimulationTables, SkippedCasesShareTheirAdvice) {
     cases[i].reason = cases[i].strategy +
                       (i < 4 ? " cannot: choose another strategy of the list" : " has no advice");
   }
-  EXPECT_THAT(simulated_summary(cases),
+  EXPECT_THAT(summary_of_simulation(cases),
               ::testing::EndsWith("Skipped 1 case: ddp cannot: [1]\n"
                                   "Skipped 1 case: single cannot: [1]\n"
                                   "Skipped 1 case: tuned cannot: [1]\n"
@@ -315,15 +322,15 @@ TEST(SimulationTables, SkippedCasesShareTheirAdvice) {
 }
 
 TEST(SimulationTables, TimesThatDifferByLessThanOnePerCentAreEqualAsInReports) {
-  std::vector<CaseRecord> cases = simulate(simulation({"wfbp", "single", "ddp"}), 1).cases;
+  std::vector<CaseRecord> cases = simulate(simulation({"wfbp", "single", "xla"}), 1).cases;
   cases.resize(3);
   const std::vector<Nanoseconds> times{1009e6, 1000e6, 1011e6};
   for (std::size_t i = 0; i < times.size(); ++i) cases[i].predicted_ns = times[i];
-  const std::string text = simulated_summary(cases);
+  const std::string text = summary_of_simulation(cases);
   EXPECT_THAT(text, HasSubstr("differ by less than 1 % count as equal"));
   EXPECT_THAT(text, ::testing::ContainsRegex("wfbp +1 of 1 +\\+0.9 %"));
   EXPECT_THAT(text, ::testing::ContainsRegex("single +1 of 1 +\\+0.0 %"));
-  EXPECT_THAT(text, ::testing::ContainsRegex("ddp +0 of 1 +\\+1.1 % +\\+1.1 % +0 of 1 +1 of 1"));
+  EXPECT_THAT(text, ::testing::ContainsRegex("xla +0 of 1 +\\+1.1 % +\\+1.1 % +0 of 1 +1 of 1"));
 }
 
 }  // namespace

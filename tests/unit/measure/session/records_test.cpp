@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/records.hpp"
 
-#include "bench/verdict/ranking.hpp"
 #include "bench/loaders/workload_profile.hpp"
+#include "tests/support/ranking_text.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/verdict/ranking.hpp"
+#include "tests/support/ranking_text.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -99,7 +99,8 @@ TEST(Ranking, HasNoSuchSentenceAboveAHealthyTable) {
   EXPECT_THAT(ranking({healthy}), StartsWith("tiny"));
   CaseRecord other = flagged_case(2, "budget", {"few_samples"});
   other.workload = "other";
-  EXPECT_THAT(ranking({healthy, other}), ContainsRegex("^tiny.*\nDo not trust[^\n]*\nother"));
+  EXPECT_THAT(ranking({healthy, other}), Not(HasSubstr("Do not trust")));
+  EXPECT_THAT(summary_of_run({healthy, other}), HasSubstr("Do not trust these times: 1 of 2"));
 }
 
 TEST(Ranking, DoubtsNoTimesThatItDoesNotShow) {

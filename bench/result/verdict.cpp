@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/verdict.hpp"
+
+#include "bench/result/json_values.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <array>
+
+namespace mergewise {
+namespace {
+
+using nlohmann::json;
+
+template <typename Enum, std::size_t Count>
+const char* id_among(const std::array<const char*, Count>& ids, Enum value) {
+  return ids.at(static_cast<std::size_t>(value));
+}
+
+json step_change_json(const std::optional<StepChange>& change) {
+  if (!change) return nullptr;
+  const auto& interval = change->interval;
+  return {{"value", change->value},
+          {"low", interval ? json(interval->low) : json()},
+          {"high", interval ? json(interval->high) : json()},
+          {"verdict", name_of(change->ordering)}};
+}
+
+json ranked_strategy_json(const RankedStrategy& row) {
+  return {{"label", row.label},
+          {"place", row.place},
+          {"leads", row.leads},
+          {"for_ddp", row.for_ddp},
+          {"change", step_change_json(row.change)}};
+}
+
+json ranked_case_json(const RankedCase& row) {
+  json out = ranked_strategy_json(row);
+  out["case"] = row.index;
+  out["same_plan_as"] = or_null(row.same_plan_as);
+  out["step_ns"] = row.step_ns;
+  out["low_ns"] = row.interval_ns ? json(row.interval_ns->low) : json();
+  out["high_ns"] = row.interval_ns ? json(row.interval_ns->high) : json();
+  if (row.job_change) out["job_change"] = step_change_json(row.job_change);
+  out["causes"] = json::array();
+  for (const GainCause& cause : row.causes) {
+    out["causes"].push_back(
+        {{"cause", id_among(std::array{"communication", "overlap", "compute"}, cause.kind)},
+         {"saved_ns", cause.saved_ns}});
+  }
+  return out;
+}
+
+json job_ranking_json(const JobRanking& ranking) {
+  json rows = json::array();
+  for (const RankedCase& row : ranking.rows) rows.push_back(ranked_case_json(row));
+  json out{{"job", ranking.job},
+           {"compressor", ranking.compressor},
+           {"cases", ranking.cases},
+           {"outcome", name_of(ranking.standing)},
+           {"baseline", or_null(ranking.baseline)},
+           {"job_baseline", or_null(ranking.job_baseline)},
+           {"bound_ns", or_null(ranking.bound_ns)},
+           {"bound_change", or_null(ranking.bound_change)}};
+  out["rows"] = std::move(rows);
+  return out;
+}
+
+json scores_json(const Scores& scores) {
+  json rows = json::array();
+  for (const ScoredStrategy& row : scores.rows) {
+    rows.push_back(ranked_strategy_json(row));
+    rows.back()["cases"] = row.cases;
+  }
+  return {{"compressor", scores.compressor},
+          {"comm_ratio", or_null(scores.comm_ratio)},
+          {"rankings", scores.rankings},
+          {"left_out_rankings", scores.left_out_rankings},
+          {"left_out_strategies", scores.left_out_strategies},
+          {"outcome", name_of(scores.standing)},
+          {"bound_change", or_null(scores.bound_change)},
+          {"rows", std::move(rows)}};
+}
+
+json headline_json(const Headline& headline) {
+  return {{"compressor", headline.compressor},
+          {"outcome", name_of(headline.standing)},
+          {"by", id_among(std::array{"job", "score", "jobs_led"}, headline.rule)},
+          {"jobs", headline.jobs},
+          {"jobs_led", headline.jobs_led},
+          {"leaders", headline.leaders},
+          {"change", step_change_json(headline.change)},
+          {"for_ddp", or_null(headline.for_ddp)},
+          {"for_ddp_change", step_change_json(headline.for_ddp_change)}};
+}
+
+}  // namespace
+
+const char* name_of(Standing standing) {
+  return id_among(
+      std::array{"winner", "tie", "inconclusive", "too_few_samples", "alone", "unranked"},
+      standing);
+}
+
+const RankedCase* JobRanking::row_of(std::size_t index) const {
+  const auto row = std::ranges::find(rows, index, &RankedCase::index);
+  return row == rows.end() ? nullptr : &*row;
+}
+
+const JobRanking& StrategyVerdict::ranking_of(std::size_t index) const {
+  const auto ranking = std::ranges::partition_point(
+      rankings, [&](const JobRanking& earlier) { return earlier.cases.back() < index; });
+  return rankings.at(static_cast<std::size_t>(ranking - rankings.begin()));
+}
+
+std::optional<StepChange> StrategyVerdict::shown_change(const RankedCase& row) const {
+  return jobs == 1 && row.job_change ? row.job_change : row.change;
+}
+
+json to_json(const StrategyVerdict& verdict) {
+  json out{{"basis", id_among(std::array{"measured", "predicted", "launches"}, verdict.basis)},
+           {"launches", verdict.launches},
+           {"rankings", json::array()},
+           {"scores", json::array()},
+           {"headlines", json::array()}};
+  for (const JobRanking& ranking : verdict.rankings)
+    out["rankings"].push_back(job_ranking_json(ranking));
+  for (const Scores& scores : verdict.scores) out["scores"].push_back(scores_json(scores));
+  for (const Headline& headline : verdict.headlines)
+    out["headlines"].push_back(headline_json(headline));
+  return out;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+// Defines the verdict on the strategies of a result: their order, their ties, and their changes
+// against DDP's default buckets. The terminal, the report and the exports only lay it out.
+//
+// A job is one model on one cluster with one number of ranks. A member that names a case is an
+// index into the result's cases.
+#pragma once
+
+#include "bench/core/units.hpp"
+#include "bench/stats/comparison.hpp"
+
+#include <nlohmann/json_fwd.hpp>
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// What the steps of a verdict are, and what noise its intervals cover.
+enum class VerdictBasis {
+  kMeasured,   ///< medians of one run, with the noise of its samples
+  kPredicted,  ///< predictions, which have no intervals
+  kLaunches,   ///< geometric means of several runs' medians, with the noise between these runs
+};
+
+/// A step divided by a baseline's step, minus 1. A negative change is a gain.
+struct StepChange {
+  double value = 0;
+  std::optional<Interval> interval{};  ///< 95 %; nothing for predictions and too few samples
+  Ordering ordering = Ordering::kNoDifference;
+};
+
+/// The order is from the strongest statement to the weakest.
+enum class Standing { kWinner, kTie, kNoisy, kTooFewSamples, kAlone, kUnranked };
+/// Returns "winner", "tie", "inconclusive", "too_few_samples", "alone" or "unranked".
+[[nodiscard]] const char* name_of(Standing standing);
+
+/// One reason for a gain. The causes that are named need not add up to it.
+struct GainCause {
+  enum class Kind {
+    kCommunication,  ///< The collectives take less time.
+    kOverlap,        ///< More of them runs while the compute stream works.
+    kCompute,        ///< The rest: compression, copies and slowed layers.
+  };
+  Kind kind = Kind::kCommunication;
+  Nanoseconds saved_ns = 0;  ///< It is negative for a cause that takes some of the gain away.
+};
+
+/// What the rows of a ranking and of a score have in common.
+struct RankedStrategy {
+  std::string label;      ///< the id, with the options that tell it from others of that id
+  std::size_t place = 1;  ///< Strategies that cannot be told apart share it.
+  bool leads = false;     ///< It is not measurably slower than the fastest.
+  bool for_ddp = true;    ///< DDP can follow its plans.
+  /// Against DDP's default with the same compressor. That baseline itself has none.
+  std::optional<StepChange> change{};
+};
+
+struct RankedCase : RankedStrategy {
+  std::size_t index = 0;  ///< the case
+  std::optional<std::size_t> same_plan_as{};
+  Nanoseconds step_ns = 0;
+  std::optional<Interval> interval_ns{};
+  /// Against the ranking's `job_baseline`, where that is not its `baseline`.
+  std::optional<StepChange> job_change{};
+  std::vector<GainCause> causes{};  ///< of a measurable gain in `change`; the largest comes first
+};
+
+/// The strategies of one job with one compressor.
+struct JobRanking {
+  std::size_t job = 0;  ///< Jobs are numbered in the order of their first cases.
+  std::string compressor{};
+  std::vector<std::size_t> cases{};  ///< They are consecutive, and include those without a row.
+  Standing standing = Standing::kUnranked;
+  std::optional<std::size_t> baseline{};  ///< DDP's default with this compressor
+  /// DDP's default without compression, or else with the job's first compressor that has one.
+  std::optional<std::size_t> job_baseline{};
+  std::optional<Nanoseconds> bound_ns{};  ///< No plan of all-reduces is predicted to be faster.
+  std::optional<double> bound_change{};   ///< against the prediction for `baseline`
+  /// The fastest plan comes first, and cases with one plan stand together. Cases that exceed the
+  /// GPU's memory come last.
+  std::vector<RankedCase> rows{};
+
+  /// Returns null if the case has no row here.
+  [[nodiscard]] const RankedCase* row_of(std::size_t index) const;
+};
+
+/// A strategy's `change` is here the geometric mean over the jobs.
+struct ScoredStrategy : RankedStrategy {
+  std::vector<std::size_t> cases{};  ///< one for each of the score's rankings
+};
+
+/// The strategies of one compressor over several jobs.
+struct Scores {
+  std::string compressor{};
+  std::optional<double> comm_ratio{};   ///< the requested ratio of its jobs; nothing for all jobs
+  std::vector<std::size_t> rankings{};  ///< indices into StrategyVerdict::rankings
+  std::vector<std::size_t> left_out_rankings{};    ///< Each lacks the time of a scored strategy.
+  std::vector<std::string> left_out_strategies{};  ///< the labels of those without any time
+  Standing standing = Standing::kUnranked;
+  std::optional<double> bound_change{};
+  std::vector<ScoredStrategy> rows{};  ///< The best comes first.
+};
+
+/// Which strategy won with one compressor.
+struct Headline {
+  enum class Rule {
+    kJob,      ///< the ranking of the only job
+    kScore,    ///< the scores over all jobs
+    kJobsLed,  ///< the number of jobs in which a strategy leads, where there are no scores
+  };
+  std::string compressor{};
+  Standing standing = Standing::kUnranked;
+  Rule rule = Rule::kJob;
+  std::size_t jobs = 1;
+  std::size_t jobs_led = 0;
+  /// One case of each leading strategy. It is never empty, and the first is the one to name.
+  std::vector<std::size_t> leaders{};
+  /// That of the first leader. In a result of one job, it is against the job's baseline.
+  std::optional<StepChange> change{};
+  /// If DDP cannot follow the first leader, this is the fastest strategy that it can follow.
+  std::optional<std::size_t> for_ddp{};
+  std::optional<StepChange> for_ddp_change{};
+};
+
+struct StrategyVerdict {
+  VerdictBasis basis = VerdictBasis::kMeasured;
+  std::size_t launches = 1;
+  std::size_t jobs = 0;
+  std::vector<JobRanking> rankings{};  ///< in the order of the cases; each case is in one of them
+  /// For each compressor, those over all jobs come first, and then those of each requested ratio.
+  std::vector<Scores> scores{};
+  std::vector<Headline> headlines{};  ///< That without compression comes first.
+
+  /// Returns the ranking that has this case.
+  [[nodiscard]] const JobRanking& ranking_of(std::size_t index) const;
+  /// Returns the change that an output shows, so that all its percentages have one baseline. That
+  /// is the job's baseline in a result of one job, and else that of each compressor.
+  [[nodiscard]] std::optional<StepChange> shown_change(const RankedCase& row) const;
+};
+
+/// Returns the `verdict` of a result file, which docs/reference/formats.md defines.
+[[nodiscard]] nlohmann::json to_json(const StrategyVerdict& verdict);
+
+}  // namespace mergewise

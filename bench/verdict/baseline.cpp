@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/verdict/baseline.hpp"
+
+#include "bench/loaders/planning.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/comparisons.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/strategies/ddp.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace mergewise {
+
+bool has_default_caps(const Options& options) {
+  static const std::vector<OptionSpec> kSpecs = Ddp().options();
+  static const std::vector<Bytes> kUsual = ddp_caps(resolve(kSpecs, {}));
+  const Options complete = resolve(kSpecs, options);
+  const std::vector<Bytes> caps = ddp_caps(complete);
+  // A result records the default as the usual cap with an automatic first one.
+  return caps == kUsual ||
+         (complete.is_word("caps", "none") && options.is_word("first_cap_bytes", "auto") &&
+          caps.back() == kUsual.back());
+}
+
+bool is_default_ddp(const CaseRecord& record) {
+  return record.strategy == kDdpBaseline && !record.options.is_word(kFindUnused, "true") &&
+         has_default_caps(record.options);
+}
+
+std::size_t named_case(std::span<const CaseRecord> cases, const std::vector<std::size_t>& of_plan) {
+  std::size_t named = typical_case(cases, of_plan);
+  for (const std::size_t i : of_plan) {
+    // Neither name is worth a worse measurement.
+    if (cases[i].summary.value().count < kMinSamplesForInterval ||
+        trust_json(cases[i]).at("causes").size() > trust_json(cases[named]).at("causes").size())
+      continue;
+    if (is_default_ddp(cases[i])) return i;
+    if (cases[i].strategy == kRobustStrategy) named = i;
+  }
+  return named;
+}
+
+std::vector<std::string> strategy_labels(std::span<const CaseRecord> set) {
+  std::vector<std::string> labels = labels_of(set);
+  for (std::size_t i = 0; i < set.size(); ++i) {
+    if (is_default_ddp(set[i]) && !set[i].options.is_word("unit", "layer"))
+      labels[i] = kDdpBaseline;
+  }
+  return labels;
+}
+
+}  // namespace mergewise

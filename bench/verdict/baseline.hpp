@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// Recognizes DDP's default buckets, which every change is measured against, and names cases.
+#pragma once
+
+#include "bench/result/result.hpp"
+
+#include <cstddef>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// Returns whether these options of the strategy `ddp` give the caps of PyTorch's default.
+[[nodiscard]] bool has_default_caps(const Options& options);
+
+[[nodiscard]] bool is_default_ddp(const CaseRecord& record);
+
+/// Returns the case whose name and time stand for several timed cases of one plan, in the verdict
+/// and in the advice. It is DDP's default, or else `robust`, or else typical_case().
+[[nodiscard]] std::size_t named_case(std::span<const CaseRecord> cases,
+                                     const std::vector<std::size_t>& of_plan);
+
+/// Returns what tells each case's strategy from the others, as labels_of() does. The cases are
+/// those of one job and compressor. DDP's default is always plain `ddp`.
+[[nodiscard]] std::vector<std::string> strategy_labels(std::span<const CaseRecord> set);
+
+}  // namespace mergewise

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/verdict/decide.hpp"
+
+#include "bench/loaders/planning.hpp"
+#include "bench/verdict/job_rankings.hpp"
+#include "bench/verdict/scores.hpp"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+namespace mergewise {
+namespace {
+
+bool is_gain(const RankedStrategy& row) {
+  return row.change && row.change->ordering == Ordering::kFaster;
+}
+
+// Returns the row to name among some that tie. The advice follows the headline, and prefers the
+// same names. Nobody should leave DDP's default for a gain that is not measurable.
+const RankedCase& row_to_name(const StepEvidence& evidence, const JobRanking& ranking,
+                              const std::vector<const RankedCase*>& tied) {
+  const auto interest = [&](const RankedCase* row) {
+    CaseList twins = ranked_cases(ranking);
+    std::erase_if(twins, [&](std::size_t i) { return !evidence.same_plan(i, row->index); });
+    const bool named = evidence.named(twins) == row->index;
+    const bool decided = ranking.standing < Standing::kTooFewSamples;
+    return std::tuple(is_gain(*row), decided && row->index == ranking.baseline, named,
+                      decided && evidence.cases()[row->index].strategy == kRobustStrategy,
+                      -row->step_ns);
+  };
+  return *std::ranges::max(tied, {}, interest);
+}
+
+Headline headline_of_job(const StepEvidence& evidence, const StrategyVerdict& verdict,
+                         const JobRanking& ranking) {
+  Headline headline{.compressor = ranking.compressor, .standing = ranking.standing};
+  std::vector<const RankedCase*> leaders;
+  std::vector<const RankedCase*> for_ddp;
+  for (const RankedCase& row : ranking.rows) {
+    if (row.leads) leaders.push_back(&row);
+    if (row.for_ddp &&
+        (for_ddp.empty() || row_ordering(evidence, ranking, row, *for_ddp[0]) != Ordering::kSlower))
+      for_ddp.push_back(&row);
+  }
+  const RankedCase& named = row_to_name(evidence, ranking, leaders);
+  headline.leaders = {named.index};
+  headline.change = verdict.shown_change(named);
+  for (const RankedCase* row : leaders) {
+    if (row != &named) headline.leaders.push_back(row->index);
+  }
+  if (named.for_ddp || for_ddp.empty()) return headline;
+  const RankedCase& followed = row_to_name(evidence, ranking, for_ddp);
+  headline.for_ddp = followed.index;
+  headline.for_ddp_change = verdict.shown_change(followed);
+  return headline;
+}
+
+// Returns the best of the rows that `eligible` accepts, or the baseline if that row gains nothing
+// measurable. The baseline is the row without a change.
+template <typename Predicate>
+const ScoredStrategy* score_to_name(const Scores& scores, const Predicate& eligible) {
+  const auto best = std::ranges::find_if(scores.rows, eligible);
+  if (best == scores.rows.end()) return nullptr;
+  const auto baseline =
+      std::ranges::find_if(scores.rows, [](const ScoredStrategy& row) { return !row.change; });
+  const bool keeps_baseline = !is_gain(*best) && scores.standing < Standing::kTooFewSamples &&
+                              baseline != scores.rows.end() && eligible(*baseline);
+  return keeps_baseline ? &*baseline : &*best;
+}
+
+Headline headline_of_scores(const Scores& scores) {
+  const ScoredStrategy& named =
+      *score_to_name(scores, [](const ScoredStrategy& row) { return row.leads; });
+  Headline headline{.compressor = scores.compressor,
+                    .standing = scores.standing,
+                    .rule = Headline::Rule::kScore,
+                    .jobs = scores.rankings.size(),
+                    .leaders = {named.cases.front()},
+                    .change = named.change};
+  for (const ScoredStrategy& row : scores.rows) {
+    if (row.leads && &row != &named) headline.leaders.push_back(row.cases.front());
+  }
+  const ScoredStrategy* followed =
+      score_to_name(scores, [](const ScoredStrategy& row) { return row.for_ddp; });
+  if (named.for_ddp || followed == nullptr) return headline;
+  headline.for_ddp = followed->cases.front();
+  headline.for_ddp_change = followed->change;
+  return headline;
+}
+
+Headline headline_of_jobs_led(const std::vector<const JobRanking*>& rankings) {
+  Headline headline{.compressor = rankings[0]->compressor,
+                    .rule = Headline::Rule::kJobsLed,
+                    .jobs = rankings.size()};
+  std::vector<const RankedCase*> leaders;
+  std::map<std::string, std::size_t> led;
+  bool noisy = false;
+  for (const JobRanking* ranking : rankings) {
+    headline.standing = std::min(headline.standing, ranking->standing);
+    if (ranking->standing >= Standing::kTooFewSamples) continue;
+    noisy = noisy || ranking->standing == Standing::kNoisy;
+    for (const RankedCase& row : ranking->rows) {
+      if (!row.leads) continue;
+      if (led[row.label]++ == 0) leaders.push_back(&row);
+      headline.jobs_led = std::max(headline.jobs_led, led[row.label]);
+    }
+  }
+  if (leaders.empty()) {
+    headline.leaders = {rankings[0]->rows[0].index};
+    return headline;
+  }
+  for (const RankedCase* row : leaders) {
+    if (led[row->label] == headline.jobs_led) headline.leaders.push_back(row->index);
+  }
+  headline.standing = noisy ? Standing::kNoisy : Standing::kTie;
+  if (headline.leaders.size() == 1) headline.standing = Standing::kWinner;
+  return headline;
+}
+
+std::vector<std::string> ranked_compressors(const std::vector<JobRanking>& rankings) {
+  std::vector<std::string> compressors;
+  for (const JobRanking& ranking : rankings) {
+    if (!ranking.rows.empty() && std::ranges::count(compressors, ranking.compressor) == 0)
+      compressors.push_back(ranking.compressor);
+  }
+  std::ranges::stable_partition(compressors, [](const std::string& id) { return id == "none"; });
+  return compressors;
+}
+
+}  // namespace
+
+StrategyVerdict decide_verdict(const StepEvidence& evidence) {
+  StrategyVerdict verdict{
+      .basis = evidence.basis(), .launches = evidence.launches(), .rankings = rank_jobs(evidence)};
+  for (const JobRanking& ranking : verdict.rankings)
+    verdict.jobs = std::max(verdict.jobs, ranking.job + 1);
+  for (const std::string& compressor : ranked_compressors(verdict.rankings)) {
+    std::vector<const JobRanking*> own;
+    for (const JobRanking& ranking : verdict.rankings) {
+      if (ranking.compressor == compressor && !ranking.rows.empty()) own.push_back(&ranking);
+    }
+    std::vector<Scores> scores = score_strategies(evidence, verdict.rankings, compressor);
+    if (!scores.empty() && !scores[0].comm_ratio) {
+      verdict.headlines.push_back(headline_of_scores(scores[0]));
+    } else if (own.size() == 1) {
+      verdict.headlines.push_back(headline_of_job(evidence, verdict, *own[0]));
+    } else {
+      verdict.headlines.push_back(headline_of_jobs_led(own));
+    }
+    std::ranges::move(scores, std::back_inserter(verdict.scores));
+  }
+  return verdict;
+}
+
+StrategyVerdict decide_verdict(std::span<const CaseRecord> cases) {
+  return decide_verdict(StepEvidence(cases, false));
+}
+
+}  // namespace mergewise

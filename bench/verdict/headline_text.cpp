@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/verdict/headline_text.hpp"
+
+#include "bench/core/terminal.hpp"
+#include "bench/core/text.hpp"
+#include "bench/loaders/planning.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/verdict/baseline.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+
+namespace mergewise {
+namespace {
+
+constexpr std::size_t kMaxEnumerated = 5;
+
+std::string step_in_ms(Nanoseconds time, Nanoseconds scale) {
+  return fixed(time / 1e6, scale >= 1e6 ? 1 : 3);
+}
+
+std::string cause_phrase(const GainCause& cause) {
+  const bool saves = cause.saved_ns > 0;
+  const Nanoseconds size = std::abs(cause.saved_ns);
+  const std::string time = step_in_ms(size, size) + " ms ";
+  if (cause.kind == GainCause::Kind::kOverlap) return time + (saves ? "more" : "less") + " overlap";
+  return time + (saves ? "less " : "more ") +
+         (cause.kind == GainCause::Kind::kCommunication ? "communication" : "cost to compute");
+}
+
+std::string causes_sentence(const std::vector<GainCause>& causes) {
+  std::vector<std::string> gains;
+  std::vector<std::string> losses;
+  for (const GainCause& cause : causes)
+    (cause.saved_ns > 0 ? gains : losses).push_back(cause_phrase(cause));
+  if (gains.empty()) return "";
+  return fmt::format(" The gain comes from {}{}.", join_with_and(gains),
+                     losses.empty() ? "" : ", despite " + join_with_and(losses));
+}
+
+class HeadlineWriter {
+ public:
+  HeadlineWriter(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                 const Headline& headline)
+      : cases_(cases), verdict_(verdict), headline_(headline), first_(headline.leaders.front()) {}
+
+  [[nodiscard]] std::string text() const {
+    if (headline_.standing == Standing::kAlone) return "";
+    const std::string start = compressor_phrase(headline_.compressor) + ", ";
+    if (headline_.standing == Standing::kTooFewSamples) return start + undecided();
+    return start + leaders() + for_ddp() + doubt();
+  }
+
+ private:
+  [[nodiscard]] const RankedCase& row(std::size_t index) const {
+    return *verdict_.ranking_of(index).row_of(index);
+  }
+
+  [[nodiscard]] std::string name(std::size_t index) const {
+    const std::string& label = row(index).label;
+    return label == kDdpBaseline && is_default_ddp(cases_[index]) ? "DDP's default"
+                                                                  : "`" + label + "`";
+  }
+
+  [[nodiscard]] std::string scope() const {
+    if (headline_.rule == Headline::Rule::kJob)
+      return verdict_.jobs > 1 ? " on " + job_name(cases_, verdict_, first_) : "";
+    if (headline_.rule == Headline::Rule::kScore)
+      return " over " + counted(static_cast<std::int64_t>(headline_.jobs), "job");
+    return fmt::format(" in {} of {} jobs", headline_.jobs_led, headline_.jobs);
+  }
+
+  [[nodiscard]] std::string against_baseline(const StepChange& change) const {
+    const bool across = verdict_.jobs == 1 && row(first_).job_change;
+    const auto& baseline = verdict_.ranking_of(first_).job_baseline;
+    std::string text = change_text(change.value) + " against DDP's default";
+    if (across && baseline) {
+      const std::string& compressor = cases_[*baseline].compressor;
+      text += compressor == "none" ? " without compression" : " with " + compressor;
+    }
+    if (!change.interval) return text;
+    return text + fmt::format(" ({} to {} %)", fixed(100 * change.interval->low, 1),
+                              fixed(100 * change.interval->high, 1));
+  }
+
+  [[nodiscard]] std::string undecided() const {
+    const auto& change = headline_.change;
+    return fmt::format(
+        "the winner is undecided: {} has the lowest median{}{}, but every case needs at least {} "
+        "samples, so raise --budget or iterations.max.",
+        name(first_),
+        headline_.rule == Headline::Rule::kJobsLed ? " on " + job_name(cases_, verdict_, first_)
+                                                   : scope(),
+        change ? ", at " + against_baseline(*change) : "", kMinSamplesForInterval);
+  }
+
+  [[nodiscard]] std::string leaders() const {
+    std::vector<std::string> names;
+    for (const std::size_t index : headline_.leaders) names.push_back(name(index));
+    const std::string all = join_with_and(names, kMaxEnumerated);
+    // The change of DDP's default against itself without compression has its own sentence.
+    const bool is_baseline = verdict_.ranking_of(first_).baseline == first_;
+    const auto change = is_baseline ? std::nullopt : headline_.change;
+    const std::string causes = headline_.rule == Headline::Rule::kJob && !row(first_).job_change
+                                   ? causes_sentence(row(first_).causes)
+                                   : "";
+    if (headline_.standing == Standing::kWinner) {
+      return fmt::format("{} is the fastest{}{}.{}", all, scope(),
+                         change ? ": " + against_baseline(*change) : "", causes);
+    }
+    const std::string tie =
+        headline_.standing == Standing::kNoisy
+            ? fmt::format("the times are too noisy to decide between {}{}, so measure more {}.",
+                          all, scope(),
+                          verdict_.launches > 1 ? "launches" : "iterations on an idle machine")
+            : fmt::format("there is a tie between {}{}.", all, scope());
+    if (!change) return tie;
+    return fmt::format("{} {} is at {}.{}", tie, names.front(), against_baseline(*change), causes);
+  }
+
+  [[nodiscard]] std::string for_ddp() const {
+    if (!headline_.for_ddp) return "";
+    const auto& change = headline_.for_ddp_change;
+    const bool is_baseline = verdict_.ranking_of(*headline_.for_ddp).baseline == headline_.for_ddp;
+    const std::string start = fmt::format(" DDP cannot follow {}", name(first_));
+    if (is_baseline) return start + ", and nothing that it can follow beats its default.";
+    return fmt::format("{}. The fastest that it can follow is {}{}.", start,
+                       name(*headline_.for_ddp),
+                       change ? ", at " + change_text(change->value) : "");
+  }
+
+  // The warning itself stands elsewhere. A headline that is quoted alone needs this much of it.
+  [[nodiscard]] std::string doubt() const {
+    if (headline_.rule != Headline::Rule::kJob || verdict_.launches > 1) return "";
+    const auto& baseline = verdict_.ranking_of(first_).baseline;
+    const auto is_unsure = [&](std::size_t index) {
+      return !distrust_text(cases_.subspan(index, 1)).empty();
+    };
+    return is_unsure(first_) || (baseline && is_unsure(*baseline)) ? " These times are unsure."
+                                                                   : "";
+  }
+
+  std::span<const CaseRecord> cases_;
+  const StrategyVerdict& verdict_;
+  const Headline& headline_;
+  std::size_t first_;
+};
+
+}  // namespace
+
+std::string compressor_phrase(const std::string& compressor) {
+  return compressor == "none" ? "Without compression" : "With " + compressor;
+}
+
+std::string job_name(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                     std::size_t index) {
+  const CaseRecord& record = cases[index];
+  const auto differs = [&](auto member) {
+    return std::ranges::any_of(verdict.rankings, [&](const JobRanking& ranking) {
+      return cases[ranking.cases.front()].*member != record.*member;
+    });
+  };
+  const bool batches = std::ranges::any_of(verdict.rankings, [&](const JobRanking& ranking) {
+    const CaseRecord& other = cases[ranking.cases.front()];
+    return other.workload == record.workload && other.batch != record.batch &&
+           requested_ratio(other.ratio_fit) == requested_ratio(record.ratio_fit);
+  });
+  std::string name = record.workload;
+  if (batches) name += fmt::format(" at batch {}", record.batch);
+  if (record.ratio_fit) name += fmt::format(" at ratio {}", record.ratio_fit->requested);
+  if (differs(&CaseRecord::accelerator)) name += " on " + record.accelerator;
+  if (differs(&CaseRecord::ranks)) name += " with " + counted(record.ranks, "rank");
+  if (differs(&CaseRecord::cluster)) name += " of " + record.cluster;
+  if (differs(&CaseRecord::gbps)) name += fmt::format(" at {:.6g} Gbit/s", record.gbps);
+  return name;
+}
+
+std::string winner_sentences(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                             const Headline& headline) {
+  return HeadlineWriter(cases, verdict, headline).text();
+}
+
+std::string compression_sentence(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                                 const std::string& compressor) {
+  struct Effect {
+    const RankedCase* compressed;
+    const RankedCase* dense;
+    StepChange change;
+  };
+  std::vector<Effect> effects;
+  for (const JobRanking& ranking : verdict.rankings) {
+    const auto& dense = ranking.job_baseline;
+    if (ranking.compressor != compressor || !ranking.baseline || !dense ||
+        cases[*dense].compressor != "none")
+      continue;
+    const RankedCase* row = ranking.row_of(*ranking.baseline);
+    if (row->job_change)
+      effects.push_back({row, verdict.ranking_of(*dense).row_of(*dense), *row->job_change});
+  }
+  if (effects.empty()) return "";
+  std::ranges::stable_sort(effects, {}, [](const Effect& effect) { return effect.change.value; });
+  std::vector<std::string> phrases;
+  for (const Effect& effect : effects) {
+    const Nanoseconds before = effect.dense->step_ns;
+    std::string phrase = fmt::format("from {} to {} ms", step_in_ms(before, before),
+                                     step_in_ms(effect.compressed->step_ns, before));
+    std::vector<std::string> remarks;
+    // The percentages of several jobs are against the same compressor, so this one would confuse.
+    if (verdict.jobs > 1) {
+      phrase += " on " + job_name(cases, verdict, effect.compressed->index);
+    } else {
+      remarks.push_back(change_text(effect.change.value));
+    }
+    const Ordering ordering = effect.change.ordering;
+    if (ordering == Ordering::kNoDifference) {
+      remarks.emplace_back("not measurable");
+    } else if (ordering != Ordering::kFaster && ordering != Ordering::kSlower) {
+      remarks.emplace_back("undecided");
+    }
+    phrases.push_back(phrase + (remarks.empty() ? "" : " (" + join(remarks) + ")"));
+  }
+  return fmt::format("{} itself, which is lossy, takes the step of DDP's default {}.", compressor,
+                     join_with_and(phrases, kMaxEnumerated));
+}
+
+std::string headlines_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  std::string text;
+  for (const Headline& headline : verdict.headlines) {
+    for (const std::string& sentence :
+         {winner_sentences(cases, verdict, headline),
+          compression_sentence(cases, verdict, headline.compressor)}) {
+      if (!sentence.empty()) text += sentence + "\n";
+    }
+  }
+  return fit_to_terminal(text);
+}
+
+}  // namespace mergewise

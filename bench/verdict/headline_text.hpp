@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// Puts the headlines of a verdict into sentences. Every strategy has its label, which the tables
+// have too.
+#pragma once
+
+#include "bench/result/result.hpp"
+
+#include <span>
+#include <string>
+
+namespace mergewise {
+
+/// Returns "Without compression", or a phrase such as "With topk".
+[[nodiscard]] std::string compressor_phrase(const std::string& compressor);
+
+/// Returns the case's model, with whatever tells its job from the others of the verdict.
+[[nodiscard]] std::string job_name(std::span<const CaseRecord> cases,
+                                   const StrategyVerdict& verdict, std::size_t index);
+
+/// Returns who is the fastest, by how much and why, or "" if only one strategy was timed.
+[[nodiscard]] std::string winner_sentences(std::span<const CaseRecord> cases,
+                                           const StrategyVerdict& verdict,
+                                           const Headline& headline);
+
+/// Returns what this compressor does to the step of DDP's default, or "" if that is not known.
+[[nodiscard]] std::string compression_sentence(std::span<const CaseRecord> cases,
+                                               const StrategyVerdict& verdict,
+                                               const std::string& compressor);
+
+/// Returns these sentences for all compressors, as lines that fit the terminal.
+[[nodiscard]] std::string headlines_text(std::span<const CaseRecord> cases,
+                                         const StrategyVerdict& verdict);
+
+}  // namespace mergewise

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/verdict/job_rankings.hpp"
+
+#include "bench/result/comparisons.hpp"
+#include "bench/result/memory_flags.hpp"
+#include "bench/verdict/baseline.hpp"
+#include "bench/verdict/places.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <tuple>
+
+namespace mergewise {
+namespace {
+
+// A cause that explains less of a gain than this is not named.
+constexpr double kLeastCauseShare = 0.1;
+
+// Only a simulation can have two workloads with one name and batch. The cases that a resumed run
+// reads back do not have the source of their times.
+auto job_key_of(const CaseRecord& record, VerdictBasis basis) {
+  return std::tuple(record.workload_key(), record.ranks, record.accelerator, record.cluster,
+                    record.gbps, record.latency_us,
+                    basis == VerdictBasis::kPredicted ? record.times_from : std::string());
+}
+
+std::vector<JobRanking> empty_rankings(const StepEvidence& evidence) {
+  std::vector<JobRanking> rankings;
+  std::map<decltype(job_key_of({}, {})), std::size_t> jobs;
+  for (std::size_t i = 0; i < evidence.cases().size(); ++i) {
+    const CaseRecord& record = evidence.cases()[i];
+    const std::size_t job =
+        jobs.try_emplace(job_key_of(record, evidence.basis()), jobs.size()).first->second;
+    if (rankings.empty() || rankings.back().job != job ||
+        rankings.back().compressor != record.compressor)
+      rankings.push_back({.job = job, .compressor = record.compressor});
+    rankings.back().cases.push_back(i);
+  }
+  return rankings;
+}
+
+// Returns the cases with a step, grouped by their plans. The fastest plan comes first.
+std::vector<CaseList> sorted_plans(const StepEvidence& evidence, const CaseList& cases) {
+  std::vector<CaseList> plans;
+  for (const std::size_t i : cases) {
+    if (!evidence.has_step(i)) continue;
+    const auto same = std::ranges::find_if(
+        plans, [&](const CaseList& plan) { return evidence.same_plan(plan.front(), i); });
+    (same == plans.end() ? plans.emplace_back() : *same).push_back(i);
+  }
+  for (CaseList& plan : plans)
+    std::ranges::stable_sort(plan, {}, [&](std::size_t i) { return evidence.step(i); });
+  std::ranges::stable_sort(plans, {}, [&](const CaseList& plan) {
+    return std::pair(exceeds_memory(evidence.cases()[plan.front()]),
+                     evidence.step(evidence.typical(plan)));
+  });
+  return plans;
+}
+
+void add_rows(const StepEvidence& evidence, JobRanking& ranking) {
+  const std::size_t first = ranking.cases.front();
+  const std::vector<std::string> labels =
+      strategy_labels(evidence.cases().subspan(first, ranking.cases.size()));
+  for (const CaseList& plan : sorted_plans(evidence, ranking.cases)) {
+    for (const std::size_t i : plan) {
+      RankedCase& row = ranking.rows.emplace_back();
+      row.label = labels[i - first];
+      row.for_ddp = evidence.suits_ddp(i);
+      row.index = i;
+      if (i != plan.front()) row.same_plan_as = plan.front();
+      row.step_ns = evidence.step(i);
+      row.interval_ns = evidence.step_interval(i);
+    }
+  }
+}
+
+// `recommend` measures each plan once, and skips `ddp` if an earlier strategy made its plan.
+std::optional<std::size_t> find_baseline(const StepEvidence& evidence, const JobRanking& ranking) {
+  const auto cases = evidence.cases();
+  CaseList defaults = ranking.cases;
+  std::erase_if(defaults, [&](std::size_t i) { return !is_default_ddp(cases[i]); });
+  std::ranges::stable_partition(
+      defaults, [&](std::size_t i) { return !cases[i].options.is_word("unit", "layer"); });
+  for (const std::size_t i : defaults) {
+    if (evidence.has_step(i)) return i;
+    if (cases[i].status != CaseStatus::kSkipped || cases[i].plan.groups.empty()) continue;
+    for (const RankedCase& row : ranking.rows) {
+      if (ran_same_plan(cases[i], cases[row.index])) return row.index;
+    }
+  }
+  return std::nullopt;
+}
+
+std::vector<GainCause> causes_of(const StepEvidence& evidence, std::size_t of, std::size_t over,
+                                 const StepChange& change) {
+  const std::optional<GainParts> parts = evidence.gain_parts(of, over);
+  if (change.ordering != Ordering::kFaster || !parts) return {};
+  const Nanoseconds base = evidence.step(over);
+  const double margin = change.interval ? (change.interval->high - change.interval->low) / 2 : 0;
+  const Nanoseconds least =
+      std::max({parts->uncertainty_ns, margin * base, kLeastCauseShare * -change.value * base});
+  std::vector<GainCause> causes{{GainCause::Kind::kCommunication, parts->communication_ns},
+                                {GainCause::Kind::kOverlap, parts->overlap_ns},
+                                {GainCause::Kind::kCompute, parts->compute_ns}};
+  std::erase_if(causes, [&](const GainCause& cause) { return std::abs(cause.saved_ns) <= least; });
+  std::ranges::stable_sort(causes, std::greater<>(), &GainCause::saved_ns);
+  return causes;
+}
+
+void rank_job(const StepEvidence& evidence, JobRanking& ranking) {
+  add_rows(evidence, ranking);
+  if (ranking.rows.empty()) return;
+  ranking.standing =
+      assign_places(ranking.rows, [&](const RankedCase& later, const RankedCase& earlier) {
+        return row_ordering(evidence, ranking, later, earlier);
+      });
+  // A case that the run did not reach may be the fastest.
+  if (std::ranges::any_of(ranking.cases, [&](std::size_t i) {
+        return evidence.cases()[i].status == CaseStatus::kPartial && !evidence.cases()[i].summary;
+      }))
+    ranking.standing = Standing::kTooFewSamples;
+  const CaseList timed = ranked_cases(ranking);
+  for (const std::size_t i : timed) {
+    if (!ranking.bound_ns) ranking.bound_ns = evidence.bound(i);
+  }
+  ranking.baseline = find_baseline(evidence, ranking);
+  if (!ranking.baseline) return;
+  const std::size_t baseline = *ranking.baseline;
+  ranking.bound_change = evidence.bound_change(baseline);
+  for (RankedCase& row : ranking.rows) {
+    if (row.index == baseline) continue;
+    const StepChange change = evidence.change(row.index, baseline, timed);
+    row.change = change;
+    row.causes = causes_of(evidence, row.index, baseline, change);
+  }
+}
+
+void compare_across_compressors(const StepEvidence& evidence, std::vector<JobRanking>& rankings) {
+  std::map<std::size_t, const JobRanking*> base_of_job;
+  for (const JobRanking& ranking : rankings) {
+    if (ranking.baseline && (ranking.compressor == "none" || !base_of_job.contains(ranking.job)))
+      base_of_job[ranking.job] = &ranking;
+  }
+  for (JobRanking& ranking : rankings) {
+    const auto base = base_of_job.find(ranking.job);
+    if (base == base_of_job.end()) continue;
+    const std::size_t baseline = base->second->baseline.value();
+    ranking.job_baseline = baseline;
+    if (base->second == &ranking) continue;
+    CaseList both = ranked_cases(ranking);
+    for (const RankedCase& row : base->second->rows) both.push_back(row.index);
+    for (RankedCase& row : ranking.rows)
+      row.job_change = evidence.change(row.index, baseline, both);
+  }
+}
+
+}  // namespace
+
+CaseList ranked_cases(const JobRanking& ranking) {
+  CaseList cases;
+  for (const RankedCase& row : ranking.rows) cases.push_back(row.index);
+  return cases;
+}
+
+Ordering row_ordering(const StepEvidence& evidence, const JobRanking& ranking,
+                      const RankedCase& row, const RankedCase& other) {
+  const bool too_large = exceeds_memory(evidence.cases()[row.index]);
+  if (too_large != exceeds_memory(evidence.cases()[other.index]))
+    return too_large ? Ordering::kSlower : Ordering::kFaster;
+  if (evidence.basis() == VerdictBasis::kPredicted)
+    return predicted_ordering(row.step_ns, other.step_ns);
+  // The first case of a plan stands for it, so that all cases of one plan get one place.
+  return evidence
+      .change(row.same_plan_as.value_or(row.index), other.same_plan_as.value_or(other.index),
+              ranked_cases(ranking))
+      .ordering;
+}
+
+std::vector<JobRanking> rank_jobs(const StepEvidence& evidence) {
+  std::vector<JobRanking> rankings = empty_rankings(evidence);
+  for (JobRanking& ranking : rankings) rank_job(evidence, ranking);
+  compare_across_compressors(evidence, rankings);
+  return rankings;
+}
+
+}  // namespace mergewise

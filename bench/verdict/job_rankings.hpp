@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// Ranks the strategies of each job and compressor.
+#pragma once
+
+#include "bench/verdict/step_evidence.hpp"
+
+#include <vector>
+
+namespace mergewise {
+
+/// Returns a ranking for each run of cases that have one job and compressor.
+[[nodiscard]] std::vector<JobRanking> rank_jobs(const StepEvidence& evidence);
+
+/// Returns the cases that have a row, in the order of the rows.
+[[nodiscard]] CaseList ranked_cases(const JobRanking& ranking);
+
+/// Compares two rows of a ranking. A case that exceeds the GPU's memory loses to one that fits.
+[[nodiscard]] Ordering row_ordering(const StepEvidence& evidence, const JobRanking& ranking,
+                                    const RankedCase& row, const RankedCase& other);
+
+}  // namespace mergewise

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/verdict/scores.hpp"
+
+#include "bench/result/memory_flags.hpp"
+#include "bench/verdict/baseline.hpp"
+#include "bench/verdict/places.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <set>
+
+namespace mergewise {
+namespace {
+
+// The time of a case that exceeds the GPU's memory is of no use to anyone.
+std::map<std::string, const RankedCase*> usable_rows(const StepEvidence& evidence,
+                                                     const JobRanking& ranking) {
+  std::map<std::string, const RankedCase*> rows;
+  for (const RankedCase& row : ranking.rows) {
+    if (!exceeds_memory(evidence.cases()[row.index])) rows.try_emplace(row.label, &row);
+  }
+  return rows;
+}
+
+// Adds a row for each strategy that has a time in any of the jobs, in the order of the config.
+void choose_strategies(const StepEvidence& evidence, std::span<const JobRanking> rankings,
+                       std::span<const std::size_t> candidates, Scores& scores) {
+  std::set<std::string> timed;
+  for (const std::size_t k : candidates) {
+    for (const auto& [label, row] : usable_rows(evidence, rankings[k])) timed.insert(label);
+  }
+  std::set<std::string> seen;
+  for (const std::size_t k : candidates) {
+    const CaseList& cases = rankings[k].cases;
+    for (const std::string& label :
+         strategy_labels(evidence.cases().subspan(cases.front(), cases.size()))) {
+      if (!seen.insert(label).second) continue;
+      if (timed.contains(label)) {
+        scores.rows.emplace_back().label = label;
+      } else if (!rankings[k].rows.empty()) {
+        scores.left_out_strategies.push_back(label);
+      } else {
+        // A job that was skipped whole has not resolved its options, so its labels can differ.
+        seen.erase(label);
+      }
+    }
+  }
+}
+
+void choose_jobs(const StepEvidence& evidence, std::span<const JobRanking> rankings,
+                 std::span<const std::size_t> candidates, Scores& scores) {
+  for (const std::size_t k : candidates) {
+    const auto usable = usable_rows(evidence, rankings[k]);
+    const auto& baseline = rankings[k].baseline;
+    if (!baseline || exceeds_memory(evidence.cases()[*baseline]) ||
+        usable.size() < scores.rows.size()) {
+      scores.left_out_rankings.push_back(k);
+      continue;
+    }
+    scores.rankings.push_back(k);
+    for (ScoredStrategy& row : scores.rows) {
+      const RankedCase& own = *usable.at(row.label);
+      row.cases.push_back(own.index);
+      row.for_ddp = row.for_ddp && own.for_ddp;
+    }
+  }
+}
+
+std::optional<double> mean_bound_change(std::span<const JobRanking> rankings,
+                                        std::span<const std::size_t> chosen) {
+  std::vector<double> logs;
+  for (const std::size_t k : chosen) {
+    const std::optional<double>& change = rankings[k].bound_change;
+    if (!change) return std::nullopt;
+    logs.push_back(std::log1p(*change));
+  }
+  return std::expm1(mean(logs));
+}
+
+std::optional<Scores> scores_over(const StepEvidence& evidence,
+                                  std::span<const JobRanking> rankings,
+                                  std::span<const std::size_t> candidates) {
+  Scores scores{.compressor = rankings[candidates.front()].compressor};
+  choose_strategies(evidence, rankings, candidates, scores);
+  choose_jobs(evidence, rankings, candidates, scores);
+  if (scores.rankings.empty()) return std::nullopt;
+  CaseList baselines;
+  for (const std::size_t k : scores.rankings) baselines.push_back(rankings[k].baseline.value());
+  for (ScoredStrategy& row : scores.rows) {
+    if (row.cases != baselines) row.change = evidence.mean_change(row.cases, baselines);
+  }
+  std::ranges::stable_sort(scores.rows, {}, [](const ScoredStrategy& row) {
+    return row.change ? row.change->value : 0;
+  });
+  scores.standing =
+      assign_places(scores.rows, [&](const ScoredStrategy& later, const ScoredStrategy& earlier) {
+        return evidence.mean_change(later.cases, earlier.cases).ordering;
+      });
+  scores.bound_change = mean_bound_change(rankings, scores.rankings);
+  return scores;
+}
+
+}  // namespace
+
+std::vector<Scores> score_strategies(const StepEvidence& evidence,
+                                     std::span<const JobRanking> rankings,
+                                     const std::string& compressor) {
+  std::vector<std::size_t> all;
+  std::map<double, std::vector<std::size_t>> by_ratio;
+  for (std::size_t k = 0; k < rankings.size(); ++k) {
+    if (rankings[k].compressor != compressor) continue;
+    all.push_back(k);
+    if (const auto ratio = requested_ratio(evidence.cases()[rankings[k].cases[0]].ratio_fit))
+      by_ratio[*ratio].push_back(k);
+  }
+  std::vector<Scores> found;
+  if (all.size() < 2) return found;
+  if (auto scores = scores_over(evidence, rankings, all)) found.push_back(std::move(*scores));
+  for (const auto& [ratio, candidates] : by_ratio) {
+    auto scores = scores_over(evidence, rankings, candidates);
+    if (!scores) continue;
+    scores->comm_ratio = ratio;
+    found.push_back(std::move(*scores));
+  }
+  return found;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// Scores strategies over several jobs. A score is the geometric mean of a strategy's step against
+// DDP's default with the same compressor.
+#pragma once
+
+#include "bench/verdict/step_evidence.hpp"
+
+#include <span>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// Returns the scores of one compressor over all jobs, and then over those of each requested ratio.
+/// There are none for a single job, or without a job that has the baseline and all the strategies.
+[[nodiscard]] std::vector<Scores> score_strategies(const StepEvidence& evidence,
+                                                   std::span<const JobRanking> rankings,
+                                                   const std::string& compressor);
+
+}  // namespace mergewise

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/verdict/step_evidence.hpp"
+
+#include "bench/loaders/planning.hpp"
+#include "bench/result/comparisons.hpp"
+#include "bench/result/memory_flags.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
+#include "bench/stats/student.hpp"
+#include "bench/verdict/baseline.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace mergewise {
+namespace {
+
+constexpr double kVerdictConfidence = 0.95;
+
+// A time of 0 counts as the clock's resolution, so that every ratio is finite.
+double log_step(Nanoseconds step) { return std::log(std::max(step, 1.0)); }
+
+// Returns the geometric mean of one figure of each launch, given as its logarithm. The launches are
+// independent, so the interval is Student's.
+Ratio between_launches(std::span<const double> logs) {
+  const double middle = mean(logs);
+  double squares = 0;
+  for (const double value : logs) squares += (value - middle) * (value - middle);
+  const std::size_t degrees = logs.size() - 1;
+  const double margin = student_bound(1 - kVerdictConfidence, degrees) *
+                        std::sqrt(squares / static_cast<double>(logs.size() * degrees));
+  return {std::exp(middle),
+          {std::exp(middle - margin), std::exp(middle + margin), kVerdictConfidence}};
+}
+
+Interval as_changes(const Interval& ratios) {
+  return {ratios.low - 1, ratios.high - 1, ratios.confidence};
+}
+
+std::optional<GainParts> predicted_gain_parts(const Timeline& after, const Timeline& before) {
+  if (after.iteration_ns <= 0 || before.iteration_ns <= 0) return std::nullopt;
+  const Nanoseconds communication = before.comm_busy_ns - after.comm_busy_ns;
+  const Nanoseconds exposed = before.exposed_ns - after.exposed_ns;
+  return GainParts{communication, exposed - communication,
+                   before.iteration_ns - after.iteration_ns - exposed};
+}
+
+std::optional<GainParts> measured_gain_parts(const CaseRecord& of, const CaseRecord& over) {
+  const auto& before = over.breakdown;
+  const auto& after = of.breakdown;
+  if (!before || !after) return std::nullopt;
+  const Nanoseconds saved = over.summary.value().median - of.summary.value().median;
+  const Nanoseconds communication = before->busy_ns - after->busy_ns;
+  // The recorded steps differ from the medians. That noise goes to the part that varies most, which
+  // is the compute unless it is simulated and compresses nothing.
+  const Nanoseconds noise = saved - (before->iteration_ns - after->iteration_ns);
+  const bool steady_compute = !of.tax_ns && of.compressor == "none";
+  const Nanoseconds overlap = after->hidden_ns - before->hidden_ns + (steady_compute ? noise : 0);
+  return GainParts{communication, overlap, saved - communication - overlap, std::abs(noise)};
+}
+
+}  // namespace
+
+Ordering predicted_ordering(Nanoseconds step, Nanoseconds other) {
+  if (step == other || std::max(step, other) / std::min(step, other) - 1 < kMinDifference)
+    return Ordering::kNoDifference;
+  return step < other ? Ordering::kFaster : Ordering::kSlower;
+}
+
+bool is_swept(const CaseRecord& record) {
+  return !record.sweep.empty() && record.sweep != kUnswept;
+}
+
+StepEvidence::StepEvidence(std::span<const CaseRecord> cases, bool simulated)
+    : launches_{cases}, basis_(simulated ? VerdictBasis::kPredicted : VerdictBasis::kMeasured) {}
+
+StepEvidence::StepEvidence(std::vector<std::span<const CaseRecord>> launches)
+    : launches_(std::move(launches)), basis_(VerdictBasis::kLaunches) {}
+
+Nanoseconds StepEvidence::step_of(const CaseRecord& record) const {
+  return basis_ == VerdictBasis::kPredicted ? record.predicted_ns.value()
+                                            : record.summary.value().median;
+}
+
+bool StepEvidence::has_step(std::size_t i) const {
+  return std::ranges::all_of(launches_, [&](std::span<const CaseRecord> launch) {
+    const CaseRecord& record = launch[i];
+    if (basis_ == VerdictBasis::kPredicted) return record.predicted_ns && is_ranked(record);
+    return is_timed(record) && !sends_nothing(record.flags) && !is_swept(record);
+  });
+}
+
+Nanoseconds StepEvidence::step(std::size_t i) const {
+  if (launches() == 1) return step_of(cases()[i]);
+  std::vector<double> logs;
+  for (const auto launch : launches_) logs.push_back(log_step(step_of(launch[i])));
+  return std::exp(mean(logs));
+}
+
+std::optional<Interval> StepEvidence::step_interval(std::size_t i) const {
+  if (basis_ == VerdictBasis::kPredicted) return std::nullopt;
+  if (basis_ == VerdictBasis::kMeasured) {
+    const Summary& summary = cases()[i].summary.value();
+    return summary.count < kMinSamplesForInterval ? std::nullopt : std::optional(summary.interval);
+  }
+  std::vector<double> logs;
+  for (const auto launch : launches_) logs.push_back(log_step(step_of(launch[i])));
+  return between_launches(logs).interval;
+}
+
+bool StepEvidence::same_plan(std::size_t i, std::size_t j) const {
+  if (i == j) return true;
+  // A large simulation drops its plans, and equal buckets can be sharded or chunked differently.
+  if (basis_ == VerdictBasis::kPredicted && (cases()[i].plan.groups.empty() || step(i) != step(j)))
+    return false;
+  return std::ranges::all_of(launches_, [&](std::span<const CaseRecord> launch) {
+    return ran_same_plan(launch[i], launch[j]);
+  });
+}
+
+bool StepEvidence::suits_ddp(std::size_t i) const {
+  return std::ranges::all_of(launches_,
+                             [&](std::span<const CaseRecord> launch) { return launch[i].for_ddp; });
+}
+
+std::optional<Nanoseconds> StepEvidence::bound(std::size_t i) const {
+  std::vector<double> logs;
+  for (const auto launch : launches_) {
+    const CaseRecord& record = launch[i];
+    if (!record.bound_ns || (record.ranks == 1 && !record.link)) return std::nullopt;
+    logs.push_back(log_step(*record.bound_ns));
+  }
+  return launches() == 1 ? cases()[i].bound_ns : std::exp(mean(logs));
+}
+
+// A measurement has costs that the bound leaves out, so the bound is compared with a prediction.
+std::optional<double> StepEvidence::bound_change(std::size_t baseline) const {
+  const std::optional<Nanoseconds> least = bound(baseline);
+  if (!least) return std::nullopt;
+  std::vector<double> logs;
+  for (const auto launch : launches_) {
+    const std::optional<Nanoseconds>& predicted = launch[baseline].predicted_ns;
+    if (!predicted) return std::nullopt;
+    logs.push_back(log_step(*predicted));
+  }
+  return std::expm1(log_step(*least) - mean(logs));
+}
+
+std::size_t StepEvidence::typical(const CaseList& of_plan) const {
+  if (basis_ == VerdictBasis::kMeasured) return typical_case(cases(), of_plan);
+  CaseList sorted = of_plan;
+  std::ranges::stable_sort(sorted, {}, [&](std::size_t i) { return step(i); });
+  return sorted[(sorted.size() - 1) / 2];
+}
+
+std::size_t StepEvidence::named(const CaseList& of_plan) const {
+  if (basis_ == VerdictBasis::kMeasured) return named_case(cases(), of_plan);
+  std::size_t found = typical(of_plan);
+  for (const std::size_t i : of_plan) {
+    if (is_default_ddp(cases()[i])) return i;
+    if (cases()[i].strategy == kRobustStrategy) found = i;
+  }
+  return found;
+}
+
+StepChange StepEvidence::change(std::size_t of, std::size_t over, const CaseList& job) const {
+  StepChange found = mean_change({of}, {over});
+  if (basis_ != VerdictBasis::kMeasured || same_plan(of, over)) return found;
+  const auto twins_of = [&](std::size_t i) {
+    CaseList twins = job;
+    std::erase_if(twins, [&](std::size_t other) { return !same_plan(i, other); });
+    return twins;
+  };
+  const PlanComparison plans = compare_pair(cases(), twins_of(of), twins_of(over));
+  found.ordering = plans.ordering;
+  if (found.interval) found.interval = as_changes(plans.ratio.interval);
+  return found;
+}
+
+// Returns nothing if a case has too few samples.
+std::optional<Ratio> StepEvidence::mean_ratio(const CaseList& of, const CaseList& over,
+                                              bool skips_equal_plans) const {
+  const auto jobs = static_cast<double>(of.size());
+  std::vector<double> logs(launches());
+  double squares_below = 0;
+  double squares_above = 0;
+  for (std::size_t k = 0; k < of.size(); ++k) {
+    if (skips_equal_plans && same_plan(of[k], over[k])) continue;
+    for (std::size_t launch = 0; launch < launches(); ++launch) {
+      const auto own = launches_[launch];
+      logs[launch] += (log_step(step_of(own[of[k]])) - log_step(step_of(own[over[k]]))) / jobs;
+    }
+    if (basis_ != VerdictBasis::kMeasured) continue;
+    const PlanComparison pair = compare_cases(cases()[of[k]], cases()[over[k]]);
+    if (pair.ordering == Ordering::kTooFewSamples) return std::nullopt;
+    squares_below += std::pow(std::log(pair.ratio.interval.low / pair.ratio.value), 2);
+    squares_above += std::pow(std::log(pair.ratio.interval.high / pair.ratio.value), 2);
+  }
+  if (basis_ == VerdictBasis::kLaunches) return between_launches(logs);
+  // The jobs ran one after another, so their errors are independent and add in quadrature.
+  return Ratio{std::exp(logs[0]),
+               {std::exp(logs[0] - std::sqrt(squares_below) / jobs),
+                std::exp(logs[0] + std::sqrt(squares_above) / jobs), kVerdictConfidence}};
+}
+
+StepChange StepEvidence::mean_change(const CaseList& of, const CaseList& over) const {
+  double log_sum = 0;
+  for (std::size_t k = 0; k < of.size(); ++k)
+    log_sum += log_step(step(of[k])) - log_step(step(over[k]));
+  StepChange found{std::expm1(log_sum / static_cast<double>(of.size()))};
+  if (basis_ == VerdictBasis::kPredicted) {
+    found.ordering = predicted_ordering(1 + found.value, 1);
+    return found;
+  }
+  if (const auto all = mean_ratio(of, over, false)) found.interval = as_changes(all->interval);
+  // Two cases of one plan differ only by noise, which must not make either of them faster.
+  const auto real = mean_ratio(of, over, true);
+  found.ordering = real ? ordering_of(*real, kMinSamplesForInterval) : Ordering::kTooFewSamples;
+  return found;
+}
+
+std::optional<GainParts> StepEvidence::gain_parts(std::size_t of, std::size_t over) const {
+  if (basis_ == VerdictBasis::kPredicted)
+    return predicted_gain_parts(cases()[of].predicted, cases()[over].predicted);
+  GainParts average;
+  const auto count = static_cast<double>(launches());
+  for (const auto launch : launches_) {
+    const std::optional<GainParts> parts = measured_gain_parts(launch[of], launch[over]);
+    if (!parts) return std::nullopt;
+    average.communication_ns += parts->communication_ns / count;
+    average.overlap_ns += parts->overlap_ns / count;
+    average.compute_ns += parts->compute_ns / count;
+    average.uncertainty_ns += parts->uncertainty_ns / count;
+  }
+  return average;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+// Compares the steps of cases. This is the only part of the verdict that knows whether they were
+// measured once, measured in several launches, or predicted.
+#pragma once
+
+#include "bench/result/result.hpp"
+
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <vector>
+
+namespace mergewise {
+
+using CaseList = std::vector<std::size_t>;  ///< indices into a result's cases
+
+/// The three parts add up to the difference of two steps. A positive part is time saved.
+struct GainParts {
+  Nanoseconds communication_ns = 0;
+  Nanoseconds overlap_ns = 0;
+  Nanoseconds compute_ns = 0;
+  /// How far the gain in the recorded timelines is from that of the medians. It is never negative.
+  Nanoseconds uncertainty_ns = 0;
+};
+
+/// Returns what two predicted steps say about the first. It is a tie below kMinDifference.
+[[nodiscard]] Ordering predicted_ordering(Nanoseconds step, Nanoseconds other);
+
+/// Returns whether the case ran with NCCL settings other than the config's own.
+[[nodiscard]] bool is_swept(const CaseRecord& record);
+
+/// It refers to the cases, which must outlive it. All members but cases() and has_step() take only
+/// cases that have a step.
+class StepEvidence {
+ public:
+  StepEvidence(std::span<const CaseRecord> cases, bool simulated);
+  /// There must be at least two launches, and all must have the same cases in the same order.
+  explicit StepEvidence(std::vector<std::span<const CaseRecord>> launches);
+
+  [[nodiscard]] VerdictBasis basis() const { return basis_; }
+  [[nodiscard]] std::size_t launches() const { return launches_.size(); }
+  /// Returns those of the first launch.
+  [[nodiscard]] std::span<const CaseRecord> cases() const { return launches_.front(); }
+
+  /// Returns whether every launch has a time for the case that says something on its strategy.
+  [[nodiscard]] bool has_step(std::size_t i) const;
+  [[nodiscard]] Nanoseconds step(std::size_t i) const;
+  [[nodiscard]] std::optional<Interval> step_interval(std::size_t i) const;
+  /// These hold only if they hold in every launch.
+  [[nodiscard]] bool same_plan(std::size_t i, std::size_t j) const;
+  [[nodiscard]] bool suits_ddp(std::size_t i) const;
+  /// Returns the bound of all schedules, and its change against the prediction for a baseline.
+  [[nodiscard]] std::optional<Nanoseconds> bound(std::size_t i) const;
+  [[nodiscard]] std::optional<double> bound_change(std::size_t baseline) const;
+
+  /// Of several cases of one plan, these return the one with the middle step, since the lowest
+  /// would be luck, and the one whose name stands for them.
+  [[nodiscard]] std::size_t typical(const CaseList& of_plan) const;
+  [[nodiscard]] std::size_t named(const CaseList& of_plan) const;
+
+  /// Compares two cases of one job. The figure is that of these two, but in one run the interval
+  /// and the ordering rest on all cases among `job` that have their plans.
+  [[nodiscard]] StepChange change(std::size_t of, std::size_t over, const CaseList& job) const;
+  /// Returns the geometric mean of the changes of of[k] against over[k], which are in job k. Its
+  /// interval covers the noise of these jobs, and not the choice of the jobs.
+  [[nodiscard]] StepChange mean_change(const CaseList& of, const CaseList& over) const;
+
+  /// Splits the gain of one case over another. It needs the timelines of both.
+  [[nodiscard]] std::optional<GainParts> gain_parts(std::size_t of, std::size_t over) const;
+
+ private:
+  [[nodiscard]] Nanoseconds step_of(const CaseRecord& record) const;
+  [[nodiscard]] std::optional<Ratio> mean_ratio(const CaseList& of, const CaseList& over,
+                                                bool skips_equal_plans) const;
+
+  std::vector<std::span<const CaseRecord>> launches_;
+  VerdictBasis basis_;
+};
+
+}  // namespace mergewise

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Several launches of one config get one verdict, whether `run --launches` or a launcher started them."""
+
+import json
+import math
+import shutil
+import statistics
+from pathlib import Path
+from typing import Any
+
+import pytest
+from processes import result_of
+
+STUDENT_2 = 4.302653  # Two degrees of freedom exceed it with a probability of 5 %.
+
+
+def launched(program: Any, config: Path, out: Path, *numbers: int) -> None:
+    for number in numbers:
+        done = program.run("run", config, "--out", out / f"launch-{number}")
+        assert done.returncode == 0, done.stderr
+
+
+def test_the_intervals_of_three_launches_are_those_between_them(program: Any, make_config: Any, tmp_path: Path) -> None:
+    done = program.run("run", make_config(strategies=["single", "ddp", "wfbp"]), "--launches", 3, "--out", tmp_path)
+    assert done.returncode == 0 and "3 launches together" in done.stdout, done.stderr
+    pooled = json.loads((tmp_path / "launches.json").read_text())
+    assert pooled["results"] == [f"launch-{number}/result.json" for number in (1, 2, 3)]
+    medians = [[case["summary"]["median_ns"] for case in result_of(tmp_path / f"launch-{number}")["cases"]]
+               for number in (1, 2, 3)]
+    logs = [math.log(launch[2] / launch[1]) for launch in medians]
+    middle, margin = statistics.mean(logs), STUDENT_2 * statistics.stdev(logs) / math.sqrt(3)
+    (ranking,) = pooled["verdict"]["rankings"]
+    wfbp = next(row for row in ranking["rows"] if row["label"] == "wfbp")
+    assert (pooled["verdict"]["basis"], ranking["baseline"]) == ("launches", 1)
+    assert wfbp["step_ns"] == pytest.approx(statistics.geometric_mean(launch[2] for launch in medians))
+    assert [1 + wfbp["change"][key] for key in ("low", "value", "high")] == pytest.approx(
+        [math.exp(middle + side * margin) for side in (-1, 0, 1)], rel=1e-4)
+    assert program.json("rank", tmp_path, "--json") == pooled
+
+
+def test_launches_that_were_started_one_by_one_are_pooled(program: Any, make_config: Any, tmp_path: Path) -> None:
+    config, out = make_config(strategies=["single", "ddp"]), tmp_path / "my runs"
+    launched(program, config, out, 10)
+    alone = program.run("rank", out)
+    assert alone.returncode == 2 and "has one launch" in alone.stderr
+    assert program.run("run", out / "launch-10", "--out", out / "launch-9").returncode == 0
+    (out / "launch-notes").mkdir()
+    done = program.run("rank", out)
+    assert done.returncode == 0 and "2 launches together" in done.stdout, done.stderr
+    assert json.loads((out / "launches.json").read_text())["results"] == ["launch-9/result.json", "launch-10/result.json"]
+
+
+def test_what_is_no_launch_of_the_same_config_is_refused(program: Any, make_config: Any, tmp_path: Path) -> None:
+    def refusal() -> str:
+        done = program.run("rank", out)
+        assert done.returncode == 2 and "launch-2" in done.stderr and not (out / "launches.json").exists()
+        shutil.rmtree(out / "launch-2")
+        return done.stderr
+
+    out = tmp_path / "out"
+    launched(program, make_config(strategies=["single", "ddp"]), out, 1)
+    shutil.copytree(out / "launch-1", out / "launch-2")
+    assert "has the samples of" in refusal()
+    launched(program, make_config(strategies=["ddp", "single"]), out, 2)
+    assert "other cases" in refusal()
+    launched(program, make_config(strategies=["single", "ddp"], link={"a_us": 10, "gbps": 1}), out, 2)
+    assert "another `link`" in refusal()
+    (out / "launch-2").mkdir()
+    (out / "launch-2/result.json").write_text((out / "launch-1/result.json").read_text()[:500])
+    assert "not a whole result" in refusal()
