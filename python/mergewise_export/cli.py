@@ -11,6 +11,7 @@ import traceback
 from pathlib import Path
 
 from mergewise_export import __version__, binary_requests, shapes_command, training
+from mergewise_export.arithmetic import ARITHMETICS, AUTOCAST, check_arithmetic, precision_context
 from mergewise_export.command_line import Parser, fit_to_standard_error
 from mergewise_export.errors import ExportError, UsageError, describe, some, told_as
 from mergewise_export.grad_dtype import TORCH_NAMES, grad_dtype_of
@@ -89,6 +90,8 @@ def _parser():
         type=str.lower,
         help="convert the model, and so its gradients, to this dtype (default: no conversion)",
     )
+    add("--arithmetic", choices=ARITHMETICS, type=str.lower, help="precision of the timed step; bf16 and fp16 run it "
+        "under autocast, which keeps the gradients' dtype (default: as PyTorch and the model set it)")
     add("--device", metavar="DEVICE", help="device: cpu, cuda or cuda:N (default: cuda if available; "
         "--shapes uses fake tensors unless you name one)")
     add("--threads", type=_positive, metavar="N", help="CPU threads (default: PyTorch's own setting)")
@@ -127,6 +130,7 @@ def _json_object(text):
 
 def _export(options):
     _check_inputs(options)
+    check_arithmetic(options)
     source = shapes_command.library_source(options)
     name = shapes_command.model_name(options, source)
     check_name(name, "--name")
@@ -187,7 +191,7 @@ def _measure(options, name, input_watch):
     inputs = inputs_of(torch, options, options.batch, device, grad_dtype)
     loss = training.find("--loss", options.loss) if options.loss else training.DefaultLoss(torch)
     clock = CudaClock(torch) if device.type == "cuda" else HostClock()
-    trainer = Trainer(torch, model, inputs, loss, clock)
+    trainer = Trainer(torch, model, inputs, loss, clock, precision_context(torch, options.arithmetic, device, grad_dtype))
     got_floats = not options.inputs and options.input_dtype != "long"
     with advice_on_tokens(torch, model, got_floats=got_floats, has_shape=bool(options.input_shape)):
         for _ in range(options.warmup):
@@ -204,7 +208,7 @@ def _measure(options, name, input_watch):
     times = summarise(passes)
     parameters = dict(model.named_parameters())
     warnings = list(_warnings(times, passes, parameters, sparse_names(model), value.item()))
-    source = _source(torch, device, len(passes))
+    source = _source(torch, device, len(passes), options.arithmetic)
     shapes = {tensor: tuple(parameters[tensor].shape) for tensor in times.order}
     text = to_yaml(name, options.batch, source, times, shapes, grad_dtype)
     return text, lambda output: summary(
@@ -212,11 +216,13 @@ def _measure(options, name, input_watch):
     )
 
 
-def _source(torch, device, passes):
+def _source(torch, device, passes, arithmetic=None):
     parts = [f"mergewise_export {__version__}", f"torch {torch.__version__}"]
     parts.append(f"{device.type} ({training.device_name(torch, device)})")
     if device.type == "cpu":
         parts.append(_count(torch.get_num_threads(), "thread"))
+    if arithmetic:
+        parts.append(f"autocast to {arithmetic}" if arithmetic in AUTOCAST else arithmetic)
     return ", ".join([*parts, f"median of {_count(passes, 'pass')}"])
 
 

@@ -2,6 +2,7 @@
 """Runs training passes and takes the time of every gradient by hooks."""
 
 import time
+from contextlib import nullcontext
 from functools import partial
 
 from mergewise_export.errors import PassError, told_as
@@ -53,7 +54,8 @@ class CudaClock:
 class Trainer:
     """One training step, again and again."""
 
-    def __init__(self, torch, model, inputs, loss, clock):
+    def __init__(self, torch, model, inputs, loss, clock, precision=nullcontext):
+        self._precision = precision
         self._torch = torch
         self._model = model
         self._inputs = inputs
@@ -93,10 +95,11 @@ class Trainer:
         self._ready.clear()
         clock = self._clock
         start = clock.stamp()
-        with told_as(PassError, "the forward pass"):
-            output = call(self._model, self._inputs)
-        with told_as(PassError, "the loss"):
-            loss = self._loss(output)
+        with self._precision():
+            with told_as(PassError, "the forward pass"):
+                output = call(self._model, self._inputs)
+            with told_as(PassError, "the loss"):
+                loss = self._loss(output)
         middle = clock.stamp()
         self._check(loss)
         with told_as(PassError, "the backward pass"):

@@ -189,3 +189,15 @@ def a_text(*_):
 
 a_module = nn.Linear(8, 8)
 a_number = 3
+
+
+class NeedsAutocast(torch.nn.Linear):
+    """Fails unless its forward pass runs in bf16 on fp32 weights."""
+
+    def __init__(self):
+        super().__init__(8, 8)
+
+    def forward(self, x):
+        y = super().forward(x)
+        assert (y.dtype, self.weight.dtype) == (torch.bfloat16, torch.float32), "no autocast"
+        return y

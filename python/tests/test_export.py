@@ -251,3 +251,22 @@ def test_a_python_without_torch_is_named():
     done = export("--batch", 2, "--model", "export_models:Tied", python=sys.executable)
     assert done.returncode == 2 and "Traceback" not in done.stderr
     assert f"torch is not installed for {sys.executable}" in done.stderr
+
+
+NEEDS_AUTOCAST = ("--model", "export_models:NeedsAutocast", "--batch", 2, "--input-shape", 8, "--device", "cpu")
+
+
+def test_arithmetic_times_the_step_under_autocast_and_says_so():
+    arguments = (*NEEDS_AUTOCAST, "-o", "-")
+    done = export(*arguments, "--arithmetic", "BF16")
+    assert done.returncode == 0, done.stderr
+    assert "autocast to bf16" in done.stdout and "grad_dtype: bf16" not in done.stdout
+    assert "no autocast" in export(*arguments).stderr
+
+
+@pytest.mark.parametrize(("arguments", "message"), [
+    (("tf32",), "needs an A100"), (("fp32", "--grad-dtype", "bf16"), "needs fp32 parameters"),
+    (("bf16", "--shapes"), "has no effect")])
+def test_an_arithmetic_that_would_not_be_used_is_rejected(arguments, message):
+    done = export(*NEEDS_AUTOCAST, "-o", "-", "--arithmetic", *arguments)
+    assert done.returncode == 2 and message in done.stderr
