@@ -18,15 +18,15 @@ failed() {
   exit 3
 }
 trap failed TERM
-launch() { srun -K --cpus-per-task=2 mergewise "$@" --rendezvous "file:$out" || failed; }
+launch() { srun -K --cpus-per-task=2 "$@" --rendezvous "file:$out" || failed; }
 
 # The first night makes the plans that all nights measure. DEVICE=cpu measures TCP, and needs a CONFIG for CPUs.
 if [ ! -e reference/result.json ]; then
-  launch run "${CONFIG:-cluster}" --device "${DEVICE:-cuda}" --resume -o reference-unfinished
-  mv -T reference-unfinished reference
+  launch mergewise run "${CONFIG:-cluster}" --device "${DEVICE:-cuda}" --resume -o reference-unfinished
+  mv -T reference-unfinished reference || failed
 fi
-launch calibrate --device "${DEVICE:-cuda}" --collectives all_reduce --variants back_to_back \
+launch mergewise calibrate --device "${DEVICE:-cuda}" --collectives all_reduce --variants back_to_back \
   --largest "${LARGEST:-256MiB}" --budget 5m -o "$out/network.json"
-launch run reference/result.json --resume -o "$out" "$@"
+launch mergewise run reference/result.json --resume -o "$out" "$@"
 mergewise history add "$out" --label "$label" || failed
 mergewise history check --html history.html
