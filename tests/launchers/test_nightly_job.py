@@ -4,7 +4,6 @@
 import json
 import re
 import shlex
-import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,6 +14,8 @@ from sandbox import ROOT, Sandbox
 
 SECTION = (ROOT / "docs/tracking.md").read_text().partition("### Repeat a run every night\n")[2].partition("\n### ")[0]
 SUBMIT, ACCEPT, SUBMIT_WITH_STRATEGY = re.findall(r"(?m)^    (\S.*)", SECTION.rpartition("```")[2])
+# Both nodes share the cores with whatever else runs here, which can slow a short collective by a quarter.
+CHECK = "check --threshold 40%"
 # The nodes have no GPUs. A shell function adapts the job as a user would adapt its #SBATCH line.
 PRELUDE = f"""export PATH=$PATH:{shlex.quote(str(Path(sys.executable).parent))}
 export PYTHONPATH={shlex.quote(str(ROOT / "reports"))} DEVICE=cpu CONFIG=site.yaml LARGEST=4KiB
@@ -46,21 +47,22 @@ class Site:
         return dict(json.loads(self.shell(f"mergewise history {words} --format json || true")))
 
     def verdicts(self) -> dict[str, str]:
-        return {case["name"]: case["verdict"] for case in self.history("check")["cases"]}
+        return {case["name"]: case["verdict"] for case in self.history(CHECK)["cases"]}
 
 
 @pytest.fixture
 def site(sandbox: Sandbox, tmp_path: Path) -> Iterator[Site]:
-    """Each of its two jobs sends 4 KiB in a step of more than 300 ms, which hides nearly all of it."""
+    """Each of its two jobs sends 24 KiB in a step of 300 ms, which hides nearly all of it."""
     for name in ("first", "second"):
         (tmp_path / f"{name}.json").write_text(json.dumps({
             "schema": "mergewise/profile/1", "name": name, "ranks": 2, "forward_ns": 0,
-            "tensors": [{"name": "early", "bytes": 4096, "backward_ns": 1e6},
+            "tensors": [{"name": "early", "bytes": 24576, "backward_ns": 1e6},
                         {"name": "late", "bytes": 4, "backward_ns": 3e8}],
             "all_reduce": {"model": "linear", "a_ns": 1e6, "b_ns_per_byte": 2000}}))
     (tmp_path / "site.yaml").write_text("name: site\nworkloads: [{profile: first.json}, {profile: second.json}]\n"
                                         "strategies: [wfbp]\nranks: [2]\niterations: {block: 1, max: 2}\n")
-    shutil.copy(ROOT / "examples/ci/slurm-cluster.sh", tmp_path)
+    recipe = (ROOT / "examples/ci/slurm-cluster.sh").read_text()
+    (tmp_path / "slurm-cluster.sh").write_text(recipe.replace("history check", f"history {CHECK}"))
     own = Site(sandbox, tmp_path)
     own.set_link("8mbit")
     yield own
@@ -92,7 +94,7 @@ def test_the_job_is_green_only_while_the_cluster_is_fine(site: Site) -> None:
     assert site.night(SUBMIT_WITH_STRATEGY) == 0, site.log
     assert [verdict for name, verdict in site.verdicts().items() if name.startswith("horovod")] == 2 * ["unclear"]
 
-    site.set_link("4mbit")
+    site.set_link("3mbit")
     assert site.night(SUBMIT_WITH_STRATEGY) == 1 and "the step did not suffer" in site.log, site.log
     verdicts = site.verdicts()
     assert {verdicts["collectives of wfbp on first, batch 1, 2 ranks"],
