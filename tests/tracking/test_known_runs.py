@@ -2,9 +2,12 @@
 """Tests that a history counts each run once, and that a night without a new result does not pass."""
 
 import json
+import os
+import subprocess
 from pathlib import Path
 
 import pytest
+from mergewise_track.history import store
 from samples import hyperfine, name, run_result
 
 BOTH = {"ddp": 1, "wfbp": 1}
@@ -91,6 +94,22 @@ def test_beside_a_new_run_a_known_one_does_not_count_again(mergewise, at):
 
 def test_a_copy_with_other_samples_is_another_run(mergewise, at):
     assert add(mergewise, at(9), night("r8", {"ddp": 2, "wfbp": 2})) == 1 and counts(mergewise) == (9, 9, 9)
+
+
+@pytest.mark.slow
+def test_a_directory_of_launches_counts_each_launch_once(mergewise):
+    Path("net.yaml").write_text(json.dumps({"schema": "mergewise/model/1", "name": "net", "batch": 2, "forward_ms": 1,
+                                            "tensors": [{"name": "t", "bytes": 400, "backward_ms": 1}]}))
+    Path("site.yaml").write_text("name: site\nworkloads: [{file: net.yaml}]\nstrategies: [ddp]\nranks: [1]\n"
+                                 "iterations: {block: 1, max: 2}\n")
+    subprocess.run(["mergewise", "run", "site.yaml", "--launches", "3", "-o", "out"], check=True, timeout=300,
+                   env=os.environ | {"MERGEWISE_REPORT": "on"})
+    done = mergewise("compare out out --format json")
+    (case,) = done.cases.values()
+    assert (len(case["base_launches"]), json.loads(done.out)["left_out"]) == (3, [])
+    mergewise("history add out --label n1")
+    assert len(store.read(Path("mergewise-history.db")).additions[0].runs) == 3
+    assert "n2 has no result" in mergewise("history add out/launch-2 --label n2").out
 
 
 def test_other_benchmarks_and_older_results_are_exempt(mergewise):
