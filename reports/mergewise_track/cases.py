@@ -28,6 +28,7 @@ TOO_SHORT = "too short to be timed"  # The problem of a case whose time is 0. Hi
 GPU_NUMBERS = "GPU numbers"  # The key of the software that lists the devices of an NVBench file, in its order.
 # Some logs and the history entries of earlier releases lack these keys, which does not mean that they changed.
 NOT_ALWAYS_RECORDED = ("hosts", "CUDA driver", "NCCL's network", GPU_NUMBERS)
+_OWNS = "'s "
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff\ufffe\uffff]")
 
 
@@ -137,6 +138,17 @@ def name_of(fields: Fields) -> str:
 def without_ranks(name: str) -> str:
     """Removes the number of ranks from a case's name. That number identifies both the case and its machine."""
     return re.sub(r", \d+ ranks?$", "", name)
+
+
+def option_key(strategy: str, option: str) -> str:
+    """Returns the key under which a strategy's option is stored among the software."""
+    return f"{strategy}{_OWNS}{option}"
+
+
+def lacks_strategy_of(key: str, software: Fields) -> bool:
+    """Whether the key is an option of a strategy of which the software has no option."""
+    owner, owns, _ = key.partition(_OWNS)
+    return bool(owns) and key not in software and not any(other.startswith(owner + owns) for other in software)
 
 
 def nonempty_fields(values: Mapping[str, object]) -> Fields:

@@ -3,7 +3,7 @@
 
 from msgspec import Struct
 
-from mergewise_track.cases import NOT_ALWAYS_RECORDED, Fields, printable
+from mergewise_track.cases import NOT_ALWAYS_RECORDED, Fields, lacks_strategy_of, printable
 
 _LONGEST = 200
 
@@ -31,3 +31,9 @@ class Difference(Struct, frozen=True, order=True):
 def changes(old: Fields, new: Fields) -> list[Difference]:
     return [Difference(key, old.get(key, "none"), new.get(key, "none")) for key in sorted(old | new)
             if old.get(key) != new.get(key) and (key not in NOT_ALWAYS_RECORDED or (key in old and key in new))]
+
+
+def entry_changes(old: Fields, new: Fields) -> list[Difference]:
+    """An entry of a history has the options of all its strategies, and one that came or went changes no setting."""
+    return [change for change in changes(old, new)
+            if not (lacks_strategy_of(change.key, old) or lacks_strategy_of(change.key, new))]

@@ -15,7 +15,7 @@ from mergewise_report.lists import listed
 from mergewise_track import collectives, excluded_runs, output, terminal, texts, trust
 from mergewise_track.cases import ExcludedRun, printable, value_text
 from mergewise_track.compare import by_case, pooled_measurement
-from mergewise_track.differences import changes
+from mergewise_track.differences import entry_changes
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.examples import EXAMPLES
 from mergewise_track.history import (
@@ -144,7 +144,7 @@ def _show(options: argparse.Namespace) -> int:
         line for line in lines if all(word in line.name.lower() for word in words)]
     if not found:
         raise lookup.no_case(history, options.case)
-    changed = [list(map(str, changes(software[max(at - 1, 0)], software[at]))) for at in range(len(labels))]
+    changed = [list(map(str, entry_changes(software[max(at - 1, 0)], software[at]))) for at in range(len(labels))]
     tables, cases = [], []
     for line in found:
         baseline = history.baseline_of(line.series.name.removeprefix(collectives.PREFIX))

@@ -11,7 +11,7 @@ from itertools import pairwise
 
 from mergewise_report.lists import listed
 
-from mergewise_track.cases import GPU_NUMBERS, NOT_ALWAYS_RECORDED, Fields
+from mergewise_track.cases import GPU_NUMBERS, NOT_ALWAYS_RECORDED, Fields, lacks_strategy_of
 from mergewise_track.differences import Difference
 
 _HOSTS, _NCCL_SETTINGS, _OPTIONS = "hosts", "NCCL_* settings", "the test's options"
@@ -70,7 +70,8 @@ def _topic(key: str) -> str:
 def software_changes(old: Sequence[Fields], new: Sequence[Fields], in_order: bool = False) -> SoftwareChanges:
     """Sorts the keys that the runs of two sides record. A key changed only if no value of it occurs on both sides.
 
-    If the runs are `in_order` of time, a change is described by the last old value and the first new one.
+    If the runs are `in_order` of time, a change is described by the last old value and the first new one. They
+    are then the entries of a history, whose strategies may come and go.
     """
     found = SoftwareChanges()
     keys = {key for run in (*old, *new) for key in run}
@@ -79,8 +80,12 @@ def software_changes(old: Sequence[Fields], new: Sequence[Fields], in_order: boo
     differing = set()
     for key in sorted(keys):
         is_optional = key in (*NOT_ALWAYS_RECORDED, "driver", "host", "NCCL")
+        sides = [[run for run in side if is_optional or not (in_order and lacks_strategy_of(key, run))]
+                 for side in (old, new)]
+        if old and new and not all(sides):
+            continue
         before, after = ([run.get(key, "none") for run in side if key in run or (run and not is_optional)]
-                         for side in (old, new))
+                         for side in sides)
         if not before or not after:
             found.not_recorded.append(_topic(key))
         elif len({*before, *after}) == 1:

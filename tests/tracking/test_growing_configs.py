@@ -48,6 +48,16 @@ def test_a_history_with_the_earlier_names_continues(mergewise):
     assert (done.code, done.verdicts) == (0, {name("ddp"): "same", SWEPT: "same"})
 
 
+def test_an_added_strategy_is_no_cause_of_a_regression(mergewise):
+    for night in range(10):
+        factors = {"ddp": 1 + night % 2 / 1000} if night < 9 else {"ddp": 2, "horovod": 1}
+        Path("night.json").write_text(result(factors, options={"unit": "tensor"}))
+        mergewise(f"history add night.json --label n{night}")
+    mergewise("history baseline n7")
+    done = mergewise("history check")
+    assert done.code == 1 and "horovod's" not in done.out
+
+
 def test_saved_facts_with_the_earlier_names_still_pair(mergewise):
     mergewise("compare --exact base.json --save base.json", write("new.json", True, True))
     facts = json.loads(Path("base.json").read_text())

@@ -22,7 +22,7 @@ from mergewise_track.cases import (
 )
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS, Details
-from mergewise_track.differences import changes
+from mergewise_track.differences import changes, entry_changes
 from mergewise_track.history import changepoints, known_runs, slow_nodes
 from mergewise_track.history.records import History, Series
 from mergewise_track.software_changes import SoftwareChanges, host_set, software_changes
@@ -208,7 +208,7 @@ class _Check:
                 return Row(line.name, "not comparable", advice, unit=line.series.unit, new=line.values[-1],
                            why_not_comparable="; ".join(differing),
                            base=other.values[other.at(baseline)] if other.series.unit == line.series.unit else None,
-                           changed=changes(self.software[baseline], self.software[-1]), low_power=True)
+                           changed=entry_changes(self.software[baseline], self.software[-1]), low_power=True)
         return None
 
     def from_zero(self, line: Line) -> Row | None:
@@ -218,7 +218,7 @@ class _Check:
             return None
         old, new = line.software[baseline], line.software[self.newest]
         return Row(line.name, "slower", FROM_ZERO_ADVICE, True, base=0, new=line.values[-1],
-                   changed=changes(self.software[baseline], self.software[-1]),
+                   changed=entry_changes(self.software[baseline], self.software[-1]),
                    cause=causes.cause_of([], [], line.values[-1], software_changes([old], [new])))
 
     def with_bad_nodes(self, line: Line, row: Row) -> Row:
@@ -273,7 +273,7 @@ class _Check:
         row = Row(line.name, "", unit=line.series.unit, base=math.exp(direction(line.series.unit) * trend.reference))
         row.take(trend.finding)
         row.new = math.exp(direction(row.unit) * (trend.reference + trend.finding.change))
-        row.changed = changes(self.software[self.baseline_of(line)], self.software[-1])
+        row.changed = entry_changes(self.software[self.baseline_of(line)], self.software[-1])
         if row.fails:
             first = max((boundary for boundary in trend.boundaries if boundary < trend.reference_end), default=0)
             # Levels that differ by less than the threshold are fast or slow alike.

@@ -12,7 +12,7 @@ from mergewise_report.rendering import render
 from mergewise_track import causes, terminal, texts
 from mergewise_track.cases import Fields, direction, printable, value_text
 from mergewise_track.details import NO_DETAILS
-from mergewise_track.differences import changes
+from mergewise_track.differences import entry_changes
 from mergewise_track.history import links
 from mergewise_track.history.check import Line, software_of
 from mergewise_track.history.records import History
@@ -126,7 +126,7 @@ def _entries(history: History, software: list[Fields], repository: str) -> list[
     addresses = links.links_of([label for label, _, _ in dated], repository)
     return [Entry(label, date[:16].replace("T", " "), link,
                   (own.get("hosts") or own.get("host", "")) * any(addition.values for addition in additions),
-                  [change.short for change in changes(previous, own)])
+                  [change.short for change in entry_changes(previous, own)])
             for (label, date, additions), link, previous, own
             in zip(dated, addresses, software[:1] + software, software, strict=False)]
 

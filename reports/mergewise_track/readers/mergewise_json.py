@@ -18,6 +18,7 @@ from mergewise_track.cases import (
     Measurement,
     MessageSize,
     nonempty_fields,
+    option_key,
     size_text,
 )
 from mergewise_track.causes import GRADIENTS
@@ -191,7 +192,7 @@ def measurements(result: Result) -> list[Measurement]:
         if config.compute.get("compressors") == "simulated" and case.compressor != "none":
             machine["compressors"] = "simulated"
         options = nonempty_fields(
-            {f"{case.strategy}'s {key}": seen for key, seen in case.options.items() if key not in fields}
+            {option_key(case.strategy, key): seen for key, seen in case.options.items() if key not in fields}
         )
         if len(hosts := sorted(set(case.host_records.hosts))) > 1:  # The key "host" names only the host of rank 0.
             options["hosts"] = " ".join(hosts)
