@@ -6,9 +6,10 @@ from mergewise_report import units
 from mergewise_report.figures import canvas, timeline
 from mergewise_report.results import Case
 
-ROWS = {("single", "none"): "One all-reduce, no buckets", ("wfbp", "none"): "WFBP, an all-reduce for each tensor",
-        ("ddp", "none"): "DDP's default buckets", ("mg_wfbp", "none"): "MG-WFBP's buckets",
-        ("optimal", "none"): "Optimal buckets", ("mergecomp", "topk"): "MergeComp with top-k (lossy)"}
+ROWS = {("single", "none"): "single, one all-reduce", ("wfbp", "none"): "wfbp, an all-reduce for each tensor",
+        ("ddp", "none"): "DDP's default", ("mg_wfbp", "none"): "mg_wfbp", ("optimal", "none"): "optimal",
+        ("priority", "none"): "priority, which also sends during the forward pass (not for DDP)",
+        ("mergecomp", "topk"): "mergecomp with topk (lossy)"}
 LEGEND = (("forward", "forward"), ("compute", "backward"), ("transfer", "a bucket's transfer"),
           ("pack", "compression"), ("wait", "wait for a rank"), ("bad", "exposed time"))
 SIZE = canvas.Size(820)
@@ -34,6 +35,6 @@ def draw(cases: list[Case], size: canvas.Size) -> Figure:
             top += _LANE + 2
         marks = case.diagnosis.marks
         canvas.boxes(ax, [(one.begin_ns / unit[1], one.end_ns / unit[1], top, top + _MARK) for one in marks], "bad")
-        canvas.within(ax, max(one.end_ns for one in marks) / longest, top + _MARK + 9,
+        canvas.within(ax, max(span.end_ns for span in case.spans) / longest, top + _MARK + 9,
                       f"{units.duration(case.diagnosis.exposed_ns)} exposed", "right", "bad", weight="bold")
     return figure

@@ -11,7 +11,7 @@ from PIL import Image, PngImagePlugin
 from tutorial_page import ROOT
 
 COMMAND = "simulate --model bert_base --batch 32 --cluster ethernet_10g --ranks 8"
-HIDDEN = ".strategies, details:not(.banner)"
+HIDDEN = ".headline, .strategies, .folds, details:not(.banner)"
 HEIGHT = 736
 
 

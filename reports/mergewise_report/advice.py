@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from mergewise_report.document import Node
 from mergewise_report.spans import Span, spans_from, with_gathers
+from mergewise_report.step_start import from_forward
 
 
 @dataclass(frozen=True)
@@ -50,14 +51,14 @@ class SettingAdvice:
 
     @property
     def saving(self) -> float:
-        """The fraction of the step that is saved. It orders and shades, and is never printed."""
+        """The fraction of the step that is saved. A page prints it as a change, with a minus sign."""
         before, after = (one.step_ns if one else None for one in (self.baseline, self.advised))
         return 1 - after / before if before and after else 0.0
 
-    def cell(self, candidate: Candidate | None, column: str) -> str:
-        """Returns the candidate's text in the column whose heading begins with `column`, or ""."""
-        cells = next((row.cells for row in self.rows if candidate and row.candidate is candidate), ())
-        return next((text for name, text in zip(self.header, cells, strict=False) if name.startswith(column)), "")
+    @property
+    def has_only_cases(self) -> bool:
+        """Whether every row of the table is a case of the result, which the ranking has too."""
+        return all(row.candidate.case is not None for row in self.rows if row.candidate)
 
 
 @dataclass(frozen=True)
@@ -110,7 +111,7 @@ def _candidate(node: Node, cases: int) -> Candidate:
         fits=node["fits"].is_null() or node["fits"].flag(),
         caps=tuple(cap.number() or 0 for cap in node.get("bucket_cap_mb_list").items()),
         case=None if node["case"].is_null() else node["case"].index(cases, "cases"),
-        predicted_spans=with_gathers(spans, node["buckets"].whole() or 0) if sharded else spans,
+        predicted_spans=with_gathers(spans, node["buckets"].whole() or 0) if sharded else from_forward(spans),
         sharded=sharded,
         needed_bytes=memory["needed_bytes"].number() if known else None,
         available_bytes=memory["available_bytes"].number() if known else None,

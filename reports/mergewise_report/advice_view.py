@@ -13,7 +13,7 @@ from mergewise_report.jobs import Job
 from mergewise_report.older_results import with_advice
 from mergewise_report.rendering import render
 from mergewise_report.results import Case, Result, load
-from mergewise_report.units import duration, percent
+from mergewise_report.units import change_text, percent
 
 # Maps an outcome to its word in a map, its kind of square, and its entry in the legend.
 _OUTCOMES = {
@@ -26,7 +26,7 @@ _OUTCOMES = {
     "undecided": ("undecided", "same", ""),
     "unknown": ("no advice", "same", ""),
 }
-_MAX_STRATEGY_STEPS = 10
+_MAX_STRATEGY_STEPS = 16
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class AdviceMap:
 def advice_html(path: str | Path) -> str:
     """Returns the advice for every setting of a result file as its page has it, without drawing anything."""
     found = by_setting(with_advice(load(path)))
-    return "".join(render("advice.html.j2", advice=one) for own in found.values() for one in own)
+    return "".join(render("advice.html.j2", advice=one, has_table=True) for own in found.values() for one in own)
 
 
 def by_setting(result: Result) -> dict[Hashable, list[SettingAdvice]]:
@@ -68,25 +68,19 @@ def steps(result: Result, advice: SettingAdvice | None, setting: Job | None) -> 
     return [step for step in found if step.end_ns > 0]
 
 
-def strategy_steps(advice: SettingAdvice | None, setting: Job | None) -> list[Step]:
-    """Returns a measured step of each strategy. Of many, it keeps the default, the advised and the fastest plans."""
-    if setting is None or setting.plain.simulated:
+def strategy_steps(job: Job | None) -> list[Step]:
+    """Returns a measured step of each case, in the ranking's order. Of many, it keeps the default and the fastest."""
+    if job is None or job.plain.simulated:
         return []
-    advised = advice.advised.case if advice and advice.advised and advice.advised is not advice.baseline else None
-    default = advice.baseline.case if advice and advice.baseline else None
-    places = {row.case.index: (row.case.index not in (advised, default), bool(row.same_plan_as), place)
-              for section in setting.sections for place, row in enumerate(section.timed)}
-    cases = [case for case in setting.cases
-             if case.index in places and any(s.end_ns > 0 for s in timeline.spans_of(case))]
-    kept = sorted(cases, key=lambda case: places[case.index])[:_MAX_STRATEGY_STEPS]
-    return [Step("advised: " * (case.index == advised) + case.full_name, _median_and_hidden(case),
-                 timeline.spans_of(case)) for case in sorted(kept, key=lambda case: case.index)]
+    rows = [(not row.case.is_default, bool(row.same_plan_as), place, row) for section in job.sections
+            for place, row in enumerate(section.timed) if any(span.end_ns > 0 for span in row.case.spans)]
+    kept = {entry[-1].case.index for entry in sorted(rows, key=lambda entry: entry[:-1])[:_MAX_STRATEGY_STEPS]}
+    return [Step(row.full_name, _hidden(row.case), row.case.spans) for *_, row in rows if row.case.index in kept]
 
 
-def _median_and_hidden(case: Case) -> str:
+def _hidden(case: Case) -> str:
     hidden = metrics.hidden_share(case)
-    return (f"{duration(metrics.time_of(case), 4)}{'' if hidden is None else f', {100 * hidden:.0f} % hidden'}"
-            + ", unsure" * bool(case.distrust))
+    return "" if hidden is None else f"hides {100 * hidden:.0f} %"
 
 
 def _of_candidate(result: Result, candidate: Candidate, prefix: str) -> Step:
@@ -135,7 +129,7 @@ def _square(advice: SettingAdvice, link: str) -> maps.Square:
     if advice.outcome == "shard" and advised and advised.compressor != "none":
         word = f"FSDP, {advised.compressor}"
     if kind in ("gain", "far"):
-        kind, change = f"{kind}{maps.shade_of(advice.saving)}", advice.cell(advised, "against")
-    word = word or (advised.compressor.partition(" ")[0] if advised else advice.outcome)
+        kind, change = f"{kind}{maps.shade_of(advice.saving)}", change_text(-advice.saving)
+    word = word or (advised.compressor if advised else advice.outcome)
     said = (advice.title, advice.headline, advice.doubt, advice.action, advice.code)
     return maps.Square(word, change, kind, "\n".join(filter(None, said)), link)

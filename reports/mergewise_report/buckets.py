@@ -24,10 +24,10 @@ class BucketRow:
 
 
 def rows(section: metrics.Section, result: Result) -> list[BucketRow]:
-    return [_row(row, result) for row in section.rows if row.case.plan and row.case.plan.groups]
+    return [of_row(row, result) for row in section.rows if row.case.plan and row.case.plan.groups]
 
 
-def _row(row: metrics.Row, result: Result) -> BucketRow:
+def of_row(row: metrics.Row, result: Result) -> BucketRow:
     case = row.case
     assert case.plan
     ends = case.plan.groups
@@ -52,7 +52,7 @@ def samples_per_s(case: Case, result: Result) -> float | None:
     """Returns the throughput of all ranks together, or None without a time or a batch size."""
     time, work = metrics.time_of(case, result.simulated), case.workload
     # A file that states no batch size counts as batch 1, which must not be taken for a real one.
-    if not time or not work.batch or (work.batch == 1 and not work.times_from.startswith("roofline")):
+    if not time or not work.batch or (work.batch == 1 and result.has_given_times):
         return None
     if work.requested_comm_ratio and not has_real_compute(result):  # Scaled layer times belong to no batch.
         return None

@@ -10,13 +10,13 @@ from pathlib import Path
 from mergewise_export import __version__
 from mergewise_export.command_line import Parser, fit_to_standard_error
 
-from mergewise_report import installation, tracking_commands
+from mergewise_report import installation, launches, tracking_commands
 from mergewise_report.document import Node, ResultError, read
 from mergewise_report.older_results import with_advice
 from mergewise_report.outputs import reject_input_as_output, write_atomically
-from mergewise_report.results import load, result_from
+from mergewise_report.results import Result
 
-_FORMS = {"csv": "write cases.csv and samples.csv", "svg": "write SVG figures", "pdf": "write PDF figures"}
+_FORMS = {"csv": "write cases.csv and samples.csv, and the tables of scores and launches", "svg": "write SVG figures", "pdf": "write PDF figures"}
 _EXIT_CODES = "Exit codes: 0 success, 2 bad input or usage, or no place to write."
 _HTML_EXAMPLES = [
     ("Write the page of a result", "mergewise report html out/demo/result.json -o report.html"),
@@ -61,17 +61,19 @@ def main(arguments=None):
         "results",
         nargs="+",
         metavar="RESULT",
-        help="the result.json of `mergewise run`, `simulate` or `recommend`, or the output of `reproduce` or `diagnose`",
+        help="the result.json of `mergewise run`, `simulate` or `recommend`, a directory of launches, "
+        "or the output of `reproduce` or `diagnose`",
     )
     _add_measured(html)
     html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="HTML file to write")
     _add_export(commands)
     is_short = bool(arguments) and _names_a_result(arguments[0], commands.choices)
-    if is_short:
-        result = Path(arguments[0]) / "result.json" if os.path.isdir(arguments[0]) else Path(arguments[0])
-        arguments = ["html", f"--output={_page_for(result)}", str(result), *arguments[1:]]
-    options = parser.parse(arguments)
     try:
+        if is_short:
+            result = Path(launches.file_of(arguments[0]))
+            arguments = ["html", f"--output={_page_for(result)}", str(result), *arguments[1:]]
+        options = parser.parse(arguments)
+        options.results, options.measured = (list(map(launches.file_of, paths)) for paths in (options.results, options.measured))
         code = _export(options) if options.command == "export" else _html(options)
         if is_short:
             print(f"Report: {options.output}")
@@ -89,8 +91,8 @@ def _names_a_result(word: str, commands: Container[str]) -> bool:
 
 def _page_for(result: Path) -> Path:
     """Returns the path at which the binary writes the page of this result."""
-    is_ours = result.stem.partition("-")[0] == "result"
-    return result.with_name(f"report{result.stem.removeprefix('result')}.html" if is_ours else f"{result.stem}.report.html")
+    kind, dash, time = result.stem.partition("-")
+    return result.with_name(f"report{dash}{time}.html" if kind in ("result", "launches") else f"{result.stem}.report.html")
 
 
 def _add_measured(command: argparse.ArgumentParser) -> None:
@@ -112,7 +114,8 @@ def _add_export(commands: argparse._SubParsersAction) -> None:
         epilog=_EXIT_CODES,
     )
     export.add_argument(
-        "results", nargs="+", metavar="RESULT", help="the result.json of `mergewise run`, `simulate` or `recommend`"
+        "results", nargs="+", metavar="RESULT",
+        help="the result.json of `mergewise run`, `simulate` or `recommend`, or a directory of launches",
     )
     for form, what in _FORMS.items():
         export.add_argument(f"--{form}", action="store_true", help=what)
@@ -125,21 +128,23 @@ def _add_export(commands: argparse._SubParsersAction) -> None:
 
 
 def _export(options: argparse.Namespace) -> int:
-    results = [load(path) for path in options.results]
+    results = [launches.result_or_launches(read(path)) for path in options.results]
     errors = _errors(results, options.measured)
     forms = [form for form in _FORMS if getattr(options, form)] or (["svg", "pdf"] if options.paper else list(_FORMS))
     folder = Path(options.output or Path(options.results[0]).parent / "export")
     from mergewise_report.export.directory import write  # It needs matplotlib, which errors should not wait for.
 
-    names = write(results, forms, folder, [*options.results, *options.measured], errors, options.paper)
+    names = write(results, forms, folder, _inputs(options, results), errors, options.paper)
     print(f"Export: {folder} ({len(names)} {'file' if len(names) == 1 else 'files'})")
     return 0
 
 
 def _html(options):
     documents = [read(path) for path in options.results]
-    page = _page_of_its_own(documents, options.measured) or _result_page(documents, options.measured)
-    reject_input_as_output(options.output, [*options.results, *options.measured])
+    page = _page_of_its_own(documents, options.measured)
+    results = [] if page else [launches.result_or_launches(root) for root in documents]
+    page = page or _result_page(results, options.measured)
+    reject_input_as_output(options.output, _inputs(options, results))
     write_atomically(Path(options.output), page)
     return 0
 
@@ -162,8 +167,11 @@ def _page_of_its_own(documents: list[Node], measured: list[str]) -> str | None:
     return diagnosis_page.of_document(root)
 
 
-def _result_page(documents: list[Node], measured: list[str]) -> str:
-    results = [result_from(root) for root in documents]
+def _inputs(options: argparse.Namespace, results: list[Result]) -> list[str]:
+    return [*options.results, *options.measured, *(launch.file for result in results for launch in result.launches)]
+
+
+def _result_page(results: list[Result], measured: list[str]) -> str:
     errors = _errors(results, measured)
     from mergewise_report.page import build  # matplotlib takes a second; errors should not wait
 
@@ -178,4 +186,5 @@ def _errors(results, paths):
         raise ResultError("--measured is for simulated results, but none of these is simulated")
     from mergewise_report.prediction_error import errors_of  # late, like page: numpy takes a while
 
-    return errors_of([load(path) for path in paths])
+    measured = [launches.result_or_launches(read(path)) for path in paths]
+    return errors_of([launch for result in measured for launch in result.launches or (result,)])

@@ -71,14 +71,6 @@ def cautions(result: Result) -> list[tuple[str, str]]:
     return found
 
 
-def noise(section: metrics.Section, result: Result) -> list[str]:
-    """Returns a sentence if the section has pairs that cannot be ranked. It counts as the terminal's table does."""
-    own = {row.case.index for row in section.rows}
-    verdicts = [verdict for first, verdict in result.pairs if first in own]
-    noisy = verdicts.count("inconclusive")
-    return [f"Too noisy to rank {noisy:,} of {plural(len(verdicts), 'pair')} of plans."] if noisy else []
-
-
 def needs(case: Case) -> str:
     if case.memory is None:
         return "does not fit into the GPU's memory"

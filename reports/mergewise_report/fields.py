@@ -10,6 +10,7 @@ from statistics import median
 from mergewise_report import metrics
 from mergewise_report.metrics import OPTIMAL, SAME, differs, facts, ratio
 from mergewise_report.units import NBSP, longer_by, plural
+from mergewise_report.verdict import Change
 
 LAYERWISE = "wfbp"
 # Neither of them merges: one sends each tensor alone, the other cuts tensors up.
@@ -38,6 +39,7 @@ class Cell:
     optimal_ns: float | None
     alone_ns: float | None
     default_ns: float | None = None  # of DDP's default
+    change: Change | None = None  # of the first, against DDP's default
     one_node: bool = False
     too_large: frozenset = frozenset()  # These strategies do not fit into the GPU's memory.
 
@@ -144,6 +146,7 @@ def _cell(section):
         optimal_ns=min(bounds, default=None),
         alone_ns=min(alone, default=None),
         default_ns=next((c.predicted_ns for c in cases if c.index == section.ranking.baseline), None),
+        change=section.timed[0].entry and section.timed[0].entry.change,
         one_node=cases[0].one_node,
         too_large=frozenset(row.name for row in section.timed if not row.case.fits),
     )

@@ -15,7 +15,16 @@ class Job:
 
     model: str
     place: str  # The cluster, bandwidth, GPU and ranks, as far as they differ between jobs. It may be "".
+    detail: str  # It tells the job from the others of its model, and may be "".
     sections: tuple[metrics.Section, ...]  # There is one for each compressor.
+
+    @property
+    def number(self) -> int:
+        return self.sections[0].ranking.job
+
+    @property
+    def name(self) -> str:
+        return self.sections[0].rows[0].case.workload.name
 
     @property
     def title(self) -> str:
@@ -32,7 +41,7 @@ class Job:
     @property
     def plain(self) -> metrics.Section:
         """The section without compression, or else the first."""
-        return min(self.sections, key=lambda section: section.ranking.compressor != "none")
+        return self.sections[0]
 
     @property
     def default(self) -> metrics.Row | None:
@@ -45,13 +54,18 @@ def jobs(result: Result) -> list[Job]:
     for section in metrics.sections(result):
         grouped.setdefault(section.ranking.job, []).append(section)
     firsts = [sections[0].rows[0].case for sections in grouped.values()]
-    found = [Job(model, place, tuple(sections))
-             for sections, model, place in zip(grouped.values(), _models(firsts), _places(firsts), strict=True)]
+    found = []
+    for sections, case, (batch, number), place in zip(grouped.values(), firsts, _variants(firsts), _places(firsts),
+                                                      strict=True):
+        ratio = case.workload.requested_comm_ratio
+        found.append(Job(f"{', '.join(filter(None, (_name(case), batch)))} {number}".rstrip(), place,
+                         ", ".join(filter(None, (f"ratio {ratio:g}" if ratio else "", batch, number, place))),
+                         tuple(sorted(sections, key=lambda section: section.ranking.compressor != "none"))))
     return [job for job in found if job.timed]
 
 
-def _models(cases: Sequence[Case]) -> list[str]:
-    """Returns each case's model name. A batch size or a number is added where several models have the same name."""
+def _variants(cases: Sequence[Case]) -> list[tuple[str, str]]:
+    """Returns the batch size and the number that tell each case's model from others of its name, or ""."""
     batches: dict[str, set[str]] = {}
     origins: dict[Hashable, dict[Hashable, int]] = {}
     for case in cases:
@@ -61,8 +75,8 @@ def _models(cases: Sequence[Case]) -> list[str]:
     names = []
     for case in cases:
         own = origins[_name(case), _batch(case), case.accelerator]
-        text = ", ".join(filter(None, (_name(case), _batch(case) if len(batches[_name(case)]) > 1 else "")))
-        names.append(f"{text} #{own[case.workload.times, case.workload.times_from]}" if len(own) > 1 else text)
+        names.append((_batch(case) if len(batches[_name(case)]) > 1 else "",
+                      f"#{own[case.workload.times, case.workload.times_from]}" if len(own) > 1 else ""))
     return names
 
 

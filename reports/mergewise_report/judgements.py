@@ -36,26 +36,6 @@ class Shortfall:
     available_bytes: float | None
 
 
-@dataclass(frozen=True)
-class Conclusion:
-    """The sentences on one compressor, and the indices of the cases that no other beats in their job."""
-
-    compressor: str
-    sentences: tuple[str, ...] = ()
-    leaders: frozenset[int] = frozenset()
-    ranks_strategies: bool = True  # It is false if only one strategy was timed.
-
-
-def conclusions(stored: Node, count: int) -> tuple[Conclusion, ...]:
-    return tuple(
-        Conclusion(node["compressor"].text(),
-                   tuple(filter(None, (node["text"].text(), node["compression_text"].text()))),
-                   frozenset(index for job in node["jobs"].items() for index in _indices(job["leaders"], count)
-                             if job["outcome"].text() in ("winner", "tie", "inconclusive")),
-                   node.get("outcome").text() != "alone")
-        for node in stored.items())
-
-
 def distrust(case: Node) -> tuple[str, ...]:
     """Returns the causes for which the case's times are not trusted, or () if they are."""
     flagged = tuple(flag for node in case["flags"].items() if (flag := node.text()) in CAUSES)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from mergewise_report import fields
 from mergewise_report.figures.canvas import SERIES
-from mergewise_report.units import DASH, duration, join_words, number, percent
+from mergewise_report.units import DASH, change_text, duration, join_words, number, percent
 
 _GAINS = (0.10, 0.30, 1.00)  # where the shades of a gain change
 _SIGNS = {
@@ -86,14 +86,14 @@ def _winner(cell, marks, title):
     fastest = cell.leaders[0]
     colour, others = f"w{marks[fastest] % SERIES}", len(cell.leaders) - 1
     if not others:
-        return Square(fastest, "" if cell.lead is None else f"by {percent(cell.lead)}", colour, title)
+        return Square(fastest, change_text(cell.change.value) if cell.change else "", colour, title)
     if len(cell.leaders) == len(cell.times):
         return Square("all equal", "", "same", title)
     return Square(fastest, f"and {others} more", colour + " pale", title)
 
 
 def against_default(one, compressor):
-    """How much less time the best strategy takes than DDP's default with the same compressor."""
+    """The change of the best strategy against DDP's default with the same compressor."""
 
     def square(network, ranks):
         cell = _cell(one, compressor, network, ranks)
@@ -101,10 +101,10 @@ def against_default(one, compressor):
             return None
         best = cell.best_ns
         place = f"{one.place(network, ranks)}: DDP's default takes {duration(cell.default_ns)}"
-        if not fields.differs(best, cell.default_ns):
+        if cell.change is None or cell.change.verdict == "no_difference":
             return Square("=", "", "same", f"{place}, within 1 % of the best")
-        saved = 1 - best / cell.default_ns
-        return Square(amount(saved), "", f"gain{shade_of(saved)}", f"{place}, the best {duration(best)}")
+        change = cell.change.value
+        return Square("+" * (change > 0) + amount(change), "", f"{'far' if change > 0 else 'gain'}{shade_of(abs(change))}", f"{place}, the best {duration(best)}")
 
     return _of_strategies(one, square)
 
@@ -212,9 +212,9 @@ def amount(share):
 
 def _said(one, network, ranks, cell):
     lead = f"{join_words(cell.leaders)} {duration(cell.best_ns)}"
-    if cell.lead is not None:
-        lead += f", next {cell.runner_up} +{percent(cell.lead)}"
+    if cell.runner_up:
+        lead += f", next {cell.runner_up} {duration(cell.times[cell.runner_up])}"
     base = fields.layerwise(one, cell)
     if base is not None and cell.best_ns and fields.differs(base, cell.best_ns):
-        lead += f", no bucketing +{percent(base / cell.best_ns - 1)}"
+        lead += f", no bucketing {duration(base)}"
     return f"{one.place(network, ranks)}: {lead}"

@@ -14,7 +14,7 @@ from mergewise_report.result_types import Case
 from mergewise_report.step_parts import parts as parts, stands_for_several as stands_for_several
 from mergewise_report.units import duration, plural, ratio, size
 from mergewise_report.untimed import is_untimed
-from mergewise_report.verdict import RankedCase, Ranking
+from mergewise_report.verdict import Change, RankedCase, Ranking
 
 # With fewer samples even [min, max] is no 90 % interval of the median (1 - 2 * 0.5^4 = 87.5 %).
 FEWEST_FOR_AN_INTERVAL = 5
@@ -32,11 +32,24 @@ class Row:
     name: str
     place: int | None = None  # among the timed cases, from 1
     shared: bool = False  # the place is shared with a neighbour that it cannot be told from
-    standing: str = "unranked"  # fastest | tied | slower | unclear | unranked
     longer: float | None = None  # time / the fastest's - 1
     same_plan_as: str | None = None
     simulated: bool = False
     entry: RankedCase | None = None  # its row of the verdict
+    change: Change | None = None  # against DDP's default, as the verdict has it shown
+
+    @property
+    def step_ns(self) -> float | None:
+        return self.entry.step_ns if self.entry else time_of(self.case, self.simulated)
+
+    @property
+    def interval(self) -> tuple[float, float] | None:
+        known = self.entry or (is_timed(self.case) and has_interval(self.case.summary) and self.case.summary)
+        return (known.low_ns, known.high_ns) if known and None not in (known.low_ns, known.high_ns) else None
+
+    @property
+    def full_name(self) -> str:
+        return self.name if self.case.compressor == "none" else f"{self.name} with {self.case.compressor}"
 
 
 @dataclass(frozen=True)
@@ -49,11 +62,6 @@ class Section:
     rows: tuple[Row, ...]
     timed: tuple[Row, ...] = field(default=())  # those with a time, fastest first
     simulated: bool = False
-
-    @property
-    def has_fastest(self) -> bool:
-        """Whether the first may be called fastest: there are others, and each is known to be slower."""
-        return self.ranking.outcome == "winner"
 
 
 def is_timed(case):
@@ -125,7 +133,7 @@ def _rankings(result):
 
 def sections(result):
     """A section for each of settings()."""
-    return [_section(ranking, cases, result.simulated) for ranking, cases in _rankings(result)]
+    return [_section(ranking, cases, result) for ranking, cases in _rankings(result)]
 
 
 def title_of(first: Case, simulated: bool) -> str:
@@ -145,7 +153,8 @@ def title_of(first: Case, simulated: bool) -> str:
     return title
 
 
-def _section(ranking, cases, simulated):
+def _section(ranking, cases, result):
+    simulated = result.simulated
     named = {case.index: (case, name) for case, name in zip(cases, display_names(cases))}
     entries = [entry for entry in ranking.rows if entry.case in named]
     sharing = Counter(entry.place for entry in entries)
@@ -154,11 +163,11 @@ def _section(ranking, cases, simulated):
             *named[entry.case],
             place=entry.place,
             shared=sharing[entry.place] > 1,
-            standing=_standing(entry, ranking),
             longer=ratio(entry.step_ns - entries[0].step_ns, entries[0].step_ns),
             same_plan_as=named[entry.same_plan_as][1] if entry.same_plan_as in named else None,
             simulated=simulated,
             entry=entry,
+            change=result.verdict.shown_change(ranking, entry),
         )
         for entry in entries
     )
@@ -169,14 +178,6 @@ def _section(ranking, cases, simulated):
     timed = ranked or tuple(row for row in rest if time_of(row.case, simulated) is not None)
     exchange = dict.fromkeys(f"{case.topology} exchange" for case in cases if case.topology)
     return Section(title_of(cases[0], simulated), (*facts(cases[0]), *exchange), ranking, (*ranked, *rest), timed, simulated)
-
-
-def _standing(entry: RankedCase, ranking: Ranking) -> str:
-    if entry is ranking.rows[0]:
-        return "fastest"
-    if not entry.leads:
-        return "slower"
-    return "unclear" if ranking.outcome == "too_few_samples" and entry.same_plan_as != ranking.rows[0].case else "tied"
 
 
 def display_names(cases):

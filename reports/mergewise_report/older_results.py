@@ -20,7 +20,7 @@ def with_advice(result: Result) -> Result:
 
 
 def _asked(result: Result) -> Advice:
-    binary, file = find_binary(), Path(result.file).resolve()
+    binary, file = find_binary(), Path((result.launches or (result,))[0].file).resolve()
     if binary is None:
         return Advice(f"{MISSING} To get it, make the page again where the `mergewise` binary is installed.")
     if not file.is_file():

@@ -2,11 +2,13 @@
 """Results to one HTML page: builds what the templates show, figures included."""
 
 import json
-from dataclasses import dataclass, field
+from collections import Counter
+from dataclasses import dataclass, field, replace
 
-from mergewise_report import advice, advice_view, buckets, compression, conclusion_view, conditions, doubts, exposure, fields, gpu, jobs, metrics, overlap, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
+from mergewise_report import advice, advice_view, buckets, compression, conditions, doubts, exposure, fields, gpu, headlines, jobs, matrix_view, metrics, overlap, ranking_view, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
 from mergewise_report.exposure import Table
-from mergewise_report.figures import advised_step, bars, canvas, compressing, fit, labels, option_sweep, overlap_slowdown, overview, prediction, samples, strategy_steps, time_against_memory, timeline
+from mergewise_report.figures import advised_step, bars, canvas, fit, labels, option_sweep, overlap_slowdown, overview, prediction, samples, strategy_steps, sweep_panels, time_against_memory, timeline
+from mergewise_report.job_sweeps import job_sweeps
 from mergewise_report.option_sweeps import option_sweeps
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
@@ -19,6 +21,7 @@ MOST_SIMULATED_SECTIONS = 24  # of more, only maps and curves are shown
 MOST_SIMULATED_SECTIONS_WITH_FIGURES = 4  # drawing them takes far longer than simulating does
 MOST_SETTINGS_WITH_TIMELINES = 24
 MOST_OPTION_SWEEPS = 8
+MOST_PANELS, MOST_SIMULATED_PANELS = 12, 4  # for each swept value
 _FIGURES = {
     "bars": (bars, canvas.WIDE),
     "timeline": (timeline, canvas.WIDE),
@@ -39,8 +42,6 @@ class Figure:
 class SectionView:
     ident: str
     section: metrics.Section
-    lead: str
-    rest: str
     ranking: list
     unit: str
     reasons: list
@@ -65,24 +66,16 @@ class SectionView:
 
 
 @dataclass
-class CompressionView:
-    ident: str
-    field: compression.Field
-    lead: str
-    rest: str
-    figure: Figure | None
-    costs: list
-    wires: list
-
-
-@dataclass
 class SettingView:
     """The advice and the sections of one setting. Of several settings, the page shows one at a time."""
 
     ident: str
     title: str
     sections: list = field(default_factory=list)
-    compression: list = field(default_factory=list)
+    ranking: ranking_view.RankingView | None = None
+    steps: Figure | None = None  # a measured step of each strategy
+    costs: list = field(default_factory=list)  # of compression
+    wires: list = field(default_factory=list)
     answers: list = field(default_factory=list)  # (advice.SettingAdvice or None, its timeline or None)
     memory: Figure | None = None  # time against memory, if sharded settings were compared
 
@@ -90,7 +83,7 @@ class SettingView:
 @dataclass
 class RunView:
     ident: str
-    result: object
+    result: Result
     started: str
     banners: list
     sections: list
@@ -98,19 +91,21 @@ class RunView:
     costs: list
     environment: list
     config: str
-    compression: list = field(default_factory=list)
+    compressors: list = field(default_factory=list)  # (title, Figure) of each job that has several; only exported
     simulation: object = None
     sections_left_out: int = 0
     sweeps: list = field(default_factory=list)  # (id, overlap.Sweep, renditions)
     verdicts: list = field(default_factory=list)  # of the cases whose times are not shown
-    headline: str = ""  # It is "" where the only setting has it.
-    gains_most: advice.SettingAdvice | None = None  # The page opens with it, as the terminal ends with it.
-    overview: Figure | None = None
+    advice_headline: str = ""  # It is "" where the only setting has it.
+    gains_most: advice.SettingAdvice | None = None  # The page opens with its job.
+    overview: Figure | None = None  # Only an export has it.
     phrases: list = field(default_factory=list)  # (strategy, phrase); without them the rankings have the phrases
     maps: list = field(default_factory=list)  # advice_view.AdviceMap
     groups: dict = field(default_factory=dict)  # metrics.job_of() -> SettingView
-    conclusion: list = field(default_factory=list)  # conclusion_view.CompressorTable
-    winner: str = ""
+    headline: headlines.Sentences = headlines.Sentences()
+    matrices: list = field(default_factory=list)  # (matrix_view.Matrix, its headlines.Sentences unless the page has them)
+    launches: str = ""
+    panels: dict = field(default_factory=dict)  # swept value -> (drawings, how many are left out)
     conditions: str = ""
     option_sweeps: list = field(default_factory=list)
 
@@ -128,7 +123,8 @@ def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
         left -= sum(view.illustrated for view in run.sections)
         runs.append(run)
     filters = {
-        "duration": units.duration, "percent": units.percent, "size": units.size, "plural": units.plural
+        "duration": units.duration, "percent": units.percent, "size": units.size, "plural": units.plural,
+        "change": units.change_text,
     }
     return render(
         "page.html.j2", filters, runs=runs, most_rows=MOST_ROWS_IN_A_FIGURE, DASH=units.DASH,
@@ -147,20 +143,19 @@ def _run(whole, ident, left, errors, exported=False):
     views = []
     found = metrics.sections(result)
     shown = found if not result.simulated or len(found) <= MOST_SIMULATED_SECTIONS else []
-    illustrated = _one_of_each_model_first(shown)[: max(0, left)]
+    illustrated = _one_of_each_model_first([section.rows[0].case.workload.name for section in shown])[: max(0, left)]
     for index, section in enumerate(shown):
-        cases = [row.case for row in sorted(section.rows, key=lambda row: row.case.index)]
         views.append(_section(section, f"{ident}s{index + 1}", index in illustrated))
-        views[-1].doubts = doubts.noise(section, result) + doubts.uncertain_plans(section)
-        views[-1].lead = doubts.qualified(views[-1].lead, cases)
+        views[-1].doubts = doubts.uncertain_plans(section)
         views[-1].has_throughput = result.simulated or conditions.has_real_compute(result)
         views[-1].buckets = buckets.rows(section, result)
     settings = jobs.jobs(result)
-    compressions = [_compression(one, f"{ident}c{index + 1}") for index, one in enumerate(compression.fields(result))]
     advised = advice_view.by_setting(whole)
     is_large = result.simulated and len(settings) > simulation.MOST_SETTINGS
-    groups = {} if is_large else _groups(whole, advised, views, compressions, settings, ident)
-    chart = _overview(settings, ident, result.simulated, groups, exported)
+    groups = {} if is_large else _groups(whole, advised, views, settings, ident)
+    links = {job.number: groups[key].ident for job in settings if (key := metrics.job_of(job.cases[0])) in groups}
+    headline = headlines.of_page(whole)
+    matrices = list(zip(matrix_view.matrices(whole, settings, links), whole.verdict.headlines))
     mapped = [one for one in fields.fields(result) if is_large or one.has_two_axes] if result.simulated else []
     return RunView(
         ident=ident,
@@ -176,17 +171,20 @@ def _run(whole, ident, left, errors, exported=False):
         costs=tables.given_costs(result),
         environment=tables.flatten(result.environment),
         config=json.dumps(result.config, indent=2, ensure_ascii=False),
-        compression=compressions,
+        compressors=_compressors(settings, ident) if exported and not result.simulated else [],
         groups=groups,
         simulation=simulation.view(result, ident, errors, settings, exported) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
-        headline=_headline(whole, advised) if result.cases else "",
+        advice_headline=_headline(whole, advised) if result.cases else "",
         gains_most=next(iter(_by_saving(advised)), None),
-        overview=chart,
-        conclusion=conclusion_view.tables(result, settings),
-        winner=conclusion_view.headline(result),
+        overview=_overview(settings, ident, result) if exported else None,
+        headline=headline,
+        matrices=[(matrix, None if stored.outcome == "alone" or (own := headlines.of(whole, stored)) == headline else own)
+                  for matrix, stored in matrices],
+        launches=ranking_view.launches_note(whole),
+        panels=_panels(result, ident, exported),
         conditions=conditions.line(whole),
-        phrases=strategy_descriptions.explained(result.cases) if chart or not views else [],
+        phrases=strategy_descriptions.explained(result.cases) if whole.verdict.has_several_jobs or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
     )
 
@@ -201,46 +199,78 @@ def _headline(result: Result, advised: dict) -> str:
     return (result.advice.headline or "There is no advice for these cases.") if result.advice else advice.MISSING
 
 
-def _groups(whole, advised, views, compressions, settings, ident):
+def _groups(whole, advised, views, settings, ident):
     """A SettingView for each setting that has advice or sections, by its key."""
     scenarios = {metrics.job_of(one.cases[0]): one for one in settings}
     sections = {}
-    for view in views:
+    for view in sorted(views, key=lambda view: (view.section.ranking.job, view.section.ranking.compressor != "none")):
         sections.setdefault(metrics.job_of(view.section.rows[0].case), []).append(view)
     groups, drawn = {}, set(map(id, _by_saving(advised)[:MOST_SETTINGS_WITH_TIMELINES]))
     for number, key in enumerate({**advised, **sections}, 1):
         named = scenarios.get(key) or (advised[key][0] if key in advised else sections[key][0].section)
         group = groups[key] = SettingView(f"{ident}g{number}", named.title, sections.get(key, []))
+        if own := [view.section for view in group.sections]:
+            group.ranking = ranking_view.ranking_view(own, whole)
+            group.costs, group.wires = compression.cost_rows(own), compression.wire_rows(own)
         for index, one in enumerate(advised.get(key, [None]), 1):
             is_drawn = id(one) in drawn if one else number <= MOST_SETTINGS_WITH_TIMELINES
-            steps = advice_view.steps(whole, one, scenarios.get(key)) if is_drawn else []
-            of_strategies = advice_view.strategy_steps(one, scenarios.get(key)) if is_drawn else []
-            module, steps = (strategy_steps, of_strategies) if len(of_strategies) > len(steps) else (advised_step, steps)
-            drawing = canvas.Drawing(module, steps, f"{group.ident}a{index}-step", canvas.WIDE)
-            group.answers.append((one, Figure(drawing, advised_step.legend(steps), False) if steps else None))
+            measured = advice_view.strategy_steps(scenarios.get(key)) if is_drawn else []
+            steps = measured or (advice_view.steps(whole, one, scenarios.get(key)) if is_drawn else [])
+            drawing = canvas.Drawing(strategy_steps if measured else advised_step, steps, f"{group.ident}a{index}-step", canvas.WIDE)
+            figure = Figure(drawing, advised_step.legend(steps), False) if steps else None
+            group.steps = group.steps or (figure if measured else None)
+            group.answers.append((one, None if measured else figure))
             if one and number <= MOST_SETTINGS_WITH_TIMELINES and time_against_memory.is_drawable(one):
                 drawing = canvas.Drawing(time_against_memory, one, f"{group.ident}-memory", canvas.WIDE)
                 group.memory = Figure(drawing, time_against_memory.legend(one), False)
-    for view in compressions:
-        groups[metrics.job_of(next(iter(view.field.cases.values()))[0])].compression.append(view)
     return groups
 
 
-def _one_of_each_model_first(sections):
-    """The indexes of the sections: the first of every model, then the second of every model, and so on."""
-    names = [section.rows[0].case.workload.name for section in sections]
-    return sorted(range(len(names)), key=lambda index: names[:index].count(names[index]))
+def _one_of_each_model_first(names):
+    """The indexes of the names: the first of every model, then the second of every model, and so on."""
+    seen = Counter()
+    turns = [seen.update([name]) or seen[name] for name in names]
+    return sorted(range(len(names)), key=turns.__getitem__)
 
 
-def _overview(settings, ident, simulated, groups, exported=False):
+def _panels(result, ident, exported):
+    """A page has the changes where it can, and an export also the steps. A simulation has its own steps over ranks."""
+    by_axis = {}
+    for sweep in job_sweeps(result):
+        steps = None if result.simulated and sweep.steps.axis == "ranks" else sweep.steps
+        own = by_axis.setdefault(sweep.steps.axis, [])
+        number = own[-1][0] + 1 if own else 1
+        own += [(number, panel) for panel in ((sweep.changes, steps) if exported else [sweep.changes or steps]) if panel]
+    found, most = {}, None if exported else MOST_SIMULATED_PANELS if result.simulated else MOST_PANELS
+    for axis, panels in by_axis.items():
+        kept = sorted(_one_of_each_model_first([panel.model for _, panel in panels])[:most])
+        drawings = [canvas.Drawing(sweep_panels, [panel], f"{ident}-{axis.replace('_', '-')}{number}-"
+                                   + ("changes" if panel.shows_change else "steps"), canvas.HALF)
+                    for number, panel in map(panels.__getitem__, kept)]
+        if drawings:
+            found[axis] = drawings, len(panels) - len(kept)
+    return found
+
+
+def _overview(settings, ident, result):
     """A single ranking needs no overview, and measured compressors of one setting have a figure of their own."""
-    if not (len(settings) > 1 or (simulated and settings and len(settings[0].sections) > 1)):
+    if not (len(settings) > 1 or (result.simulated and settings and len(settings[0].sections) > 1)):
         return None
-    chart = overview.overview(settings, {key: one.ident for key, one in groups.items() if len(groups) > 1},
-                              overview.MAX_EXPORTED_ROWS if exported else overview.MAX_ROWS)
+    chart = overview.overview(settings, result.verdict)
     return chart and Figure(
-        canvas.Drawing(overview, chart, f"{ident}-overview", canvas.WIDE), overview.legend(chart, simulated), False
+        canvas.Drawing(overview, chart, f"{ident}-overview", canvas.WIDE), overview.legend(chart, result.simulated), False
     )
+
+
+def _compressors(settings, ident):
+    found = []
+    for number, job in enumerate((job for job in settings if len(job.sections) > 1), 1):
+        rows = [replace(row, name=row.full_name) for section in job.sections for row in section.timed[:MOST_ROWS_IN_A_FIGURE]]
+        case = rows[0].case
+        title = case.workload.title + (", " + units.plural(case.ranks, "rank") if case.ranks is not None else "")
+        drawing = canvas.Drawing(bars, rows, f"{ident}c{number}-bars", canvas.WIDE)
+        found.append((title, Figure(drawing, bars.legend(rows), bars.is_cut(rows))))
+    return found
 
 
 def _sweeps(result, ident):
@@ -250,29 +280,11 @@ def _sweeps(result, ident):
         yield own, sweep, canvas.Drawing(overlap_slowdown, sweep, f"{own}-bars", canvas.WIDE) if drawn else None
 
 
-def _compression(one, ident):
-    figure = None
-    if compressing.drawable(one):
-        figure = Figure(
-            renditions=canvas.Drawing(compressing, one, f"{ident}-bars", canvas.WIDE),
-            legend=compressing.legend(one),
-            is_cut=compressing.is_cut(one),
-        )
-    said, rest = compression.lead(one)
-    said = doubts.qualified(said, [case for cases in one.cases.values() for case in cases])
-    return CompressionView(
-        ident, one, said, rest, figure, compression.cost_rows(one), compression.wire_rows(one)
-    )
-
-
 def _section(section, ident, illustrated):
-    lead, rest = words.headline(section)
     unit = tables.unit_of(section)
     view = SectionView(
         ident=ident,
         section=section,
-        lead=lead,
-        rest=rest,
         ranking=tables.ranking(section, unit),
         unit=unit[0],
         reasons=words.reasons(section),

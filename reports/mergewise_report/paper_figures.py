@@ -75,7 +75,7 @@ def _scaling(paper: Paper, ident: str) -> Iterator[PaperFigure]:
     clusters, order, colours = (
         list(dict.fromkeys(key[0] for key in found)),
         [*_ALGORITHMS],
-        strategy_styles.of(_METHODS),
+        strategy_styles.of({name: name for name in _METHODS}),
     )
     panels: list[Panel] = []
     for cluster, algorithm in sorted(found, key=lambda k: (clusters.index(k[0]), [*order, k[1]].index(k[1]))):

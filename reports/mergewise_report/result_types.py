@@ -4,7 +4,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-from mergewise_report import causes, gpu, judgements, strategy_names, wire
+from mergewise_report import causes, gpu, judgements, wire
 from mergewise_report.advice import Advice
 from mergewise_report.host_records import HostRecords
 from mergewise_report.predicted_parts import PredictedParts
@@ -171,11 +171,17 @@ class Case:
 
     @property
     def name(self) -> str:
-        return strategy_names.of(self.strategy) + (f" ({self.variant})" if self.variant else "")
+        """The one name that pages and figures have for the case's strategy."""
+        return "DDP's default" if self.is_default else self.label
 
     @property
     def full_name(self) -> str:
         return self.name if self.compressor == "none" else f"{self.name} with {self.compressor}"
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether the case only chooses buckets of uncompressed gradients."""
+        return self.compressor == "none" and self.plan is not None and self.plan.is_plain
 
     @property
     def fits(self) -> bool:
@@ -237,7 +243,18 @@ class Result:
     low_power: str = ""
     pairs: tuple[tuple[int, str], ...] = ()  # Each comparison of two plans has its first case and its verdict.
     distrust_remedy: str = ""
-    conclusions: tuple[judgements.Conclusion, ...] = ()
     repeats: str = ""
     run_id: str = ""
     method: int = 1
+    launches: tuple["Result", ...] = ()  # A pooled result has them. Its cases are those of the first.
+
+    @property
+    def has_given_times(self) -> bool:
+        """Whether a workload of the config is a profile or a model file, and not a built-in model."""
+        return bool({"profile", "file"} & self.workload_keys)
+
+    @property
+    def workload_keys(self) -> set[str]:
+        workloads = self.config.get("workloads")
+        return {key for entry in (workloads if isinstance(workloads, list) else ()) if isinstance(entry, dict)
+                for key in entry}

@@ -25,6 +25,7 @@ from mergewise_report.result_types import (
 )
 from mergewise_report.sent_bytes import sent_bytes
 from mergewise_report.spans import spans_from
+from mergewise_report.step_start import from_forward, rotation_of
 from mergewise_report.stored_verdict import verdict_from
 from mergewise_report.verdict import Verdict
 
@@ -74,7 +75,6 @@ def result_from(root: Node):
         advice=_optional(root.get("advice"), lambda node: advice.advice_from(node, len(cases))),
         distrust_text=judgements.distrust_text(root),
         distrust_remedy=judgements.distrust_remedy(root),
-        conclusions=judgements.conclusions(root.get("conclusion"), len(cases)),
         repeats=_optional(root.get("setup"), lambda setup: setup.get("repeats").text()) or "",
         low_power=root.get("low_power").text(),
         pairs=judgements.pairs(root.get("comparisons")),
@@ -104,7 +104,11 @@ def _case(node):
     status = node["status"]
     if status.value not in STATUSES:
         status.fail(f"is {status.value!r}, which is none of {', '.join(STATUSES)}")
-    predicted_spans = spans_from(node["predicted_spans"])
+    spans, predicted_spans = spans_from(node["spans"]), spans_from(node["predicted_spans"])
+    diagnosis = _optional(node.get("diagnosis"), causes.diagnosis)
+    if diagnosis:
+        rotation = rotation_of(spans if diagnosis.measured else predicted_spans)
+        diagnosis = replace(diagnosis, marks=rotation.marks(diagnosis.marks))
     return Case(
         workload=_workload(node["workload"]),
         strategy=node["strategy"].required_text(),
@@ -132,8 +136,8 @@ def _case(node):
         tax_ns=node["tax_ns"].number(),
         breakdown=_optional(node["breakdown"], _breakdown),
         link=_optional(node["link"], _link),
-        spans=spans_from(node["spans"]),
-        predicted_spans=predicted_spans,
+        spans=from_forward(spans),
+        predicted_spans=from_forward(predicted_spans),
         predicted_parts=predicted_parts(node, predicted_spans),
         flags=tuple(n.text() for n in node["flags"].items()),
         cluster=node.get("cluster").text(),  # these are younger than the schema
@@ -157,7 +161,7 @@ def _case(node):
         not_used=node.get("not_used").text(),
         topology=node.get("topology").text(),
         host_records=host_records(node),
-        diagnosis=_optional(node.get("diagnosis"), causes.diagnosis),
+        diagnosis=diagnosis,
         distrust=judgements.distrust(node),
         other_plan=_optional(node.get("other_plan"), judgements.other_plan),
         memory=_optional(node.get("memory"), judgements.shortfall),

@@ -67,7 +67,7 @@ def view(result, ident, errors=None, settings=None, exported=False):
     """`settings` are the result's jobs.jobs(), where the caller has them."""
     settings = jobs.jobs(result) if settings is None else settings
     found = fields.fields(result)
-    marks = marks_of(name for one in found for name in one.strategies)
+    marks = marks_of({name: strategy for one in found for name, strategy in one.strategies.items()})
     left = len(result.cases) if exported else MOST_CHARTS
     views = []
     for index, one in enumerate(found):

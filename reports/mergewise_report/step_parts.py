@@ -40,8 +40,10 @@ def parts(case: Case, simulated: bool = False) -> Parts:
         packing = take(time_of(case.predicted_spans, PACKING))
     elif not simulated and case.breakdown and case.compute_alone_ns is not None:
         labels = case.breakdown.labels_ns
+        # A disturbed recording has more exposed time than the median leaves room for. It must not shorten the compute.
+        compute = take(case.compute_alone_ns) if (case.breakdown.iteration_ns or 0) > 1.01 * rest else 0.0
         exposed, packing = take(case.breakdown.exposed_ns), take(labels.get("pack"))
-        compute = take(case.compute_alone_ns)
+        compute = compute or take(case.compute_alone_ns)
         tax = 0.0 if case.tax_ns is None else take(rest - (labels.get("idle") or 0))
     else:
         compute = take(case.compute_alone_ns)

@@ -3,16 +3,16 @@
 
 from collections.abc import Iterable
 
-from mergewise_report import strategy_names
 from mergewise_report.results import Case
 
+_PUBLISHED = {"wfbp": "WFBP", "mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergecomp": "MergeComp", "dear": "DeAR"}
 DESCRIPTIONS = {
     "wfbp": "one collective per tensor, no bucketing",
     "single": "one bucket, sent after the backward pass",
     "ddp": "PyTorch DDP's buckets, filled up to a size cap",
     "horovod": "Horovod's tensor fusion of whatever is ready in each cycle",
-    "mg_wfbp": "merges while waiting costs less than the latency it saves",
-    "omgs": "like MG-WFBP, but also counts the compression time",
+    "mg_wfbp": "merges while waiting costs less than a latency",
+    "omgs": "like mg_wfbp, but also counts the compression time",
     "mergecomp": "a few buckets, found by timing candidate plans",
     "dear": "reduce-scatter in the backward pass, all-gather in the next forward pass",
     "bytescheduler": "tensors split into chunks and sent by priority",
@@ -29,15 +29,17 @@ DESCRIPTIONS = {
 }
 
 
-def of(strategy: str) -> str:
-    return DESCRIPTIONS.get(strategy, "") + f" ({strategy} in configs)" * (strategy in strategy_names.PUBLISHED)
+def phrase(case: Case) -> str:
+    """A user's command may be named `priority`. Unlike that strategy, it has no options."""
+    return "" if case.strategy == "priority" and not case.options else DESCRIPTIONS.get(case.strategy, "")
 
 
 def of_case(case: Case) -> str:
-    """A user's command may be named `priority`. Unlike that strategy, it has no options."""
-    return "" if case.strategy == "priority" and not case.options else of(case.strategy)
+    """Returns the phrase with the paper's name of the strategy, which a page has nowhere else."""
+    return phrase(case) + (f" ({_PUBLISHED[case.strategy]})" if case.strategy in _PUBLISHED else "")
 
 
 def explained(cases: Iterable[Case]) -> list[tuple[str, str]]:
     """Returns (name, description) for each strategy of the cases. Unknown strategies are omitted."""
-    return list({strategy_names.of(case.strategy): of_case(case) for case in cases if of_case(case)}.items())
+    return list({case.name if case.is_default else case.strategy: of_case(case)
+                 for case in cases if of_case(case)}.items())

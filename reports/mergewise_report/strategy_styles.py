@@ -2,9 +2,8 @@
 """Assigns each strategy a colour, which is the same in all reports."""
 
 import zlib
-from collections.abc import Iterable
+from collections.abc import Mapping
 
-from mergewise_report import strategy_names
 from mergewise_report.figures.canvas import SERIES
 
 # The position is the colour in report.css, so a new strategy goes to the end.
@@ -14,19 +13,18 @@ KNOWN = (
 )
 
 
-def of(names: Iterable[str]) -> dict[str, int]:
-    """Maps each display name to its colour index.
+def of(strategies: Mapping[str, str]) -> dict[str, int]:
+    """Maps each display name to its colour index. `strategies` has the id of each name.
 
     The indexes of a strategy's variants differ by multiples of SERIES, which gives them the same hue with different
     dash patterns.
     """
     variants: dict[str, list[str]] = {}
-    for name in sorted(set(names)):
-        variants.setdefault(name.partition(" ")[0], []).append(name)
+    for name in sorted(strategies):
+        variants.setdefault(strategies[name], []).append(name)
     return {name: _colour(strategy) + SERIES * index
             for strategy, own in variants.items() for index, name in enumerate(own)}
 
 
 def _colour(strategy: str) -> int:
-    known = [index for index, one in enumerate(KNOWN) if strategy in (one, strategy_names.of(one))]
-    return known[0] if known else zlib.crc32(strategy.encode()) % SERIES
+    return KNOWN.index(strategy) if strategy in KNOWN else zlib.crc32(strategy.encode()) % SERIES

@@ -4,7 +4,7 @@
 import re
 from dataclasses import dataclass
 
-from mergewise_report import metrics, strategy_descriptions, words
+from mergewise_report import metrics, words
 from mergewise_report.units import (
     DASH,
     duration,
@@ -20,18 +20,12 @@ from mergewise_report.units import (
 
 @dataclass(frozen=True)
 class RankingRow:
-    place: str
     name: str
-    phrase: str
     options: str
     notes: list
-    standing: str
     groups: str
     median: str
     interval: str
-    longer: str
-    excess: str  # `longer` as a number, to sort by
-    verdict: str
     cost: str
     hidden: str
     predicted: str
@@ -60,20 +54,13 @@ def _ranking_row(row, unit, common, section):
     known = metrics.has_interval(summary)
     error = case.prediction_error if summary else None
     options = metrics.options_text({k: v for k, v in case.options.items() if (k, v) != ("unit", "tensor")})
-    shared = "=" if row.shared else ""
     return RankingRow(
-        place=DASH if row.place is None else f"{shared}{row.place}",
         name=row.name,
-        phrase=strategy_descriptions.of_case(case),
-        options=options if options != case.variant else "",
+        options=options if options != case.variant or case.is_default else "",
         notes=words.notes(row, simulated, common),
-        standing=row.standing,
         groups=DASH if case.plan is None or not case.plan.groups else f"{len(case.plan.groups):,}",
         median=in_unit(summary.median_ns if summary else None, unit),
         interval=_interval(summary, unit) if known else DASH,
-        longer=_longer(row, section),
-        excess="" if row.longer is None else f"{row.longer:.6f}",
-        verdict="" if row.same_plan_as else {"tied": "tie", "unclear": "too few samples"}.get(row.standing, ""),
         cost=in_unit(_cost(case, summary, simulated), unit),
         hidden=percent(metrics.hidden_share(case) if summary else None),
         predicted=in_unit(case.predicted_ns, unit),
@@ -96,14 +83,6 @@ def _cost(case, summary, simulated):
 def _interval(summary, unit):
     low, high = in_unit(summary.low_ns, unit), in_unit(summary.high_ns, unit)
     return f"{low} to {high}"
-
-
-def _longer(row, section):
-    if row.standing == "fastest":
-        return "fastest" if section.has_fastest else DASH
-    if row.same_plan_as:
-        return "same plan"
-    return percent(row.longer, signed=True)
 
 
 def probes(section):

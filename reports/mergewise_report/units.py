@@ -74,6 +74,21 @@ def percent(share, signed=False):
     return sign + text + NBSP + "%"
 
 
+def change_text(change: float | None) -> str:
+    """A change of a step, signed and with one decimal as in the terminal: −15.9 %."""
+    if change is None or not math.isfinite(change):
+        return DASH
+    text = f"{abs(100 * change):,.{1 if abs(change) < 9.995 else 0}f}"
+    return ("" if text == "0.0" else MINUS if change < 0 else "+") + text + NBSP + "%"
+
+
+def change_range(low: float | None, high: float | None) -> str:
+    """The interval of a change, or "" if it has none."""
+    if low is None or high is None:
+        return ""
+    return f"{change_text(low).removesuffix(NBSP + '%')} to {change_text(high)}"
+
+
 def axis_percent(share):
     """A share on an axis: +5 %, 0, -10 %, with no digit more than needed."""
     if abs(share) < 1e-9:

@@ -120,6 +120,9 @@ class Verdict:
     def has_several_jobs(self) -> bool:
         return len({ranking.job for ranking in self.rankings}) > 1
 
+    def shown_baseline(self, ranking: Ranking) -> int | None:
+        return ranking.baseline if self.has_several_jobs else ranking.job_baseline
+
     def shown_change(self, ranking: Ranking, row: RankedCase) -> Change | None:
         """Returns the change that outputs show. All compressors of a single job share one baseline."""
         return row.change if self.has_several_jobs else ranking.change_in_job(row)

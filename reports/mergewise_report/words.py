@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the numbers say, as sentences: headlines, banners, flags. Plain text, escaped by the page."""
+"""What the numbers say, as sentences: banners, flags. Plain text, escaped by the page."""
 
 from dataclasses import dataclass
 
 from mergewise_report import compression, doubts, gpu, metrics, slow_hosts, untimed
 from mergewise_report.results import Result
-from mergewise_report.units import between, duration, join_words, number, percent, plural
+from mergewise_report.units import duration, join_words, number, percent, plural
 
 FLAGS = {
     "link_emulated": "emulated link",
@@ -87,8 +87,6 @@ def notes(row, simulated=False, common=()):
     if more := compression.excess(case):
         found.append(f"sends {percent(more)} more than no compression")
     found += _about_plan(case)
-    if row.same_plan_as:
-        found.append(f"same plan as {row.same_plan_as}")
     return found
 
 
@@ -109,93 +107,9 @@ def _about_plan(case):
     return found
 
 
-def headline(section):
-    """(lead, rest): the section's outcome in a short sentence, then what qualifies it."""
-    if not section.timed:
-        if not section.rows:
-            return "No case was measured.", ""
-        return "No strategy has a timing here.", " ".join(_untimed(section))
-    best = section.timed[0]
-    if best.place is None:
-        return "One rank sends nothing, so the strategies are not ranked.", " ".join(_untimed(section))
-    tied = [r for r in section.timed if r.standing == "tied"]
-    if section.simulated:
-        lead = _simulated_lead(section, best, tied)
-    else:
-        lead = _measured_lead(section, best, tied)
-    if not best.case.fits:
-        lead += f" But {best.name} {doubts.needs(best.case)}."
-    rest = [*_unclear(section), *_untimed(section)]
-    return lead, " ".join(rest)
-
-
 def scope(compressor):
-    """What a section's headline is about, on a page with several compressors."""
+    """What a section is about, on a page with several compressors."""
     return "Without compression" if compressor == compression.DENSE else f"With {compressor}"
-
-
-def _leaders(names):
-    return join_words(names) if len(names) <= 4 else f"{len(names)} strategies"
-
-
-def _measured_lead(section, best, tied):
-    middle = best.case.summary.median_ns
-    if len(section.timed) == 1:
-        return f"{best.name} takes {duration(middle)}; there is nothing to compare it with."
-    if tied:
-        span = between(middle, max(r.case.summary.median_ns for r in tied))
-        names = [best.name] + [r.name for r in tied]
-        if all(r.same_plan_as == best.name for r in tied):
-            return f"{_leaders(names)} have the same plan, which takes {span}."
-        if section.ranking.outcome == "inconclusive":
-            return f"Too noisy to rank {_leaders(names)}, which take {span}."
-        if len(names) == len(section.timed) > 2:
-            return f"No measurable difference: all strategies take {span}."
-        return f"{_leaders(names)} tie for first place at {span}, with no measurable difference."
-    if not section.has_fastest:
-        return (
-            f"{best.name} has the lowest median, {duration(middle)}, "
-            "from too few samples to call it fastest."
-        )
-    return f"{best.name} is fastest, at {duration(middle)}."
-
-
-def _simulated_lead(section, best, tied):
-    time = best.case.predicted_ns
-    if len(section.timed) == 1:
-        return f"{best.name} is predicted to take {duration(time)}."
-    besides = ""
-    if best.case.fits and not all(r.case.fits for r in section.timed):
-        besides = " of those that fit" + besides
-    if not tied:
-        return f"{best.name} is predicted to be fastest{besides}, at {duration(time)}."
-    span = between(time, max(r.case.predicted_ns for r in tied))
-    names = _leaders([best.name] + [r.name for r in tied])
-    return f"{names} are predicted to be fastest{besides}, at {span}, within 1\u00a0% of each other."
-
-
-def _unclear(section):
-    unclear = [r.name for r in section.timed if r.standing == "unclear"]
-    if not unclear:
-        return []
-    verb = "compares" if len(unclear) == 1 else "compare"
-    best = section.timed[0].name
-    return [f"Too few samples to tell how {join_words(unclear)} {verb} with {best}."]
-
-
-def _untimed(section):
-    sentences = []
-    failed = [r.name for r in section.rows if r.case.status == "failed"]
-    if failed:
-        has = "has" if len(failed) == 1 else "have"
-        sentences.append(f"{join_words(failed)} failed verification and {has} no timing.")
-    early = [r.name for r in section.rows if r.case.status == "partial"]
-    if early:
-        sentences.append(f"Stopped early: {join_words(early)}.")
-    skipped = [r.name for r in section.rows if r.case.status == "skipped"]
-    if skipped:
-        sentences.append(f"Skipped: {join_words(skipped)}.")
-    return sentences
 
 
 def observation(section):
@@ -267,7 +181,7 @@ def _pinned_banner(result: Result) -> list[Banner]:
     if result.repeats:
         return [Banner("caution", "Plans are repeated.", f"The plans and costs are those of the run of {result.repeats}. The times are new.")]
     calibrated = {calibration.profile for calibration in result.calibrations}
-    given = {case.profile for case in result.cases if case.workload.times_from.startswith("profile ")}
+    given = {case.profile for case in result.cases if "profile" in result.workload_keys}
     pinned = any(
         key in given - calibrated and isinstance(profile, dict) and profile.get("all_reduce")
         for key, profile in result.profiles.items()

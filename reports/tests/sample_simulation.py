@@ -132,7 +132,7 @@ def compressed():
 def suite():
     """Several models on three clusters, dense and compressed."""
     places = (("ethernet_10g", 10.0), ("infiniband_100g", 100.0), ("h100_nvlink_shared", 400.0))
-    return make_simulation(tuple(MODELS)[:4], places, (64,), ("none", "topk"))
+    return make_simulation(tuple(MODELS)[:4], places, (64,), ("none", "topk"), with_spans=True)
 
 
 SAMPLES = {"suite": suite, "small": small, "break_even": break_even, "compressed": compressed}

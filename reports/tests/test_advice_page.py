@@ -21,7 +21,7 @@ Page = Callable[[Document], str]
 
 def steps_of(result: Result) -> list[advised_step.Step]:
     (group,) = page.run_view(result, "r1").groups.values()
-    return list(group.answers[0][1].renditions.data)
+    return list((group.steps or group.answers[0][1]).renditions.data)
 
 
 def test_every_sentence_and_cell_is_shown_once_as_stored(undrawn: Page, document: Document, tmp_path: Path) -> None:
@@ -67,28 +67,30 @@ def test_broken_advice_is_rejected_at_its_place(read: Read, document: Document, 
         read(advised(document, **{key: value}))
 
 
-def test_the_timeline_of_a_run_has_every_strategy_or_the_ten_that_matter(read: Read, document: Document) -> None:
+def test_the_timeline_of_a_run_has_every_strategy_or_the_16_that_matter(read: Read, document: Document) -> None:
     result = read(advised(document))
-    assert [step.spans for step in steps_of(result)] == [case.spans for case in result.cases]
-    assert [step.name for step in steps_of(result)][3:] == ["MG-WFBP", "advised: optimal"]
-    document["cases"] *= 3
+    ranked = [result.cases[row.case] for row in result.verdict.rankings[0].rows]
+    assert [(step.name, step.spans) for step in steps_of(result)] == [(case.name, case.spans) for case in ranked]
+    document["cases"] *= 4
     steps = steps_of(read(advised(document)))
-    assert len(steps) == 10 and steps[-1].name == "advised: optimal"
+    assert len(steps) == 16 and len({step.spans for step in steps}) == len({case.spans for case in result.cases})
 
 
 def test_the_timeline_has_the_default_and_the_advised_step_whole(read: Read, document: Document) -> None:
-    document["cases"] = document["cases"][:2]
-    document = advised(document)
+    document["cases"] = [case | {"spans": []} for case in document["cases"][:2]]
+    document = advised(document | {"simulated": True})
+    for index, case in zip((0, 3), document["cases"], strict=True):
+        document["advice"]["settings"][0]["candidates"][index]["predicted_spans"] = case["predicted_spans"]
     result = read(document)
     assert [(step.name, step.spans) for step in steps_of(result)] == [
-        ("DDP's default", result.cases[0].spans), ("advised: int8", result.cases[-1].spans)]
+        ("DDP's default", result.cases[0].predicted_spans), ("advised: int8", result.cases[-1].predicted_spans)]
     short = {"lane": "compute", "activity": "forward", "group": 0, "begin_ns": 0, "end_ns": 1e6}
     document["advice"]["settings"][0]["candidates"][3] |= {"case": None, "predicted_spans": [short]}
     default, other = steps = steps_of(read(document))
-    assert default.remark.startswith("measured") and (other.remark, other.end_ns) == ("predicted", 1e6)
+    assert (other.remark, other.end_ns) == ("predicted", 1e6)
     assert advised_step.draw(steps, canvas.WIDE).axes[0].get_xlim()[1] == pytest.approx(default.end_ns / 1e6)
-    document["cases"][1]["spans"] = []
-    assert [step.name for step in steps_of(read(advised(document, outcome="keep", advised=0)))] == ["DDP's default"]
+    document["advice"]["settings"][0] |= {"outcome": "keep", "advised": 0}
+    assert [step.name for step in steps_of(read(document))] == ["DDP's default"]
 
 
 @pytest.mark.parametrize("most", [3, 4])
@@ -101,7 +103,7 @@ def test_a_map_has_each_advice_in_words_at_its_place(read: Read, monkeypatch: py
     resized.update(outcome="buckets", advised=1)
     (one,) = page.run_view(read(document), "r1").maps
     assert [(name, [(square.text, square.remark) for square in row]) for name, row in one.map.rows] == [
-        ("400", [("keep", ""), ("buckets", "-2.4 %")]), ("1", [("int8", "-69.4 %"), ("too large", "")])]
+        ("400", [("keep", ""), ("buckets", "−2.4\u00a0%")]), ("1", [("int8", "−69.4\u00a0%"), ("too large", "")])]
     assert one.map.squares[0].link == ("r1g3" if most == 4 else "") and resized["code"] in one.map.squares[1].title
 
 

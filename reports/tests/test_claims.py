@@ -3,7 +3,7 @@
 
 import pytest
 import sample_results
-from mergewise_report import compression, metrics, overlap, tables, words
+from mergewise_report import compression, headlines, metrics, overlap, words
 from mergewise_report.figures import canvas, fit
 
 
@@ -15,18 +15,8 @@ def test_table_and_headline_agree_on_fastest(read, document, medians, counts, is
     for case, median, count in zip(document["cases"], medians, counts, strict=True):
         case["summary"].update(median_ns=median, low_ns=median - 2, high_ns=median + 2, count=count)
     (section,) = metrics.sections(read(document))
-    assert ("is fastest" in words.headline(section)[0]) == is_clear
-    assert (tables.ranking(section, tables.unit_of(section))[0].longer == "fastest") == is_clear
-
-
-@pytest.mark.parametrize(("change", "why"), [
-    ({"count": 4}, "too few samples"), ({"low_ns": 1}, "no measurable difference")])
-def test_compressors_differ_only_by_their_intervals(read, change, why):
-    document = sample_results.compressed()
-    for case in document["cases"]:
-        case["summary"].update(change)
-    said = " ".join(compression.lead(compression.fields(read(document))[0]))
-    assert why in said and "shortest" not in said and "longer" not in said
+    assert ("is fastest" in headlines.of_page(read(document)).lead) == is_clear
+    assert ([row.entry.leads for row in section.timed] == [True, False]) == is_clear
 
 
 def test_four_samples_name_no_best_setting(read):
@@ -64,4 +54,4 @@ def test_compression_that_sends_more_than_none_says_so(read, planned, real, is_m
     row = next(row for one in metrics.sections(result) for row in one.rows if row.case.compressor == "fp16")
     assert ("sends 20\u00a0% more than no compression" in words.notes(row)) == is_more
     assert ("fp16 sends more than no compression." in [one.title for one in words.banners(result)]) == is_more
-    assert ("more" in compression.cost_rows(compression.fields(result)[0])[0].saved) == is_more
+    assert ("more" in compression.cost_rows(metrics.sections(result))[0].saved) == is_more

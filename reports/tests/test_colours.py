@@ -42,6 +42,6 @@ def palette(kind, dark):
 @pytest.mark.parametrize(("kind", "dark"), [("s", False), ("s", True), ("f", False)])
 def test_a_framework_has_a_colour_like_no_other_strategy(kind, dark, vision):
     points = seen(palette(kind, dark), vision)
-    for name, index in strategy_styles.of(FRAMEWORKS).items():
+    for name, index in strategy_styles.of({name: name for name in FRAMEWORKS}).items():
         others = np.delete(points, index, axis=0)
         assert np.linalg.norm(others - points[index], axis=1).min() >= 0.05, name

@@ -6,9 +6,8 @@ import re
 import pytest
 import sample_results
 
-from mergewise_report import compression
-from mergewise_report.figures import compressing
-from mergewise_report.units import DASH, NBSP
+from mergewise_report import compression, metrics, page
+from mergewise_report.units import DASH
 
 
 @pytest.fixture
@@ -18,28 +17,12 @@ def result(read):
 
 @pytest.fixture
 def field(result):
-    (one,) = compression.fields(result)
-    return one
+    return metrics.sections(result)
 
 
 def _compression(field, compressor, strategy):
-    return next(c for c in field.cases[compressor] if c.strategy == strategy).compression
-
-
-def test_a_field_has_every_compressor_of_a_setting_dense_first(result, field):
-    assert field.title == f"resnet50, 4{NBSP}ranks"
-    assert list(field.cases) == ["none", "fp16", "topk density=0.01", "signsgd"]
-    reversed_cases = dataclasses.replace(result, cases=result.cases[::-1])
-    (again,) = compression.fields(reversed_cases)
-    assert next(iter(again.cases)) == "none"
-
-
-def test_one_compressor_alone_is_no_field(read, document):
-    assert compression.fields(read(document)) == []
-
-
-def test_a_simulation_has_no_field(result):
-    assert compression.fields(dataclasses.replace(result, simulated=True)) == []
+    return next(row.case.compression for section in field for row in section.rows
+                if (row.case.compressor, row.case.strategy) == (compressor, strategy))
 
 
 def test_break_even_is_where_bytes_saved_take_as_long_as_compressing(field):
@@ -55,7 +38,7 @@ def test_the_hierarchical_exchange_shows_what_leaves_a_host_and_no_break_even(re
         if case["compressor"] == "fp16":
             case.update(compressor="int8", topology="hierarchical")
             case["compression"].update(host_sent_bytes=1000, nans=None, infinities=None)
-    (field,) = compression.fields(read(document))
+    field = metrics.sections(read(document))
     (wire, *_), (cost, *_) = compression.wire_rows(field), compression.cost_rows(field)
     assert wire.sent.endswith("leave a host)") and wire.odd == cost.even == cost.spent == DASH
 
@@ -84,44 +67,22 @@ def test_what_takes_no_time_pays_on_any_network(field):
     assert compression.break_even(free) == float("inf")
 
 
-def test_layer_by_layer_stands_against_the_fastest_merging(field):
-    cases = field.cases["fp16"]
-    merged = compression.merged_best(cases)
-    assert merged.strategy != "wfbp"
-    expected = compression.alone(cases).summary.median_ns / merged.summary.median_ns - 1
-    assert compression.merging_gain(cases) == expected
-    assert compression.merging_gain([merged]) is None
-
-
-def test_the_lead_names_the_fastest_and_what_bucketing_gains(field):
-    lead, rest = compression.lead(field)
-    assert lead == "optimal with topk density=0.01 has the shortest step."
-    assert "Without bucketing, " in rest
-
-
 def test_failed_cases_have_no_bars(read):
     document = sample_results.compressed()
     for case in document["cases"]:
         if case["compressor"] == "signsgd":
             case.update(status="failed", verified=False, reason="wrong")
-    (one,) = compression.fields(read(document))
-    assert [cluster.compressor for cluster in one.clusters] == ["none", "fp16", "topk density=0.01"]
+    one = metrics.sections(read(document))
+    ((_, figure),) = page.run_view(read(document), "r1").compressors
+    assert [row.case.compressor for row in figure.renditions.data] == 5 * ["none"] + 5 * ["fp16"] + 5 * ["topk density=0.01"]
     assert {row.compressor for row in compression.cost_rows(one)} == {"fp16", "topk density=0.01"}
 
 
-def test_the_figure_says_every_bar(field):
-    assert len(compressing.drawable(field)) == 4
-    said = compressing.describe(field)
-    for name in field.cases:
-        assert f"{name}: wfbp " in said
-    assert compressing.legend(field)[0] == ("s0", "wfbp (no bucketing)")
-
-
-def test_the_page_has_figure_costs_and_bytes(page_of):
-    page = page_of(sample_results.compressed())
-    for heading in ("Every strategy with every compressor", "where it pays", "Bytes on the wire"):
-        assert heading in page
-    rows = re.findall(r"<th>topk density=0.01</th>", page)
+def test_the_page_has_figure_costs_and_bytes(undrawn):
+    made = undrawn(sample_results.compressed())
+    for heading in ("With signsgd", "where it pays", "Bytes on the wire"):
+        assert heading in made
+    rows = re.findall(r"<th>topk density=0.01</th>", made)
     assert len(rows) == 4  # layer-wise and merged, of two tables
 
 
@@ -134,7 +95,7 @@ def test_odd_elements_are_told(read):
     document = sample_results.compressed()
     case = next(c for c in document["cases"] if c["compressor"] == "fp16" and c["strategy"] == "wfbp")
     case["compression"].update(nans=3, infinities=1)
-    (one,) = compression.fields(read(document))
+    one = metrics.sections(read(document))
     assert compression.wire_rows(one)[0].odd == "3 NaN and 1 infinite"
 
 

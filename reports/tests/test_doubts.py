@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from mergewise_report import buckets, metrics, page, words
+from mergewise_report import buckets, headlines, metrics, page
 from mergewise_report.document import ResultError
 from mergewise_report.figures import bars, canvas
 from mergewise_report.results import Result
@@ -39,15 +39,15 @@ def judged(verdict: str, spread: float, **more: object) -> Document:
 
 
 @pytest.mark.parametrize(("verdict", "spread", "lead"), [
-    ("faster", 4, "tuned is fastest"),
-    ("no_difference", 1, "tuned and ddp tie"),
-    ("inconclusive", 1, "Too noisy to rank tuned and ddp"),
-    ("too_few_samples", 1, "tuned has the lowest median"),
+    ("faster", 4, "`tuned` is fastest"),
+    ("no_difference", 1, "No strategy is measurably faster"),
+    ("inconclusive", 1, "The times are too noisy to rank DDP's default against `tuned`"),
+    ("too_few_samples", 1, "`tuned` is ahead, on too few samples"),
 ])
 def test_the_stored_verdict_decides_whatever_the_intervals_say(
         read: Read, verdict: str, spread: float, lead: str) -> None:
     result = read(judged(verdict, spread))
-    assert words.headline(metrics.sections(result)[0])[0].startswith(lead)
+    assert headlines.of_page(result).lead.startswith(lead)
 
 
 @pytest.mark.parametrize("broken", [{"against": [2]}, {"cases": [None]}, {"verdict": "better"}])
@@ -56,6 +56,11 @@ def test_a_broken_comparison_is_rejected_at_its_place(read: Read, broken: Docume
     document["comparisons"][0] |= broken
     with pytest.raises(ResultError, match=r"comparisons\[0\]\.(against|cases|verdict)"):
         read(document)
+
+
+def test_low_power_is_said_once(undrawn: Page) -> None:
+    text = words_of(undrawn(judged("inconclusive", 1, low_power="Too noisy to rank 1 of 1 pair of plans.")))
+    assert text.count("measure more iterations") == 1
 
 
 def test_a_ranking_has_the_stored_direction_although_one_median_of_the_slower_plan_is_lower(read: Read) -> None:
@@ -72,7 +77,7 @@ def test_distrust_of_all_cases_comes_first_as_text(unfolded: Page) -> None:
     for one in document["cases"]:
         one["trust"] = {"level": "distrusted", "causes": ["new"]}
     text = unfolded(advised(document))
-    assert text.index(said) < text.index("int8 saves") < text.index("difference. Do not trust these times.")
+    assert text.index(said) < text.index("Some of these times are unsure.") < text.index("int8 saves")
 
 
 @pytest.mark.parametrize(("disturbed", "whose"), [
@@ -88,20 +93,11 @@ def test_distrust_names_its_cases_and_spares_the_advice(undrawn: Page, disturbed
     assert "int8 saves" in answer and "trust" not in answer and "banner failure" not in made
 
 
-def test_noisy_pairs_are_counted_for_each_table_as_in_the_terminal(undrawn: Page) -> None:
-    document = judged("faster", 1, low_power="Too noisy to rank 1 of 3 pairs of plans: measure more.")
-    document["cases"].append(case("ddp", 96, 20, compressor="topk"))
-    document["comparisons"] += [{"cases": [2], "against": [index], "verdict": verdict}
-                                for index, verdict in enumerate(("inconclusive", "slower"))]
-    text = words_of(undrawn(document))
-    assert re.findall(r"\d of \d pairs?", text) == ["1 of 2 pairs"] and "measure more" in text
-
-
 @pytest.mark.parametrize(("flag", "is_distrusted"), [
     ("machine_bound", True), ("unstable", True), ("few_samples", True), ("oversubscribed", False)])
 def test_an_older_result_is_distrusted_by_its_flags(unfolded: Page, flag: str, is_distrusted: bool) -> None:
     text = unfolded(document_of(case("ddp", 100, 1, flags=[flag]), case("wfbp", 200, 1)))
-    assert ("Do not trust the time of ddp: 1 of 2 cases" in text) == is_distrusted
+    assert ("Do not trust the time of DDP's default: 1 of 2 cases" in text) == is_distrusted
 
 
 def test_an_uncertain_plan_has_both_predictions(unfolded: Page) -> None:
@@ -116,12 +112,15 @@ def test_what_does_not_fit_looks_different_and_only_the_flag_says_so(read: Read,
     document = document_of(*(case(name, ms, ranks=ranks, gbps=gbps, **more) for ranks in (2, 4) for gbps in (1, 2)
                              for name, ms, more in (("ddp", 100, TOO_LARGE), ("fsdp", 120, fitting))))
     made, view = undrawn(document), page.run_view(read(document), "r1")
-    assert "4 of 8 cases cannot fit" in words_of(made) and "ddp needs at least 140 GiB" in words_of(made)
-    assert "fsdp is predicted to be fastest of those that fit" in words_of(made)
-    assert set(re.findall(r'(?s)<tr role="row" class="\w+ unfit">.*?"name">(\w+)', made)) == {"ddp"}
+    assert "4 of 8 cases cannot fit" in words_of(made)
+    assert "DDP's default needs at least 140 GiB" in words_of(made)
+    assert "fsdp leads in 4 of 4 jobs." in words_of(made)
+    alone = undrawn(document_of(*document["cases"][:2]))
+    assert "fsdp is predicted to be fastest of those that fit." in words_of(alone)
+    assert set(re.findall(r'(?s)<tr role="row" class="\w+ unfit">.*?"name">(\w+)', made)) == {"DDP"}
     drawn = bars.draw(view.sections[0].section.timed, canvas.WIDE).axes[0]
     assert [text.get_text() for text in drawn.texts].count("too large") == 1
-    assert view.overview.renditions.data.blocks[0].rows["dense§"]["ddp"][0] == "§"
+    assert view.overview.renditions.data.blocks[0].rows["dense§"]["DDP's default"][0] == "§"
     (field,) = view.simulation.fields
     assert [curve.too_large for curve in field.charts[0].figures[0][1].data.curves] == [(2, 4), ()]
     assert "do not fit" in field.maps[0].winners.signs
@@ -133,13 +132,14 @@ def test_buckets_come_with_throughput_and_bus_bandwidth(read: Read, undrawn: Pag
     made["breakdown"]["busy_ns"] = 60e6
     document = document_of(made, profiles={made["profile"]: {"accumulation": 2}})
     assert "2 buckets: 512 KiB, 3.00 MiB 10.0" in words_of(undrawn(document)), "simulated compute trains nothing"
-    document["config"]["compute"] = {"mode": "gemm"}
+    document["config"] = document["config"] | {"compute": {"mode": "gemm"}}
     assert "2 buckets: 512 KiB, 3.00 MiB 5,120 10.0" in words_of(undrawn(document))
     result = read(document)
     (row,) = buckets.rows(metrics.sections(result)[0], result)
     assert [(share, plain(tip)) for share, tip in row.parts] == [
         ("14.286", "bucket 1: 512 KiB, 1 tensor"), ("85.714", "bucket 2: 3.00 MiB, 3 tensors")]
-    made["workload"] |= {"batch": 1, "times_from": "profile p.json"}
+    made["workload"]["batch"] = 1
+    document["config"] = {"workloads": [{"profile": "p.json"}]}
     result = read(document)
     assert buckets.samples_per_s(result.cases[0], result) is None
     assert "versions, hardware" not in unfolded(document)

@@ -5,7 +5,7 @@ import sample_simulation
 from mergewise_report import fields, maps, simulation_words
 from mergewise_report.units import NBSP
 
-MARKS = {name: i for i, name in enumerate(("wfbp", "single", "MG-WFBP", "dear"))}
+MARKS = {name: i for i, name in enumerate(("wfbp", "single", "mg_wfbp", "dear"))}
 
 
 @pytest.fixture
@@ -133,7 +133,7 @@ def test_standings_count_leads_gains_and_losses(field_of):
         (10, 2): {"wfbp": 100, "single": 110, "mg_wfbp": 100.5},
     })  # fmt: skip
     first, second, third = fields.standings(one, "none")
-    assert (first.name, first.alone, first.shared, first.losses) == ("MG-WFBP", 1, 2, 0)
+    assert (first.name, first.alone, first.shared, first.losses) == ("mg_wfbp", 1, 2, 0)
     assert first.largest_lead == fields.Extreme(pytest.approx(0.20), f"1{NBSP}Gbit/s, 2{NBSP}ranks")
     assert first.largest_gain == fields.Extreme(pytest.approx(2.0), f"1{NBSP}Gbit/s, 4{NBSP}ranks")
     assert first.furthest is None
@@ -152,16 +152,16 @@ def test_the_same_strategy_with_two_options_is_told_apart(read):
 
 def test_a_map_shows_who_leads_and_by_how_much(field_of):
     one = field_of({
-        (1, 2): {"wfbp": 150, "single": 120, "mg_wfbp": 100},
+        (1, 2): {"ddp": 125, "wfbp": 150, "single": 120, "mg_wfbp": 100},
         (1, 4): {"wfbp": 300, "single": 100, "mg_wfbp": 100},
         (10, 2): {"wfbp": 100, "single": 100, "mg_wfbp": 100.5},
     })  # fmt: skip
     found = squares(maps.winners(one, "none", MARKS))
     alone, shared, same = found["1", "2"], found["1", "4"], found["10", "2"]
-    assert (alone.text, alone.remark, alone.kind) == ("MG-WFBP", f"by 20{NBSP}%", "w2")
+    assert (alone.text, alone.remark, alone.kind) == ("mg_wfbp", f"−20.0{NBSP}%", "w2")
     assert (shared.text, shared.remark, shared.kind) == ("single", "and 1 more", "w1 pale")
     assert (same.text, same.kind) == ("all equal", "same")
-    title = f"1{NBSP}Gbit/s, 2{NBSP}ranks: MG-WFBP 100{NBSP}ms, next single +20{NBSP}%"
+    title = f"1{NBSP}Gbit/s, 2{NBSP}ranks: mg_wfbp 100{NBSP}ms, next single 120{NBSP}ms"
     assert alone.title.startswith(title)
     assert ("10", "4") not in found
 
@@ -181,7 +181,7 @@ def test_the_fastest_network_is_the_top_row(field_of):
 def test_gains_and_losses_have_signs_and_no_difference_has_neither(field_of):
     one = field_of({
         (1, 2): {"wfbp": 150, "mg_wfbp": 100},
-        (10, 2): {"wfbp": 100, "MG-WFBP": 125},
+        (10, 2): {"wfbp": 100, "mg_wfbp": 125},
         (100, 2): {"wfbp": 100.5, "mg_wfbp": 100},
         (400, 2): {"wfbp": 2000, "mg_wfbp": 100},
     })  # fmt: skip
@@ -201,10 +201,10 @@ def test_a_winner_below_the_optimum_is_marked(field_of):
 def test_the_outcome_says_where_merging_gains_and_where_it_loses(field_of):
     text = text_of(simulation_words.outcome(field_of({
         (1, 2): {"wfbp": 150, "mg_wfbp": 100},
-        (10, 2): {"wfbp": 100, "MG-WFBP": 125},
+        (10, 2): {"wfbp": 100, "mg_wfbp": 125},
         (100, 2): {"wfbp": 100.5, "mg_wfbp": 100},
     })))  # fmt: skip
-    assert text.startswith("One strategy is at least 1 % faster than all others: MG-WFBP in 1 and wfbp in 1 of 3")
+    assert text.startswith("One strategy is at least 1 % faster than all others: mg_wfbp in 1 and wfbp in 1 of 3")
     assert "takes up to 50 % longer than bucketing (1 Gbit/s, 2 ranks); in 1 setting it makes no" in text
     assert "in 1 setting every bucketing strategy loses, by up to 25 % (10 Gbit/s, 2 ranks)" in text
 

@@ -3,7 +3,7 @@ from dataclasses import replace
 
 import pytest
 
-from mergewise_report import metrics, words
+from mergewise_report import headlines, metrics
 from mergewise_report.units import NBSP
 
 
@@ -15,34 +15,33 @@ def set_times(case, median_ns, low_ns, high_ns, count=25):
 
 @pytest.fixture
 def ranked(read, document):
-    """The section of five cases with given (median, low, high) in ms."""
+    """The section and the headline of up to five cases with given (median, low, high) in ms."""
 
     def make(*times, count=25):
         document["cases"] = document["cases"][: len(times)]
         document["cases"][-1]["plan"].update(groups=[1, 99], hash="")  # The sample's mg_wfbp has the plan of single.
         for case, values in zip(document["cases"], times):
             set_times(case, *(1e6 * v for v in values), count=count)
-        return metrics.sections(read(document))[0]
+        return said(read(document))
 
     return make
 
 
-def said(section):
-    lead, rest = words.headline(section)
-    return (lead + " " + rest).replace(NBSP, " ")
+def said(result):
+    return metrics.sections(result)[0], headlines.of_page(result).lead.replace(NBSP, " ").replace("`", "")
 
 
 def test_the_least_median_comes_first(ranked):
-    section = ranked((300, 299, 301), (200, 199, 201), (250, 249, 251))
-    assert [r.name for r in section.timed] == ["single", "ddp", "wfbp"]
-    assert [r.standing for r in section.timed] == ["fastest", "slower", "slower"]
+    section, _ = ranked((300, 299, 301), (200, 199, 201), (250, 249, 251))
+    assert [r.name for r in section.timed] == ["single", "DDP's default", "wfbp"]
+    assert [r.entry.leads for r in section.timed] == [True, False, False]
     assert [r.place for r in section.timed] == [1, 2, 3]
     assert section.timed[1].longer == pytest.approx(0.25)
 
 
 def test_overlapping_intervals_share_a_place(ranked):
-    section = ranked((200, 198, 203), (202, 200, 204), (210, 209, 211), (211, 210, 212))
-    assert [r.standing for r in section.timed] == ["fastest", "tied", "slower", "slower"]
+    section, _ = ranked((200, 198, 203), (202, 200, 204), (210, 209, 211), (211, 210, 212))
+    assert [r.entry.leads for r in section.timed] == [True, True, False, False]
     assert [(r.place, r.shared) for r in section.timed] == [
         (1, True),
         (1, True),
@@ -52,31 +51,27 @@ def test_overlapping_intervals_share_a_place(ranked):
 
 
 def test_a_tie_is_told_as_no_difference(ranked):
-    text = said(ranked((200, 198, 203), (202, 200, 204), (260, 259, 261)))
-    assert text.startswith("wfbp and single tie for first place at 200 to 202 ms, with no measurable difference.")
-    assert "fastest" not in text
+    _, text = ranked((200, 198, 203), (202, 200, 204), (260, 259, 261))
+    assert text == "wfbp ties for first place with single: −23.1 % step time against DDP's default."
 
 
 def test_a_clear_winner_is_called_fastest(ranked):
-    text = said(ranked((412, 409, 415), (486, 480, 490)))
-    assert text.startswith("wfbp is fastest, at 412 ms.")
+    assert ranked((412, 409, 415), (486, 480, 490))[1] == "wfbp is fastest."
 
 
 def test_when_all_overlap_nobody_leads(ranked):
-    text = said(ranked((200, 190, 210), (201, 190, 210), (202, 190, 210)))
-    assert text.startswith("No measurable difference: all strategies take 200 to 202 ms.")
+    _, text = ranked((200, 190, 210), (201, 190, 210), (202, 190, 210))
+    assert text == "No strategy is measurably faster than DDP's default."
 
 
 def test_fewer_than_five_samples_decide_nothing(ranked):
-    section = ranked((200, 200, 200), (300, 300, 300), count=4)
-    assert section.timed[1].standing == "unclear"
-    text = said(section)
-    assert "is fastest" not in text and "from too few samples to call it fastest" in text
-    assert "Too few samples to tell how single compares with wfbp." in text
+    section, text = ranked((200, 200, 200), (300, 300, 300), count=4)
+    assert section.ranking.outcome == "too_few_samples"
+    assert text == "wfbp is ahead, on too few samples to call it fastest."
 
 
 def test_one_case_is_compared_with_nothing(ranked):
-    assert "there is nothing to compare it with" in said(ranked((200, 199, 201)))
+    assert ranked((200, 199, 201))[1] == "wfbp takes 200.0 ms."
 
 
 @pytest.mark.parametrize("change", [{"status": "failed"}, {"verified": False}, {"summary": None}])
@@ -84,7 +79,7 @@ def test_what_is_not_verified_and_measured_has_no_timing(read, document, change)
     document["cases"][4].update(change)  # the fastest
     section = metrics.sections(read(document))[0]
     row = next(r for r in section.rows if r.name == "optimal")
-    assert row.place is None and row.standing == "unranked"
+    assert row.place is None and row.entry is None
     assert section.timed[0].name != "optimal"
 
 
@@ -106,7 +101,7 @@ def test_the_same_strategy_twice_is_told_apart_by_its_options(read, document):
         case.update(strategy="ddp", options={"cap_bytes": cap})
     names = metrics.display_names(read(document).cases[:3])
     assert names == [
-        "ddp (cap_bytes 25 MiB)",
+        "DDP's default",
         "ddp (cap_bytes 1 MiB) #1",
         "ddp (cap_bytes 1 MiB) #2",
     ]
@@ -116,7 +111,7 @@ def test_equal_plans_are_pointed_out(read, document):
     for case in document["cases"][3:]:
         case["plan"]["hash"] = "0123456789abcdef"
     rows = metrics.sections(read(document))[0].timed
-    assert [r.same_plan_as for r in rows if r.name == "MG-WFBP"] == ["optimal"]
+    assert [r.same_plan_as for r in rows if r.name == "mg_wfbp"] == ["optimal"]
 
 
 def test_the_parts_of_a_bar_sum_to_the_median(read, document):
@@ -190,22 +185,22 @@ def predicted(document, **times):
 
 def test_a_simulated_result_ranks_by_prediction(read, document):
     document = predicted(document, wfbp=300, single=250, ddp=200)
-    section = metrics.sections(read(document))[0]
-    assert [r.name for r in section.timed] == ["ddp", "single", "wfbp"]
-    assert said(section).startswith("ddp is predicted to be fastest, at 200 ms.")
+    section, text = said(read(document))
+    assert [r.name for r in section.timed] == ["DDP's default", "single", "wfbp"]
+    assert text == "DDP's default is predicted to be fastest."
 
 
 def test_predictions_within_one_per_cent_are_no_different(read, document):
     document = predicted(document, wfbp=202.1, single=201.9, ddp=200)
-    section = metrics.sections(read(document))[0]
-    assert [r.standing for r in section.timed] == ["fastest", "tied", "slower"]
-    assert "ddp and single are predicted to be fastest, at 200 to 202 ms" in said(section)
+    section, text = said(read(document))
+    assert [r.entry.leads for r in section.timed] == [True, True, False]
+    assert text == "No strategy is predicted to be 1 % faster than DDP's default."
 
 
 def test_the_optimal_strategy_of_a_simulation_takes_a_place(read, document):
     document = predicted(document, wfbp=300, ddp=200, optimal=190)
     section = metrics.sections(read(document))[0]
-    assert [(r.name, r.place) for r in section.rows] == [("optimal", 1), ("ddp", 2), ("wfbp", 3)]
+    assert [(r.name, r.place) for r in section.rows] == [("optimal", 1), ("DDP's default", 2), ("wfbp", 3)]
 
 
 def test_the_optimum_alone_is_a_strategy_like_any_other(read, document):

@@ -5,7 +5,7 @@ import pytest
 import sample_results
 import sample_simulation
 from matplotlib.text import Text
-from mergewise_report import compression, fields, metrics, simulation_words
+from mergewise_report import compression, fields, metrics, page, simulation_words
 from mergewise_report.figures import bars, canvas, labels, prediction, samples, timeline
 
 
@@ -40,9 +40,9 @@ def test_every_variant_has_its_bar_and_name_among_compressors(read):
     document = sample_results.compressed()
     for case in document["cases"]:
         case.update(options={"file": case["strategy"]}, strategy="plan")
-    (field,) = compression.fields(read(document))
-    assert len(field.clusters[1].bars) == len(field.cases["fp16"]) > 1
-    assert "plan (file " in compression.lead(field)[0]
+    view, field = page.run_view(read(document), "r1"), metrics.sections(read(document))
+    assert len({row.name for row in view.compressors[0][1].renditions.data}) == len(document["cases"])
+    assert "plan (file " in view.headline.lead
     assert all("(file " in row.strategy for row in compression.cost_rows(field) + compression.wire_rows(field))
 
 

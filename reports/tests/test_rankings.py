@@ -8,16 +8,13 @@ import pytest
 import sample_results
 import sample_simulation
 from mergewise_report import (
-    compression,
-    jobs,
+    headlines,
     metrics,
     page,
     strategy_descriptions,
     strategy_styles,
-    tables,
-    words,
 )
-from mergewise_report.figures import bars, canvas, compressing, overview, prediction
+from mergewise_report.figures import bars, canvas, overview, prediction
 from mergewise_report.units import NBSP
 from test_page import words_of
 
@@ -70,22 +67,18 @@ def test_skipped_cases_dilute_no_warning(undrawn):
 def test_strategies_with_the_same_plan_are_never_ranked_against_each_other(read):
     twins = [case("mg_wfbp", 100, 1, [5]), case("single", 120, 1, [5])]
     result = read(document_of(*twins, case("ddp", 110, 1), case("wfbp", 200, 1)))
-    (section,) = metrics.sections(result)
-    rows = {row.name: (row.place, plain(row.longer)) for row in tables.ranking(section, ("ms", 1e6))}
-    assert rows == {
-        "MG-WFBP": ("=1", "–"), "single": ("=1", "same plan"), "ddp": ("=1", "+10 %"), "wfbp": ("4", "+100 %")}
-    assert "fastest" not in words.headline(section)[0]
-    (block,) = overview.overview(jobs.jobs(result)).blocks
-    assert block.rows["dense"]["single"][1] == block.rows["dense"]["MG-WFBP"][1] == "page"
-    (alone,) = metrics.sections(read(document_of(*twins)))
-    assert plain(words.headline(alone)[0]) == "MG-WFBP and single have the same plan, which takes 100 to 120 ms."
+    (group,) = page.run_view(result, "r1").groups.values()
+    assert [(line.row.name, line.place, line.tags, line.shade) for line in group.ranking.lines] == [
+        ("mg_wfbp", "=1", [], ""), ("single", "=1", ["same plan as mg_wfbp"], ""), ("DDP's default", "=1", [], ""),
+        ("wfbp", "4", [], "loss3")]
+    assert headlines.of_page(read(document_of(*twins))).lead == "`mg_wfbp` ties for first place with `single`."
 
 
 def test_the_same_buckets_sent_in_another_way_are_another_plan(read):
     late = case("horovod", 120, 1, [5])
     late["plan"]["sends"] = [{"collective": "all_reduce", "release": {"not_before_ns": 5}}]
     (section,) = metrics.sections(read(document_of(case("single", 100, 1, [5]), late)))
-    assert [row.standing for row in section.timed] == ["fastest", "slower"]
+    assert [row.place for row in section.timed] == [1, 2]
 
 
 def two_models():
@@ -95,23 +88,32 @@ def two_models():
             case("ddp", 400, **other), case("tuned", 399, **other), case("wfbp", 440, **other)]
 
 
-def test_several_models_have_one_chart_against_the_default(read, undrawn):
+def test_several_models_have_one_chart_against_the_default(read):
     document = document_of(*two_models())
     chart = page.run_view(read(document), "r1").overview.renditions.data
-    first, second = chart.blocks
+    score, first, compressed, second = chart.blocks
     assert first.rows == {
-        "dense": {"ddp": ("=", "page"), "tuned": ("−20", "gain2"), "wfbp": ("2.5×", "loss3")},
-        "topk*": {"ddp": ("−50", "gain3")}}
+        "dense": {"DDP's default": ("=", "page"), "tuned": ("−20", "gain2"), "wfbp": ("2.5×", "loss3")}}
+    assert (plain(compressed.time), compressed.rows) == ("50.0 ms", {"topk*": {"DDP's default": ("=", "page")}})
+    assert (chart.strategies[0], score.rows["dense"]["tuned"]) == ("tuned", ("−11", "gain2"))
     assert (second.model, plain(second.time), second.rows["dense"]["tuned"]) == ("other", "400 ms", ("−0.2", "page"))
     drawn = [text.get_text() for ax in overview.draw(chart, canvas.NARROW).axes for text in ax.texts]
     assert {"other", "−20", "topk*"} <= set(drawn) and any(text.startswith("* The compression") for text in drawn)
-    assert "<details open>\n<summary>Step time of every strategy against" in undrawn(document)
 
 
-def test_a_chart_of_many_settings_keeps_every_model_and_says_what_it_leaves_out(read):
+def test_a_large_factor_from_few_samples_is_undecided(read):
+    result = read(document_of(*(case(name, ms, 1, count=4, ranks=ranks)
+                                for ranks in (2, 4) for name, ms in (("ddp", 100), ("wfbp", 830)))))
+    figure = page.run_view(result, "r1").overview
+    text, colour = figure.renditions.data.blocks[-1].rows["dense"]["wfbp"]
+    assert text == "8.3×" and dict(figure.legend)[colour].startswith("undecided")
+
+
+def test_a_chart_of_many_settings_keeps_every_model_and_says_what_it_leaves_out(read, monkeypatch):
+    monkeypatch.setattr(overview, "MAX_ROWS", 48)
     cases = [case("ddp", 100, ranks=ranks, workload={**SIMULATED["cases"][0]["workload"], "name": name})
              for name in "ab" for ranks in range(1, 31)]
-    chart = overview.overview(jobs.jobs(read(document_of(*cases))))
+    chart = page.run_view(read(document_of(*cases)), "r1").overview.renditions.data
     assert chart.left_out == 12
     assert {(b.model, plain(b.place)) for b in chart.blocks} >= {("a", "1 rank"), ("b", "30 ranks")}
 
@@ -167,10 +169,12 @@ def test_a_whisker_is_whole_or_marked_as_cut(read, high, is_cut):
         one["summary"].update(summary)
     summary["high_ns"] = high * summary["median_ns"]
     result = read(document)
-    for module, data in ((bars, metrics.sections(result)[0].timed), (compressing, compression.fields(result)[0])):
-        figure = module.draw(data, canvas.WIDE)
-        assert module.is_cut(data) == is_cut == bool(arrowheads(figure))
-        assert is_cut or figure.axes[0].get_xlim()[1] * 1e6 >= summary["high_ns"]
+    rows = metrics.sections(result)[0].timed
+    figure = bars.draw(rows, canvas.WIDE)
+    assert bars.is_cut(rows) == is_cut == bool(arrowheads(figure))
+    assert is_cut or figure.axes[0].get_xlim()[1] * 1e6 >= summary["high_ns"]
+    (group,) = page.run_view(result, "r1").groups.values()
+    assert any(line.is_cut for line in group.ranking.lines) == is_cut
 
 
 def test_a_prediction_error_beyond_its_axis_is_marked(read):

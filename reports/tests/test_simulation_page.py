@@ -56,7 +56,7 @@ def test_few_settings_have_a_ranking_each(small_page):
 
 
 def test_24_comparison_groups_still_have_a_ranking_each(swept_page):
-    assert swept_page.count('<table class="ranking') == 24 and "would be too long" not in words_of(swept_page)
+    assert swept_page.count('<tr role="row" class="scope">') == 24 and "would be too long" not in words_of(swept_page)
 
 
 def test_more_settings_are_left_out_and_that_is_said(page_of):
@@ -84,7 +84,7 @@ def test_every_square_of_a_map_is_said_in_words(swept_page):
 
 def test_a_map_names_the_winner(swept_page):
     winners = re.search(r'Who wins where.*?</table>', swept_page, re.S)[0]
-    assert "<b>dear</b> by" in winners
+    assert "<b>dear</b> −" in winners
 
 
 def test_without_measured_results_no_band_is_drawn_and_that_is_said(small_page):
@@ -116,7 +116,7 @@ def test_a_measured_strategy_below_the_optimum_says_by_what(page_of, document):
 
 def test_the_plans_that_a_search_tried_are_listed(small_page):
     text = words_of(small_page)
-    assert "tried 3 plans" in text and "Plans that MergeComp tried: 3" in text
+    assert "tried 3 plans" in text and "Plans that mergecomp tried: 3" in text
     assert "1 2 buckets 49, 99" in text and "+2.0 %" in text
 
 

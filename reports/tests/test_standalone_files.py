@@ -11,7 +11,7 @@ import sample_simulation
 from mergewise_report import cli, page, simulation
 from mergewise_report.export.figure_export import render_file
 from mergewise_report.export.standalone_figures import standalone_figures
-from mergewise_report.figures import canvas
+from mergewise_report.figures import canvas, heatmap
 from sample_advice import advised
 
 
@@ -69,19 +69,42 @@ def test_a_figure_stands_alone_within_the_folder(export, one_figure, capsys):
 
 @pytest.mark.parametrize("make", [sample_results.compressed, sample_results.nccl_sweep, sample_simulation.compressed])
 def test_every_figure_of_the_page_has_a_file(read, monkeypatch, make):
-    monkeypatch.setattr(canvas, "renditions", lambda *_: [])  # Figures need not be drawn to be counted.
     result = read(advised(make()))
-    idents = {standalone.drawing.ident for standalone in standalone_figures(page.run_view(result, "r1"))}
+    found = standalone_figures(page.run_view(result, "r1"))
     # An export has the curves of all networks.
     monkeypatch.setattr(simulation, "MOST_NETWORKS_WITH_CURVES", 100)
-    assert len(idents) == page.build([result]).count("<figure>")
+    drawn = set()
+    monkeypatch.setattr(canvas, "renditions", lambda *arguments: drawn.add(arguments[2]) or [])
+    made = page.build([result])
+    maps = [standalone for standalone in found if standalone.drawing.module is heatmap]
+    assert drawn and drawn <= {standalone.drawing.ident for standalone in found}
+    assert len(maps) == made.count('<table class="map')
+
+
+def test_the_tables_have_the_verdict_and_the_scores(export):
+    directory = export(sample_results.make_result(ranks=(2, 4)), "--csv")
+    cases, scores = rows(directory / "cases.csv"), rows(directory / "scores.csv")
+    ratios = []
+    for row in (row for row in cases if row["strategy"] == scores[0]["strategy"]):
+        ratios.append(float(row["median_ns"]) / float(cases[int(row["baseline_case"])]["median_ns"]))
+        assert (float(row["change_fraction"]), row["leads"]) == (pytest.approx(ratios[-1] - 1), "True")
+    assert float(scores[0]["change_fraction"]) == pytest.approx((ratios[0] * ratios[1]) ** 0.5 - 1)
+
+
+@pytest.mark.parametrize(("change", "why"), [
+    ({"status": "failed", "reason": "wrong sums"}, "none of its cases has a time (wrong sums)"),
+    ({"flags": ["pretended"]}, "its GPUs were emulated or shared")])
+def test_an_export_that_draws_nothing_says_why(export, one_figure, capsys, change, why):
+    one_figure["cases"][0] |= change
+    assert list(export(one_figure, "--paper").iterdir()) == []
+    assert f"has no figure, because {why}" in capsys.readouterr().err
 
 
 def test_a_map_has_names_and_the_same_bytes_each_time(read):
     found = standalone_figures(page.run_view(read(sample_simulation.small()), "r1"))
     winners = next(standalone for standalone in found if standalone.drawing.ident.endswith("winners"))
     content, _ = render_file(winners, "svg")
-    assert b">dear by " in content and b"Simulated." in content and content == render_file(winners, "svg")[0]
+    assert ">dear −".encode() in content and b"Simulated." in content and content == render_file(winners, "svg")[0]
 
 
 @pytest.mark.parametrize("out", [".", "samples.csv"])

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a strategy has the same colour in all reports."""
 
-import sample_results
 import sample_simulation
-from mergewise_report import compression, simulation, strategy_styles
-from mergewise_report.figures import canvas, compressing
+from mergewise_report import simulation, strategy_styles
+from mergewise_report.figures import canvas
 
 
 def legend_of(read, strategies):
@@ -17,16 +16,11 @@ def test_a_colour_does_not_depend_on_the_other_strategies(read):
     assert legend_of(read, ("ddp", "wfbp")).items() <= legend_of(read, ("wfbp", "dear", "single", "ddp")).items()
 
 
-def test_bars_of_a_run_have_the_colours_of_a_simulation(read):
-    (field,) = compression.fields(read(sample_results.compressed()))
-    assert compressing.colour_of("single", field) == legend_of(read, ("single", "ddp"))["single"]
-
-
 def test_variants_share_a_hue():
-    first, second = strategy_styles.of(["plan (file b)", "plan (file a)"]).values()
+    first, second = strategy_styles.of({"plan (file b)": "plan", "plan (file a)": "plan"}).values()
     assert first != second and canvas.series(first) == canvas.series(second)
 
 
 def test_no_two_known_strategies_look_alike():
-    colours = strategy_styles.of(strategy_styles.KNOWN).values()
+    colours = strategy_styles.of({name: name for name in strategy_styles.KNOWN}).values()
     assert len(set(map(canvas.series, colours))) == len(strategy_styles.KNOWN)

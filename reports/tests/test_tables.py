@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import pytest
 
-from mergewise_report import metrics, tables, words
+from mergewise_report import metrics, ranking_view, tables, words
 from mergewise_report.units import NBSP
 
 
@@ -35,15 +35,15 @@ def test_the_same_reason_is_given_once(read, document):
     for case in document["cases"][:3]:
         case.update(status="skipped", reason="no time left")
     found = words.reasons(metrics.sections(read(document))[0])
-    assert found == [("wfbp, single and ddp", "skipped", "no time left")]
+    assert found == [("wfbp, single and DDP's default", "skipped", "no time left")]
 
 
 def test_a_shared_place_is_marked(read, document):
     first, second = document["cases"][3], document["cases"][4]
     second["summary"] = dict(first["summary"])
-    section = metrics.sections(read(document))[0]
-    rows = {r.name: r for r in tables.ranking(section, tables.unit_of(section))}
-    assert rows["optimal"].place == rows["MG-WFBP"].place
+    result = read(document)
+    rows = {line.row.name: line for line in ranking_view.ranking_view(metrics.sections(result), result).lines}
+    assert rows["optimal"].place == rows["mg_wfbp"].place
     assert rows["optimal"].place.startswith("=")
 
 

@@ -6,8 +6,6 @@ import re
 import pytest
 import sample_results
 import sample_simulation
-from mergewise_report import compression
-from mergewise_report.figures import canvas, compressing
 
 
 @pytest.mark.parametrize(("strategies", "ranks"), [(["wfbp"], [1]), (["single"], [1]), (["wfbp", "single"], [1, 4])])
@@ -22,9 +20,9 @@ def test_a_simulated_iteration_of_no_time_is_a_page_with_dashes(page_of, strateg
     assert 'data-label="over optimum">–<' in page and not re.search(r"\b(nan|inf|None)\b", page)
 
 
-def test_a_median_of_no_time_is_compared_with_no_compressor(read):
+@pytest.mark.parametrize("index", [2, -1])
+def test_a_median_of_no_time_is_a_page(undrawn, index):
     document = sample_results.compressed()
-    document["cases"][-1]["summary"].update(median_ns=0, low_ns=0, high_ns=0)
-    (field,) = compression.fields(read(document))
-    assert compression.merging_gain(field.cases["signsgd"]) is None
-    assert "–" in [text.get_text() for text in compressing.draw(field, canvas.WIDE).axes[0].texts]
+    document["cases"][index]["summary"].update(median_ns=0, low_ns=0, high_ns=0)
+    page = undrawn(document)
+    assert 'class="n step">0\u00a0ms<' in page and not re.search(r"\b(nan|inf|None)\b", page)

@@ -15,6 +15,7 @@ import pytest
 from chromium import Browser, find
 from needs import skip_or_fail
 from sample_advice import CODE, advised
+from test_rankings import case, document_of
 
 ROOT = Path(__file__).parents[2]
 SAMPLES = {
@@ -24,6 +25,7 @@ SAMPLES = {
 }  # fmt: skip
 BOTTOM = "document.querySelector('{}:not(.unchosen *)').getBoundingClientRect().bottom"
 ADVICE_AND_TIMELINE = (".lead", ".action", ".candidates", ".answer .wide svg")
+HEADLINE_AND_RANKING = (".conditions", ".headline", ".ranking")
 WIDTHS = (1280, 400)
 SCHEMES = ("light", "dark")
 PAGE_COLOURS = {"light": "rgb(246, 245, 242)", "dark": "rgb(18, 21, 25)"}
@@ -93,9 +95,10 @@ def test_nothing_overflows_sideways(opened):
 
 
 def test_the_first_screen_has_the_gain_and_what_to_do(browser, pages):
-    for page in pages.values():
+    for name, page in pages.items():
         browser.open(page, 400)
-        assert max(browser.evaluate(BOTTOM.format(part)) for part in (".lead", ".action", ".paste")) <= 800, page.stem
+        parts = (".headline", ".leads") if SAMPLES[name] == "sample_results.py" else (".lead", ".action", ".paste")
+        assert max(browser.evaluate(BOTTOM.format(part)) for part in parts) <= 800, page.stem
 
 
 def check_first_screen_and_height(browser: Browser, page: Path, parts: tuple[str, ...], most: int) -> None:
@@ -105,13 +108,51 @@ def check_first_screen_and_height(browser: Browser, page: Path, parts: tuple[str
     assert browser.evaluate("document.scrollingElement.scrollHeight") <= most
 
 
-@pytest.mark.parametrize("sample", ["quickstart", "troubled", "compressors", "small"])
-def test_advice_and_timeline_are_on_the_first_screen_of_a_short_page(browser, pages, sample):
-    check_first_screen_and_height(browser, pages[sample], ADVICE_AND_TIMELINE, 3500)
+def test_a_simulation_has_advice_and_timeline_on_the_first_screen(browser, pages):
+    check_first_screen_and_height(browser, pages["small"], ADVICE_AND_TIMELINE, 4500)
+
+
+@pytest.mark.parametrize("sample", ["quickstart", "troubled"])
+def test_a_run_has_headline_and_ranking_on_the_first_screen(browser, pages, sample):
+    check_first_screen_and_height(browser, pages[sample], HEADLINE_AND_RANKING, 3500)
+
+
+def page_of_cases(cases: list[dict], directory: Path) -> Path:
+    (directory / "result.json").write_text(json.dumps(advised(document_of(*cases))))
+    subprocess.run([sys.executable, "-m", "mergewise_report", directory], cwd=ROOT / "reports", check=True)
+    return directory / "report.html"
+
+
+def test_so_has_a_run_of_the_size_of_the_demo_and_every_case_has_a_named_bar(browser, tmp_path):
+    strategies = {"none": "priority optimal tuned mg_wfbp ddp single wfbp", "topk": "ddp omgs mergecomp wfbp", "int8": "ddp"}
+    cases = [case(name, 300 + 50 * number, 2, compressor=compressor, breakdown=None, prediction_error=None,
+                  bound_ns=290e6 if compressor == "none" else None, flags=["link_emulated"] + ["drift"] * (number == 6),
+                  updates_by_bucket=name == "priority", options={"unit": "tensor"})
+             for compressor, names in strategies.items() for number, name in enumerate(names.split())]
+    check_first_screen_and_height(browser, page_of_cases(cases, tmp_path), HEADLINE_AND_RANKING, 3500)
+    rows = browser.evaluate("""[...document.querySelectorAll('.ranking tr:has(.bar i[style*=background])')].map(row =>
+      [row.querySelector('.name').firstChild.textContent.trim(), row.querySelector('.bar i').offsetWidth > 20])""")
+    assert len(rows) == 12 and ["priority", True] in rows and all(name and has_bar for name, has_bar in rows)
+
+
+def test_so_has_a_run_of_the_size_of_standard_without_scrolling_sideways(browser, tmp_path):
+    strategies = ("ddp", "wfbp", "single", "tuned", "horovod", "mg_wfbp", "optimal", "robust", "dear", "priority")
+    cases = [case(name, 3000 + 170 * number * (1 if number % 2 else -1), 5, breakdown=None, prediction_error=None,
+                  bound_ns=1e9, updates_by_bucket=number > 7, flags=["drift", "plan_sensitive"] * (number == 1))
+             for _ in range(12) for number, name in enumerate(strategies)]
+    jobs = [(model, ratio) for model in ("resnet50", "inception_v3", "densenet121", "bert_base at length 128")
+            for ratio in (0.5, 1, 2)]
+    for index, given in enumerate(cases):
+        given["workload"] |= dict(zip(("name", "requested_comm_ratio"), jobs[index // 10]))
+    check_first_screen_and_height(browser, page_of_cases(cases, tmp_path), (".conditions", ".headline", ".matrix"), 4500)
+    assert browser.evaluate("(table => [table.tBodies[0].rows.length, table.tBodies[0].rows[0].cells.length, "
+                            "table.offsetWidth <= table.parentNode.clientWidth])(document.querySelector('.matrix'))") == [
+        11, 17, True]
 
 
 def test_a_row_for_every_compressor_leaves_the_timeline_on_the_first_screen(browser, pages, tmp_path):
-    document = json.loads(pages["quickstart"].with_suffix(".json").read_text())
+    document = json.loads(pages["small"].with_suffix(".json").read_text())
+    document = advised(document | {"cases": document["cases"][:10]})
     document["advice"]["settings"][0]["rows"] *= 4
     (tmp_path / "result.json").write_text(json.dumps(document))
     subprocess.run([sys.executable, "-m", "mergewise_report", "html", "result.json", "-o", "page.html"], cwd=tmp_path,
@@ -121,7 +162,7 @@ def test_a_row_for_every_compressor_leaves_the_timeline_on_the_first_screen(brow
 
 @pytest.mark.parametrize(("words", "parts", "most"), [
     ("simulate --model bert_base --cluster ethernet_10g --ranks 8", ADVICE_AND_TIMELINE, 3500),
-    pytest.param("run demo", ADVICE_AND_TIMELINE, 3500, marks=pytest.mark.nightly),
+    pytest.param("run demo", HEADLINE_AND_RANKING, 3500, marks=pytest.mark.nightly),
     pytest.param("simulate suite", ADVICE_AND_TIMELINE, 6000, marks=pytest.mark.nightly),
     pytest.param("simulate break_even", (".overall", ".map"), 6000, marks=pytest.mark.nightly)])
 def test_so_they_are_for_the_results_of_the_binary(browser, tmp_path, words, parts, most):
@@ -275,28 +316,30 @@ def test_print_is_light_and_wide_even_in_the_dark(browser, pages):
 
 
 @pytest.mark.parametrize("width", WIDTHS)
-def test_a_click_in_the_heat_map_shows_one_setting(browser: Browser, pages: dict[str, Path], width: int) -> None:
+def test_a_click_in_the_table_of_jobs_shows_one_setting(browser: Browser, pages: dict[str, Path], width: int) -> None:
     shown = "[...document.querySelectorAll('.setting')].filter(e => e.offsetHeight).map(e => e.id)"
     browser.open(pages["suite"], width)
     assert browser.evaluate(shown) == ["r1g1"]
     x, y = browser.evaluate(
         """(() => {
-          const row = [...document.querySelectorAll('svg [data-show=r1g5]')].find(e => e.getClientRects().length);
-          row.scrollIntoView({block: 'center'});
+          const row = [...document.querySelectorAll('.matrix a[href="#r1g5"]')].find(e => e.getClientRects().length);
+          row.scrollIntoView({block: 'center', inline: 'end'});
           const box = row.getBoundingClientRect();
           return [box.left + box.width / 2, box.top + box.height / 2];
         })()"""
     )
     for kind in ("mousePressed", "mouseReleased"):
         browser.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+    browser.evaluate("new Promise(done => setTimeout(done))")  # The event of the new hash comes first.
     assert browser.evaluate(shown) == ["r1g5"]
+    assert browser.evaluate("[...document.querySelectorAll('[data-follows]')].filter(e => e.offsetHeight).map(e => e.dataset.follows)") == ["r1g5"]
     assert browser.evaluate("document.scrollingElement.scrollWidth") <= width
     places = browser.evaluate(
         """(() => {
-          const table = document.querySelector('#r1g5 .ranking'), button = table.querySelector('button');
+          const table = document.querySelector('[data-follows=r1g5] .numbers'), button = table.querySelector('button');
           button.click();
           button.click();
-          return [...table.querySelectorAll('.place')].map(e => Number(e.dataset.value)).filter(Boolean);
+          return [...table.querySelectorAll('tbody th')].map(e => e.textContent.trim().toLowerCase());
         })()"""
     )
     assert places == sorted(places, reverse=True) != sorted(places)

@@ -30,11 +30,11 @@ def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
     assert done.stdout.count("link_emulated") == 1 and done.stdout.count("Uncertain costs") <= 1
     between = done.stdout[done.stdout.index("Hosts:"):done.stdout.index("Result:")]
     assert len(re.findall(r"\n +net0 +net1\n", between)) == between.count("score [95 %]") == 2
-    assert "With topk density=0.01 ddp OMGS-SGD MergeComp net0" in page
+    assert "against DDP's default with topk density=0.01, in percent" in page and page.count("MergeComp") == 1
     dense, compressed = result["conclusion"]
     assert compressed["compression_text"] in between and "net1" in compressed["compression_text"]
     for one in (dense, compressed):
-        assert one["text"] in between and re.sub("[` ]", "", one["text"]) in page.replace(" ", "")
+        assert one["text"] in between
         for gain in (job["over_ddp"] for job in one["jobs"]):
             fastest, ddp = (cases[gain[key]]["summary"]["median_ns"] for key in ("case", "against"))
             assert sum(gain["parts_ns"].values()) == pytest.approx(ddp - fastest, abs=1)
@@ -55,7 +55,9 @@ def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_wor
     assert text.count("step [95 %]") == 1 and "against default" not in text and "samples/s" not in text + page
     name, gain = re.match(r"`(\w+)` saves ([\d.]+ %)", advice).groups()
     assert f"`{name}` is at -{gain}" in winner and re.search(rf"(?m)^{name} +none .* -{gain}", text)
-    assert page.index(conditions) < page.index("there is a tie") < page.index(f"{gain} of the step")
+    parts = (conditions, f"Without compression, {name} ties for first place", f"−{gain} step time", "Ranking:",
+             f"{gain} of the step")
+    assert list(map(page.index, parts)) == sorted(map(page.index, parts))
     phases = [line.partition(", at most")[0] for line in done.stderr.splitlines()]
     assert len(phases) == len(set(phases)) and "optimal" not in done.stderr
     for parts in (case["breakdown"] for case in result["cases"]):

@@ -24,7 +24,7 @@ def test_the_advice_covers_a_compressor_that_a_strategy_lacks(program, tmp_path)
     text = simulated(program, tmp_path, strategies=["ddp", "dear"], compressors=["none", "topk"],
                      compressor_costs={"topk": {"compress": LINE, "decompress": LINE}})
     assert re.search(r"topk [^%]* ms \d+ \d+ % -8\d\.\d % lossy", text) and "in every case" not in text
-    assert "Without compression dear is" in text and "Gb/s" not in text
+    assert "Without compression, dear is" in text and "Gb/s" not in text
 
 
 @pytest.mark.nightly

@@ -41,7 +41,7 @@ def test_a_list_means_its_entries_and_gives_one_curve(simulate, program):
     (sweep,) = option_sweeps(written_out)
     assert [(one.value / MIB, one.ns) for one in sweep.curves["ddp"]] == [
         (cap, case.predicted_ns) for cap, case in zip((1, 4, 25, 100), written_out.cases[1:5], strict=True)]
-    assert list(sweep.others) == ["ddp (default)", "single"]
+    assert list(sweep.others) == ["DDP's default", "single"]
     program.run("report", "out/result.json")
     assert "ddp by cap_bytes" in Path("out/report.html").read_text()
     done = program.run("report", "export", "out/result.json", "--paper", "--svg")

@@ -5,12 +5,13 @@ import csv
 import io
 import json
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from mergewise_report import metrics, untimed
 from mergewise_report.results import Case, Result
 from mergewise_report.sent_bytes import all_reduce_bytes
 from mergewise_report.units import ratio
+from mergewise_report.verdict import CAUSES, Change, Verdict
 
 Row = dict[str, object]
 
@@ -25,23 +26,92 @@ _CASE_COLUMNS = (
     "prediction_error_fraction", "grad_dtype", "network_latency_us", "exposed_ns", "hidden_ns",
     "requested_comm_ratio", "comm_ratio", "bound_ns", "updates_by_bucket", "compression_ns",
 )
+_CHANGE_COLUMNS = ("change_fraction", "change_low_fraction", "change_high_fraction", "change_verdict")
+_VERDICT_COLUMNS = (
+    "job", "launches", "place", "leads", "for_ddp", "same_plan_as", "step_ns", "step_low_ns", "step_high_ns",
+    "baseline_case", *_CHANGE_COLUMNS, "job_baseline_case", *(f"job_{column}" for column in _CHANGE_COLUMNS),
+    *(f"saved_by_{cause}_ns" for cause in CAUSES),
+)
+_SCORE_COLUMNS = (
+    "file", "run", "simulated", "launches", "compressor", "requested_comm_ratio", "strategy", "label", "place", "leads",
+    "for_ddp", *_CHANGE_COLUMNS, "bound_change_fraction", "jobs", "left_out_jobs", "left_out_strategies",
+)
 # A spreadsheet takes these for a formula, a number or a date.
 _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
 
 
+def files(results: Sequence[Result]) -> dict[str, Callable[[Sequence[Result]], str]]:
+    """Returns the name of each table that these results have, with the function that makes its text."""
+    return ({"cases.csv": cases, "samples.csv": samples}
+            | ({"scores.csv": scores} if any(result.verdict.scores for result in results) else {})
+            | ({"launches.csv": launches} if any(result.launches for result in results) else {}))
+
+
 def cases(results: Sequence[Result]) -> str:
-    rows = (identity | _facts(case) | _predicted(case) | (_simulated if identity["simulated"] else _measured)(case)
-            for identity, case in _identified(results))
-    return _csv_text((*_IDENTITY_COLUMNS, *_CASE_COLUMNS), rows)
+    rows = []
+    for result in results:
+        ranked = _ranked(result.verdict)
+        for identity, case in _identified([result]):
+            times = (_simulated if result.simulated else _measured)(case)
+            if result.launches and times:
+                times |= _pooled(ranked[case.index], [launch.cases[case.index] for launch in result.launches])
+            rows.append(identity | _facts(case) | _predicted(case) | times | ranked[case.index])
+    return _csv_text((*_IDENTITY_COLUMNS, *_CASE_COLUMNS, *_VERDICT_COLUMNS), rows)
+
+
+def launches(results: Sequence[Result]) -> str:
+    return cases([launch for result in results for launch in result.launches])
 
 
 def samples(results: Sequence[Result]) -> str:
     rows = (
         identity | {"sample": index, "iteration_ns": ns}
-        for identity, case in _identified(results) if metrics.is_timed(case)
-        for index, ns in enumerate(case.samples_ns)
+        for identity, case in _identified([launch for result in results for launch in result.launches or (result,)])
+        if metrics.is_timed(case) for index, ns in enumerate(case.samples_ns)
     )
     return _csv_text((*_IDENTITY_COLUMNS, "sample", "iteration_ns", "network_latency_us", "requested_comm_ratio"), rows)
+
+
+def scores(results: Sequence[Result]) -> str:
+    return _csv_text(_SCORE_COLUMNS, (
+        {"file": result.file, "run": result.name, "simulated": result.simulated, "launches": result.verdict.launches,
+         "compressor": score.compressor, "requested_comm_ratio": score.comm_ratio,
+         "bound_change_fraction": score.bound_change, "jobs": len(score.rankings),
+         "left_out_jobs": len(score.left_out_rankings), "left_out_strategies": ", ".join(score.left_out_strategies),
+         **_take(result.cases[row.cases[0]], "strategy", "label"), **_take(row, "place", "leads", "for_ddp"),
+         **_change(row.change, row.change is None)}
+        for result in results for score in result.verdict.scores for row in score.rows))
+
+
+def _ranked(verdict: Verdict) -> dict[int, Row]:
+    found: dict[int, Row] = {}
+    for ranking in verdict.rankings:
+        found |= {index: {"job": ranking.job, "launches": verdict.launches} for index in ranking.cases}
+        for row in ranking.rows:
+            in_job = _change(ranking.change_in_job(row), row.case == ranking.job_baseline)
+            found[row.case] |= {
+                "step_low_ns": row.low_ns, "step_high_ns": row.high_ns, "baseline_case": ranking.baseline,
+                "job_baseline_case": ranking.job_baseline,
+                **_take(row, "place", "leads", "for_ddp", "same_plan_as", "step_ns"),
+                **_change(row.change, row.case == ranking.baseline),
+                **{f"job_{column}": value for column, value in in_job.items()},
+                **{f"saved_by_{cause.cause}_ns": cause.saved_ns for cause in row.causes}}
+    return found
+
+
+def _change(change: Change | None, is_baseline: bool) -> Row:
+    if change is None:
+        return {"change_fraction": 0, "change_verdict": "baseline"} if is_baseline else {}
+    return dict(zip(_CHANGE_COLUMNS, (change.value, change.low, change.high, change.verdict), strict=True))
+
+
+def _pooled(ranked: Row, in_launches: Sequence[Case]) -> Row:
+    """A script that plots `median_ns` gets the pooled step. The other statistics of a launch are in launches.csv."""
+    return {"median_ns": ranked.get("step_ns"), "low_ns": ranked.get("step_low_ns"),
+            "high_ns": ranked.get("step_high_ns"),
+            "confidence_fraction": None if ranked.get("step_low_ns") is None else 0.95,
+            "samples": sum(len(case.samples_ns) for case in in_launches),
+            **dict.fromkeys(("mean_ns", "min_ns", "p95_ns", "p99_ns"))}
 
 
 def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from mergewise_report import metrics, untimed
 from mergewise_report.document import ResultError
 from mergewise_report.export import csv_export
 from mergewise_report.export.figure_export import render_file
@@ -15,7 +16,6 @@ from mergewise_report.page import run_view
 from mergewise_report.prediction_error import Errors
 from mergewise_report.results import Result
 
-_CSV_FILES = {"cases.csv": csv_export.cases, "samples.csv": csv_export.samples}
 _MAX_TITLE_LENGTH = 60
 
 
@@ -28,13 +28,11 @@ def write(
     paper: bool = False,
 ) -> list[str]:
     """Writes the files and returns their names. Nothing is written if one of them would overwrite an input."""
-    tables = _CSV_FILES if "csv" in forms else {}
-    figures = {
-        f"{_stem(standalone)}.{form}": standalone
-        for form in forms if form != "csv"
-        for index, result in enumerate(results, 1)
-        for standalone in standalone_figures(run_view(result, f"r{index}", errors), paper)
-    }
+    tables = csv_export.files(results) if "csv" in forms else {}
+    drawn = [standalone_figures(run_view(result, f"r{index}", errors), paper)
+             for index, result in enumerate(results, 1) if set(forms) != {"csv"}]
+    figures = {f"{_stem(standalone)}.{form}": standalone
+               for form in forms if form != "csv" for own in drawn for standalone in own}
     names = [*tables, *figures]
     reject_input_as_output(directory, inputs)
     _make(directory)
@@ -47,7 +45,21 @@ def write(
     # A caption also says what is simulated or left out, which the paper's own caption must not lose.
     for stem, caption in {_stem(one): one.caption for one in figures.values() if paper}.items():
         print(f"{stem}: {caption}")
+    for result, own in zip(results, drawn, strict=False):
+        if not own:
+            print(f"mergewise-report: {result.file}: has no figure, because {_why_no_figure(result)}", file=sys.stderr)
     return names
+
+
+def _why_no_figure(result: Result) -> str:
+    if not result.cases:
+        return "it has no cases"
+    if untimed.verdicts(result):
+        return "its GPUs were emulated or shared, so its times say nothing about speed"
+    if any(metrics.time_of(case, result.simulated) is not None for case in result.cases):
+        return "it has too many comparison groups for a figure of each; use --csv"
+    reason = next(filter(None, (case.reason for case in result.cases)), "")
+    return "none of its cases has a time" + f" ({reason})" * bool(reason)
 
 
 def _stem(standalone: StandaloneFigure) -> str:

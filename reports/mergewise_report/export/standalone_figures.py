@@ -14,18 +14,20 @@ Legend = Sequence[tuple[str, str]]
 
 # The keys are the last word of a drawing's id.
 _CAPTIONS = {
-    "bars": "Step time; whiskers: the confidence interval of a measured median, with 5 or more samples.",
+    "bars": "Step time; whiskers: the 95 % interval of a measured step; percentages: against DDP's default.",
+    "changes": "Step time against DDP's default; dotted: the predicted bound; whiskers: 95 % intervals, if measured.",
+    "steps": "Step time; dotted: the predicted bound; whiskers: 95 % intervals, if measured.",
     "timeline": "One step; shades alternate from bucket to bucket.",
     "step": "One step; communication below compute is hidden, and the rest is exposed.",
     "advice": "The advice, and the change of the step time that it brings.",
     "prediction": "Predicted / median − 1; shaded: within 10 %.",
     "labels": "Where the time of a step goes.",
     "samples": "Deviation from the median; grey: warm-up; shaded: its interval; triangles: beyond the axis.",
-    "sweep": "Step time; dashed: the other strategies; whiskers: the confidence interval of a measured median.",
+    "sweep": "Step time; dashed: the other strategies; whiskers: the 95 % interval of a measured step.",
     "time": "Step time; dotted black: the optimum.",
     "efficiency": "Scaling efficiency; dotted black: the optimum.",
-    "winners": "The fastest strategy and its lead over the second.",
-    "default": "Percent of the time of DDP's default that the best strategy saves.",
+    "winners": "The fastest strategy, and its step against DDP's default.",
+    "default": "Step of the best strategy against DDP's default, in percent.",
     "overview": "Change of the step time in percent; 2.5×: that many times as long; =: same plan; –: no time.",
     "merging": "Percent that one collective per tensor takes longer than the best bucketing.",
     "gaps": "Percent that the winner is above the optimum.",
@@ -51,7 +53,7 @@ class StandaloneFigure:
 
 def standalone_figures(run: RunView, only_overviews: bool = False) -> list[StandaloneFigure]:
     """Returns all figures of a run. Their captions repeat the page's warnings, such as that times are simulated."""
-    cautions = " ".join([*(banner.title.rstrip(":.") + "." for banner in run.banners), run.conditions])
+    cautions = " ".join([*(banner.title.rstrip(":.") + "." for banner in run.banners), run.conditions, run.launches])
     overviews = set(map(id, _overviews(run))) if only_overviews else None
     return [replace(standalone, remark=f"{standalone.remark} {cautions}") for standalone in _of_run(run)
             if overviews is None or id(standalone.drawing) in overviews]
@@ -59,20 +61,29 @@ def standalone_figures(run: RunView, only_overviews: bool = False) -> list[Stand
 
 def _overviews(run: RunView) -> list[canvas.Drawing]:
     """Returns the sweeps, and the most condensed comparison of the strategies that the run has."""
-    levels = ([run.overview], [view.figure for view in run.compression],
+    levels = ([run.overview], [figure for _, figure in run.compressors],
               [view.figures["bars"] for view in run.sections])
     best = next(filter(any, levels), [])
+    fields = run.simulation.fields if isinstance(run.simulation, SimulationView) else []
     return [*(figure.renditions for figure in best if figure), *run.option_sweeps,
+            *(drawing for drawings, _ in run.panels.values() for drawing in drawings),
+            *(drawing for view in fields for chart in view.charts for _, drawing in chart.figures),
             *(drawing for _, _, drawing in run.sweeps)]
 
 
 def _of_run(run: RunView) -> Iterator[StandaloneFigure]:
     if run.overview and isinstance(chart := run.overview.renditions.data, overview.Overview):
         remark = f"{chart.left_out} more jobs are left out, which cases.csv has." if chart.left_out else ""
+        if run.result.verdict.has_several_jobs and len(run.result.verdict.headlines) > 1:
+            remark += " Each row's baseline has the same compressor."
         yield _of_figure(run.overview, f"Every strategy against {chart.against}", remark)
     for curve in run.option_sweeps:
         yield StandaloneFigure(curve, curve.data.title)
+    for axis, (drawings, _) in run.panels.items():
+        yield from (StandaloneFigure(drawing, f"{drawing.data[0].title} by {axis}") for drawing in drawings)
     for group in run.groups.values():
+        if group.steps:
+            yield _of_figure(group.steps, group.title)
         yield from (_of_figure(figure, group.title) for _, figure in group.answers if figure)
         if group.memory:
             yield _of_figure(group.memory, group.title)
@@ -80,9 +91,8 @@ def _of_run(run: RunView) -> Iterator[StandaloneFigure]:
         yield from _map(one.map, f"{one.ident}-advice", one.title, one.legend)
     for view in run.sections:
         yield from _of_section(view)
-    for view in run.compression:
-        if view.figure:
-            yield _of_figure(view.figure, f"Compression: {view.field.title}")
+    for title, figure in run.compressors:
+        yield _of_figure(figure, f"Compression: {title}")
     for _, sweep, drawing in run.sweeps:
         if drawing:
             yield StandaloneFigure(drawing, f"What overlap costs: {sweep.title}")

@@ -3,7 +3,7 @@
 
 from mergewise_report import metrics
 from mergewise_report.figures import canvas, footer
-from mergewise_report.units import duration, in_unit, percent, time_unit
+from mergewise_report.units import change_text, duration, in_unit, time_unit
 
 _LEGEND = (
     ("compute", "compute alone", lambda split: split.compute_ns),
@@ -34,7 +34,15 @@ def drawable(rows):
 
 
 def _time(row):
-    return metrics.time_of(row.case, row.simulated)
+    return row.step_ns
+
+
+def parts(row):
+    """(colour, ns) of the parts of a row's bar. Those of the first launch are scaled to a pooled step."""
+    split = metrics.parts(row.case, row.simulated)
+    values = (split.compute_ns, split.tax_ns, split.packing_ns, split.exposed_ns, split.other_ns)
+    scale = metrics.ratio(row.step_ns, sum(values)) or 0
+    return [(colour, scale * ns) for colour, ns in zip(("compute", "tax", "pack", "exposed", "other"), values)]
 
 
 def legend(rows):
@@ -50,7 +58,7 @@ def unit_of(rows):
 def draw(rows, size):
     unit = unit_of(rows)
     step, thick = (44, 16) if size.narrow else (36, 20) if len(rows) <= 8 else (26, 16)
-    margin, names = canvas.gutter([r.name for r in rows], 24)
+    margin, names = canvas.gutter([r.name for r in rows], 26)
     left, right, top = (2, 10, 24) if size.narrow else (margin, 156, 24)
     height = top + step * len(rows) + 26
     largest = axis_end(rows)
@@ -59,9 +67,7 @@ def draw(rows, size):
         middle = step * index + (31 if size.narrow else step / 2)
         _bar(ax, row, middle, thick, unit)
         value = in_unit(_time(row), unit) + "\u00a0" + unit[0]
-        behind = "" if row.standing == "fastest" else percent(row.longer, signed=True)
-        if row.same_plan_as:
-            behind = "same plan"
+        behind = change_text(row.change.value) if row.change else ""
         if not row.case.fits:
             behind = "too large"
         if size.narrow:
@@ -78,7 +84,9 @@ def draw(rows, size):
 
 
 def axis_end(rows):
-    return canvas.axis_end([_end(r) for r in rows])
+    """Fast compressors must not get the uncompressed bars cut."""
+    compressors = {r.case.compressor for r in rows} or {""}
+    return max(canvas.axis_end([_end(r) for r in rows if r.case.compressor == own]) for own in compressors)
 
 
 def is_cut(rows):
@@ -86,16 +94,13 @@ def is_cut(rows):
 
 
 def _end(row):
-    ends = (_time(row), row.case.summary.high_ns if metrics.has_interval(row.case.summary) else None)
-    return max(v for v in ends if v is not None) * 1.005
+    return max((_time(row), *(row.interval or ()))) * 1.005
 
 
 def _bar(ax, row, middle, thick, unit):
     case = row.case
-    split = metrics.parts(case, row.simulated)
     begin, limit = 0.0, ax.get_xlim()[1]
-    values = (split.compute_ns, split.tax_ns, split.packing_ns, split.exposed_ns, split.other_ns)
-    for value, colour in zip(values, ("compute", "tax", "pack", "exposed", "other")):
+    for colour, value in parts(row):
         if value > 0 and begin / unit[1] < limit:
             end = min(limit, (begin + value) / unit[1])
             box = (begin / unit[1], end, middle - thick / 2, middle + thick / 2)
@@ -103,8 +108,8 @@ def _bar(ax, row, middle, thick, unit):
         begin += value
     if begin / unit[1] > limit:
         canvas.cut_mark(ax, middle, thick)
-    if metrics.has_interval(case.summary):
-        low, high = case.summary.low_ns / unit[1], case.summary.high_ns / unit[1]
+    if row.interval:
+        low, high = (end / unit[1] for end in row.interval)
         canvas.cut_whisker(ax, middle, low, high, thick / 4)
 
 

@@ -19,7 +19,7 @@ import matplotlib
 import numpy as np
 from markupsafe import Markup
 from matplotlib.figure import Figure
-from matplotlib.patches import PathPatch, Rectangle
+from matplotlib.patches import PathPatch
 from matplotlib.path import Path
 from matplotlib.ticker import MaxNLocator
 
@@ -44,7 +44,6 @@ _SETTINGS = {
     "font.size": 12.0,
     "axes.unicode_minus": True,
 }
-_CHOOSER = "show:"
 _EXTRA = "extra:"
 _SVG = "{http://www.w3.org/2000/svg}"
 _LINK = "{http://www.w3.org/1999/xlink}href"
@@ -209,14 +208,6 @@ def optional(ax, number: int, is_optional: bool) -> Iterator[None]:
         artist.set_gid(f"{_EXTRA}{number}")
 
 
-def chooser(ax, box, section):
-    """Lays an invisible (x0, x1, y0, y1) over a page's figure. A click on it shows the element with the id `section`."""
-    if is_for_a_page():
-        x0, x1, y0, y1 = box
-        ax.add_patch(Rectangle((x0, y0), x1 - x0, y1 - y0, fill=False, linewidth=0, clip_on=False, zorder=9,
-                               gid=_CHOOSER + section))
-
-
 def strokes(ax, lines, colour, width=1.0, round_ends=False, zorder=3):
     """Many (x0, y0, x1, y1) as one path; with round ends, a line of no length is a dot."""
     if not lines:
@@ -327,8 +318,6 @@ def _tidy(text, ident, label):
 
 def _strip(element, ident, names):
     """Drops what a page does not need; makes the ids that are used unique to this figure."""
-    if element.get("id", "").startswith(_CHOOSER):
-        element.set("data-show", element.get("id").removeprefix(_CHOOSER))
     if element.get("id", "").startswith(_EXTRA):
         element.set("data-extra", element.get("id").removeprefix(_EXTRA))
     if element.get("id") in names:

@@ -30,8 +30,9 @@ def draw(sweep: OptionSweep, size: canvas.Size) -> Figure:
     figure = Figure(figsize=(size.width / 72, (height + _TOP + _BOTTOM) / 72), dpi=72)
     ax = canvas.axes(figure, 44, _TOP, size.width - 44 - 24 - _LETTER * max(map(len, names)), height)
     _time_axis(ax, [*times, *others.values()])
-    _option_axis(ax, sweep)
-    colours = {name: canvas.series(number) for name, number in strategy_styles.of(ends).items()}
+    values = sorted({one.value for curve in sweep.curves.values() for one in curve})
+    value_axis(ax, {value: value_text(sweep.option, value) for value in values}, sweep.option)
+    colours = {name: canvas.series(number) for name, number in strategy_styles.of(sweep.strategies).items()}
     for name, ns in others.items():
         ax.axhline(ns, color=colours[name], linewidth=1.2, dashes=(4, 2), clip_on=False)
     for index, (name, curve) in enumerate(sweep.curves.items()):
@@ -65,20 +66,21 @@ def _time_axis(ax: Axes, times: list[float]) -> None:
                 color=canvas.ink("muted"))
 
 
-def _option_axis(ax: Axes, sweep: OptionSweep) -> None:
-    values = sorted({one.value for curve in sweep.curves.values() for one in curve})
-    if values[-1] >= 8 * values[0] > 0:
+def value_axis(ax: Axes, texts: dict[float, str], label: str, logarithmic_from: float = 8) -> None:
+    """Labels those of the ascending values that have room. From the given ratio on, the axis is logarithmic."""
+    values = list(texts)
+    if values[-1] >= logarithmic_from * values[0] > 0:
         ax.set_xscale("log")
         ax.xaxis.set_minor_locator(NullLocator())
     ax.set_xlim(values[0], values[-1])
     ticks: dict[float, str] = {}
     taken = -float("inf")
     for value in values:
-        text, x = value_text(sweep.option, value), ax.transData.transform((value, 0))[0]
+        text, x = texts[value], ax.transData.transform((value, 0))[0]
         if x - _LETTER * len(text) / 2 > taken:
             ticks[value], taken = text, x + _LETTER * len(text) / 2
     ax.set_xticks(list(ticks), list(ticks.values()))
-    ax.set_xlabel(sweep.option, color=canvas.ink("muted"), size=11)
+    ax.set_xlabel(label, color=canvas.ink("muted"), size=11)
 
 
 def describe(sweep: OptionSweep) -> str:

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws one heat map that compares all models, compressors and strategies with DDP's default."""
+"""Draws one heat map of all jobs and strategies against DDP's default, for export. A page has a table instead."""
 
 import math
-from bisect import bisect_right
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from matplotlib.axes import Axes
@@ -13,11 +12,12 @@ from mergewise_report import doubts
 from mergewise_report.figures import canvas, footer
 from mergewise_report.figures.names import fitted
 from mergewise_report.jobs import Job
-from mergewise_report.metrics import Row, Section, job_of
-from mergewise_report.units import DASH, MINUS, duration, longer_by, number
+from mergewise_report.metrics import Row, Section
+from mergewise_report.ranking_view import shade_of
+from mergewise_report.units import DASH, MINUS, duration, number
+from mergewise_report.verdict import Change, Score, Verdict
 
-MAX_ROWS, MAX_EXPORTED_ROWS = 48, 200
-_SHADES = (0.03, 0.10, 0.30)  # The shade changes at these differences in time.
+MAX_ROWS = 200
 _SIGNS = {
     "compression_modelled": ("*", "* The compression costs are modeled, not measured."),
     "costs_scaled": ("†", "† Some collective costs are scaled from the nearest measurement."),
@@ -37,7 +37,6 @@ class Block:
     place: str
     time: str
     rows: dict[str, dict[str, tuple[str, str]]]
-    section: str = ""  # A click on the rows shows the element with this id.
 
 
 @dataclass(frozen=True)
@@ -53,22 +52,30 @@ class Overview:
                 for block in self.blocks for row in block.rows.values() for name in self.strategies]
 
 
-def overview(found: Sequence[Job], sections: Mapping[Hashable, str] | None = None,
-             max_rows: int = MAX_ROWS) -> Overview | None:
-    """Builds the chart's data. If no scenario has DDP's default, each is compared with its own fastest plan.
+def overview(found: Sequence[Job], verdict: Verdict) -> Overview | None:
+    """Builds the chart's data. If no job has DDP's default, each ranking is compared with its own first row."""
+    has_default = any(job.default for job in found)
+    shown = _thinned([job for job in found if job.default or not has_default], MAX_ROWS)
+    rows = [row for job in shown for row in job.timed]
+    names = {row.case.index: row.name for job in found for row in job.timed}
+    blocks = [_of_score(score, names) for score in verdict.scores if score.comm_ratio is None]
+    for job in shown:
+        for sections in [[section] for section in job.sections] if verdict.has_several_jobs else [list(job.sections)]:
+            index = verdict.shown_baseline(sections[0].ranking) if has_default else None
+            base = next((row for row in job.timed if row.case.index == index), None)
+            if cells := {_tag(section): {row.name: _cell(row, base, has_default) for row in section.timed}
+                         for section in sections if section.ranking.rows}:
+                first = base if has_default else next(row for section in sections for row in section.timed)
+                blocks.append(Block(job.model, job.place, duration(first and first.step_ns), cells))
+    order = [name for block in blocks[:1] if verdict.scores for row in block.rows.values() for name in row]
+    strategies = list(dict.fromkeys([*order, *(row.name for row in sorted(rows, key=lambda row: row.case.index))]))
+    against = "DDP's default" if has_default else "the fastest"
+    return Overview(against, strategies, blocks, len(found) - len(shown)) if blocks else None
 
-    `sections` maps the key of a scenario to the id of its details on the page.
-    """
-    has_default = any(one.default for one in found)
-    shown = _thinned([one for one in found if one.default or (one.plain.timed and not has_default)], max_rows)
-    ids = sections or {}
-    blocks = [_block(one, one.default or one.plain.timed[0], ids.get(job_of(one.cases[0]), "")) for one in shown]
-    order = {case.name: None for one in shown for case in one.cases}
-    names = {name: None for block in blocks for row in block.rows.values() for name in row}
-    strategies = [name for name in order | names if name in names]
-    if not blocks:
-        return None
-    return Overview("DDP's default" if has_default else "the fastest", strategies, blocks, len(found) - len(shown))
+
+def _of_score(score: Score, names: Mapping[int, str]) -> Block:
+    cells = {names[row.cases[0]]: _changed(row.change) if row.change else ("=", "page") for row in score.rows}
+    return Block("score", "", "", {"dense" if score.compressor == "none" else score.compressor: cells})
 
 
 def _thinned(found: Sequence[Job], max_rows: int) -> list[Job]:
@@ -86,39 +93,27 @@ def _thinned(found: Sequence[Job], max_rows: int) -> list[Job]:
     ]
 
 
-def _block(one: Job, base: Row, ident: str) -> Block:
-    rows = {section.ranking.compressor: {row.name: _cell(section, row, base) for row in section.timed}
-            for section in one.sections}
-    named = {_tag(one, compressor): row for compressor, row in rows.items() if row}
-    return Block(one.model, one.place, duration(base.entry and base.entry.step_ns), named, ident)
-
-
-def _tag(one: Job, compressor: str) -> str:
-    cases = [case for case in one.cases if case.compressor == compressor]
+def _tag(section: Section) -> str:
+    cases, compressor = [row.case for row in section.rows], section.ranking.compressor
     flags = {flag for case in cases for flag in case.flags} | ({"distrusted"} if doubts.distrusted(cases) else set())
     signs = "".join(sign for flag, (sign, _) in _SIGNS.items() if flag in flags)
     return ("dense" if compressor == "none" else compressor) + signs
 
 
-def _cell(section: Section, row: Row, base: Row) -> tuple[str, str]:
-    if not row.entry or not base.entry:
-        return DASH, "panel"
-    stored, change = section.ranking.change_in_job(row.entry), longer_by(row.entry.step_ns, base.entry.step_ns)
-    verdict = stored.verdict if stored else "no_difference" if row.entry.leads else "slower"
+def _cell(row: Row, base: Row | None, has_default: bool) -> tuple[str, str]:
     if not row.case.fits:
         return _SIGNS["exceeds_memory"][0], "panel"
-    if row.entry.plan == base.entry.plan:
+    if row.entry and base and base.entry and row.entry.plan == base.entry.plan:
         return "=", "page"
-    if change is None:
-        return DASH, "panel"
-    size = abs(100 * change)
-    text = ("+" if change > 0 else MINUS) + f"{size:.{1 if size < 9.95 else 0}f}" if size >= 0.05 else "0"
-    if change >= 0.995:
-        text = f"{number(1 + change, 2, 1)}×"
-    if verdict in ("inconclusive", "too_few_samples"):
-        return text, "caution"
-    shade = bisect_right(_SHADES, abs(change))
-    return text, {"faster": f"gain{shade}", "slower": f"loss{shade}"}.get(verdict, "page")
+    if row.entry and row.longer is not None and not has_default:
+        return _changed(Change(row.longer, None, None, "no_difference" if row.entry.leads else "slower"))
+    return _changed(row.change) if row.change else (DASH, "panel")
+
+
+def _changed(change: Change) -> tuple[str, str]:
+    size = abs(100 * change.value)
+    text = ("+" if change.value > 0 else MINUS) + f"{size:.{1 if size < 9.95 else 0}f}" if size >= 0.05 else "0"
+    return f"{number(1 + change.value, 2, 1)}×" if change.value >= 0.995 else text, shade_of(change) or "page"
 
 
 def legend(chart: Overview, simulated: bool) -> list[tuple[str, str]]:
@@ -157,7 +152,6 @@ def draw(chart: Overview, size: canvas.Size) -> Figure:
         model = ""
         for block in chart.blocks:
             label = short[_label(chart, block, size)]
-            top = y
             if size.narrow:
                 _text(ax, 0, y + 12, label, weight="bold", size=10)
                 _text(ax, size.width, y + 12, block.time, "muted", ha="right", size=10)
@@ -165,7 +159,7 @@ def draw(chart: Overview, size: canvas.Size) -> Figure:
             else:
                 if _has_headings(chart) and block.model != model:
                     _text(ax, 0, y + 12, fitted([block.model], 100)[0], weight="bold", size=12)
-                    y = top = y + _HEADING
+                    y += _HEADING
                     model = block.model
                 _text(ax, 0, y + _ROW / 2, label)
                 _text(ax, left - tag_width - 10, y + _ROW / 2, block.time, ha="right")
@@ -174,8 +168,6 @@ def draw(chart: Overview, size: canvas.Size) -> Figure:
                     _text(ax, left - 6, y + _ROW / 2, tags[compressor], "muted", ha="right")
                 _cells(ax, [(x, *row.get(name, (DASH, "panel"))) for name, x in xs.items()], width, y, size)
                 y += _ROW
-            if block.section:
-                canvas.chooser(ax, (0, size.width, top, y), block.section)
             y += _GAP
         y += 8
     figure.set_size_inches(size.width / 72, y / 72)
@@ -191,7 +183,7 @@ def _has_headings(chart: Overview) -> bool:
 
 def _label(chart: Overview, block: Block, size: canvas.Size) -> str:
     if size.narrow and _has_headings(chart):
-        return f"{block.model}, {block.place}"
+        return ", ".join(filter(None, (block.model, block.place)))
     return block.place or block.model
 
 

@@ -82,12 +82,16 @@ for (const box of all("[data-filter]")) {
 }
 
 // Of the elements with the same data-section, one is shown. A link to its id or to an id inside it chooses it, and so
-// does a click on an element with data-show="ID".
+// does a click on an element with data-show="ID". An element with data-follows="ID" is shown together with that one.
 function showSection(id) {
   const target = document.getElementById(id), section = target?.closest("[data-section]");
   if (!section) return null;
   const group = all("[data-section]").filter(one => one.dataset.section === section.dataset.section);
   group.forEach(one => one.classList.toggle("unchosen", one !== section));
+  for (const follower of all("[data-follows]")) {
+    const leader = document.getElementById(follower.dataset.follows);
+    if (group.includes(leader)) follower.classList.toggle("unchosen", leader !== section);
+  }
   for (const chooser of all("[data-show], a[href^='#']")) {
     const chosen = document.getElementById(chooser.dataset.show ?? chooser.getAttribute("href").slice(1));
     if (group.includes(chosen)) chooser.setAttribute("aria-current", chosen === section);

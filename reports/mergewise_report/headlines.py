@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Puts the verdict's headlines into sentences. Backticks mark the ids of strategies."""
+
+from dataclasses import dataclass, replace
+
+from mergewise_report import doubts, metrics, strategy_descriptions
+from mergewise_report.lists import listed
+from mergewise_report.results import Case, Result
+from mergewise_report.units import change_range, change_text, duration, plural
+from mergewise_report.verdict import Change, Headline, RankedCase, Ranking
+
+
+@dataclass(frozen=True)
+class Sentences:
+    lead: str = ""
+    for_ddp: str = ""
+    details: str = ""
+
+
+def of(result: Result, headline: Headline) -> Sentences:
+    if not headline.leaders:
+        return Sentences()
+    return Sentences(_lead(result, headline), _for_ddp(result, headline), " ".join(_details(result, headline)))
+
+
+def of_page(result: Result) -> Sentences:
+    """Returns the page's one headline. It is empty if nothing was ranked."""
+    found = [headline for headline in result.verdict.headlines if headline.leaders]
+    if contested := next((headline for headline in found if headline.outcome != "alone"), None):
+        return of(result, contested)
+    if result.verdict.has_several_jobs or not found:
+        return Sentences()
+    # Each compressor has one strategy, so only the compressors differ.
+    first, *others = (_lead(result, headline) for headline in [own for own in found if own.change] or found[:1])
+    return Sentences(first, details=" ".join(others))
+
+
+def _lead(result: Result, headline: Headline) -> str:
+    scope = []
+    if headline.by == "score":
+        scope.append(f"over {plural(headline.jobs, 'job')}")
+    elif headline.by == "job" and result.verdict.has_several_jobs:
+        scope.append(f"on {metrics.title_of(replace(result.cases[headline.leaders[0]], compressor='none'), False)}")
+    if headline.compressor != "none":
+        scope.append(f"with {headline.compressor}")
+    elif len(result.verdict.headlines) > 1:
+        scope.append("without compression")
+    text = ", ".join(filter(None, (" ".join(scope), _standing(result, headline))))
+    ranking, _ = _row(result, headline.leaders[0])
+    if headline.change and _baseline(result, ranking).fits:
+        text += (f": {change_text(headline.change.value)} step time against {baseline_name(result, ranking)}"
+                 + _remark(result, headline.change))
+    return text[0].upper() + text[1:] + "."
+
+
+def _details(result: Result, headline: Headline) -> list[str]:
+    first = result.cases[headline.leaders[0]]
+    ranking, row = _row(result, first.index)
+    said = []
+    if not first.fits:
+        said.append(f"But {_name(first)} {doubts.needs(first)}.")
+    interval = change_range(headline.change.low, headline.change.high) if headline.change else ""
+    if headline.by == "score" and headline.change:
+        said.append("The changes are geometric means over the jobs."
+                    + f" The 95 % interval of the fastest is {interval}." * bool(interval))
+    elif headline.change and _baseline(result, ranking).fits:
+        _, base = _row(result, _baseline(result, ranking).index)
+        said.append(f"A step with {_name(first)} takes {duration(row.step_ns, 4)} instead of "
+                    f"{duration(base.step_ns, 4)}.")
+    if result.verdict.has_several_jobs and not first.is_default and (phrase := strategy_descriptions.phrase(first)):
+        said.append(f"{_name(first)}: {phrase}.")
+    if _is_unsure(result, headline):
+        said.append("Some of these times are unsure.")
+    return said
+
+
+def _for_ddp(result: Result, headline: Headline) -> str:
+    """Says what DDP can use. It says nothing of a leader that DDP can follow for no gain."""
+    first = result.cases[headline.leaders[0]]
+    rows = _rows_of_leader(result, headline)
+    cases = [result.cases[row.case] for row in rows]
+    if all(row.for_ddp for row in rows):
+        is_gain = headline.change is not None and headline.change.verdict == "faster"
+        return f"DDP can follow the buckets of {_name(first)}." * (is_gain and all(case.is_plain for case in cases))
+    why = ", which updates the weights bucket by bucket" * any(case.updates_by_bucket for case in cases)
+    text = f"DDP cannot follow {_name(first)}{why}."
+    if headline.for_ddp is None or not result.cases[headline.for_ddp].fits:
+        return text
+    other, change = result.cases[headline.for_ddp], headline.for_ddp_change
+    gain = f", at {change_text(change.value)}{_remark(result, change)}" if change else ""
+    return f"{text} The fastest that DDP can follow is {_name(other)}{gain}."
+
+
+def baseline_name(result: Result, ranking: Ranking) -> str:
+    """Names the baseline of the changes that are shown for a ranking that has one."""
+    compressor = _baseline(result, ranking).compressor
+    if compressor == "none":
+        return "DDP's default" + " without compression" * (ranking.compressor != "none")
+    return f"DDP's default with {compressor}"
+
+
+def _baseline(result: Result, ranking: Ranking) -> Case:
+    index = result.verdict.shown_baseline(ranking)
+    return result.cases[ranking.cases[0] if index is None else index]
+
+
+def _standing(result: Result, headline: Headline) -> str:
+    first, *others = names = [_name(result.cases[index]) for index in headline.leaders]
+    ranking, row = _row(result, headline.leaders[0])
+    is_fastest = "is predicted to be fastest" if result.simulated else "is fastest"
+    if result.cases[row.case].fits and not all(result.cases[other.case].fits for other in ranking.rows):
+        is_fastest += " of those that fit"
+    if headline.outcome == "alone":
+        return f"{first} {'is predicted to take' if result.simulated else 'takes'} {duration(row.step_ns, 4)}"
+    if headline.outcome == "too_few_samples":
+        return ("there are too few samples to name the fastest strategy" if headline.by == "jobs_led"
+                else f"{first} is ahead, on too few samples to call it fastest")
+    if headline.by == "jobs_led":
+        return (f"{listed(names, 4, ' and ')} {'each lead' if others else 'leads'} in {headline.jobs_led} of "
+                f"{plural(headline.jobs, 'job')}{', but the times are noisy' * (headline.outcome == 'inconclusive')}")
+    if headline.outcome == "inconclusive":
+        return f"the times are too noisy to rank {first} against {listed(others, 3, ' and ')}"
+    if not others:
+        return f"{first} {is_fastest}"
+    if row.case == ranking.baseline:
+        return f"no strategy is {'predicted to be 1 %' if result.simulated else 'measurably'} faster than {first}"
+    ties = "is predicted to tie" if result.simulated else "ties"
+    return f"{first} {ties} for first place with {listed(others, 3, ' and ')}"
+
+
+def _remark(result: Result, change: Change) -> str:
+    if change.verdict == "no_difference":
+        return " (a tie)" if result.simulated else " (not measurable)"
+    return " (undecided)" * (change.verdict in ("inconclusive", "too_few_samples"))
+
+
+def _is_unsure(result: Result, headline: Headline) -> bool:
+    baselines = [result.verdict.shown_baseline(ranking) for ranking in result.verdict.rankings
+                 if ranking.compressor == headline.compressor]
+    return any(result.cases[index].distrust for index in (*baselines, *(row.case for row in _rows_of_leader(
+        result, headline))) if index is not None)
+
+
+def _rows_of_leader(result: Result, headline: Headline) -> list[RankedCase]:
+    """A strategy can make plans of different kinds in different jobs."""
+    label = _row(result, headline.leaders[0])[1].label
+    return [row for ranking in result.verdict.rankings if ranking.compressor == headline.compressor
+            for row in ranking.rows if row.label == label]
+
+
+def _row(result: Result, case: int) -> tuple[Ranking, RankedCase]:
+    return next((ranking, row) for ranking in result.verdict.rankings for row in ranking.rows if row.case == case)
+
+
+def _name(case: Case) -> str:
+    return case.name if case.is_default else f"`{case.name}`"

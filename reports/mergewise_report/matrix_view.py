@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lays out several jobs: for each compressor, a table of strategies by jobs, sorted by their scores."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+
+from mergewise_report import headlines, words
+from mergewise_report.jobs import Job
+from mergewise_report.lists import listed
+from mergewise_report.metrics import Row, Section
+from mergewise_report.ranking_view import shade_of
+from mergewise_report.results import Result
+from mergewise_report.units import DASH, NBSP, change_range, change_text, duration
+from mergewise_report.verdict import Change, Score
+
+MAX_JOBS = 100  # Of more jobs, the table has only the scores.
+
+
+@dataclass(frozen=True)
+class Cell:
+    text: str = DASH
+    shade: str = ""
+    leads: bool = False
+    is_unsure: bool = False
+    tip: str = ""
+
+
+@dataclass(frozen=True)
+class Line:
+    name: str
+    place: str
+    for_ddp: bool
+    scores: list[Cell]
+    cells: list[Cell]
+    is_bound: bool = False
+
+
+@dataclass(frozen=True)
+class Matrix:
+    title: str
+    against: str  # It is "" if no job has DDP's default. The cells then have steps.
+    scores: list[str]
+    models: list[tuple[str, int]]  # Each has its number of columns.
+    columns: list[tuple[str, str]]  # Each has a heading, and the id of its job on the page or "".
+    lines: list[Line]
+    notes: list[str]
+
+    @property
+    def legend(self) -> list[tuple[str, str]]:
+        shades = {cell.shade[:4] for line in self.lines for cell in (*line.scores, *line.cells)}
+        entries = ("gain2", "faster"), ("loss2", "slower"), ("caution", "undecided")
+        return [entry for entry in entries if entry[0][:4] in shades]
+
+
+def matrices(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -> list[Matrix]:
+    """`links` has the id on the page for the number of a job."""
+    if not result.verdict.has_several_jobs:
+        return []
+    return [_matrix(result, headline.compressor, jobs, links) for headline in result.verdict.headlines]
+
+
+def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping[int, str]) -> Matrix:
+    own = [(job, section) for job in jobs for section in job.sections
+           if section.ranking.compressor == compressor and section.ranking.rows]
+    by_label = [{row.entry.label: row for row in reversed(section.timed) if row.entry} for _, section in own]
+    shown = own if len(own) <= MAX_JOBS else []
+    scores = [score for score in result.verdict.scores if score.compressor == compressor]
+    scores = [score for score in scores if score.comm_ratio is None or len(score.rankings) > 1]
+    examples = {label: row for rows in by_label
+                for label, row in sorted(rows.items(), key=lambda item: item[1].case.index)}
+    overall = {row.label: row for score in scores if score.comm_ratio is None for row in score.rows}
+    places = [row.place for row in overall.values()]
+    lines = []
+    for label in {**overall, **examples}:
+        place = overall[label].place if label in overall else None
+        lines.append(Line(
+            examples[label].name, "" if place is None else f"{'=' * (places.count(place) > 1)}{place}",
+            all(row.entry.for_ddp for rows in by_label if (row := rows.get(label)) and row.entry),
+            [_score(score, label) for score in scores],
+            [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)]))
+    if any(section.ranking.bound_change is not None for _, section in own):
+        lines.append(Line("bound (predicted)", "", True, [Cell(_number(score.bound_change)) for score in scores],
+                          [Cell(_number(section.ranking.bound_change)) for _, section in shown], is_bound=True))
+    based = next((section.ranking for _, section in own if section.ranking.baseline is not None), None)
+    return Matrix(
+        words.scope(compressor), headlines.baseline_name(result, based) if based else "",
+        ["all jobs" if score.comm_ratio is None else f"ratio {score.comm_ratio:g}" for score in scores],
+        [(name, len(list(same))) for name, same in groupby(job.name for job, _ in shown)],
+        [(job.detail, links.get(section.ranking.job, "")) for job, section in shown],
+        lines if scores or shown else [], _left_out(result, scores, jobs))
+
+
+def _number(change: float | None) -> str:
+    return change_text(change).removesuffix(f"{NBSP}%")
+
+
+def _changed(change: Change, leads: bool, is_unsure: bool = False, step: str = "") -> Cell:
+    interval = change_range(change.low, change.high)
+    tip = ", ".join(filter(None, (step, change_text(change.value), interval and f"95 % interval {interval}")))
+    return Cell(_number(change.value), shade_of(change), leads, is_unsure, tip)
+
+
+def _score(score: Score, label: str) -> Cell:
+    row = next((row for row in score.rows if row.label == label), None)
+    if row is None:
+        return Cell()
+    leads = row.leads and score.outcome not in ("too_few_samples", "alone")
+    return _changed(row.change, leads) if row.change else Cell("0", leads=leads)
+
+
+def _cell(section: Section, row: Row | None) -> Cell:
+    if row is None or row.entry is None:
+        return Cell()
+    if not row.case.fits:
+        return Cell("too large")
+    leads = row.entry.leads and section.ranking.outcome not in ("too_few_samples", "alone")
+    if row.change:
+        return _changed(row.change, leads, bool(row.case.distrust), duration(row.step_ns, 4))
+    # The unit may wrap, so that long steps do not push the table off the screen.
+    return Cell(duration(row.step_ns).replace(NBSP, " "), "", leads, bool(row.case.distrust))
+
+
+def _left_out(result: Result, scores: Sequence[Score], jobs: Sequence[Job]) -> list[str]:
+    titles = {job.number: job.title for job in jobs}
+    notes = []
+    for score in scores[:1]:
+        rankings = [result.verdict.rankings[index] for index in score.left_out_rankings]
+        names = [titles.get(ranking.job) or result.cases[ranking.cases[0]].workload.title for ranking in rankings]
+        if names:
+            notes.append(f"The score leaves out {listed(names, 4, '; ')}, where not every strategy has a usable time.")
+        if score.left_out_strategies:
+            notes.append(f"The score leaves out {listed(score.left_out_strategies, 6, ' and ')}, for lack of any "
+                         "usable time.")
+    return notes
