@@ -11,6 +11,7 @@ from mergewise_report.predicted_parts import PredictedParts
 from mergewise_report.spans import Span
 from mergewise_report.verdict import Verdict
 
+DEFAULT_NAME = "DDP's default"
 _MEBIBYTE = 2**20
 # With the default cap, "auto" means a first cap of 1 MiB.
 _DDP_DEFAULTS: dict[str, tuple[object, ...]] = {
@@ -172,7 +173,7 @@ class Case:
     @property
     def name(self) -> str:
         """The one name that pages and figures have for the case's strategy."""
-        return "DDP's default" if self.is_default else self.label
+        return DEFAULT_NAME if self.is_default else self.label
 
     @property
     def full_name(self) -> str:

@@ -196,6 +196,7 @@ def _curve(one, name, cells, marks, errors):
 def _maps(one, compressor, marks):
     cells = [cell for _, _, cell in one.of(compressor)]
     names = [name for name in one.strategies if any(name in cell.times for cell in cells)]
+    names.sort(key=lambda name: one.strategies[name] == fields.OPTIMAL)  # Exported files are numbered in this order.
     several = len(names) > 1
     return MapsView(
         title=_named(compressor, one),

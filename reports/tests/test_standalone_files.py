@@ -9,6 +9,7 @@ import pytest
 import sample_results
 import sample_simulation
 from mergewise_report import cli, page, simulation
+from mergewise_report.export import directory
 from mergewise_report.export.figure_export import render_file
 from mergewise_report.export.standalone_figures import standalone_figures
 from mergewise_report.figures import canvas, heatmap
@@ -98,6 +99,11 @@ def test_an_export_that_draws_nothing_says_why(export, one_figure, capsys, chang
     one_figure["cases"][0] |= change
     assert list(export(one_figure, "--paper").iterdir()) == []
     assert f"has no figure, because {why}" in capsys.readouterr().err
+
+
+def test_the_map_of_the_default_has_the_strategys_id_in_its_file_name(read):
+    found = standalone_figures(page.run_view(read(sample_simulation.small()), "r1"))
+    assert "r1f1m1s3-behind-ddp-resnet50-on-v100" in map(directory._stem, found)
 
 
 def test_a_map_has_names_and_the_same_bytes_each_time(read):

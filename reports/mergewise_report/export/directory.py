@@ -64,7 +64,7 @@ def _why_no_figure(result: Result) -> str:
 
 def _stem(standalone: StandaloneFigure) -> str:
     """Returns a unique file name without extension. It has only ASCII letters, digits and hyphens, for LaTeX's sake."""
-    title = re.sub(r"[^a-z0-9]+", "-", standalone.title.lower()).strip("-")
+    title = re.sub(r"[^a-z0-9]+", "-", (standalone.file_title or standalone.title).lower()).strip("-")
     return f"{standalone.drawing.ident}-{title[:_MAX_TITLE_LENGTH]}".rstrip("-")
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from mergewise_report.figures import canvas, heatmap, overview
 from mergewise_report.maps import Map
 from mergewise_report.page import Figure, RunView, SectionView
+from mergewise_report.result_types import DEFAULT_NAME
 from mergewise_report.results import Calibration
 from mergewise_report.simulation import FieldView, SimulationView
 
@@ -42,6 +43,7 @@ class StandaloneFigure:
     title: str
     legend: Legend = ()
     remark: str = ""
+    file_title: str = ""  # The file is named after it, if it is given, and else after the title.
 
     @property
     def caption(self) -> str:
@@ -140,7 +142,10 @@ def _maps(view: FieldView) -> Iterator[StandaloneFigure]:
         yield from _map(maps.merging, f"{ident}-merging", title)
         yield from _map(maps.gaps, f"{ident}-gaps", title)
         for number, (name, one) in enumerate(maps.behind, 1):
-            yield from _map(one, f"{ident}s{number}-behind", _joined(name, title))
+            # Scripts know the file of DDP's default by the strategy's id.
+            file_title = _joined("ddp", title) if name == DEFAULT_NAME else ""
+            for figure in _map(one, f"{ident}s{number}-behind", _joined(name, title)):
+                yield replace(figure, file_title=file_title)
     yield from _map(view.compressing, f"{view.ident}-compressing", where)
 
 
