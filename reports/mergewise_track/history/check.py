@@ -115,9 +115,12 @@ class Line:
             accepted = max(list(times)[:changepoints.MIN_ENTRIES], default=0)
         if self.entries[-1] not in times:
             return None
+        # The other details describe the step.
+        causes_of_change = {entry: Details(own.plans, own.layers, own.costs, own.pinned)
+                            for entry, own in self.details.items() if entry in times}
         return Line(structs.replace(self.series, name=collectives.PREFIX + self.series.name),
-                    collectives.PREFIX + self.name, list(times), list(times.values()), software=self.software,
-                    own_baseline=accepted)
+                    collectives.PREFIX + self.name, list(times), list(times.values()), details=causes_of_change,
+                    software=self.software, own_baseline=accepted)
 
 
 def lines_of(history: History) -> list[Line]:
