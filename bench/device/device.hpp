@@ -16,6 +16,7 @@ namespace mergewise {
 /// The purpose of an event. On a GPU, an event with fewer capabilities is cheaper.
 enum class EventUse {
   kOrder,  ///< streams and threads wait for it
+  kSleep,  ///< the same, but a thread that waits for it sleeps, whereas on a GPU it would spin
   kTime,   ///< its stamp is read too
   kHold    ///< Device::hold() may also refer to it
 };
@@ -30,7 +31,7 @@ class Event {
   /// count as reached.
   virtual void synchronize() = 0;
   /// Returns when the latest record was reached, on the clock of now(). Call it only after the
-  /// event or its stream was synchronized, and never on a kOrder event.
+  /// event or its stream was synchronized, and only on kTime and kHold events.
   [[nodiscard]] virtual Stamp stamp() const = 0;
 };
 
@@ -76,6 +77,8 @@ class Device {
   virtual ~Device() = default;
   [[nodiscard]] virtual std::string id() const = 0;           ///< "cpu", "cuda"
   [[nodiscard]] virtual std::string description() const = 0;  ///< for people and results
+  /// It is false for an emulated GPU on a virtual clock, whose work takes time but has no effect.
+  [[nodiscard]] virtual bool computes() const { return true; }
   [[nodiscard]] virtual std::unique_ptr<Stream> create_stream(StreamRole role) = 0;
   [[nodiscard]] virtual std::unique_ptr<Event> create_event(EventUse use) = 0;
   [[nodiscard]] std::unique_ptr<Event> create_event() { return create_event(EventUse::kTime); }

@@ -5,13 +5,18 @@
 #include "bench/device/cuda/timer_kernels.hpp"
 
 namespace mergewise {
+namespace {
+
+unsigned event_flags(EventUse use) {
+  if (use == EventUse::kTime) return cudaEventDefault;
+  return use == EventUse::kSleep ? cudaEventDisableTiming | cudaEventBlockingSync
+                                 : cudaEventDisableTiming;
+}
+
+}  // namespace
 
 CudaEvent::CudaEvent(EventUse use, const CudaClock& clock, GpuRank where)
-    : clock_(clock),
-      where_(where),
-      use_(use),
-      reached_(
-          make_event(use == EventUse::kTime ? cudaEventDefault : cudaEventDisableTiming, where)) {
+    : clock_(clock), where_(where), use_(use), reached_(make_event(event_flags(use), where)) {
   if (use != EventUse::kHold) return;
   before_stamp_ = make_event(cudaEventDefault, where);
   gpu_stamp_ = make_gpu_memory(sizeof(std::uint64_t), where);
@@ -24,7 +29,7 @@ void CudaEvent::synchronize() {
 }
 
 Stamp CudaEvent::stamp() const {
-  MERGEWISE_CHECK(use_ != EventUse::kOrder,
+  MERGEWISE_CHECK(use_ == EventUse::kTime || use_ == EventUse::kHold,
                   "the stamp of an event was asked for that was made for order only");
   return clock_.stamp(use_ == EventUse::kHold ? before_stamp_.get() : reached_.get());
 }

@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
 #include "bench/result/json_values.hpp"
+#include "bench/result/result.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -177,6 +178,7 @@ json to_json(const CalibrationRecord& record) {
           {"link_gbps", or_null(record.link_gbps)},
           {"neighbours", record.neighbours.links},
           {"findings", record.neighbours.findings},
+          {"method", kResultMethod},
           {"load", text_or_null(record.load)},
           {"layers", record.layers ? layers_json(*record.layers) : json(nullptr)},
           {"calibrations", std::move(calibrations)},

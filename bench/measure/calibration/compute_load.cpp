@@ -8,7 +8,7 @@ namespace mergewise {
 ComputeLoad::ComputeLoad(Device& device, Compute& work)
     : work_(work),
       begin_(device.create_event(EventUse::kOrder)),
-      ends_{device.create_event(EventUse::kOrder), device.create_event(EventUse::kOrder)},
+      ends_{device.create_event(EventUse::kSleep), device.create_event(EventUse::kSleep)},
       stream_(device.create_stream(StreamRole::kCompute)) {}
 
 ComputeLoad::~ComputeLoad() {
@@ -33,7 +33,8 @@ void ComputeLoad::enqueue_pass(std::size_t turn) {
 }
 
 // Runs on its own thread, so that the caller can wait for another stream. At most two passes are
-// queued, which bounds the wait in stop().
+// queued, which bounds the wait in stop(). It sleeps while it waits, because the caller spins and
+// the second CPU of a rank belongs to the proxy thread of NCCL.
 void ComputeLoad::feed() {
   try {
     for (std::size_t turn = 1; running_; turn = 1 - turn) {

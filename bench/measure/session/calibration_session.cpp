@@ -193,7 +193,7 @@ bool CalibrationSession::measure_overlap() {
 }
 
 void CalibrationSession::make_load() {
-  const BackgroundLoad work = load_for(request_.device, group_.connection);
+  const BackgroundLoad work = load_for(backend_, group_.connection);
   load_ = backend_.make_real_compute(work.layers, work.backward_layers);
   record_.load = work.description;
   if (const int threads = backend_.compute_threads(); threads > 0) {

@@ -118,7 +118,7 @@ bool Session::calibrate_collectives(RankGroup& group, Bytes largest,
                                     const std::vector<Collective>& wanted, std::size_t parts) {
   std::unique_ptr<Compute> load;
   if (!timed_ && !wanted.empty() && group.communicator() != nullptr) {
-    const BackgroundLoad work = load_for(config_.device, group.connection);
+    const BackgroundLoad work = load_for(backend_, group.connection);
     load = backend_.make_real_compute(work.layers, work.backward_layers);
   }
   for (const Collective collective : wanted) {

@@ -84,9 +84,12 @@ Workload overhead_probe(DType grad_dtype) {
   return probe;
 }
 
-BackgroundLoad load_for(const std::string& device, const Connection& connection) {
+BackgroundLoad load_for(Backend& backend, const Connection& connection) {
   if (why_untimed(connection.flags)) return background_load(LoadSize::kTiny);
-  return background_load(device == "cpu" ? LoadSize::kCpu : LoadSize::kGpu);
+  if (backend.device().id() == "cpu") return background_load(LoadSize::kCpu);
+  return gpu_background_load(backend.device(), [&backend](const BackgroundLoad& probe) {
+    return backend.make_real_compute(probe.layers, probe.backward_layers);
+  });
 }
 
 }  // namespace mergewise

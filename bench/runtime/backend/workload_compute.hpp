@@ -29,6 +29,6 @@ void use_measured_times(Workload& workload, const Replayer::LayerTimes& times);
 [[nodiscard]] Workload overhead_probe(DType grad_dtype);
 
 /// Returns the compute beside which collectives are calibrated.
-[[nodiscard]] BackgroundLoad load_for(const std::string& device, const Connection& connection);
+[[nodiscard]] BackgroundLoad load_for(Backend& backend, const Connection& connection);
 
 }  // namespace mergewise
