@@ -5,6 +5,7 @@ mergewise_library(workloads
     activations.cpp
     backward_layers.cpp
     layer_work.cpp
+    loss_work.cpp
     measured_model.cpp
     model.cpp
     model_file.cpp

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes a user's model file, one line a tensor and a layer.
+#include "workloads/loss_work.hpp"
 #include "workloads/workload.hpp"
 
 #include <fmt/format.h>
@@ -101,6 +102,7 @@ std::string user_model_yaml(const UserModel& user_model) {
                       model.total_macs(), model.total_parameters(), list_of(model.input_shape));
   text += "\n# In forward order.\nlayers:\n";
   for (const Layer& layer : model.layers) text += layer_line(model, layer);
+  if (const auto loss = loss_layer(model)) text += layer_line(model, *loss);
   return text;
 }
 

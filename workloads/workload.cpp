@@ -5,6 +5,7 @@
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
 #include "workloads/backward_layers.hpp"
+#include "workloads/loss_work.hpp"
 #include "workloads/roofline.hpp"
 #include "workloads/segments.hpp"
 
@@ -213,6 +214,7 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
     workload.assumptions = model.recorded->assumptions;
     set_grad_dtype(workload, model.recorded->grad_dtype);
   }
+  add_loss_work(workload, model);
   return workload;
 }
 

@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/loaders/resolve_model.hpp"
+#include "workloads/loss_work.hpp"
 
 #include <fmt/format.h>
 
@@ -31,6 +32,7 @@ LoadedWorkload BatchResizer::at(std::int64_t batch) const {
   LoadedWorkload resized = loaded_;
   resized.workload.batch = batch;
   resized.workload.layers = layer_work(model_, batch);
+  add_loss_work(resized.workload, model_);
   if (resized.source.file.empty()) resized.source.batch = batch;
   return resized;
 }

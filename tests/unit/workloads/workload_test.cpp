@@ -92,7 +92,7 @@ TEST_P(WorkloadOfModel, AttachesEveryLayerExactlyOnceInReverseForwardOrder) {
     executed.insert(executed.end(), layers.begin(), layers.end());
   }
   std::vector<std::size_t> expected;
-  for (std::size_t layer = model.layers.size(); layer-- > 0;) {
+  for (std::size_t layer = model.layers.size() + (model.logits > 0 ? 1 : 0); layer-- > 0;) {
     expected.push_back(layer);
   }
   EXPECT_EQ(executed, expected);
@@ -104,7 +104,7 @@ TEST_P(WorkloadOfModel, AddsUpToTheWholePass) {
   const Workload workload = make_workload(model, 2, device);
   Nanoseconds forward = 0;
   Nanoseconds backward = 0;
-  for (const LayerWork& work : workload.layers) {
+  for (const LayerWork& work : layer_work(model, 2)) {
     forward += device.layer_overhead_ns + work.forward_flops();
     backward += device.layer_overhead_ns + work.backward_flops();
   }
@@ -116,6 +116,15 @@ TEST_P(WorkloadOfModel, AddsUpToTheWholePass) {
   EXPECT_NEAR(workload.forward_ns / forward, 1, 1e-12);
   EXPECT_NEAR(backward_sum(workload) / backward, 1, 1e-12);
   EXPECT_THAT(workload.times_from, HasSubstr("not scaled"));
+}
+
+TEST(LanguageModel, EndsInALossOfFivePassesOverItsLogits) {
+  const Workload workload =
+      make_workload(build_model("gpt2", {.sequence_length = 16}), 3, simple_device());
+  constexpr Bytes kLogits = Bytes{4} * 3 * 16 * 50257;
+  EXPECT_EQ(workload.layers.back().layer, "loss");
+  EXPECT_EQ(workload.layers.back().forward_bytes, 2 * kLogits);
+  EXPECT_EQ(workload.layers.back().backward_bytes, 3 * kLogits);
 }
 
 INSTANTIATE_TEST_SUITE_P(Models, WorkloadOfModel, testing::ValuesIn(model_ids()),
