@@ -18,6 +18,7 @@
 #include "bench/measure/session/calibration_session.hpp"
 #include "bench/result/output_checks.hpp"
 #include "bench/runtime/backend/backend.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -152,6 +153,7 @@ std::vector<std::string> choose_gemm_precision(CalibrationRequest& request,
 
 ExitCode calibrate(const CalibrateArguments& arguments) {
   check_link_suits_device(arguments.device, arguments.link);
+  check_variables(arguments.device);
   check_device(arguments.device);
   CalibrationRequest request = request_of(arguments);
   const RankIdentity identity = identity_of(arguments.rank);

@@ -32,6 +32,7 @@
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
 #include "bench/runtime/nvtx/ranges.hpp"
 
 #include <CLI/CLI.hpp>
@@ -298,7 +299,7 @@ std::vector<LoadedWorkload> workloads_of(const RunArguments& arguments, RunSourc
 void check_device_of(const RunConfig& config, bool dry_run) {
   if (!dry_run) return check_backend(config);
   check_device_rules(config);
-  check_sweep_variables(config);
+  check_overrides(config);
 }
 
 // The result says so too, but a user who did not ask for one rank should not have to wait for it.

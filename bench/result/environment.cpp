@@ -63,15 +63,6 @@ json memory_json() {
           {"page_bytes", page > 0 ? json(page) : json(nullptr)}};
 }
 
-// Variables that change what is measured. A list of what is allowed, so that no secret slips out.
-bool is_setting(std::string_view name) {
-  constexpr std::array<std::string_view, 8> kPrefixes{"NCCL_", "FI_",  "OFI_NCCL_", "GLOO_",
-                                                      "CUDA_", "OMP_", "UCX_",      "OPENBLAS_"};
-  return name == "SLURM_JOB_ID" || name == "NVIDIA_TF32_OVERRIDE" ||
-         std::any_of(kPrefixes.begin(), kPrefixes.end(),
-                     [&](std::string_view prefix) { return name.starts_with(prefix); });
-}
-
 json settings_json() {
   json settings = json::object();
   for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
@@ -84,6 +75,14 @@ json settings_json() {
 }
 
 }  // namespace
+
+bool is_setting(std::string_view name) {
+  constexpr std::array<std::string_view, 8> kPrefixes{"NCCL_", "FI_",  "OFI_NCCL_", "GLOO_",
+                                                      "CUDA_", "OMP_", "UCX_",      "OPENBLAS_"};
+  return name == "SLURM_JOB_ID" || name == "NVIDIA_TF32_OVERRIDE" ||
+         std::any_of(kPrefixes.begin(), kPrefixes.end(),
+                     [&](std::string_view prefix) { return name.starts_with(prefix); });
+}
 
 int usable_cpu_count() {
   int allowed = static_cast<int>(cpu_affinity().size());

@@ -5,6 +5,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include <string_view>
+
 namespace mergewise {
 
 /// Returns the version and git revision of the build, the host and kernel, the CPU with its
@@ -12,6 +14,8 @@ namespace mergewise {
 /// FI_*, OFI_NCCL_*, GLOO_*, CUDA_*, OMP_*, UCX_*, OPENBLAS_*, NVIDIA_TF32_OVERRIDE and
 /// SLURM_JOB_ID. Unknown values are null.
 [[nodiscard]] nlohmann::json capture_environment();
+/// Whether results record this variable.
+[[nodiscard]] bool is_setting(std::string_view name);
 /// Returns only the part that describes the build, for results that do not depend on the machine.
 [[nodiscard]] nlohmann::json describe_program();
 /// Returns how many CPUs the affinity mask and the cgroup quota allow this process, at least 1.

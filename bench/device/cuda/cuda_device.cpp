@@ -67,6 +67,13 @@ class GpuDevice final : public CudaDevice {
   [[nodiscard]] const Gpu& gpu() const override { return gpu_; }
   [[nodiscard]] GpuRank gpu_rank() const override { return where_; }
   void make_current() const override { select_gpu(where_); }
+  [[nodiscard]] Bytes used_memory() const override {
+    make_current();
+    std::size_t available = 0;
+    std::size_t total = 0;
+    check_call(cudaMemGetInfo(&available, &total), "cudaMemGetInfo", where_);
+    return static_cast<Bytes>(total - available);
+  }
 
   [[nodiscard]] std::unique_ptr<Stream> create_stream(StreamRole role) override {
     make_current();

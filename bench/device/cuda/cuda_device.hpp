@@ -60,6 +60,8 @@ class CudaDevice : public Device {
   /// Makes this GPU the calling thread's current device. Call it before using CUDA directly for
   /// memory, library handles or kernels. The thread that created the device need not call it.
   virtual void make_current() const = 0;
+  /// Returns how much of the GPU's memory all processes hold together.
+  [[nodiscard]] virtual Bytes used_memory() const = 0;
   /// Allocates zeroed pinned host memory for asynchronous copies. The host may access it while no
   /// stream works on it. Free it only after the streams that use it are idle.
   [[nodiscard]] virtual std::unique_ptr<Buffer> allocate_pinned(Bytes size) = 0;

@@ -120,6 +120,7 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     record.ranks[rank]["library"] = nullptr;
     record.ranks[rank]["rdma_devices"] = nullptr;
   }
+  if (record.device != "cpu") record.findings = host_findings(record.ranks, record.hosts);
   settings.on_hosts(record);
   record.findings = shared_gpus(record.ranks, record.hosts);
   add_findings(record, paths.failures);

@@ -35,7 +35,8 @@ struct CheckRecord {
 struct CheckSettings {
   Nanoseconds budget_ns = 0;
   std::function<bool()> stop_requested;
-  /// This is called once the hosts are known and before they are connected, which may fail.
+  /// This is called once the hosts are known and before they are connected, which may fail or hang.
+  /// On GPUs, the record then has the findings that need no connection.
   std::function<void(const CheckRecord&)> on_hosts = [](const CheckRecord&) {};
 };
 
@@ -50,7 +51,11 @@ struct CheckSettings {
 
 /// Formats a table with a row for each host.
 [[nodiscard]] std::string hosts_table(const CheckRecord& record);
-/// Formats each host's link measurements, the findings and the verdict.
-[[nodiscard]] std::string findings_text(const CheckRecord& record);
+/// Formats each host's link measurements, the findings and the verdict. It leaves out the findings
+/// in `shown`, but counts them.
+[[nodiscard]] std::string findings_text(const CheckRecord& record,
+                                        const std::vector<Finding>& shown = {});
+/// Formats a line for each finding.
+[[nodiscard]] std::string finding_lines(const std::vector<Finding>& findings);
 
 }  // namespace mergewise

@@ -167,12 +167,20 @@ std::string hosts_table(const CheckRecord& record) {
                      format_table(header, rows, 4));
 }
 
-std::string findings_text(const CheckRecord& record) {
+std::string finding_lines(const std::vector<Finding>& findings) {
+  std::string text;
+  for (const Finding& finding : findings)
+    text += (finding.must_fix ? "Fix: " : "Note: ") + finding.sentence() + "\n";
+  return text;
+}
+
+std::string findings_text(const CheckRecord& record, const std::vector<Finding>& shown) {
   std::string text = "\n" + links_text(record) + "\n";
   std::size_t problems = 0;
   bool slow = false;
   for (const Finding& finding : record.findings) {
-    text += (finding.must_fix ? "Fix: " : "Note: ") + finding.sentence() + "\n";
+    if (std::ranges::count(shown, finding.text, &Finding::text) == 0)
+      text += finding_lines({finding});
     if (finding.must_fix) ++problems;
     slow = slow || finding.kind == kBelowLineRate || finding.kind == kSocketTransport ||
            finding.kind == kNoGpuDirect;

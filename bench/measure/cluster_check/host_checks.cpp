@@ -6,6 +6,7 @@
 #include "bench/measure/cluster_check/cpu_need.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/result/cpu_info.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -30,14 +31,18 @@ struct UniformProperty {
   std::string remedy;
 };
 
-std::vector<UniformProperty> fixed_properties() {
+std::vector<UniformProperty> fixed_properties(const std::vector<json>& ranks) {
+  constexpr const char* kNcclVersion = "/environment/gpu/libraries/nccl";
+  const bool knows_nccl = !fact(ranks.front(), kNcclVersion).is_null();
   const std::string install = "install the same on all hosts";
   const std::string alike = "ask for hosts of one kind, since the slowest sets the pace";
   return {
       {"/environment/mergewise/version", "the version of Mergewise", true, install},
       {"/environment/mergewise/git_revision", "the revision of Mergewise", true, install},
       {"/environment/mergewise/build_type", "the build type of Mergewise", true, install},
-      {"/library", "the library", true, install},
+      // NCCL's version is known before it connects, which it refuses if the versions differ.
+      {knows_nccl ? kNcclVersion : "/library", knows_nccl ? "NCCL's version" : "the library", true,
+       install},
       {"/environment/nccl_transport/network", "NCCL's network", false,
        "give all hosts the same RDMA devices and network plugin"},
       {"/environment/nccl_transport/provider", "libfabric's provider", false,
@@ -199,6 +204,42 @@ void add_single_cores(std::vector<Finding>& findings, const std::vector<json>& r
                       "--bind-to none"});
 }
 
+void add_harmful_variables(std::vector<Finding>& findings, const std::vector<json>& ranks,
+                           const HostList& hosts) {
+  std::map<std::string, std::pair<Finding, std::vector<int>>> by_text;
+  for (std::size_t rank = 0; rank < ranks.size(); ++rank) {
+    const json settings = fact(ranks[rank], "/environment/settings");
+    if (fact(ranks[rank], "/environment/gpu").is_null() || settings.is_null()) continue;
+    for (const Finding& finding : variable_findings(settings.get<GpuVariables>())) {
+      auto& [same, affected] = by_text[finding.text];
+      same = finding;
+      affected.push_back(static_cast<int>(rank));
+    }
+  }
+  for (const auto& [text, entry] : by_text) {
+    Finding& finding = findings.emplace_back(entry.first);
+    finding.hosts = hosts_of(entry.second, hosts);
+    finding.text = fmt::format("on {}, {}", where(entry.second, hosts), text);
+  }
+}
+
+// Ranks that share a GPU have another finding, and would count each other's memory.
+void add_busy_gpus(std::vector<Finding>& findings, const std::vector<json>& ranks,
+                   const HostList& hosts) {
+  // A rank's own context and the driver's reserve stay well below this.
+  constexpr Bytes kIdleMemory = Bytes{2} << 30;
+  for (const auto& [uuid, sharing] : ranks_by_value(ranks, "/environment/gpu/uuid")) {
+    const json used = fact(ranks[static_cast<std::size_t>(sharing.front())], "/gpu_used_bytes");
+    if (sharing.size() > 1 || !used.is_number() || used.get<Bytes>() <= kIdleMemory) continue;
+    findings.push_back(
+        {"busy_gpu", true, hosts_of(sharing, hosts),
+         fmt::format("another process holds about {} of the memory of {}, the GPU of {} on {}",
+                     human_bytes(used.get<Bytes>()), excerpt(uuid.get<std::string>()),
+                     format_ranks(sharing), join_names(hosts_of(sharing, hosts))),
+         "find it with nvidia-smi and end it, or choose another GPU with CUDA_VISIBLE_DEVICES"});
+  }
+}
+
 // Clocks are compared with the median host's, since rank 0's clock may be the wrong one.
 void add_clocks(std::vector<Finding>& findings, const std::vector<json>& ranks,
                 const HostList& hosts) {
@@ -255,10 +296,12 @@ std::vector<Finding> host_findings(const std::vector<json>& ranks, const HostLis
   std::vector<Finding> findings;
   add_shared_cores(findings, ranks, hosts);
   add_single_cores(findings, ranks, hosts);
-  for (const auto& properties : {fixed_properties(), variable_properties(ranks)}) {
+  for (const auto& properties : {fixed_properties(ranks), variable_properties(ranks)}) {
     for (const UniformProperty& property : properties)
       add_difference(findings, property, ranks, hosts);
   }
+  add_harmful_variables(findings, ranks, hosts);
+  add_busy_gpus(findings, ranks, hosts);
   add_clocks(findings, ranks, hosts);
   add_faster_interface(findings, ranks, hosts);
   return findings;

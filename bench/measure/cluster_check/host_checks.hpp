@@ -11,8 +11,8 @@
 
 namespace mergewise {
 
-/// Reports mismatched versions, hardware and settings, oversubscribed cores, clock offsets, and an
-/// unused faster interface. `ranks` is the result of gather_facts().
+/// Reports mismatched versions, hardware and settings, harmful variables, busy GPUs, oversubscribed
+/// cores, clock offsets, and an unused faster interface. `ranks` is the result of gather_facts().
 [[nodiscard]] std::vector<Finding> host_findings(const std::vector<nlohmann::json>& ranks,
                                                  const HostList& hosts);
 

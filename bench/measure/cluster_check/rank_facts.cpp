@@ -67,6 +67,7 @@ json own_facts(ControlPlane& control, const Backend& backend, const std::string&
           {"interfaces", interfaces_json(used)},
           {"clock_offset_ns", wall_origin(clock)},
           {"clock_error_ns", clock.error_ns},
+          {"gpu_used_bytes", or_null(backend.used_gpu_memory())},
           {"environment", environment_of(backend)}};
 }
 

@@ -5,6 +5,7 @@
 #include "bench/measure/selftest/device_checks.hpp"
 #include "bench/measure/selftest/newest_nccl.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -35,10 +36,18 @@ std::string describe_gpus() {
 }
 
 std::string check_streams(Backend& backend) {
+  std::string notes;
+  if (backend.device().id() != "cpu") {
+    for (const Finding& finding : variable_findings(own_gpu_variables())) {
+      if (finding.must_fix) throw VerificationError(finding.text + ": " + finding.remedy);
+      notes += "; " + finding.text;
+    }
+  }
   check_stream_order(backend.device());
-  if (is_emulated(backend)) return "events order two streams; emulated ones cannot run at once";
+  if (is_emulated(backend))
+    return "events order two streams; emulated ones cannot run at once" + notes;
   check_stream_concurrency(backend.device());
-  return "two streams run at once, and events order them";
+  return "two streams run at once, and events order them" + notes;
 }
 
 std::string check_gpu(const std::string& step, int gpu) {

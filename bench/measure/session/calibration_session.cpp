@@ -17,6 +17,7 @@
 #include "bench/result/result_directory.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/result/utc_now.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
 #include "bench/runtime/backend/machines.hpp"
 #include "bench/runtime/backend/workload_compute.hpp"
 #include "bench/runtime/replay/exchange.hpp"
@@ -398,6 +399,7 @@ ExitCode run_calibration(const CalibrationRequest& request, const RankIdentity& 
                          const Rendezvous& rendezvous, const NetworkOptions& network,
                          bool local_launch) {
   const auto backend = make_backend(request.device, identity, {.compute = request.compute});
+  if (identity.rank == 0) std::fputs(variable_warnings(request.device).c_str(), stderr);
   ShutdownHandler shutdown(identity.rank, local_launch);
   const auto control = ControlPlane::connect(
       identity, rendezvous, network, [&](const std::string& message) { shutdown.fail(message); });

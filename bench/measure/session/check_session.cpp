@@ -42,15 +42,21 @@ ExitCode run_check(const CheckRequest& request, const RankIdentity& identity,
     std::fflush(standard_output());
   };
   CheckSettings settings{request.budget_ns, stop_requested};
-  if (!json) {
-    settings.on_hosts = [&](const CheckRecord& record) {
-      print(device_line(record.ranks.front().at("environment"), "") + hosts_table(record));
-    };
-  }
+  std::vector<Finding> shown;
+  settings.on_hosts = [&](const CheckRecord& record) {
+    shown = record.findings;
+    if (!json) {
+      print(device_line(record.ranks.front().at("environment"), "") + hosts_table(record) +
+            (shown.empty() ? "" : "\n" + finding_lines(shown)));
+    } else if (identity.rank == 0) {
+      // If NCCL hangs, no JSON follows.
+      std::fputs(finding_lines(shown).c_str(), stderr);
+    }
+  };
   try {
     const auto record = check_hosts(*control, *backend, network, settings);
     if (!record) shutdown.stop();
-    print(json ? to_json(*record).dump(2) + "\n" : findings_text(*record));
+    print(json ? to_json(*record).dump(2) + "\n" : findings_text(*record, shown));
     if (identity.rank == 0) repeat_problems_if_redirected(*record);
     // A launcher may kill rank 0 as soon as another rank ends with a failure.
     control->barrier();

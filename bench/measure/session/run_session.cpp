@@ -16,6 +16,7 @@
 #include "bench/result/resume.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/backend.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
 #include "bench/verdict/run_text.hpp"
 
 #include <fmt/format.h>
@@ -141,6 +142,7 @@ ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& worklo
                      const RankIdentity& identity, const Rendezvous& rendezvous,
                      const NetworkOptions& network, const SessionOptions& options) {
   const auto backend = make_backend(config.device, identity, gpu_options(config));
+  if (identity.rank == 0) std::fputs(variable_warnings(config.device).c_str(), stderr);
   std::unique_ptr<ResultWriter> writer;
   ShutdownHandler shutdown(identity.rank, options.local_launch, options.out / "result.json",
                            network.timeout_ns);

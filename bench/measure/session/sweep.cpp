@@ -14,7 +14,6 @@ bool can_be_swept(const RunConfig& config, const RunConfig::Nccl& nccl, int rank
 std::vector<SweptConnection> connect_sweep(
     const RunConfig& config, int ranks,
     const std::function<Connection(const RunConfig::Nccl&)>& connect) {
-  check_sweep_variables(config);  // By now NCCL has set those of its files.
   std::vector<SweptConnection> sweep;
   for (const RunConfig::Nccl& nccl : config.nccl_sweep) {
     sweep.push_back({nccl, changes_of(nccl, gpu_options(config).nccl), std::nullopt});

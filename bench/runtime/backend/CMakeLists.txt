@@ -2,7 +2,7 @@
 mergewise_library(backend
   SOURCES backend.cpp workload_compute.cpp end_process.cpp gpu_module.cpp host_backend.cpp link_speed.cpp machines.cpp
           connectivity_findings.cpp connectivity_check.cpp python_libraries.cpp vendor_libraries.cpp
-          cuda_build.cpp gpu_probe.cpp nvml.cpp optional_libraries.cpp
+          cuda_build.cpp gpu_probe.cpp gpu_variables.cpp nvml.cpp optional_libraries.cpp
   DEPENDS mergewise::loaders mergewise::replay mergewise::result
   PRIVATE fmt::fmt ${CMAKE_DL_LIBS})
 # The reason may quote a compiler, so it loses the characters that a command line or a string literal would misread.

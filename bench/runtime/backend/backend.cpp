@@ -5,6 +5,7 @@
 #include "bench/loaders/device_rules.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -58,21 +59,10 @@ void check_device(const std::string& device) {
   if (device == "cuda") (void)load_gpu_module().devices();
 }
 
-void check_sweep_variables(const RunConfig& config) {
-  if (config.nccl_sweep.empty() || config.link) return;
-  for (const char* name :
-       {"NCCL_MIN_CTAS", "NCCL_MAX_CTAS", "NCCL_CTA_POLICY", "NCCL_MIN_NCHANNELS",
-        "NCCL_MAX_NCHANNELS", "NCCL_MIN_NRINGS", "NCCL_MAX_NRINGS"}) {
-    if (std::getenv(name) == nullptr) continue;
-    throw InputError(fmt::format(
-        "{}: {} would override the settings of 'nccl_sweep': unset it, in nccl.conf too",
-        config.source.string(), name));
-  }
-}
-
 void check_backend(const RunConfig& config) {
   check_device_rules(config);
-  check_sweep_variables(config);
+  check_overrides(config);
+  check_variables(config.device);
   check_device(config.device);
   if (config.device != "cuda") return;
   const GpuModule& gpus = load_gpu_module();

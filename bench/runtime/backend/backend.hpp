@@ -55,6 +55,8 @@ class Backend {
   /// Reads the GPU's clocks without waiting for its work. There is no reading on CPUs or without
   /// NVML.
   [[nodiscard]] virtual GpuClocks read_clocks() const { return {}; }
+  /// Returns how much of the GPU's memory all processes hold together, and nothing on CPUs.
+  [[nodiscard]] virtual std::optional<Bytes> used_gpu_memory() const { return std::nullopt; }
 
   /// Connects the first `ranks` ranks. All ranks of the control plane must call it. An emulated
   /// link models `link_ranks` ranks, which exceeds `ranks` when a single GPU emulates several.
@@ -118,8 +120,9 @@ struct GpuOptions {
 /// Throws UnsupportedError with the reason if this machine has no such device. Call it before
 /// starting the ranks, so that the error appears only once.
 void check_device(const std::string& device);
-/// Throws InputError for settings that do not suit the config's device, and then UnsupportedError
-/// if the device, the precision, a setting of NCCL or the activity recording is not available.
+/// Throws InputError for settings or variables that do not suit the config's device, and then
+/// UnsupportedError if the device, the precision, a setting of NCCL or the activity recording is
+/// not available.
 void check_backend(const RunConfig& config);
 /// Sets the precision of real GEMMs on GPUs to TF32 if this host's GPUs have it, and else to fp32.
 /// Call it for a config that names no precision. Returns a note that says which, or none if the
@@ -137,7 +140,5 @@ void check_backend(const RunConfig& config);
 /// Removes the settings of `nccl_sweep` that this host's NCCL is too old for, and returns a note
 /// for each. Throws UnsupportedError if none remains.
 [[nodiscard]] std::vector<std::string> drop_unsupported_settings(RunConfig& config);
-/// Throws InputError where a variable of NCCL would make all settings of a sweep the same.
-void check_sweep_variables(const RunConfig& config);
 
 }  // namespace mergewise

@@ -3,6 +3,7 @@
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/device/cuda/cuda_device.hpp"
+#include "bench/result/environment.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/cuda_build.hpp"
@@ -16,6 +17,7 @@
 #include "bench/runtime/collective/nccl/nccl_choices.hpp"
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
 #include "bench/runtime/collective/nccl/nccl_transport.hpp"
+#include "bench/runtime/collective/nccl_conf.hpp"
 #include "kernels/compress/cuda_compressor.hpp"
 #include "kernels/compute/cuda/convolution_check.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
@@ -103,6 +105,9 @@ class GpuBackend final : public Backend {
 
   [[nodiscard]] Device& device() override { return *device_; }
   [[nodiscard]] GpuClocks read_clocks() const override { return nvml_.read(); }
+  [[nodiscard]] std::optional<Bytes> used_gpu_memory() const override {
+    return device_->used_memory();
+  }
   void describe(nlohmann::json& environment) const override {
     const Gpu& gpu = device_->gpu();
     environment["gpu"] = {{"name", gpu.name},
@@ -116,6 +121,9 @@ class GpuBackend final : public Backend {
         {"cudnn", text_or_null(cudnn_ ? cudnn_->version() : "")},
         {"nccl", text_or_null(loaded_nccl_version(own_module()))}};
     if (records_choices_) environment["settings"].erase(kNcclProfilerVariable);  // nobody set it
+    for (const auto& [name, value] : nccl_file_settings()) {
+      if (is_setting(name)) environment["settings"].emplace(name, value);
+    }
     describe_nccl_transport(environment);
     environment["nccl_choices"] = nlohmann::json::array();
     for (const NcclChoice& choice : nccl_choices()) {

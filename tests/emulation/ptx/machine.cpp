@@ -86,8 +86,8 @@ class Machine {
     if (at != std::string::npos && trouble.substr(at + 1) != rank_) return;
     const std::string kind = trouble.substr(0, at);
     const std::set<std::string> of_other_mocks{
-        "old_driver",  "lost_decodes",    "lost_holds", "wrong_convolution",
-        "refused_gpu", "refused_strides", "hot_gpu",    "no_nvml"};
+        "old_driver",      "lost_decodes", "lost_holds", "wrong_convolution", "refused_gpu",
+        "refused_strides", "hot_gpu",      "no_nvml",    "busy_gpu"};
     if (of_other_mocks.contains(kind)) {
       fake_cuda::state().trouble = kind;
     } else if (kind == "compute_never_waits" || kind == "communication_never_waits") {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/collective/nccl/nccl_transport.hpp"
 
+#include "bench/runtime/collective/nccl_conf.hpp"
+
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -25,25 +27,6 @@
 
 namespace mergewise {
 namespace {
-
-std::string variable_or(const char* name, const std::string& fallback) {
-  const char* const value = std::getenv(name);
-  return value != nullptr ? value : fallback;
-}
-
-// NCCL takes a setting from the environment, from the user's file or from the site's file.
-std::string nccl_setting(const std::string& name) {
-  if (const char* value = std::getenv(name.c_str())) return value;
-  const std::string own = variable_or("NCCL_CONF_FILE", variable_or("HOME", "") + "/.nccl.conf");
-  for (const char* path : {own.c_str(), "/etc/nccl.conf"}) {
-    std::ifstream file(path);
-    for (std::string line; std::getline(file, line);) {
-      if (line.ends_with('\r')) line.pop_back();
-      if (line.starts_with(name + "=")) return line.substr(name.size() + 1);
-    }
-  }
-  return "";
-}
 
 // Opens NCCL_DEBUG_FILE, in which %h is the short host name and %p is the process.
 std::FILE* open_debug_file(std::string path) {
@@ -104,7 +87,8 @@ class DebugLog {
     if (error || pipe2(pipe_.data(), O_CLOEXEC) != 0) return;
     const std::string path = fmt::format("{}/fd/{}", process.string(), pipe_[1]);
     if (fcntl(pipe_[0], F_SETFL, O_NONBLOCK) != 0 || !std::ofstream(path)) return;
-    if (wanted_ >= DebugLevel::kWarn) out_ = open_debug_file(nccl_setting("NCCL_DEBUG_FILE"));
+    if (wanted_ >= DebugLevel::kWarn)
+      out_ = open_debug_file(nccl_setting("NCCL_DEBUG_FILE").value_or(""));
     replace("NCCL_DEBUG_FILE", path);
     if (wanted_ < DebugLevel::kInfo) {
       // INIT has no line for each collective, so it costs no measured time.
@@ -116,7 +100,7 @@ class DebugLog {
   }
 
   void replace(const char* name, const std::string& value) {
-    replaced_[name] = nccl_setting(name);
+    replaced_[name] = nccl_setting(name).value_or("");
     setenv(name, value.c_str(), 1);
   }
 
@@ -166,7 +150,7 @@ class DebugLog {
     std::fflush(out_);
   }
 
-  const DebugLevel wanted_ = debug_level(nccl_setting("NCCL_DEBUG"));
+  const DebugLevel wanted_ = debug_level(nccl_setting("NCCL_DEBUG").value_or(""));
   std::FILE* out_ = stdout;
   std::map<std::string, std::string> replaced_;  // the user's values, "" where there was none
   std::array<int, 2> pipe_{-1, -1};

@@ -145,7 +145,8 @@ cudaError_t cudaMemGetInfo(std::size_t* free, std::size_t* total) {
   const cudaError_t error = note({.name = "cudaMemGetInfo"});
   if (error != cudaSuccess) return error;
   *total = kGpuMemory;
-  *free = kGpuMemory - state().used(current_gpu());
+  const std::size_t of_others = state().trouble == "busy_gpu" ? kGpuMemory / 2 : 0;
+  *free = kGpuMemory - of_others - state().used(current_gpu());
   return cudaSuccess;
 }
 

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/runtime/backend/gpu_variables.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/runtime/collective/nccl_conf.hpp"
+
+#include <fmt/format.h>
+#include <strings.h>
+
+#include <array>
+#include <cstdlib>
+#include <optional>
+
+namespace mergewise {
+namespace {
+
+enum class VariableEffect {
+  kVoids,     // unless it is 0
+  kDisturbs,  // if it is from 1 to `limit`
+  kSetsMinCtas,
+  kSetsMaxCtas,
+  kRaisesChannels,  // after NCCL has applied the limits of the CTAs
+  kLowersChannels,
+  kSetsCtaPolicy,
+  kForbidsTf32  // if it is 0
+};
+
+struct ListedVariable {
+  const char* name;
+  VariableEffect effect;
+  const char* consequence = "";
+  long limit = 0;
+};
+
+constexpr std::array<ListedVariable, 12> kListedVariables{{
+    {"CUDA_LAUNCH_BLOCKING", VariableEffect::kVoids,
+     "makes the host wait for every kernel, so nothing overlaps"},
+    {"CUDA_DEVICE_MAX_CONNECTIONS", VariableEffect::kDisturbs,
+     "gives all streams one hardware queue, so they may wait for each other", 1},
+    {"CUDA_MPS_ACTIVE_THREAD_PERCENTAGE", VariableEffect::kDisturbs,
+     "leaves this process only a part of the GPU under MPS", 99},
+    {"NCCL_CHECK_POINTERS", VariableEffect::kDisturbs, "adds latency to every collective", 1},
+    {"NCCL_MIN_CTAS", VariableEffect::kSetsMinCtas},
+    {"NCCL_MAX_CTAS", VariableEffect::kSetsMaxCtas},
+    {"NCCL_MIN_NCHANNELS", VariableEffect::kRaisesChannels},
+    {"NCCL_MIN_NRINGS", VariableEffect::kRaisesChannels},
+    {"NCCL_MAX_NCHANNELS", VariableEffect::kLowersChannels},
+    {"NCCL_MAX_NRINGS", VariableEffect::kLowersChannels},
+    {"NCCL_CTA_POLICY", VariableEffect::kSetsCtaPolicy},
+    {"NVIDIA_TF32_OVERRIDE", VariableEffect::kForbidsTf32},
+}};
+
+bool is_read_by_nccl(const ListedVariable& variable) {
+  return std::string_view(variable.name).starts_with("NCCL_");
+}
+
+// Like NCCL, it ignores a value that does not begin with a number, and whatever follows one.
+std::optional<long> leading_number(const std::string& value) {
+  char* end = nullptr;
+  const long number = std::strtol(value.c_str(), &end, 0);
+  return end != value.c_str() ? std::optional(number) : std::nullopt;
+}
+
+// Returns the key of these settings that the value contradicts, or null.
+const char* overridden_key(VariableEffect effect, const std::string& value,
+                           const RunConfig::Nccl& nccl) {
+  using enum VariableEffect;
+  const std::optional<long> number = leading_number(value);
+  if (effect == kSetsCtaPolicy) {
+    const bool agrees = number ? *number == (nccl.cta_policy == "zero" ? 2 : 1)
+                               : strcasecmp(value.c_str(), nccl.cta_policy.c_str()) == 0;
+    return nccl.cta_policy == "default" || agrees ? nullptr : "nccl.cta_policy";
+  }
+  if (!number || *number <= 0) return nullptr;
+  const bool raises = effect == kSetsMinCtas || effect == kSetsMaxCtas || effect == kRaisesChannels;
+  const bool lowers = effect == kSetsMinCtas || effect == kSetsMaxCtas || effect == kLowersChannels;
+  if (nccl.max_ctas > 0 &&
+      (effect == kSetsMaxCtas ? *number != nccl.max_ctas : raises && *number > nccl.max_ctas))
+    return "nccl.max_ctas";
+  if (nccl.min_ctas > 0 &&
+      (effect == kSetsMinCtas ? *number != nccl.min_ctas : lowers && *number < nccl.min_ctas))
+    return "nccl.min_ctas";
+  return nullptr;
+}
+
+const char* overridden_key(const ListedVariable& variable, const std::string& value,
+                           const RunConfig& config) {
+  if (variable.effect == VariableEffect::kForbidsTf32) {
+    const bool asked = config.compute.mode == "gemm" && config.compute.precision == "tf32";
+    return asked && value == "0" ? "compute.precision" : nullptr;
+  }
+  // NCCL sends nothing over an emulated link.
+  if (config.link || variable.effect == VariableEffect::kVoids ||
+      variable.effect == VariableEffect::kDisturbs)
+    return nullptr;
+  if (!config.nccl_sweep.empty()) return "nccl_sweep";
+  return config.nccl ? overridden_key(variable.effect, value, *config.nccl) : nullptr;
+}
+
+}  // namespace
+
+GpuVariables own_gpu_variables() {
+  GpuVariables variables;
+  for (const ListedVariable& variable : kListedVariables) {
+    if (is_read_by_nccl(variable)) {
+      if (const auto value = nccl_setting(variable.name)) variables[variable.name] = *value;
+    } else if (const char* value = std::getenv(variable.name)) {
+      variables[variable.name] = value;
+    }
+  }
+  return variables;
+}
+
+std::vector<Finding> variable_findings(const GpuVariables& variables) {
+  std::vector<Finding> findings;
+  for (const ListedVariable& variable : kListedVariables) {
+    const auto found = variables.find(variable.name);
+    if (found == variables.end()) continue;
+    const long number = leading_number(found->second).value_or(0);
+    const bool voids = variable.effect == VariableEffect::kVoids && number != 0;
+    if (!voids && (number < 1 || number > variable.limit)) continue;
+    findings.push_back(
+        {"variable",
+         voids,
+         {},
+         fmt::format("{}={} {}", variable.name, excerpt(found->second), variable.consequence),
+         voids ? "unset it" : "unset it, unless your training has it too"});
+  }
+  return findings;
+}
+
+void check_variables(const std::string& device) {
+  if (device != "cuda") return;
+  for (const Finding& finding : variable_findings(own_gpu_variables())) {
+    if (finding.must_fix) throw InputError(finding.text + ": " + finding.remedy);
+  }
+}
+
+std::string variable_warnings(const std::string& device) {
+  return device == "cuda" ? warning_lines(variable_findings(own_gpu_variables())) : "";
+}
+
+void check_overrides(const RunConfig& config, const GpuVariables& variables) {
+  if (config.device != "cuda") return;
+  for (const ListedVariable& variable : kListedVariables) {
+    const auto found = variables.find(variable.name);
+    if (found == variables.end() || found->second.empty()) continue;
+    const char* const key = overridden_key(variable, found->second, config);
+    if (key == nullptr) continue;
+    throw InputError(fmt::format(
+        "{}: {} would override '{}' with its value {}: unset it{}, or leave that key out",
+        config.source.string(), variable.name, key, excerpt(found->second),
+        is_read_by_nccl(variable) ? ", in nccl.conf too" : ""));
+  }
+}
+
+}  // namespace mergewise
