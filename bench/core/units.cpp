@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/core/units.hpp"
 
+#include "bench/core/clock_source.hpp"
+
 #include <fmt/format.h>
 #include <time.h>
 
 #include <array>
+#include <atomic>
 #include <cmath>
 
 namespace mergewise {
@@ -31,9 +34,17 @@ std::string in_units(double value, const std::array<Unit, N>& units, const char*
   return fmt::format("{:.1f} {}", value / best->size, best->name);
 }
 
+std::atomic<Stamp (*)()>& clock_source() {
+  static std::atomic<Stamp (*)()> source = nullptr;
+  return source;
+}
+
 }  // namespace
 
+void replace_clock(Stamp (*source)()) { clock_source() = source; }
+
 Stamp now() {
+  if (const auto source = clock_source().load(std::memory_order_acquire)) return source();
   timespec time{};
   clock_gettime(CLOCK_MONOTONIC, &time);
   return static_cast<Stamp>(time.tv_sec) * 1'000'000'000 + time.tv_nsec;

@@ -23,6 +23,10 @@ inline constexpr const char* kSharedGpuFlag = "shared_gpu";
   return std::nullopt;
 }
 
+/// The flag of an emulated GPU whose kernels take modeled times and compute nothing. Its times are
+/// shown as virtual, and its cases are not verified.
+inline constexpr const char* kVirtualClockFlag = "virtual_clock";
+
 /// The flag of a single rank that emulates no peers. Its times are real, but rank no strategy.
 inline constexpr const char* kOneRankFlag = "one_rank";
 inline constexpr const char* kOneRankText =

@@ -64,6 +64,7 @@ class GpuDevice final : public CudaDevice {
     return fmt::format("{} with {}, GPU {}, {}", gpu_.name, human_bytes(gpu_.memory), gpu_.number,
                        gpu_.uuid);
   }
+  [[nodiscard]] bool computes() const override { return !gpu_.has_virtual_clock(); }
   [[nodiscard]] const Gpu& gpu() const override { return gpu_; }
   [[nodiscard]] GpuRank gpu_rank() const override { return where_; }
   void make_current() const override { select_gpu(where_); }

@@ -25,6 +25,8 @@ struct Gpu {
 
   /// Returns whether this is one of the emulated GPUs that the tests use.
   [[nodiscard]] bool emulated() const { return name == "Fake GPU"; }
+  /// Returns whether this is an emulated GPU on a virtual clock.
+  [[nodiscard]] bool has_virtual_clock() const { return name.starts_with("Virtual-clock "); }
 };
 
 struct GpuList {

@@ -16,7 +16,12 @@ namespace {
 constexpr std::int64_t kElements = 1'000'003;
 constexpr std::int64_t kEmulatedElements = 515;
 
-std::unique_ptr<Backend> backend_on(int gpu) { return make_backend("cuda", {0, 1, gpu, "alone"}); }
+std::unique_ptr<Backend> backend_on(int gpu) {
+  auto backend = make_backend("cuda", {0, 1, gpu, "alone"});
+  if (!backend->device().computes())
+    throw UnsupportedError("a GPU on a virtual clock computes nothing that could be checked");
+  return backend;
+}
 
 bool is_emulated(Backend& backend) {
   return backend.device().description().starts_with("Fake GPU");

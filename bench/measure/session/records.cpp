@@ -67,6 +67,7 @@ std::optional<Nanoseconds> overrun_cost(const CaseRecord& record,
 
 void set_flags(CaseRecord& record, const CaseSet& set, bool cut_short) {
   record.flags = set.flags;
+  if (std::ranges::count(set.flags, kVirtualClockFlag) > 0) record.verified = false;
   if (!record.clocks.throttled_by().empty()) record.flags.emplace_back("throttled");
   if (cut_short) record.flags.emplace_back("search_cut_short");
   if (record.other_plan) {

@@ -50,9 +50,11 @@ std::string conditions_line(const Result& result) {
 std::string device_line(const nlohmann::json& environment, const std::string& communicator) {
   const bool gpu = environment.contains("gpu");
   const std::string model = fact_text(environment, gpu ? "/gpu/name" : "/processor/model");
-  return fmt::format("Device: {}{}; collective library: {}\n", gpu ? "cuda" : "cpu",
+  const bool is_virtual = !fact(environment, "/gpu/virtual_clock").is_null();
+  return fmt::format("Device: {}{}; collective library: {}{}\n", gpu ? "cuda" : "cpu",
                      model.empty() ? "" : " (" + model + " on rank 0)",
-                     gpu ? gpu_library(communicator) : "Gloo");
+                     gpu ? gpu_library(communicator) : "Gloo",
+                     is_virtual ? "; the times are virtual, and nothing is verified" : "");
 }
 
 std::string device_line(const Result& result) {

@@ -115,6 +115,7 @@ class GpuBackend final : public Backend {
                           {"driver", gpu_driver()},
                           {"memory_bytes", gpu.memory},
                           {"multiprocessors", gpu.multiprocessors}};
+    if (!device_->computes()) environment["gpu"]["virtual_clock"] = true;
     environment["gpu"]["libraries"] = {
         {"cuda", text_or_null(cuda_build().version)},
         {"cublas", text_or_null(loaded_cublas_version(own_module()))},
@@ -141,6 +142,7 @@ class GpuBackend final : public Backend {
                                    const std::optional<LinkModel>& link, int link_ranks) override {
     Connection connection;
     if (device_->gpu().emulated()) connection.flags.emplace_back(kEmulatedGpuFlag);
+    if (!device_->computes()) connection.flags.emplace_back(kVirtualClockFlag);
     if (link) {
       MERGEWISE_CHECK(ranks == 1, "an emulated link was to join several GPUs");
       if (control.rank() == 0) {

@@ -156,7 +156,7 @@ class Replayer {
   /// work may depend on the values, and its state and message totals are cleared.
   /// It always runs the compressor's real kernels. It also throws if a collective started before
   /// its gradients were ready, or if a bucket was used before it had arrived. A plan with a graph
-  /// takes a second iteration for that.
+  /// takes a second iteration for that. On a device that does not compute, it checks nothing.
   Nanoseconds verify(PreparedPlan& plan);
 
   [[nodiscard]] bool simulates_kernels() const { return compression_.simulated.has_value(); }

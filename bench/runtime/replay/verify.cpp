@@ -63,6 +63,7 @@ void Replayer::clear_outputs() {
 }
 
 void Replayer::reset_gradients() {
+  if (!device_.computes()) return;
   clear_outputs();
   if (!compressor_) return floats_.clear(gradients(), padded_elements());
   // Each piece of each rank gets its own seed.
@@ -88,8 +89,12 @@ void Replayer::fill_known_gradients(const PreparedPlan& plan) {
 }
 
 Nanoseconds Replayer::verify(PreparedPlan& plan) {
-  OrderCheck order(device_, plan.tensor_count, iteration_.forward_step);
   std::vector<Stamp> stamps;
+  if (!device_.computes()) {
+    run(plan, 1, stamps, Kernels::kReal);
+    return static_cast<Nanoseconds>(stamps.back() - stamps.front());
+  }
+  OrderCheck order(device_, plan.tensor_count, iteration_.forward_step);
   if (plan.graph) {
     // The timed graph must stay free of the check's work, so a second capture has it.
     auto timed = std::exchange(plan.graph, capture(plan, &order));

@@ -14,7 +14,7 @@ endif()
 pkg_check_modules(ZSTD QUIET IMPORTED_TARGET libzstd)
 if(ZSTD_FOUND)
   mergewise_library(ptx_runtime
-    SOURCES fat_binary.cpp runtime.cpp
+    SOURCES fat_binary.cpp kernel_times.cpp runtime.cpp
     DEPENDS mergewise::ptx mergewise::fake_cuda
     PRIVATE fmt::fmt PkgConfig::ZSTD)
   mergewise_untimed(mergewise_ptx_runtime)

@@ -29,7 +29,11 @@ class Machine {
     if (const char* capability = std::getenv("PTX_CAPABILITY")) {
       fake_cuda::state().capability = std::stoi(capability);
     }
-    defer_streams(std::getenv("PTX_STREAMS"));
+    if (const char* gpu = std::getenv("PTX_CLOCK")) {
+      use_virtual_clock(gpu);
+    } else {
+      defer_streams(std::getenv("PTX_STREAMS"));
+    }
     fake_nccl::use_processes();
     if (const char* version = std::getenv("PTX_NCCL_VERSION"))
       fake_nccl::set_version(std::stoi(version));
@@ -53,6 +57,24 @@ class Machine {
     if (!orders.contains(name))
       reject("PTX_STREAMS", name, "newest, first, last, random or immediate");
     fake_cuda::state().engine = fake_cuda::make_deferring_engine(orders.at(name), rank + 1);
+  }
+
+  // The ranks could not share a clock, so there is one GPU. A T4 has no TF32.
+  static void use_virtual_clock(const std::string& gpu) {
+    const std::map<std::string, fake_cuda::GpuSpeed> speeds{
+        {"h100", {"H100", std::size_t{80} << 30U, 2700, {45e3, 300e3, 600e3}}},
+        {"t4", {"T4", std::size_t{15} << 30U, 240, {4.5e3, 4.5e3, 25e3}}}};
+    if (!speeds.contains(gpu)) reject("PTX_CLOCK", gpu, "h100 or t4");
+    const char* const host = std::getenv("PTX_HOST_FACTOR");
+    const double host_factor = host != nullptr ? std::strtod(host, nullptr) : 1;
+    if (!(host_factor > 0 && host_factor <= 1000))
+      reject("PTX_HOST_FACTOR", host, "a positive number up to 1000");
+    fake_cuda::State& state = fake_cuda::state();
+    state.gpus = 1;
+    state.has_virtual_clock = true;
+    state.gpu_name = "Virtual-clock " + speeds.at(gpu).name;
+    state.gpu_memory = speeds.at(gpu).memory_bytes;
+    state.engine = fake_cuda::make_clock_engine(speeds.at(gpu), host_factor);
   }
 
   // No exception can leave the loading of a module.

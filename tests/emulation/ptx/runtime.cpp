@@ -3,6 +3,7 @@
 
 #include "tests/emulation/mocks/cuda/state.hpp"
 #include "tests/emulation/ptx/fat_binary.hpp"
+#include "tests/emulation/ptx/kernel_times.hpp"
 #include "tests/emulation/ptx/module.hpp"
 
 #include <fmt/format.h>
@@ -148,6 +149,12 @@ cudaError_t __cudaGetKernel(void** function, const void* stub) {
 }
 cudaError_t __cudaLaunchKernel(void* function, dim3 grid, dim3 block, void** arguments,
                                std::size_t shared_bytes, cudaStream_t stream) {
+  if (fake_cuda::state().has_virtual_clock) {
+    const std::string& name = static_cast<Function*>(function)->name;
+    fake_cuda::enqueue_kernel(name, grid, block, shared_bytes, stream, {},
+                              timed_job(name, grid, block, arguments));
+    return cudaPeekAtLastError();
+  }
   try {
     enqueue_launch(kernel_of(*static_cast<Function*>(function)),
                    {grid, block, shared_bytes, stream}, arguments);

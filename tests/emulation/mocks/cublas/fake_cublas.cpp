@@ -93,19 +93,34 @@ bool is_sound(const Product& p) {
          fits(p.b_order, p.k, p.n, p.ldb) && p.ldc >= p.m;
 }
 
+fake_cuda::Demand demand_of(const Product& p) {
+  using enum fake_cuda::Demand::Arithmetic;
+  const double m = p.m;
+  const double n = p.n;
+  const double k = p.k;
+  const auto count = static_cast<double>(p.count);
+  const bool wide = p.type == CUDA_R_32F;
+  const auto of_floats = p.compute == CUBLAS_COMPUTE_32F_FAST_TF32 ? kTf32 : kFp32;
+  return {(wide ? 4 : 2) * (m * k + k * n + m * n) * count, 2 * m * n * k * count,
+          wide ? of_floats : kHalf};
+}
+
 cublasStatus_t enqueue(cublasHandle_t handle, const char* call, const Product& product,
                        const void* a, const void* b, void* c) {
   if (!is_sound(product)) return CUBLAS_STATUS_INVALID_VALUE;
   // cuBLAS would allocate one, which no graph can capture.
   if (!handle->has_workspace) return CUBLAS_STATUS_ALLOC_FAILED;
-  {
+  // A long run would keep millions of records that nobody takes.
+  if (!fake_cuda::is_asynchronous()) {
     const std::lock_guard lock(state().mutex);
     state().products.push_back(product);
   }
-  return status(fake_cuda::enqueue({.name = call}, handle->stream, [=] {
+  const auto work = [=] {
     multiply(product, a, b, c);
     return cudaSuccess;
-  }));
+  };
+  return status(
+      fake_cuda::enqueue({.name = call}, handle->stream, fake_cuda::Job{work, demand_of(product)}));
 }
 
 }  // namespace

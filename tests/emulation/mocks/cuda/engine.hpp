@@ -7,6 +7,7 @@
 
 #include <cuda_runtime_api.h>
 
+#include <array>
 #include <memory>
 #include <string>
 
@@ -24,6 +25,8 @@ using SharedMark = std::shared_ptr<Mark>;
 class Engine {
  public:
   virtual ~Engine() = default;
+  /// Tells it that the calling thread makes this call.
+  virtual void charge(const Call& /*call*/) {}
   virtual void submit(CUstream_st& stream, const Job& job) = 0;
   [[nodiscard]] virtual SharedMark record(CUstream_st& stream) = 0;
   /// Later work of the stream starts only after the mark.
@@ -37,5 +40,17 @@ class Engine {
 
 /// Creates an engine that runs work only while a thread waits, in that thread.
 [[nodiscard]] std::unique_ptr<Engine> make_deferring_engine(StreamOrder order, unsigned seed);
+
+/// The rates that a GPU achieves, not its peaks.
+struct GpuSpeed {
+  std::string name;
+  std::size_t memory_bytes = 0;
+  double bytes_per_ns = 0;
+  std::array<double, 3> flops_per_ns{};  ///< by Demand::Arithmetic
+};
+/// Creates an engine that runs no work, and advances a virtual clock by its modeled time. Its first
+/// use replaces the clock of now(), so it must live until the process ends. The host's calls take
+/// `host_factor` times as long as usual.
+[[nodiscard]] std::unique_ptr<Engine> make_clock_engine(const GpuSpeed& speed, double host_factor);
 
 }  // namespace mergewise::fake_cuda

@@ -34,6 +34,7 @@ cudaError_t note(Call call) {
   State& all = state();
   const std::lock_guard lock(all.mutex);
   call.gpu = current_gpu();
+  if (all.engine) all.engine->charge(call);
   if (all.observer) all.observer(call);
   if (all.noting) all.calls.push_back(std::move(call));
   if (all.gpus == 0) return result(cudaErrorNoDevice);

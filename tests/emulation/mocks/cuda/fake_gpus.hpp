@@ -88,9 +88,21 @@ class DeviceOnly {
   DeviceOnly& operator=(const DeviceOnly&) = delete;
 };
 
-/// The work of a kernel, a copy or a collective.
+/// What decides the time of a job on the virtual clock.
+struct Demand {
+  enum class Arithmetic { kFp32, kTf32, kHalf };
+  double bytes = 0;  ///< that it moves in the GPU's memory
+  double flops = 0;
+  Arithmetic arithmetic = Arithmetic::kFp32;
+};
+
+/// The work of a kernel, a copy or a collective. The virtual clock never runs `work`.
 struct Job {
   std::function<cudaError_t()> work;  ///< It may access device memory.
+  Demand demand{};
+  /// On the virtual clock, this has the effects that timing depends on. It gets the job's start,
+  /// and returns the earliest time at which the job ends. Both are in nanoseconds. It may be empty.
+  std::function<std::int64_t(std::int64_t start)> timed_work{};
 };
 
 /// Submits a mock library's work to a stream. It records the call with its stream number and GPU,

@@ -42,7 +42,7 @@ std::string& launch_fault() {
 
 void enqueue_kernel(const std::string& name, const dim3& grid, const dim3& block,
                     std::size_t shared_bytes, cudaStream_t stream,
-                    const std::function<std::string()>& run) {
+                    const std::function<std::string()>& run, Job timing) {
   const simt::Dim3 blocks(grid.x, grid.y, grid.z);
   const simt::Dim3 threads(block.x, block.y, block.z);
   const bool valid = blocks.count() > 0 && grid.x <= kMaxGridX &&
@@ -63,10 +63,11 @@ void enqueue_kernel(const std::string& name, const dim3& grid, const dim3& block
     result(cudaErrorInvalidResourceHandle);
     return;
   }
-  enqueue({.name = "kernel " + name}, stream, [run] {
+  timing.work = [run] {
     launch_fault() = run();
     return launch_fault().empty() ? cudaSuccess : cudaErrorLaunchFailure;
-  });
+  };
+  enqueue({.name = "kernel " + name}, stream, timing);
 }
 
 void launch(const char* kernel, const dim3& grid, const dim3& block, std::size_t shared_bytes,
@@ -143,10 +144,10 @@ cudaError_t cudaGetDeviceProperties(cudaDeviceProp* properties, int device) {
   if (error != cudaSuccess) return error;
   if (!is_gpu(device)) return result(cudaErrorInvalidDevice);
   *properties = {};
-  std::strcpy(properties->name, "Fake GPU");
+  state().gpu_name.copy(properties->name, sizeof properties->name - 1);
   properties->uuid.bytes[0] = 0x5A;
   properties->uuid.bytes[15] = static_cast<char>(device);
-  properties->totalGlobalMem = kGpuMemory;
+  properties->totalGlobalMem = state().gpu_memory;
   properties->multiProcessorCount = kMultiprocessors;
   properties->major = state().capability / 10;
   properties->minor = state().capability % 10;

@@ -21,13 +21,14 @@ constexpr int kUnwritten =
 void* new_memory(Memory::Kind kind, std::size_t bytes) {
   void* memory = nullptr;
   if (kind == Memory::Kind::kPages) {
-    memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE,
+                  MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (memory == MAP_FAILED) return nullptr;
   } else if (posix_memalign(&memory, kAlignment, bytes) != 0) {
     // The very size is asked for, not the rounded one, so that the address sanitizer sees the end.
     return nullptr;
   }
-  std::memset(memory, kUnwritten, bytes);
+  if (!state().has_virtual_clock) std::memset(memory, kUnwritten, bytes);
   return memory;
 }
 
@@ -39,11 +40,11 @@ cudaError_t allocate(const char* call, void** pointer, std::size_t bytes, Memory
   if (reject_in_capture() != cudaSuccess) return cudaErrorStreamCaptureUnsupported;
   *pointer = nullptr;
   if (bytes == 0) return cudaSuccess;
-  const bool fits = bytes <= kGpuMemory - all.used(current_gpu());
+  const bool fits = bytes <= state().gpu_memory - all.used(current_gpu());
   void* const memory = fits ? new_memory(kind, bytes) : nullptr;
   if (memory == nullptr) return result(cudaErrorMemoryAllocation);
   all.memory.emplace(memory, Memory{kind, bytes, current_gpu()});
-  if (all.tracks_writes && kind != Memory::Kind::kPinned)
+  if (all.tracks_writes && !all.has_virtual_clock && kind != Memory::Kind::kPinned)
     all.memory.at(memory).written.resize(bytes);
   const DeviceAccess protects_it_at_its_end;
   *pointer = memory;
@@ -89,9 +90,23 @@ void copy_marks(const void* to, const void* from, std::size_t bytes) {
   std::memmove(target.data(), source.data(), std::min(source.size(), target.size()));
 }
 
+// On the virtual clock, only small counters move, so that large buffers never get real pages.
+cudaError_t enqueue_transfer(const char* call, std::size_t bytes, int passes, cudaStream_t stream,
+                             const std::function<cudaError_t()>& work) {
+  constexpr std::size_t kSmall = 1024;
+  Job job{work, {.bytes = passes * static_cast<double>(bytes)}};
+  if (bytes <= kSmall) {
+    job.timed_work = [work](std::int64_t start) {
+      (void)work();
+      return start;
+    };
+  }
+  return enqueue({.name = call, .bytes = static_cast<std::int64_t>(bytes)}, stream, job);
+}
+
 cudaError_t copy(const char* call, void* to, const void* from, std::size_t bytes,
                  cudaStream_t stream) {
-  return enqueue({.name = call, .bytes = static_cast<std::int64_t>(bytes)}, stream, [=] {
+  return enqueue_transfer(call, bytes, 2, stream, [=] {
     if (bytes == 0) return cudaSuccess;
     if (to == nullptr || from == nullptr) return cudaErrorInvalidValue;
     std::memmove(to, from, bytes);
@@ -102,7 +117,7 @@ cudaError_t copy(const char* call, void* to, const void* from, std::size_t bytes
 
 cudaError_t fill(const char* call, void* pointer, int value, std::size_t bytes,
                  cudaStream_t stream) {
-  return enqueue({.name = call, .bytes = static_cast<std::int64_t>(bytes)}, stream, [=] {
+  return enqueue_transfer(call, bytes, 1, stream, [=] {
     if (bytes == 0) return cudaSuccess;
     if (pointer == nullptr) return cudaErrorInvalidValue;
     std::memset(pointer, value, bytes);
@@ -119,7 +134,7 @@ void mergewise::fake_cuda::mark_written(const void* pointer, std::size_t bytes) 
 }
 
 cudaError_t cudaMalloc(void** pointer, std::size_t bytes) {
-  const bool pages = state().device_only;
+  const bool pages = state().device_only || state().has_virtual_clock;
   return allocate("cudaMalloc", pointer, bytes, pages ? Memory::Kind::kPages : Memory::Kind::kHeap);
 }
 cudaError_t cudaFree(void* pointer) { return release("cudaFree", pointer); }
@@ -144,9 +159,9 @@ cudaError_t cudaMemGetInfo(std::size_t* free, std::size_t* total) {
   const std::lock_guard lock(state().mutex);
   const cudaError_t error = note({.name = "cudaMemGetInfo"});
   if (error != cudaSuccess) return error;
-  *total = kGpuMemory;
-  const std::size_t of_others = state().trouble == "busy_gpu" ? kGpuMemory / 2 : 0;
-  *free = kGpuMemory - of_others - state().used(current_gpu());
+  *total = state().gpu_memory;
+  const std::size_t of_others = state().trouble == "busy_gpu" ? state().gpu_memory / 2 : 0;
+  *free = state().gpu_memory - of_others - state().used(current_gpu());
   return cudaSuccess;
 }
 

@@ -43,6 +43,7 @@ struct CUstream_st {
   int gpu;
   cudaGraph_t capture = nullptr;
   int launch = 0;  // numbers the launches of graphs, for the streams that run their branches
+  mergewise::Stamp idle_at = 0;  // on the virtual clock
 };
 struct CUevent_st {
   int number;
@@ -72,6 +73,9 @@ struct State {
   std::unique_ptr<Engine> engine;  // null where work runs at once
   std::function<bool(const Call&)> drops_wait;
   int graph_launches = 0;
+  bool has_virtual_clock = false;
+  std::string gpu_name = "Fake GPU";
+  std::size_t gpu_memory = std::size_t{64} << 30U;
 
   std::function<void(const Call&)> observer;  // of every call; may be empty
   std::map<int, std::size_t> allowed_shared;  // by GPU, from cudaFuncSetAttribute()
@@ -99,8 +103,6 @@ struct State {
 };
 State& state();
 
-constexpr std::size_t kGpuMemory = std::size_t{64} << 30U;
-
 /// The calling thread's GPU.
 int& current_gpu();
 
@@ -110,10 +112,10 @@ cudaError_t result(cudaError_t error);
 std::string& launch_fault();
 
 /// Checks a launch against CUDA's rules and enqueues `run`, which returns the kernel's fault or "".
-/// cudaGetLastError() reports the outcome.
+/// cudaGetLastError() reports the outcome. `timing` has all but the work of the job.
 void enqueue_kernel(const std::string& name, const dim3& grid, const dim3& block,
                     std::size_t shared_bytes, cudaStream_t stream,
-                    const std::function<std::string()>& run);
+                    const std::function<std::string()>& run, Job timing = {});
 
 /// While one lives, the device's memory can be touched.
 class DeviceAccess {

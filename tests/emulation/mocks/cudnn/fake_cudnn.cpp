@@ -215,15 +215,31 @@ std::string arithmetic_of(const Request& request) {
          (request.window.math == CudnnApi::kTensorOpMath ? "" : " without tensor cores");
 }
 
+fake_cuda::Demand demand_of(const Request& request) {
+  using enum fake_cuda::Demand::Arithmetic;
+  // Convolutions reach about this part of a GEMM's rate.
+  constexpr double kEfficiency = 0.6;
+  const auto [x, w, y] = request.order();
+  const Tensor& filter = request.tensors[w];
+  const auto bytes = request.tensors[x].bytes() + filter.bytes() + request.tensors[y].bytes();
+  const double macs = static_cast<double>(request.tensors[y].elements()) *
+                      static_cast<double>(filter.elements()) / filter.size[0];
+  const auto of_floats = request.window.math == CudnnApi::kFmaMath ? kFp32 : kTf32;
+  return {static_cast<double>(bytes), 2 * macs / kEfficiency,
+          filter.type == CudnnApi::kFloat ? of_floats : kHalf};
+}
+
 int run(const char* name, const Request& request, int algorithm, float alpha, float beta) {
   if (!is_sound(request) || alpha != 1 || beta != 0 || request.workspace_bytes < kNeededWorkspace)
     return kBadParameter;
   if (algorithm != kUsableAlgorithm) return CudnnApi::kNotSupported;
+  const auto work = [request] {
+    convolve(request);
+    return cudaSuccess;
+  };
   const cudaError_t error =
-      fake_cuda::enqueue({.name = name + arithmetic_of(request)}, request.handle.stream, [request] {
-        convolve(request);
-        return cudaSuccess;
-      });
+      fake_cuda::enqueue({.name = name + arithmetic_of(request)}, request.handle.stream,
+                         fake_cuda::Job{work, demand_of(request)});
   return error == cudaSuccess ? 0 : kExecutionFailed;
 }
 
