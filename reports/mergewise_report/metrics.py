@@ -65,10 +65,10 @@ class Section:
 
 
 def is_timed(case):
-    """Only verified cases with a median have a timing; a failed one never does."""
+    """Only verified cases with a median have a timing, and those on a virtual clock. A failed one never does."""
     return (
         case.status in ("ok", "partial")
-        and case.verified
+        and (case.verified or "virtual_clock" in case.flags)
         and not is_untimed(case)
         and case.summary is not None
         and case.summary.median_ns is not None

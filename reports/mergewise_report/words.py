@@ -11,6 +11,7 @@ FLAGS = {
     "link_emulated": "emulated link",
     "one_host": "one host, no network",
     "one_rank": "one rank, nothing sent",
+    "virtual_clock": "virtual times, not verified",
     "throttled": "GPU throttled",
     "faster_than_eager": "computes far faster than eager PyTorch",
     "oversubscribed": "more threads than CPUs",
@@ -263,6 +264,7 @@ def _flag_banners(result):
         "one_host": ("One host, no network", "All ranks ran on one host, so no data crossed a network."),
         "one_rank": ("One rank, nothing sent", "There is no verdict on the strategies. Start more ranks, or let one GPU "
                      "emulate its peers with the config one_gpu."),
+        "virtual_clock": ("Virtual times", "An emulated GPU modeled these times and computed nothing, so no case is verified."),
         "throttled": ("GPU throttled", "Power or heat lowered a GPU's clocks. Slower compute hides more communication."),
         "faster_than_eager": (
             "Compute is far faster than eager PyTorch",

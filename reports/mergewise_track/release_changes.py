@@ -23,6 +23,7 @@ class Change(NamedTuple):
 PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
 MODEL_CHANGED = Change("a release of Mergewise changed how it models a cluster")
 WORK_CHANGED = Change("a release of Mergewise changed the work on the GPU")
+CLOCK_CHANGED = Change("only one side has virtual times", remedy="measure both sides on real GPUs")
 BATCH_CHANGED = Change("a release of Mergewise raised its batch in the config `cluster`")
 
 
@@ -50,6 +51,8 @@ def _passes_ns(details: Details) -> float:
 
 
 def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> Change | None:
+    if old_software.get("clock") != new_software.get("clock"):
+        return CLOCK_CHANGED
     if old.work != new.work:
         return WORK_CHANGED
     if layers := _layer_times(old, old_software, new, new_software):

@@ -12,6 +12,7 @@ from msgspec import Struct
 from mergewise_track.details import amounts
 
 _MIB = 1 << 20
+_TOKEN_EMBEDDINGS = ("bert.embeddings.word_embeddings.weight", "transformer.wte.weight", "model.embed_tokens.weight")
 
 
 class Cost(Struct):
@@ -48,7 +49,12 @@ class Compressor(Struct):
     rounds: Cost | None = None
 
 
+class Tensor(Struct):
+    name: str = ""
+
+
 class Profile(Struct):
+    tensors: list[Tensor] = []
     all_reduce: Cost | None = None
     all_gather: Cost | None = None
     reduce_scatter: Cost | None = None
@@ -56,6 +62,10 @@ class Profile(Struct):
     pack: Cost | None = None
     unpack: Cost | None = None
     compressors: dict[str, Compressor] = {}
+
+    def is_language_model(self) -> bool:
+        """Whether it has the token embedding of BERT, GPT-2 or Llama, which is among the last tensors to be ready."""
+        return any(tensor.name in _TOKEN_EMBEDDINGS for tensor in self.tensors[-4:])
 
     def has_table(self) -> bool:
         return any(cost and cost.is_table() for cost in (self.all_reduce, self.all_gather, self.all_to_all))

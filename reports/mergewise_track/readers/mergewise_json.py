@@ -71,6 +71,7 @@ class Record(Struct):
     communicator: str | None = None
     link: Link | None = None
     grad_dtype: str = USUAL_DTYPE
+    method: int = 1
 
 
 def has_schema(document: dict[str, object], schema: str) -> bool:
@@ -99,7 +100,8 @@ def _machine(environment: Environment, ranks: int | None, link: Link | result_ty
         network = f"emulated {link.a_us or 0:g} us {link.gbps or 0:g} Gbit/s"
         network += f" for {link.ranks}" if link.ranks not in (None, ranks) else ""
     return nonempty_fields({"processor": (environment.processor or {}).get("model"), "ranks": ranks, "network": network,
-                  "gpu": gpu_model((environment.gpu or {}).get("name"))})
+                  "gpu": gpu_model((environment.gpu or {}).get("name")),
+                  "clock": "virtual" if (environment.gpu or {}).get("virtual_clock") else None})
 
 
 def _arithmetic(case: Case, config: Config, environment: Environment) -> Fields:
@@ -118,6 +120,7 @@ def _software(environment: Environment, communicator: str | None) -> Fields:
     nccl = re.search(r"NCCL (\d[\d.]*)", communicator or "")
     return nonempty_fields({**(environment.settings or {}), "SLURM_JOB_ID": None, "host": host.get("name"),
                   "kernel": host.get("kernel"), "libc": host.get("libc"), "driver": gpu.get("driver"),
+                  "clock": "virtual" if gpu.get("virtual_clock") else None,
                   "cuBLAS": libraries.get("cublas"), "cuDNN": libraries.get("cudnn"),
                   "NCCL": nccl and nccl[1], "mergewise": build.get("version"), "compiler": build.get("compiler"),
                   "NCCL's network": (environment.nccl_transport or {}).get("network"),
@@ -150,20 +153,35 @@ def _earlier_batch(case: Case, result: Result, config: Config) -> int:
     return next((old for old, new in _CLUSTER_BATCHES.values() if new == case.workload.batch), 0)
 
 
+def _work_of(case: Case, result: Result, config: Config, profile: Profile | None) -> int:
+    # Method 5 added the loss of language models.
+    if result.method >= 5 and config.has_real_gemms and profile and profile.is_language_model():
+        return 5
+    # Method 3 brought a faster kernel for norms and activations, and aligned the compressed messages.
+    has_new_kernels = result.environment.get("gpu") and (config.has_real_gemms or case.compressor != "none")
+    return 3 if result.method >= 3 and has_new_kernels else 1
+
+
+def _gpu_load(method: int) -> int:
+    """Method 5 shortened the kernels beside which a GPU's collectives are calibrated."""
+    return 5 if method >= 5 else 1
+
+
 def _details(case: Case, result: Result, config: Config, profile: Profile | None, value: float | None) -> Details:
     workload, plan = case.workload, case.plan
     costs = costs_of(profile, plan, compressor_id(case), workload.bytes or 0) if profile and plan else {}
     calibrated = any(calibration.profile == case.profile for calibration in result.calibrations)
-    # Method 3 brought a faster kernel for norms and activations, and aligned the compressed messages.
-    has_new_kernels = result.environment.get("gpu") and (config.has_real_gemms or case.compressor != "none")
+    beside_compute = calibrated and config.has_real_gemms
+    # Any calibration can give a table, so the planner must not depend on the form that this one gave.
+    planner = planner_of(case, result.method, calibrated or bool(profile and profile.has_table()), beside_compute)
+    if beside_compute and result.environment.get("gpu") and case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority"):
+        planner = max(planner, _gpu_load(result.method))
     sent = f"{plan_text(plan)}, {workload.bytes} B, {case.compressor}, {case.ranks} ranks" if plan else ""
     return Details(
         runs={result.run_id: value or 0} if result.run_id else {},
         collectives=amounts({sent: case.collectives_ns}) if sent else {},
-        # Any calibration can give a table, so the planner must not depend on the form that this one gave.
-        planner=planner_of(case, result.method, calibrated or bool(profile and profile.has_table()),
-                           calibrated and config.has_real_gemms),
-        work=3 if result.method >= 3 and has_new_kernels else 1,
+        planner=planner,
+        work=_work_of(case, result, config, profile),
         earlier_batch=_earlier_batch(case, result, config),
         ratio_batch=(workload.batch or 0) if workload.requested_comm_ratio else 0,
         scaled=workload.time_scale is not None,
@@ -212,10 +230,12 @@ def _points(record: Record) -> list[Measurement]:
         software["hosts"] = " ".join(hosts)
     # A calibration cannot be resumed, so its start and its times identify it.
     digest = hashlib.sha256(msgspec.json.encode([record.started, record.calibrations])).hexdigest()[:16]
+    load = _gpu_load(record.method) if record.environment.gpu else 1
     # The sizes between the powers of two are there for the fit, and would only repeat their neighbours' verdicts.
     return [Measurement({"name": f"{one.collective} of {size_text(point.bytes)}, {one.variant}",
                      "ranks": str(record.ranks), **dtype_field(record.grad_dtype)}, point.ns, "ns", machine, software,
                         details=Details(margin=margin_between(point.low_ns, point.high_ns),
+                                        work=load if one.variant == "beside_compute" else 1,
                                         runs={digest: point.ns} if record.started else {}),
                         size=MessageSize((one.collective, one.variant), point.bytes))
             for one in record.calibrations for point in one.points if point.bytes.bit_count() == 1]

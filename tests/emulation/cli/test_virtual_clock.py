@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the shipped configs from calibration to report on the emulated GPU's virtual clock, whose times are modeled."""
+
+import json
+import re
+import shutil
+import sys
+
+import pytest
+from processes import ROOT
+
+LINK = {"a_us": 20, "gbps": 400, "ranks": 8}
+SMALL = {"workloads": [{"model": "resnet18", "batch": 64}], "compute": {"mode": "gemm", "precision": "mixed"},
+         "link": LINK, "iterations": {"block": 5, "max": 10}}
+# This wraps cuBLAS's GEMM, and prints the edge of each new cube. Only the load and its probe have cubes.
+PRINT_CUBES = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <stdio.h>
+typedef void* P;
+typedef int Gemm(P, int, int, int, int, int, P, P, int, int, P, int, int, P, P, int, int, int, int);
+int cublasGemmEx(P handle, int a_order, int b_order, int m, int n, int k, P alpha, P a, int a_type, int lda, P b,
+                 int b_type, int ldb, P beta, P c, int c_type, int ldc, int compute, int algorithm) {
+  static Gemm* mock;
+  static int last;
+  Dl_info caller;
+  if (!mock && dladdr(__builtin_return_address(0), &caller))
+    mock = dlsym(dlopen(caller.dli_fname, RTLD_NOW | RTLD_NOLOAD), "cublasGemmEx");
+  if (m == n && n == k && m != last) fprintf(stderr, "cube of %d ", last = m);
+  return mock(handle, a_order, b_order, m, n, k, alpha, a, a_type, lda, b, b_type, ldb, beta, c, c_type, ldc, compute,
+              algorithm);
+}
+"""
+
+
+def run_shipped(machine, config, gpu, *arguments):
+    """Returns the output and the measured cases of a run that must finish within the config's own budget."""
+    output = machine.call(machine.program, "run", config, "--out", ".", *arguments, PTX_CLOCK=gpu)
+    result = machine.result()
+    cases = [case for case in result["cases"] if case["status"] != "skipped"]
+    assert result["complete"] and cases
+    assert all(case["status"] == "ok" and "few_samples" not in case["flags"] for case in cases)
+    assert all("virtual_clock" in case["flags"] and not case["verified"] for case in cases)
+    assert "the times are virtual" in output and "Virtual times" in machine.page()
+    return output, cases
+
+
+def all_reduce_ns(link, size):
+    """The time of a ring, in which each rank sends 2 (P - 1) / P of the bytes."""
+    return link["a_us"] * 1e3 + 2 * (link["ranks"] - 1) / link["ranks"] * size * 8 / link["gbps"]
+
+
+def check_link_and_ratios(machine, cases, link):
+    calibrations = [found for found in machine.result()["calibrations"] if found["collective"] == "all_reduce"]
+    points = [point for found in calibrations for point in found["points"] if point["bytes"] >= 4 << 20]
+    assert points
+    for point in points:
+        assert point["ns"] == pytest.approx(all_reduce_ns(link, point["bytes"]), rel=0.1)
+    jobs = [case["workload"] for case in cases if case["workload"].get("requested_comm_ratio")]
+    assert jobs
+    for job in jobs:
+        ratio = all_reduce_ns(link, job["bytes"]) / job["backward_ns"]
+        assert ratio == pytest.approx(job["requested_comm_ratio"], rel=0.15), job
+
+
+@pytest.mark.nightly
+def test_one_gpu_tells_its_strategies_apart_on_a_t4(machine):
+    _, cases = run_shipped(machine, "one_gpu", "t4")
+    check_link_and_ratios(machine, cases, machine.result()["config"]["link"])
+    steps = {case["strategy"]: case["summary"] for case in cases if case["workload"].get("requested_comm_ratio")}
+    assert steps["single"]["low_ns"] > 1.1 * steps["optimal"]["high_ns"]
+    assert steps["wfbp"]["low_ns"] > 1.02 * steps["optimal"]["high_ns"]
+    assert not any("host_bound" in case["flags"] for case in cases)
+
+
+@pytest.mark.nightly
+def test_cluster_fits_its_budget_on_an_h100(machine):
+    link = LINK | {"gbps": 100}
+    config = machine.directory / "cluster.yaml"
+    shipped = (ROOT / "configs/cluster.yaml").read_text()
+    config.write_text(shipped.replace("ranks: all", f"link: {json.dumps(link)}\nranks: [1]"))
+    _, cases = run_shipped(machine, config, "h100")
+    check_link_and_ratios(machine, cases, link)
+    given = [case for case in cases
+             if not case["workload"].get("requested_comm_ratio") and case["compressor"] == "none"]
+    assert given and not any("host_bound" in case["flags"] for case in given)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("gpu", ["h100", "t4"])
+def test_standard_runs_on_one_gpu(machine, gpu):
+    _, cases = run_shipped(machine, "standard", gpu, "--device", "cuda")
+    check_link_and_ratios(machine, cases, machine.result()["config"]["link"])
+
+
+@pytest.mark.parametrize(("gpu", "batch", "host_factor", "is_due"), [
+    ("h100", 1, 1, True), ("h100", 512, 1, False), ("t4", 64, 1, False), ("t4", 64, 50, True)])
+def test_host_bound_appears_when_it_is_due(machine, gpu, batch, host_factor, is_due):
+    # On a slower link, the smallest batch would wait for its collectives instead of its host.
+    keys = {"workloads": [{"model": "resnet18", "batch": batch}], "link": LINK | {"a_us": 5, "gbps": 3200}}
+    machine.run(**SMALL | keys, PTX_CLOCK=gpu, PTX_HOST_FACTOR=str(host_factor))
+    (case,) = machine.result()["cases"]
+    assert ("host_bound" in case["flags"]) == is_due
+
+
+@pytest.mark.parametrize(("gpu", "arithmetic", "edge"), [
+    ("h100", "bf16", 3456), ("t4", "fp16", 1280), ("t4", "fp32", 640)])
+def test_the_load_beside_a_calibration_has_gemms_of_about_150_us(machine, gpu, arithmetic, edge):
+    (machine.directory / "cubes.c").write_text(PRINT_CUBES)
+    machine.call("cc", "-shared", "-fPIC", "cubes.c", "-o", "cubes.so")
+    output = machine.run(**SMALL | {"compute": {"mode": "gemm", "precision": arithmetic}}, PTX_CLOCK=gpu,
+                         LD_PRELOAD="./cubes.so")
+    _, fitted = re.findall(r"cube of (\d+)", output)
+    assert int(fitted) == pytest.approx(edge, abs=128)
+
+
+def test_compare_does_not_mix_virtual_and_real_times(machine):
+    machine.run(**SMALL, PTX_CLOCK="t4")
+    real = machine.result()
+    del real["environment"]["gpu"]["virtual_clock"]
+    real["cases"][0]["flags"].remove("virtual_clock")
+    (machine.directory / "real.json").write_text(json.dumps(real))
+    shutil.copy(machine.directory / "result.json", machine.directory / "virtual.json")
+    output = machine.call(sys.executable, "-m", "mergewise_track", "compare", "real.json", "virtual.json", status=3,
+                          PYTHONPATH=str(ROOT / "reports"))
+    assert "not comparable" in output and "virtual" in output

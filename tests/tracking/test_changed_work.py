@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that cases whose work changed with a release, and virtual times, are not compared with the others."""
+
+import json
+
+import pytest
+from samples import name, result, side
+
+GPU = {"gpu": {"name": "H100"}}
+
+
+def replay(noise, method, last_tensor, mode):
+    document = json.loads(result({"ddp": noise}, GPU, profile="net"))
+    return json.dumps(document | {"method": method, "config": {"compute": {"mode": mode}},
+                                  "profiles": {"net": {"tensors": [{"name": last_tensor}]}}})
+
+
+@pytest.mark.parametrize(("last_tensor", "mode", "verdict"), [
+    ("transformer.wte.weight", "gemm", "not comparable"), ("transformer.wte.weight", "timed", "same"),
+    ("conv1.weight", "gemm", "same")])
+def test_the_loss_changed_only_the_real_work_of_language_models(mergewise, last_tensor, mode, verdict):
+    side("a", lambda noise: replay(noise, 4, last_tensor, mode))
+    side("b", lambda noise: replay(noise, 5, last_tensor, mode))
+    assert mergewise("compare a b --format json").verdicts == {name("ddp"): verdict}
+
+
+@pytest.mark.parametrize(("environment", "verdict"), [(GPU, "not comparable"), ({}, "same")])
+def test_the_new_load_changed_only_the_points_beside_compute_on_gpus(mergewise, environment, verdict):
+    def record(noise, **keys):
+        points = [{"bytes": 1 << 20, "ns": 1e5 * noise}]
+        calibrations = [{"collective": "all_reduce", "variant": variant, "points": points}
+                        for variant in ("isolated", "beside_compute")]
+        return json.dumps({"schema": "mergewise/calibration/1", "ranks": 2, "environment": environment,
+                           "calibrations": calibrations, **keys})
+
+    side("a", record)
+    side("b", lambda noise: record(noise, method=5))
+    verdicts = mergewise("compare a b --format json").verdicts
+    assert {"beside_compute" in case: found for case, found in verdicts.items()} == {False: "same", True: verdict}
+
+
+def test_virtual_times_are_not_compared_with_real_ones(mergewise):
+    side("a", lambda noise: result({"ddp": noise}, GPU))
+    side("b", lambda noise: result({"ddp": noise}, {"gpu": GPU["gpu"] | {"virtual_clock": True}}))
+    assert mergewise("compare a b --format json").verdicts == {name("ddp"): "not comparable"}
