@@ -32,7 +32,13 @@ def test_every_network_describes_itself_in_every_format(program, tmp_path):
                                         for tensor in facts["tensors"] if tensor["name"] == name]
         facts.pop("tensors")
         # A model file does not say what autograd saves.
-        assert again.pop("memory") is None and facts.pop("memory")["activations_bytes"] > 0
+        memory = facts.pop("memory")
+        assert again.pop("memory") is None and memory["activations_bytes"] > 0
+        # The file of a language model has its loss as a layer, so that both replay the same work.
+        if memory["logits_bytes"] > 0:
+            loss = again["layers"].pop()
+            assert (loss["name"], loss["macs"], loss["parameter_bytes"]) == ("loss", 0, 0)
+            again["total_activation_bytes"] -= loss["activation_bytes"]
         assert again == facts
 
 
