@@ -150,8 +150,9 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     fmt::print(standard_output(), "{}\n", advice.dump(2));
   } else {
     const std::string text =
-        fmt::format("{}\n{}{}\n{}\n", device_line(result), run_tables(result.cases, result.verdict),
-                    placement_summary(result.cases), recommendation_text(found, files));
+        fmt::format("{}\n{}{}\n{}{}\n", device_line(result),
+                    run_tables(result.cases, result.verdict), placement_summary(result.cases),
+                    run_summary(result.cases, result.verdict), recommendation_text(found, files));
     fmt::print("{}{}{}", fit_to_terminal(text), advice_text(*result.advice), writer.files_text());
   }
   return exit_code_of(result.cases);

@@ -23,9 +23,12 @@ std::string bucket_count_text(const CaseRecord& record) {
   return buckets == 1 ? "one bucket" : fmt::format("{} buckets", buckets);
 }
 
-std::string interval_text(const Difference& difference) {
-  return fmt::format("({} to {} %)", fixed(difference.interval.low * 100, 1),
-                     fixed(difference.interval.high * 100, 1));
+// The output's percentages are against DDP's default, so a difference from another plan is a time.
+std::string difference_text(const Difference& difference, const CaseRecord& base) {
+  const double step_ms = base.summary->median / 1e6;
+  const auto shown = [&](double part) { return fixed(part * step_ms, step_ms < 10 ? 3 : 1); };
+  return fmt::format("{} ms ({} to {} ms)", shown(difference.part), shown(difference.interval.low),
+                     shown(difference.interval.high));
 }
 
 const CaseRecord& wfbp_case(const Recommendation& found) {
@@ -48,31 +51,28 @@ std::string no_difference_text(const Recommendation& found) {
   const char* why =
       found.saved->distinguishable() ? "which is below 1 %" : "which is within the noise";
   return fmt::format(
-      "{}: merging as {} ({}) saves {} {} of the iteration compared with "
-      "sending "
-      "every tensor alone, {}",
+      "{}: merging as {} ({}) saves {} compared with sending every tensor alone, {}",
       found.saved->ordering == Ordering::kInconclusive ? "undecided" : "it makes no difference",
-      merged.strategy, bucket_count_text(merged), percent_text(found.saved->part),
-      interval_text(*found.saved), why);
+      merged.strategy, bucket_count_text(merged), difference_text(*found.saved, wfbp_case(found)),
+      why);
 }
 
 std::string verdict_text(const Recommendation& found) {
   if (const auto untimed = why_untimed(found.flags)) return "no verdict: " + *untimed;
   switch (found.verdict) {
     case Verdict::kMerge:
-      return fmt::format(
-          "merge as {}: {}, saves {} {} of the iteration compared with sending every tensor alone "
-          "({})",
-          found.measured[0].strategy, bucket_count_text(found.measured[0]),
-          percent_text(found.saved->part), interval_text(*found.saved),
-          times_text(found.measured[0], wfbp_case(found)));
+      return fmt::format("merge as {}: {}, saves {} compared with sending every tensor alone ({})",
+                         found.measured[0].strategy, bucket_count_text(found.measured[0]),
+                         difference_text(*found.saved, wfbp_case(found)),
+                         times_text(found.measured[0], wfbp_case(found)));
     case Verdict::kDoNotMerge: {
       const Difference lost = found.saved->negated();
       return fmt::format(
-          "do not merge: sending every tensor alone is the fastest; merging as {} ({}) loses {} {} "
+          "do not merge: sending every tensor alone is the fastest; merging as {} ({}) loses {} "
           "({})",
-          found.measured[1].strategy, bucket_count_text(found.measured[1]), percent_text(lost.part),
-          interval_text(lost), times_text(found.measured[1], found.measured[0]));
+          found.measured[1].strategy, bucket_count_text(found.measured[1]),
+          difference_text(lost, found.measured[0]),
+          times_text(found.measured[1], found.measured[0]));
     }
     case Verdict::kNoDifference:
       return no_difference_text(found);
@@ -85,9 +85,9 @@ std::string verdict_text(const Recommendation& found) {
 std::string runner_up_text(const Recommendation& found) {
   if (!found.runner_up_slower) return "";
   const Difference& slower = *found.runner_up_slower;
-  return fmt::format("Runner-up: {} ({}), {} slower {}: {}.\n", found.measured[1].strategy,
-                     bucket_count_text(found.measured[1]), percent_text(slower.part),
-                     interval_text(slower),
+  return fmt::format("Runner-up: {} ({}), {} slower: {}.\n", found.measured[1].strategy,
+                     bucket_count_text(found.measured[1]),
+                     difference_text(slower, found.measured[0]),
                      slower.matters() ? "the difference is significant"
                                       : "the difference is below 1 % or within the noise");
 }

@@ -66,7 +66,7 @@ TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
   EXPECT_GT(found.saved->interval.high, 0.08);
   EXPECT_EQ(found.measured[0].strategy, "ddp");
   EXPECT_THAT(recommendation_text(found, kFiles),
-              AllOf(HasSubstr("merge as ddp: 2 buckets, saves 8.0 % (8.0 to 8.1 %)"),
+              AllOf(HasSubstr("merge as ddp: 2 buckets, saves 8.0 ms (8.0 to 8.1 ms)"),
                     HasSubstr("(92.0 ms instead of 100.0 ms)"), HasSubstr("Runner-up: single"),
                     HasSubstr("the difference is significant"), HasSubstr("out/plan.json"),
                     HasSubstr("--strategy ddp --export horovod")));
@@ -84,7 +84,7 @@ TEST(Recommendation, DoesNotMergeWhereThatLoses) {
   EXPECT_NEAR(found.saved->part, -0.12, 0.001);
   EXPECT_THAT(recommendation_text(found, kFiles),
               AllOf(HasSubstr("do not merge: sending every tensor alone is the fastest; merging as "
-                              "single (one bucket) loses 12.0 % (11."),
+                              "single (one bucket) loses 12.0 ms (11."),
                     HasSubstr("those of wfbp")));
 }
 
