@@ -47,7 +47,8 @@ def test_launches_that_were_started_one_by_one_are_pooled(program: Any, make_con
     (out / "launch-notes").mkdir()
     done = program.run("rank", out)
     assert done.returncode == 0 and "2 launches together" in done.stdout, done.stderr
-    assert json.loads((out / "launches.json").read_text())["results"] == ["launch-9/result.json", "launch-10/result.json"]
+    pooled = json.loads((out / "launches.json").read_text())
+    assert pooled["results"] == ["launch-9/result.json", "launch-10/result.json"]
 
 
 def test_what_is_no_launch_of_the_same_config_is_refused(program: Any, make_config: Any, tmp_path: Path) -> None:
