@@ -42,6 +42,16 @@ double advised_saving(const json& setting) {
              : saving(advised->at("step_ns"), baseline->at("step_ns"));
 }
 
+// Returns the action with its code, and a blank line.
+std::string action_text(const json& setting) {
+  std::string text = paragraph({setting.at("action").get<std::string>()});
+  std::istringstream code(setting.at("code").get<std::string>());
+  if (!code.str().empty()) text += "\n";
+  for (std::string line; std::getline(code, line);)
+    text += (line.empty() ? "" : "    " + line) + "\n";
+  return text + "\n";
+}
+
 std::string setting_text(const json& setting, AdviceLength length = AdviceLength::kFull) {
   AdviceTable table{setting.at("header").get<std::vector<std::string>>()};
   for (const json& row : setting.at("rows"))
@@ -58,15 +68,10 @@ std::string setting_text(const json& setting, AdviceLength length = AdviceLength
     text.clear();
     sentences.insert(sentences.begin(), "Advice:");
   }
-  text += paragraph(sentences) + paragraph({setting.at("action").get<std::string>()});
-  std::istringstream code(setting.at("code").get<std::string>());
-  if (!code.str().empty()) text += "\n";
-  for (std::string line; std::getline(code, line);)
-    text += (line.empty() ? "" : "    " + line) + "\n";
-  return text + "\n";
+  return text + paragraph(sentences) + action_text(setting);
 }
 
-std::string settings_table(const json& settings) {
+std::string settings_table(const json& settings, AdviceLength length) {
   std::vector<std::vector<std::string>> rows;
   for (const json& setting : settings) {
     std::vector<std::string> row{setting.at("title"),
@@ -81,12 +86,16 @@ std::string settings_table(const json& settings) {
           advised->at("predicted") == true)
         row[1] += " from " + strategy_names(strategies);
       row[2] = step_text(advised->at("step_ns"), advised->at("predicted"));
-      row[3] = percent_text(advised_saving(setting));
+      row[3] = change_text(-advised_saving(setting));
     }
     if (!setting.at("doubt").get<std::string>().empty()) row[1] += " (unsure)";
     rows.push_back(std::move(row));
   }
-  return format_table({"job", "advice", "step", "saves"}, rows, 2) + "\n";
+  std::vector<std::string> header{"job", "advice", "step", "change"};
+  // A run's own tables have the changes, against each compressor's baseline.
+  if (length == AdviceLength::kBrief) header.pop_back();
+  for (std::vector<std::string>& row : rows) row.resize(header.size());
+  return format_table(header, rows, 2) + "\n";
 }
 
 }  // namespace
@@ -96,17 +105,24 @@ std::string advice_text(const json& advice, AdviceLength length) {
   const json& settings = advice.at("settings");
   if (settings.size() == 1) return setting_text(settings[0], length);
   std::string text;
-  if (settings.size() <= kMaxFullSettings) {
+  if (settings.empty() || (length == AdviceLength::kFull && settings.size() <= kMaxFullSettings)) {
     for (const json& setting : settings) text += setting_text(setting);
     return text;
   }
-  if (settings.size() <= kMaxListedSettings) text = settings_table(settings);
+  if (settings.size() <= kMaxListedSettings) text = settings_table(settings, length);
   const auto interest = [](const json& setting) {
     return std::pair(advised_saving(setting), setting.at("outcome") == "undecided");
   };
   const json& largest =
       *std::max_element(settings.begin(), settings.end(),
                         [&](const json& a, const json& b) { return interest(a) < interest(b); });
+  if (length == AdviceLength::kBrief) {
+    if (advised_saving(largest) <= 0) return text;
+    return text +
+           paragraph({"The result has the advice for each job. It gains most on",
+                      largest.at("title").get<std::string>() + "."}) +
+           action_text(largest);
+  }
   return text +
          paragraph({advice.at("headline").get<std::string>(),
                     "The result has the advice for each job.",

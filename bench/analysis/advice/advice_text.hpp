@@ -13,7 +13,7 @@ namespace mergewise {
 /// The stem of the file with the lists of caps, next to the result.
 inline constexpr const char* kCapsFile = "bucket_caps";
 
-/// Brief advice on a single job has no title and no table, since it follows those of its run.
+/// Brief advice follows the tables and warnings of its run, and does not repeat them.
 enum class AdviceLength { kFull, kBrief };
 
 /// Returns lines that fit the terminal, apart from the code. A few settings appear in full. Of more
