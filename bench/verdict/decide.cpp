@@ -56,15 +56,18 @@ Headline headline_of_job(const StepEvidence& evidence, const StrategyVerdict& ve
   return headline;
 }
 
-// Returns the best of the rows that `eligible` accepts, or the baseline if that row gains nothing
-// measurable. The baseline is the row without a change.
+// Returns the best row with a measurable gain among those that `eligible` accepts, or else the
+// baseline, or else the best of them. The baseline is the row without a change.
 template <typename Predicate>
 const ScoredStrategy* score_to_name(const Scores& scores, const Predicate& eligible) {
   const auto best = std::ranges::find_if(scores.rows, eligible);
   if (best == scores.rows.end()) return nullptr;
+  const auto gains = std::ranges::find_if(
+      scores.rows, [&](const ScoredStrategy& row) { return eligible(row) && is_gain(row); });
+  if (gains != scores.rows.end()) return &*gains;
   const auto baseline =
       std::ranges::find_if(scores.rows, [](const ScoredStrategy& row) { return !row.change; });
-  const bool keeps_baseline = !is_gain(*best) && scores.standing < Standing::kTooFewSamples &&
+  const bool keeps_baseline = scores.standing < Standing::kTooFewSamples &&
                               baseline != scores.rows.end() && eligible(*baseline);
   return keeps_baseline ? &*baseline : &*best;
 }

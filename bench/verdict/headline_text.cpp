@@ -125,7 +125,8 @@ class HeadlineWriter {
     const auto& change = headline_.for_ddp_change;
     const bool is_baseline = verdict_.ranking_of(*headline_.for_ddp).baseline == headline_.for_ddp;
     const std::string start = fmt::format(" DDP cannot follow {}", name(first_));
-    if (is_baseline) return start + ", and nothing that it can follow beats its default.";
+    if (is_baseline)
+      return start + ", and nothing that it can follow measurably beats its default.";
     return fmt::format("{}. The fastest that it can follow is {}{}.", start,
                        name(*headline_.for_ddp),
                        change ? ", at " + change_text(change->value) : "");

@@ -193,10 +193,9 @@ std::string strategies_by_jobs(std::span<const CaseRecord> cases, const Strategy
       column.cells.push_back(job_cell(*ranking, label, as_changes));
     column.width = std::ranges::max(column.cells, {}, &std::string::size).size() + 1;
   }
-  return wrapped_line(
-             compressor_phrase(compressor) +
-             (as_changes ? ": % against DDP's default, whose step is in ms" : ": steps in ms") +
-             (labels.size() > 1 ? "; * fastest or tied" : "")) +
+  return wrapped_line(compressor_phrase(compressor) +
+                      (as_changes ? ": % against DDP's default (in ms)" : ": steps in ms") +
+                      (labels.size() > 1 ? "; * not measurably slower than the best" : "")) +
          wrapped_columns(names, std::move(columns));
 }
 

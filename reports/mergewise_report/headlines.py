@@ -87,6 +87,8 @@ def _for_ddp(result: Result, headline: Headline) -> str:
     if headline.for_ddp is None or not result.cases[headline.for_ddp].fits:
         return text
     other, change = result.cases[headline.for_ddp], headline.for_ddp_change
+    if other.is_default and change is None:
+        return f"{text} Nothing that it can follow measurably beats its default."
     gain = f", at {change_text(change.value)}{_remark(result, change)}" if change else ""
     return f"{text} The fastest that DDP can follow is {_name(other)}{gain}."
 

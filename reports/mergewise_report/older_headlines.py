@@ -62,7 +62,8 @@ def _name_of_plan(ranking: Ranking, row: RankedCase, judge: Judge) -> int:
 def _of_score(score: Score) -> Headline:
     def to_name(rows: Sequence[ScoredStrategy]) -> ScoredStrategy:
         baseline = next((row for row in rows if row.change is None), None)
-        return baseline if baseline and not _is_gain(rows[0].change) and score.outcome in _DECIDED else rows[0]
+        fallback = baseline if baseline and score.outcome in _DECIDED else rows[0]
+        return next((row for row in rows if _is_gain(row.change)), fallback)
 
     leaders = [row for row in score.rows if row.leads]
     named = to_name(leaders)

@@ -59,7 +59,7 @@ TEST_F(RunConclusion, StrategiesWithOnePlanTie) {
 TEST_F(RunConclusion, NamesTheFastestThatDdpCanFollowToo) {
   add("ddp", 1, 200);
   add("priority", 2, 150).for_ddp = false;
-  EXPECT_THAT(summary_of_run(cases), HasSubstr("and nothing that it can follow beats its default"));
+  EXPECT_THAT(summary_of_run(cases), HasSubstr("and nothing that it can follow measurably beats"));
   add("robust", 3, 180);
   EXPECT_THAT(summary_of_run(cases), HasSubstr("DDP cannot follow `priority`. The fastest that it "
                                                "can follow is `robust`, at -10.0 %."));

@@ -90,6 +90,20 @@ TEST_F(StrategyScores, FindNoGainBetweenCasesOfOnePlan) {
   EXPECT_EQ(verdict.headlines.at(0).leaders.at(0), 0U);
 }
 
+TEST_F(StrategyScores, NameAMeasurableGainForDdpBeforeALargerUncertainOne) {
+  for (const char* name : {"a", "b"}) {
+    model = name;
+    noise = 0;
+    add("ddp", 1, 100);
+    add("priority", 2, 30).for_ddp = false;
+    add("optimal", 3, 97);
+    CaseRecord& unsure = add("robust", 4, 95);
+    unsure.samples_ns = {50e6, 60e6, 70e6, 80e6, 95e6, 95e6, 110e6, 130e6, 150e6, 170e6};
+    unsure.summary = summarize(unsure.samples_ns, block, 1);
+  }
+  EXPECT_EQ(decide_verdict(cases).headlines.at(0).for_ddp, 2U);
+}
+
 TEST_F(StrategyScores, CoverTheTrueScoreUnderNoise) {
   constexpr int kRuns = 200;
   noise = 0.03;
