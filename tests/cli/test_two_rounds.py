@@ -92,7 +92,8 @@ def test_every_strategy_that_compresses_is_verified(program: Any, make_config: A
                          link={"a_us": 10, "gbps": 10}, compressors=["int8"])
     done = program.run("run", config, "--out", tmp_path)
     assert done.returncode == 0, done.stderr
-    assert {case["strategy"] for case in result_of(tmp_path)["cases"] if case["verified"]} == REPLAYABLE - {"dear"}
+    verified = {case["strategy"] for case in result_of(tmp_path)["cases"] if case["verified"]}
+    assert verified == REPLAYABLE - {"dear", "priority"}  # These two take only uncompressed gradients.
 
 
 @pytest.mark.extended
