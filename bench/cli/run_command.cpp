@@ -321,6 +321,24 @@ void print_dry_run(const std::string& text, const std::string& format) {
   fmt::print(standard_output(), "{}", format == "json" ? text : fit_to_terminal(text));
 }
 
+SessionOptions session_options(const RunArguments& arguments, const RunSource& source,
+                               const std::vector<LoadedWorkload>& workloads, const std::string& out,
+                               const std::optional<LocalLaunch>& local) {
+  SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
+  if (arguments.report) options.afterwards = write_report_page;
+  options.advice.framework = arguments.framework;
+  options.resume = arguments.resume;
+  if (local) options.first_result = local->first_result;
+  options.strategy_commands = arguments.own.commands;
+  if (source.stored) {
+    options.repeats = source.stored->started;
+    options.ranks_per_host = source.stored->ranks_per_host;
+  }
+  for (const auto& loaded : workloads)
+    options.model_fingerprints.push_back(model_fingerprint(loaded.workload));
+  return options;
+}
+
 ExitCode run(const RunArguments& arguments) {
   const RankIdentity identity = identity_of(arguments.rank);
   const auto local = local_launch();
@@ -367,18 +385,7 @@ ExitCode run(const RunArguments& arguments) {
     return run_launches(arguments.launches, out, {arguments.format, arguments.report}, launch);
   }
 
-  SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
-  if (arguments.report) options.afterwards = write_report_page;
-  options.advice.framework = arguments.framework;
-  options.resume = arguments.resume;
-  if (local) options.first_result = local->first_result;
-  options.strategy_commands = arguments.own.commands;
-  if (source.stored) {
-    options.repeats = source.stored->started;
-    options.ranks_per_host = source.stored->ranks_per_host;
-  }
-  for (const auto& loaded : workloads)
-    options.model_fingerprints.push_back(model_fingerprint(loaded.workload));
+  const SessionOptions options = session_options(arguments, source, workloads, out, local);
   const Rendezvous rendezvous =
       rendezvous_of(arguments.rank, identity, run_fingerprint("run", config, workloads));
   return run_session(config, workloads, identity, rendezvous, network, options);

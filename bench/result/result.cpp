@@ -226,6 +226,15 @@ json probes_json(const std::vector<Probe>& probes) {
   return out;
 }
 
+void add_simulated_keys(json& out, const CaseRecord& record) {
+  if (record.latency_us) out["latency_us"] = *record.latency_us;
+  if (record.sent_bytes) out["sent_bytes"] = number(*record.sent_bytes);
+  if (record.compression_ns) out["compression_ns"] = number(*record.compression_ns);
+  if (record.one_node) out["one_node"] = true;
+  if (record.memory) out["memory"] = to_json(*record.memory);
+  if (!record.traffic.empty()) out["collectives"] = to_json(record.traffic);
+}
+
 json case_json(const CaseRecord& record, const std::map<std::string, Profile>& profiles) {
   const auto found = profiles.find(record.profile);
   const Profile* profile = found == profiles.end() ? nullptr : &found->second;
@@ -270,10 +279,6 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
   if (!record.topology.empty()) out["topology"] = record.topology;
   if (record.compute) out["compute"] = *record.compute;
   if (record.clocks.readings > 0) out["clocks"] = record.clocks;
-  if (record.latency_us) out["latency_us"] = *record.latency_us;
-  if (record.sent_bytes) out["sent_bytes"] = number(*record.sent_bytes);
-  if (record.compression_ns) out["compression_ns"] = number(*record.compression_ns);
-  if (record.one_node) out["one_node"] = true;
   if (!record.sweep.empty()) out["sweep"] = record.sweep;
   if (!record.not_used.empty()) out["not_used"] = record.not_used;
   if (record.arrivals) out["arrivals"] = *record.arrivals;
@@ -284,8 +289,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
     out["other_plan"] = {
         {"costs", other->costs}, {"groups", other->ends}, {"predicted_ns", other->predicted_ns}};
   }
-  if (record.memory) out["memory"] = to_json(*record.memory);
-  if (!record.traffic.empty()) out["collectives"] = to_json(record.traffic);
+  add_simulated_keys(out, record);
   add_times(out, record);
   return out;
 }

@@ -44,6 +44,13 @@ Result base_result(const RunConfig& config, const Backend& backend) {
   return result;
 }
 
+// Only rank 0 calls this, so each warning is printed once.
+std::unique_ptr<ResultWriter> start_result(const RunConfig& config, const Backend& backend,
+                                           const SessionOptions& options) {
+  std::fputs(variable_warnings(config.device).c_str(), stderr);
+  return std::make_unique<ResultWriter>(options.out, base_result(config, backend));
+}
+
 ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
                   const std::vector<LoadedWorkload>& workloads, const SessionOptions& options) {
   const Result result = writer.snapshot();
@@ -142,13 +149,12 @@ ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& worklo
                      const RankIdentity& identity, const Rendezvous& rendezvous,
                      const NetworkOptions& network, const SessionOptions& options) {
   const auto backend = make_backend(config.device, identity, gpu_options(config));
-  if (identity.rank == 0) std::fputs(variable_warnings(config.device).c_str(), stderr);
   std::unique_ptr<ResultWriter> writer;
   ShutdownHandler shutdown(identity.rank, options.local_launch, options.out / "result.json",
                            network.timeout_ns);
   shutdown.remove_rendezvous_dir_at_exit(rendezvous);
   if (identity.rank == 0) {
-    writer = std::make_unique<ResultWriter>(options.out, base_result(config, *backend));
+    writer = start_result(config, *backend, options);
     shutdown.set_writer(writer.get());
   }
   auto control = ControlPlane::connect(identity, rendezvous, network,
