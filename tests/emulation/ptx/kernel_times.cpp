@@ -18,7 +18,9 @@ fake_cuda::Job moving(double bytes) { return {{}, {.bytes = bytes}}; }
 
 fake_cuda::Job timed_job(std::string_view name, const dim3& grid, const dim3& block,
                          void** arguments) {
-  const auto is = [name](std::string_view part) { return name.find(part) != name.npos; };
+  const auto is = [name](std::string_view part) {
+    return name.find(part) != std::string_view::npos;
+  };
   if (is("sweep_parts"))
     return moving(8 * static_cast<double>(kernel_argument<MemorySweep>(arguments, 0).floats));
   if (is("gather_rows") || is("add_rows")) {
