@@ -101,13 +101,13 @@ def test_what_has_no_page_is_rejected(tmp_path: Path, capsys: Any, changes: dict
 
 
 def test_a_case_has_its_marks_and_its_row(read: Any, document: dict[str, Any]) -> None:
-    section = metrics.section(read(sample_diagnosis.result()).cases, False)
+    section = metrics.sections(read(sample_diagnosis.result()))[0]
     assert ("ink", "stalled: last transfer") in timeline.legend(section.timed)
     table = exposure.table(section)
     assert table and [row.name for row in table.rows] == [row.name for row in section.timed]
     assert [cause.words for cause in table.causes] == ["last transfer"]
     assert table.rows[0].buckets == [f"bucket 1: {table.rows[0].exposed}"]
-    assert exposure.table(metrics.section(read(document).cases, False)) is None
+    assert exposure.table(metrics.sections(read(document))[0]) is None
 
 
 def test_a_sharded_job_has_its_code_settings_and_groups(tmp_path: Path) -> None:
