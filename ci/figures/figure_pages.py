@@ -13,13 +13,14 @@ import four_models
 import paper_jobs
 import real_training
 import simulated_parts
+import standard_scores
 from figure_runs import DEMO, PROGRAM, Json, RunRejected, check_undisturbed
 from markdown_text import table, wrapped
 from mergewise_report import units
 from tutorial_page import steps_of, with_outputs
 
-MEASURING_STEPS = ("demo", "four_models", "tutorial", "compressors", "examples", "ddp", "step_times", "time_to_loss",
-                   "predictions", "real_training", "papers")
+MEASURING_STEPS = ("demo", "standard", "four_models", "tutorial", "compressors", "examples", "ddp", "step_times",
+                   "time_to_loss", "predictions", "real_training", "papers")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
@@ -46,8 +47,9 @@ def write(out: Path, root: Path) -> None:
               "compression": cluster_tables.headline(pages["docs/results.md"])}
     if "examples" in records:
         readme["compare"] = cluster_tables.comparison(records["examples"])
-    if record := records.get("four_models"):
-        readme["four models"] = f"{four_models.strategies(record)}\n\n{_machine(record)}"
+    if record := records.get("standard"):
+        readme["standard"] = f"{standard_scores.scores(record)}\n\n{_machine(record)}"
+        pages[standard_scores.PICTURE] = record["picture"]
     if "papers" in records:
         readme["papers"] = paper_jobs.headline(records["papers"])
     if "demo" in records:
@@ -66,6 +68,7 @@ def write(out: Path, root: Path) -> None:
 def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
     """Each part of docs/results.md is made from the record of one step, so none mixes machines."""
     return {
+        "standard": ("standard", standard_scores.every_job),
         "four models": ("four_models", four_models.with_errors),
         "papers": ("papers", paper_jobs.all_speed_ups),
         "real training": ("real_training", real_training.kept_gains),

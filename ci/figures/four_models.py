@@ -38,7 +38,7 @@ class Job:
         return float(median(case["breakdown"]["labels_ns"]["transfer"] / case["workload"]["backward_ns"]
                             for case in self.launches["single"]))
 
-    def cell(self, strategy: str, with_range: bool) -> str:
+    def cell(self, strategy: str) -> str:
         if strategy not in self.launches:
             return ""
         if strategy == "ddp":
@@ -46,7 +46,7 @@ class Job:
         else:
             values, form, unit = [round(100 * one, 1) + 0.0 for one in self.changes(strategy)], "+.1f", "%"
         disturbed = sum(bool(DISTURBED.intersection(case["flags"])) for case in self.launches[strategy])
-        return (f"{median(values):{form}} {unit}" + f" ({min(values):{form}} to {max(values):{form}})" * with_range
+        return (f"{median(values):{form}} {unit} ({min(values):{form}} to {max(values):{form}})"
                 + " (disturbed)" * (2 * disturbed > len(values)))
 
 
@@ -78,23 +78,18 @@ def _jobs(record: Json) -> list[Job]:
     return list(jobs.values())
 
 
-def _table(jobs: list[Job], with_range: bool) -> str:
+def _table(jobs: list[Job]) -> str:
     columns = {key: name for key, name in COLUMNS.items() if any(key in job.launches for job in jobs)}
-    return table(["job, batch", "Gbit/s", *["passes"] * with_range, "DDP's default", *columns.values()],
-                 ([job.name, f"{job.mbps / 1000:g}", *[f"{job.passes():.1f}"] * with_range,
-                   *(job.cell(one, with_range) for one in ("ddp", *columns))] for job in jobs))
-
-
-def strategies(record: Json) -> str:
-    """The README leaves out the jobs with our own top-k, on which no paper makes a claim."""
-    return _table([job for job in _jobs(record) if "mg_wfbp" in job.launches], False)
+    return table(["job, batch", "Gbit/s", "passes", "DDP's default", *columns.values()],
+                 ([job.name, f"{job.mbps / 1000:g}", f"{job.passes():.1f}",
+                   *(job.cell(strategy) for strategy in ("ddp", *columns))] for job in jobs))
 
 
 def with_errors(record: Json) -> str:
     cases = [case for launch in record["launches"] for case in launch["cases"]]
     errors = [abs(case["prediction_error"]) for case in cases]
     worst = cases[errors.index(max(errors))]
-    return f"{_table(_jobs(record), True)}\n\n" + wrapped(
+    return f"{_table(_jobs(record))}\n\n" + wrapped(
         f"The median error of the predictions is {units.percent(median(errors))}. The largest is "
         f"{units.percent(max(errors))}, for `{worst['strategy']}` on `{worst['workload']['name'].split()[0]}`. "
         f"`run` distrusted {sum(bool(DISTURBED.intersection(case['flags'])) for case in cases)} of the {len(cases)} "

@@ -5,6 +5,7 @@ import json
 import re
 import shutil
 import sys
+from statistics import geometric_mean
 
 import pytest
 from PIL import Image
@@ -57,12 +58,21 @@ def test_the_readme_has_each_papers_first_comparison():
         assert " | ".join([baseline, *(cell.split()[0] for cell in figures)]) in README
 
 
-def test_the_readme_has_the_four_models_and_the_accuracy():
+def test_the_readme_has_the_scores_and_they_follow_from_the_jobs():
+    jobs, scores = table("model, ratio"), table("against DDP's default")
+    assert (len(jobs), len(scores)) == (12, 11)
+    for row in scores:
+        assert re.sub(r" \(\S+ to \S+\)", "", " | ".join(row.values())).strip() in README.replace("`", "")
+        name = row["against DDP's default"].removesuffix(", predicted")
+        for ratio in ("0.5", "1", "2") * (name != "DDP's default"):
+            steps = [1 + number(job[name].removesuffix("\\*")) / 100
+                     for job in jobs if job["model, ratio"].endswith(f", {ratio}")]
+            assert number(row[f"ratio {ratio}"]) == pytest.approx(100 * (geometric_mean(steps) - 1), abs=0.11)
+
+
+def test_the_four_models_have_their_ratios_and_the_readme_has_the_accuracy():
     assert len(table("job, batch")) == 9
-    for row in table("job, batch"):
-        assert 0.7 <= float(row.pop("passes")) <= 1.5
-        cells = " ".join(re.sub(r"\(\S+ to \S+\)", "", " | ".join(filter(None, row.values()))).split())
-        assert (cells in README.replace("`", "")) == ("top-k" not in cells)
+    assert all(0.7 <= float(row["passes"]) <= 1.5 for row in table("job, batch"))
     alone, sharded, _, gain, _ = (row["median error"] for row in table("what simulate predicts"))
     assert f"by {alone} on one GPU, and by {sharded} under FSDP" in README and f"an error of {gain}" in README
 
