@@ -9,7 +9,7 @@ from mergewise_export import __version__
 from mergewise_export.command_line import fit_to_standard_error
 
 _NEED_BINARY = ("run", "recommend", "check", "selftest", "calibrate", "simulate", "plan", "import", "reproduce",
-                "diagnose", "describe", "list", "completion")
+                "diagnose", "rank", "describe", "list", "completion")
 _REMEDY = "install it with `pip install CLONE`, which compiles it, or name one in MERGEWISE_PROGRAM"
 _HELP = f"""usage: mergewise COMMAND [OPTIONS]
 
