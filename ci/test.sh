@@ -24,7 +24,7 @@ declare -A sanitized_directories=(
           unit/distributed/control unit/distributed/launch unit/distributed/net
           unit/measure/calibration unit/measure/cluster_check unit/measure/session unit/traces"
   [asan_long]="unit/analysis/diagnose unit/analysis/framework_export unit/analysis/papers unit/analysis/recommend
-               unit/analysis/advice unit/analysis/simulation unit/workloads"
+               unit/analysis/advice unit/analysis/simulation unit/verdict unit/workloads"
   [tsan]="contract/device unit/runtime/collective unit/device unit/runtime/replay unit/distributed/control
           unit/measure/calibration unit/analysis/simulation unit/emulation/simt"
 )
