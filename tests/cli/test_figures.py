@@ -116,7 +116,10 @@ def test_the_timeline_and_the_sample_report_show_the_same_run():
                         for name in ("images/timeline.svg", "sample-report.html"))
     steps = demo_steps()
     assert all(f"{step} ms" in report for step in steps.values())
-    assert all(f": {steps[drawn]:.0f} ms" in timeline for drawn in ("optimal", "mg_wfbp", "ddp", "single", "wfbp"))
+    # The tutorial's 477.5 ms can be 477 or 478 ms in the timeline, which rounds the same median.
+    drawn = [int(step) for step in re.findall(r": (\d+) ms", timeline)]
+    for strategy in ("priority", "optimal", "mg_wfbp", "ddp", "single", "wfbp"):
+        assert any(abs(step - steps[strategy]) <= 0.5 for step in drawn), strategy
 
 
 def test_the_picture_is_todays(program, tmp_path):
