@@ -39,7 +39,8 @@ def test_its_quickstart_is_understood_and_measured_as_then(program: Any, tmp_pat
             assert now[key] == then[key], key
         # The layer times are now scaled to another published run, so all of them differ by one factor.
         factor = now["workload"]["forward_ns"] / then["workload"]["forward_ns"]
-        assert now["workload"] == scaled(then["workload"], factor) | {"times_from": now["workload"]["times_from"]}
+        later = {key: now["workload"][key] for key in ("times_from", "comm_ratio")}
+        assert now["workload"] == scaled(then["workload"], factor) | later
         assert new["profiles"][now["profile"]]["tensors"] == [
             scaled(tensor, factor) for tensor in OLD["profiles"][then["profile"]]["tensors"]]
         if then["strategy"] in ("wfbp", "single", "ddp"):  # The other plans depend on what was calibrated.
