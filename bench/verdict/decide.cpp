@@ -127,7 +127,8 @@ std::vector<std::string> ranked_compressors(const std::vector<JobRanking>& ranki
     if (!ranking.rows.empty() && std::ranges::count(compressors, ranking.compressor) == 0)
       compressors.push_back(ranking.compressor);
   }
-  std::ranges::stable_partition(compressors, [](const std::string& id) { return id == "none"; });
+  std::stable_partition(compressors.begin(), compressors.end(),
+                        [](const std::string& id) { return id == "none"; });
   return compressors;
 }
 
