@@ -154,7 +154,8 @@ TEST(GpuBackend, LaunchesGraphsAndSaysWhatTheyChange) {
     return std::count_if(calls.begin(), calls.end(),
                          [&](const fake_cuda::Call& call) { return call.name == name; });
   };
-  EXPECT_EQ(count("cudaGraphInstantiate"), 3) << "of compute alone, and of each strategy";
+  EXPECT_EQ(count("cudaGraphInstantiate"), 5)
+      << "of compute alone, and for each strategy the timed one and one that checks the waits";
   EXPECT_GT(count("cudaGraphLaunch"), 3 * 2);
   EXPECT_EQ(gpus.leaked(), "");
 }
