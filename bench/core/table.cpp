@@ -25,6 +25,7 @@ constexpr double kNever = std::numeric_limits<double>::infinity();
 struct TableColumn {
   std::vector<std::string> cells;  // The first is the heading.
   bool left = false;
+  LastColumn kind = LastColumn::kPlain;
   std::size_t width = 0;      // as it is printed; at first that of the widest cell
   std::size_t body = 0;       // with the heading wrapped
   std::size_t narrowest = 0;  // with long texts wrapped too
@@ -45,7 +46,6 @@ struct TableColumn {
     // A word that is wider than a line overflows its own row, and does not widen the others.
     if (narrowest > output_columns()) narrowest = body = width = output_columns() / 2;
   }
-  [[nodiscard]] bool holds_remarks() const { return cells.front() == "remarks"; }
 };
 
 using TableColumns = std::vector<TableColumn>;
@@ -130,7 +130,7 @@ std::string row_text(const TableColumns& columns, std::size_t row) {
 std::string table_text(TableColumns columns, std::size_t repeated) {
   std::vector<std::string> below(columns.front().cells.size());
   std::string footnotes;
-  if (columns.back().holds_remarks()) {
+  if (columns.back().kind == LastColumn::kRemarks) {
     const std::vector<std::string> whole = below = take_long_remarks(columns);
     footnotes = extract_footnotes(below);
     for (std::size_t row = 0; row < below.size(); ++row) {
@@ -139,8 +139,7 @@ std::string table_text(TableColumns columns, std::size_t repeated) {
     columns.back().measure();
     columns.back().narrowest = columns.back().width;
   }
-  // A row that ends with its "why" is an inequality, which cannot be read once it is wrapped.
-  if (columns.back().cells.front() != "why") narrow_to_fit(columns);
+  if (columns.back().kind != LastColumn::kFormula) narrow_to_fit(columns);
   std::string text;
   for (std::size_t row = 0; row < below.size(); ++row) {
     const auto is_empty = [&](const TableColumn& column) { return column.cells[row].empty(); };
@@ -215,7 +214,7 @@ std::string split_table_text(const TableColumns& columns) {
 
 std::string format_table(const std::vector<std::string>& header,
                          const std::vector<std::vector<std::string>>& rows,
-                         std::size_t left_columns) {
+                         std::size_t left_columns, LastColumn last_column) {
   if (header.empty()) return "";
   TableColumns columns;
   for (std::size_t i = 0; i < header.size(); ++i) {
@@ -223,14 +222,16 @@ std::string format_table(const std::vector<std::string>& header,
     for (const auto& row : rows) column.cells.push_back(i < row.size() ? row[i] : "");
     column.measure();
   }
-  if (TableColumn& last = columns.back(); last.holds_remarks() && columns.size() > 1) {
+  TableColumn& last = columns.back();
+  last.kind = last_column;
+  if (last_column == LastColumn::kRemarks && columns.size() > 1) {
     last.narrowest = header.back().size();
     const bool unused = std::count(last.cells.begin(), last.cells.end(), "") == std::ssize(rows);
     if (unused && total_of(columns, &TableColumn::width) > output_columns()) columns.pop_back();
   }
   const bool fits = total_of(columns, &TableColumn::narrowest) <= output_columns();
-  return fits || header.back() == "why" ? table_text(std::move(columns), 0)
-                                        : split_table_text(columns);
+  return fits || last_column == LastColumn::kFormula ? table_text(std::move(columns), 0)
+                                                     : split_table_text(columns);
 }
 
 std::string wrapped_line(std::string_view text) {

@@ -81,7 +81,8 @@ std::vector<std::string> row(const Decision& decision, const Profile& profile) {
 /// Where the table is wider than the terminal, each of its rows becomes a few short lines.
 std::string boundaries_text(const std::vector<std::vector<std::string>>& rows) {
   const std::string table =
-      format_table({"boundary", "between", "decision", "left", "", "right", "why"}, rows, 7);
+      format_table({"boundary", "between", "decision", "left", "", "right", "why"}, rows, 7,
+                   LastColumn::kFormula);
   if (fit_to_terminal(table) == table) return table;
   std::vector<std::string> reasons;
   reasons.reserve(rows.size());

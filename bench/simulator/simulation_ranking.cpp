@@ -66,7 +66,7 @@ std::string scenario_table(const Result& result, const JobRanking& scenario) {
   return memory_warning(set) + title_of(set.front()) +
          format_table({"strategy", "buckets", "step", "cost of comm.", "hidden",
                        has_baseline ? "vs DDP" : "over fastest", "remarks"},
-                      rows) +
+                      rows, 1, LastColumn::kRemarks) +
          fit_to_terminal(bound_line(set) + optimum_line(result.cases, scenario)) +
          topology_text(set);
 }

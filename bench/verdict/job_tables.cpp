@@ -151,7 +151,7 @@ std::string time_table(const JobTable& table, std::vector<std::string> said) {
   header.emplace_back("buckets");
   for (const TimeColumn& column : columns) header.emplace_back(column.header);
   header.emplace_back("remarks");
-  return format_table(header, rows, table.has_one_compressor ? 1 : 2) +
+  return format_table(header, rows, table.has_one_compressor ? 1 : 2, LastColumn::kRemarks) +
          (own.empty() ? "" : "All of these cases: " + join(own) + "\n");
 }
 

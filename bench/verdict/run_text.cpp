@@ -88,7 +88,7 @@ std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVe
   }
   return wrapped_line(setting_label(cases.front()) + " (times in ms)") +
          format_table({"strategy", "compressor", "step [95 %]", "vs DDP [95 %]", "remarks"}, rows,
-                      2) +
+                      2, LastColumn::kRemarks) +
          "\n";
 }
 

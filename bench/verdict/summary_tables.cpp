@@ -227,7 +227,8 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
   return wrapped_line(fmt::format("{}: the score is the geometric mean of {} against DDP's default",
                                   compressor_phrase(compressor),
                                   counted(std::ssize(overall->rankings), "job"))) +
-         format_table(header, rows) + left_out_text(cases, verdict, *overall);
+         format_table(header, rows, 1, LastColumn::kRemarks) +
+         left_out_text(cases, verdict, *overall);
 }
 
 }  // namespace mergewise

@@ -13,7 +13,8 @@ TEST(Table, ColumnsAreAsWideAsTheirWidestCell) {
 
 TEST(Table, ALongRemarkGoesBelowItsRow) {
   const std::string first(130, 'x');
-  EXPECT_EQ(format_table({"strategy", "remarks"}, {{"a", first + " and so on"}, {"b", "short"}}),
+  EXPECT_EQ(format_table({"strategy", "remarks"}, {{"a", first + " and so on"}, {"b", "short"}}, 1,
+                         LastColumn::kRemarks),
             "strategy  remarks\na\n    " + first + " and\n    so on\nb           short\n");
 }
 

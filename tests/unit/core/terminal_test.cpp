@@ -50,7 +50,8 @@ TEST_F(NarrowTerminal, ANameThatLeavesNoRoomGetsALineOfItsOwn) {
 
 TEST_F(NarrowTerminal, ALongRemarkOfManyRowsBecomesAFootnote) {
   const std::string remark = "the same remark in each row";
-  EXPECT_EQ(format_table({"id", "remarks"}, {{"a", remark}, {"b", remark}, {"c", remark}}, 2),
+  EXPECT_EQ(format_table({"id", "remarks"}, {{"a", remark}, {"b", remark}, {"c", remark}}, 2,
+                         LastColumn::kRemarks),
             "id  remarks\na   [1]\nb   [1]\nc   [1]\n[1] the same remark in each\n    row\n");
 }
 
