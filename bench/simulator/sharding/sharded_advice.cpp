@@ -84,46 +84,46 @@ class ShardedWriter {
 
   [[nodiscard]] std::string headline(const Candidate& best) const {
     const std::string name = setting_subject(best.setting, training_);
-    std::string step = fmt::format("With {}, the step is predicted to take {}.", name,
-                                   step_text(best.step_ns, true));
-    if (&best == &baseline_) return step;
+    const std::string step = "the step is predicted to take " + step_text(best.step_ns, true);
+    if (&best == &baseline_) return fmt::format("With {}, {}.", name, step);
     if (baseline_.fits && (best.step_ns < baseline_.step_ns || !sums_too_many(baseline_))) {
       return fmt::format("{} is predicted to save {} of the step.", name,
                          percent_text(saving(best.step_ns, baseline_.step_ns)));
     }
     std::string fault = memory_fault(baseline_.peak.value());
     if (baseline_.fits) fault = fmt::format("sums more than {} ranks in bf16", kMaxBf16Ranks);
-    step[0] = 'w';
-    return fmt::format("{} {}; {}", setting_subject(baseline_.setting, training_), fault, step);
+    return fmt::format("{} {}; with {}, {}.", setting_subject(baseline_.setting, training_), fault,
+                       name, step);
   }
 
+  // The caller ends this sentence, because only it knows whether code follows.
   [[nodiscard]] std::string action(const Candidate& best) const {
     if (keeps_setting(advice_)) {
       return best.peak.value().lower_bound
                  ? "Keep this setting: the activations are unknown, so a faster one may exceed the "
-                   "memory."
-                 : "Keep this setting, since no switch that the memory allows saves enough.";
+                   "memory"
+                 : "Keep this setting, since no switch that the memory allows saves enough";
     }
     if (best.peak.value().lower_bound)
       return "The activations are unknown, so the memory may not suffice. Start with this setting, "
-             "and measure it:";
+             "and measure it";
     std::vector<std::string> lossy;
     for (const SwitchName& named : switches_of(best.fsdp(), training_)) {
       if (named.lossy) lossy.push_back(named.name);
     }
     if (best.lossy() && best.compressor() != baseline_.compressor())
-      return fmt::format("The numerics change with {} (lossy), so check your loss:",
+      return fmt::format("The numerics change with {} (lossy), so check your loss",
                          join(lossy, " and "));
     if (&best == &baseline_)
-      return "No switch that the memory allows saves enough, so shard with the default:";
+      return "No switch that the memory allows saves enough, so shard with the default";
     if (best.lossy())
-      return fmt::format("This keeps the {} (lossy) that you have:", join(lossy, " and "));
-    if (baseline_.lossy()) return "This setting also makes the reduction lossless:";
+      return fmt::format("This keeps the {} (lossy) that you have", join(lossy, " and "));
+    if (baseline_.lossy()) return "This setting also makes the reduction lossless";
     if (!baseline_.shards() && best.sharding().param_dtype != DType::kFloat32) {
-      return fmt::format("FSDP keeps the residuals in {} too, which changes the numerics slightly:",
+      return fmt::format("FSDP keeps the residuals in {} too, which changes the numerics slightly",
                          name_of(best.sharding().param_dtype));
     }
-    return "These switches change the numerics only by the order of sums:";
+    return "These switches change the numerics only by the order of sums";
   }
 
   void add_notes(const Candidate& best) {
@@ -174,14 +174,17 @@ SettingAdvice sharded_advice(Question question, const PeakMemory& ddp, const Sha
   if (!advice.choice.advised) return advice;
   if (model.weights != DType::kFloat32)
     advice.notes.emplace_back("The bf16 weights that you asked for are lossy.");
-  if (keeps_setting(advice)) return advice;
+  if (keeps_setting(advice)) {
+    advice.action += '.';
+    return advice;
+  }
   const Sharding& sharding = asked.candidates[*advice.choice.advised].sharding();
   const Framework framework = asked.training.framework();
   if (const std::string reason = why_no_fsdp_code(model, sharding, framework); reason.empty()) {
+    advice.action += ':';
     advice.code = fsdp_code(model, sharding, framework);
   } else {
-    advice.action.back() = '.';
-    advice.action += fmt::format(" There is no code, because {}. Set these yourself:", reason);
+    advice.action += fmt::format(". There is no code, because {}. Set these yourself:", reason);
     advice.fsdp_settings = fsdp_settings(model.profile, sharding, model.weights, framework);
   }
   return advice;
