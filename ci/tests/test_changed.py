@@ -53,7 +53,7 @@ def test_every_pattern_of_the_rules_matches_something():
 def test_a_source_selects_the_sanitizers_of_its_unit_tests(part):
     listed = re.search(rf'\[{part}\]="([^"]+)"', (SOURCE / "ci/test.sh").read_text())[1]
     for name in re.findall(r"unit/(\S+)", listed):
-        directory = next(one for one in (f"bench/{name}", name, f"tests/{name}") if (SOURCE / one).is_dir())
+        directory = next(path for path in (f"bench/{name}", name, f"tests/{name}") if (SOURCE / path).is_dir())
         assert part in selected(f"{directory}/new.cpp"), directory
 
 

@@ -54,7 +54,7 @@ class SettingAdvice:
     @property
     def saving(self) -> float:
         """The fraction of the step that is saved. A page prints it as a change, with a minus sign."""
-        before, after = (one.step_ns if one else None for one in (self.baseline, self.advised))
+        before, after = (candidate.step_ns if candidate else None for candidate in (self.baseline, self.advised))
         return 1 - after / before if before and after else 0.0
 
     @property
@@ -74,11 +74,12 @@ MISSING = "This result was written without advice."
 
 def advice_from(node: Node, cases: int) -> Advice:
     """Reads the advice of a result that has so many cases."""
-    return Advice(node["headline"].text(), tuple(_setting(one, cases) for one in node["settings"].items()))
+    settings = tuple(_setting(setting, cases) for setting in node["settings"].items())
+    return Advice(node["headline"].text(), settings)
 
 
 def _setting(node: Node, cases: int) -> SettingAdvice:
-    candidates = [_candidate(one, cases) for one in node["candidates"].items()]
+    candidates = [_candidate(candidate, cases) for candidate in node["candidates"].items()]
 
     def chosen(index: Node) -> Candidate | None:
         return None if index.is_null() else candidates[index.index(len(candidates), "candidates")]
@@ -86,7 +87,7 @@ def _setting(node: Node, cases: int) -> SettingAdvice:
     table = node.get("fsdp_settings")
     return SettingAdvice(
         title=node["title"].text(),
-        cases=tuple(one.index(cases, "cases") for one in node["cases"].items()),
+        cases=tuple(case.index(cases, "cases") for case in node["cases"].items()),
         assumptions=node["assumptions"].text(),
         outcome=node["outcome"].text(),
         candidates=tuple(candidates),
@@ -99,7 +100,7 @@ def _setting(node: Node, cases: int) -> SettingAdvice:
         doubt=node["doubt"].text(),
         action=node["action"].text(),
         code=node["code"].text(),
-        terms=tuple((one["name"].text(), one["meaning"].text()) for one in node.get("terms").items()),
+        terms=tuple((term["name"].text(), term["meaning"].text()) for term in node.get("terms").items()),
         fsdp_settings=() if table.is_null() else tuple(map(_texts, [table["header"], *table["rows"].items()])),
         fsdp_warnings=() if table.is_null() else _texts(table["warnings"]),
     )
@@ -125,4 +126,4 @@ def _candidate(node: Node, cases: int) -> Candidate:
 
 
 def _texts(node: Node) -> tuple[str, ...]:
-    return tuple(one.text() for one in node.items())
+    return tuple(item.text() for item in node.items())

@@ -117,13 +117,13 @@ def check_setting(program, flags):
     assert advised["compressor"] in safe
 
     shown = [advice["candidates"][row["candidate"]] for row in advice["rows"] if row["candidate"] is not None]
-    fastest = min(one["step_ns"] for one in shown if one["compressor"] in safe and one["fits"] is not False)
+    fastest = min(row["step_ns"] for row in shown if row["compressor"] in safe and row["fits"] is not False)
     assert not advised["lossy"] or lossless["step_ns"] > 1.1 * fastest
     assert advised["step_ns"] <= 1.1 * fastest
     rivals = program.json("simulate", *flags.split(), "--strategy", SETTABLE, "--compressor", f"none,{half},int8",
                           "--json")["cases"]
     for case in (case for case in rivals if case["predicted_ns"]):
-        mentioned = [one["step_ns"] for one in shown if one["compressor"] == case["compressor"]]
+        mentioned = [row["step_ns"] for row in shown if row["compressor"] == case["compressor"]]
         assert min([*mentioned, lossless["step_ns"]]) <= case["predicted_ns"] / SIMPLER_BUCKETS
     return advice
 
@@ -179,7 +179,7 @@ def test_one_cap_is_preferred_to_a_list(program):
     ("--arithmetic fp16", {"none", "fp16", "int8"})])
 def test_the_compressors_can_be_limited_and_the_baseline_stays_uncompressed(program, given, tried):
     advice = ask(program, f"{BERT} --strategy single {given}")[1]
-    assert {one["compressor"] for one in advice["candidates"]} == tried
+    assert {row["compressor"] for row in advice["candidates"]} == tried
     assert advice["candidates"][advice["baseline"]]["label"] == "DDP's default"
 
 
@@ -200,7 +200,7 @@ def test_a_result_without_advice_gets_the_same_from_its_cases(program):
     assert again | {"job": stored["job"]} == stored | {"assumptions": ""}
     stored = ROOT / "tests/golden/old_results/d3b4bf1/result.json"
     first = program.json("diagnose", stored, "--advice", "--json")["settings"][0]
-    assert first["baseline"] is not None and not any(one["predicted"] for one in first["candidates"])
+    assert first["baseline"] is not None and not any(row["predicted"] for row in first["candidates"])
 
 
 def test_a_setting_that_cannot_be_simulated_is_named(program):

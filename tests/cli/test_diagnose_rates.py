@@ -83,7 +83,7 @@ def planted(seed: int, kind: str) -> Planted:
 
 
 def largest_gain(found: Document) -> float:
-    steps = [one["predicted_step_ns"] for one in (found, *found["compression"], *found["sharded_settings"])]
+    steps = [plan["predicted_step_ns"] for plan in (found, *found["compression"], *found["sharded_settings"])]
     return float(max([found["bf16_gain_bound_ns"] or 0, *(found["step_ns"] - step for step in steps if step)]))
 
 
@@ -120,7 +120,7 @@ def test_the_goals_are_met(program: Any, tmp_path: Path, runs: int) -> None:
 
 def parallel_run(draw: random.Random, kind: str, late: bool) -> tuple[Traces, int, float]:
     """Returns the traces, the straggler's rank, and the true time of one rank's transfers in a step."""
-    mesh = draw.choice(MESHES.get(kind) or [Mesh(replicas=8), *(one for some in MESHES.values() for one in some)])
+    mesh = draw.choice(MESHES.get(kind) or [Mesh(replicas=8), *(other for some in MESHES.values() for other in some)])
     steps = draw.randint(1, 2) if kind == "short" else 10
     deviation, shape = draw.choice([0, draw.uniform(0, 0.3)]), draw.choice(["uniform", "normal", "skewed"])
     job, rank, in_loader = Job(mesh.ranks, draw.uniform(2, 20), 4), draw.randrange(mesh.ranks), draw.random() < 0.5
@@ -131,7 +131,7 @@ def parallel_run(draw: random.Random, kind: str, late: bool) -> tuple[Traces, in
     for number in range(steps):
         # The ranks of a tensor-parallel group, and the stages of a pipeline, work on the same batch.
         batches = [work_of(draw, deviation, shape) for _ in range(mesh.replicas * mesh.shards)]
-        layers = [batches[one // mesh.tensor % len(batches)] * draw.gauss(1, 0.01) for one in job.ranks]
+        layers = [batches[rank // mesh.tensor % len(batches)] * draw.gauss(1, 0.01) for rank in job.ranks]
         loads = mesh.ranks * [50.0]
         loads[rank] += in_loader * extra * 3 * mesh.layers * mesh.micro_batches
         layers[rank] += (not in_loader) * extra

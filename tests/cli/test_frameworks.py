@@ -29,7 +29,7 @@ def ask(program, tmp_path):
 def test_each_framework_gets_its_own_arguments(ask, framework):
     advice = ask(f"{BERT} --strategy ddp --compressor bf16 --option bucket_cap_mb=500 --framework {framework.upper()}")
     assert [name for name, words in OWN_WORDS.items() if words in advice["code"]] == [framework]
-    assert any(one["bucket_cap_mb_list"] for one in advice["candidates"]) == (framework in ("pytorch", "lightning"))
+    assert any(row["bucket_cap_mb_list"] for row in advice["candidates"]) == (framework in ("pytorch", "lightning"))
     assert "--framework" not in advice["said"]
 
 
@@ -44,7 +44,7 @@ def test_trainers_default_looks_for_unused_parameters(program, ask):
 def test_a_sharded_job_is_compared_with_the_frameworks_default(ask, framework, default):
     advice = ask(f"{LLAMA} --nodes 2 --network-gbps 100 --framework {framework}")
     assert tuple(advice["baseline"]["sharding"][key] for key in ("reduce_dtype", "gradient_sync")) == default
-    assert all(one["sharding"]["reshard_after_backward"] for one in advice["candidates"])
+    assert all(row["sharding"]["reshard_after_backward"] for row in advice["candidates"])
     assert "ZeRO-" in advice["said"] and "communication" in advice["header"]
     assert "tokens/s" in advice["said"] or "tokens/s" in advice["header"]
     assert ("In plain PyTorch" in advice["said"]) == (framework == "lightning")

@@ -129,7 +129,7 @@ def test_ddp_stays_the_baseline_if_it_fits(simulate):
     flags = ("--model", "llama_3_2_1b", "--strategy", "ddp", "--compressor", "none", *NODES)
     advice = advice_of(simulate(*flags))
     assert (advice["baseline"]["label"], advice["outcome"]) == ("DDP's default", "shard")
-    assert not any(one["lossy"] for one in advice["candidates"])
+    assert not any(row["lossy"] for row in advice["candidates"])
     assert advice_of(simulate(*flags, "--accumulation", 1000))["outcome"] == "keep"
 
 
@@ -158,7 +158,7 @@ def test_a_model_file_is_never_said_to_fit_and_its_names_stay_text(simulate, tmp
         "tensors": [{"name": f"{block}.weight", "bytes": 2 * GIB, "backward_ms": 10} for block in reversed(blocks)]}))
     result = simulate("--model", tmp_path / "m.json", *NODES)
     advice = advice_of(result)
-    assert advice["advised"] == advice["baseline"] and not any(one["fits"] for one in advice["candidates"])
+    assert advice["advised"] == advice["baseline"] and not any(row["fits"] for row in advice["candidates"])
     assert "activations are unknown" in result["text"] and not re.search(r"\bfits?\b", result["text"])
     assert all(("memory" in case) == ("exceeds_memory" in case["flags"]) for case in result["cases"])
     assert not advice["code"] and ["blocks", f"16, from {blocks[0]} on"] in advice["fsdp_settings"]["rows"]
@@ -215,7 +215,7 @@ def test_the_users_software_changes_the_memory_and_the_code(simulate):
 
 def test_bf16_gradients_mean_bf16_weights_only_under_ddp(simulate):
     ddp, fsdp = simulate(clusters=["h100_nvlink"], ranks=[8], grad_dtype="bf16", strategies=["ddp", "fsdp"])["cases"]
-    assert [one["memory"]["state_bytes"] / 8.03e9 for one in (ddp, fsdp)] == pytest.approx([6, 12 / 8], rel=0.001)
+    assert [row["memory"]["state_bytes"] / 8.03e9 for row in (ddp, fsdp)] == pytest.approx([6, 12 / 8], rel=0.001)
 
 
 def test_checkpointing_skips_the_last_gemm_and_counts_in_the_limit(simulate):

@@ -49,8 +49,8 @@ std::string blocks_code(const Profile& profile) {
   const bool adapted =
       std::ranges::all_of(names, [&](const auto& name) { return name.starts_with(kPeft); });
   for (std::string& name : names) name.erase(0, adapted ? kPeft.size() : 0);
-  return fmt::format(R"(base = next(one for one in model.modules()
-            if {} in dict(one.named_modules()))
+  return fmt::format(R"(base = next(module for module in model.modules()
+            if {} in dict(module.named_modules()))
 blocks = {}
 )",
                      block_literal(names.back()), modules_expression(names, "base"));
@@ -64,7 +64,7 @@ std::string checkpointing_code(const Profile& profile, bool of_transformers) {
     return "from torch.distributed._composable import checkpoint\n" + blocks_code(profile) +
            "for block in blocks:\n    checkpoint(block)\n";
   }
-  return R"(base = next(one for one in model.modules() if hasattr(one, "base_model_prefix"))
+  return R"(base = next(module for module in model.modules() if hasattr(module, "base_model_prefix"))
 base.train().config.use_cache = False
 if hasattr(base, "activation_checkpointing_enable"):
     base.activation_checkpointing_enable()

@@ -122,7 +122,7 @@ def gradient_error(found, expected):
     """Returns the largest relative error of a tensor. One that is almost zero is measured against all of them."""
     assert found.keys() == expected.keys()
     floor = 0.05 * torch.cat(list(expected.values())).norm()
-    return max(((found[name] - one).norm() / max(one.norm(), floor)).item() for name, one in expected.items())
+    return max(((found[name] - tensor).norm() / max(tensor.norm(), floor)).item() for name, tensor in expected.items())
 
 
 def compare_ddp(family, framework, code):
@@ -130,14 +130,14 @@ def compare_ddp(family, framework, code):
     start(sys.argv[1], max_grad_norm=0, save_strategy="no", average_tokens_across_devices=False)
     build, sample = FAMILIES[family]
     model = build().train()
-    reference, before = copy.deepcopy(model), {name: one.double() for name, one in model.named_buffers()}
+    reference, before = copy.deepcopy(model), {name: buffer.double() for name, buffer in model.named_buffers()}
     dataset = Samples([sample() for _ in range(BATCH * STEPS * (1 if framework == "pytorch" else 2))])
     found = run_under_autocast(code + DDP_SCRIPTS[framework], model, dataset, DataLoader(dataset, BATCH))
     expected = run_under_autocast("model = DistributedDataParallel(model, find_unused_parameters=True)" + LOOP,
                                   reference, None, dataset.given)
     # A buffer's error is measured against its change, because statistics start with large values.
-    buffers = [((model.get_buffer(name).double() - one).norm() / ((one - before[name]).norm() + 1e-9)).item()
-               for name, one in reference.named_buffers()]
+    buffers = [((model.get_buffer(name).double() - buffer).norm() / ((buffer - before[name]).norm() + 1e-9)).item()
+               for name, buffer in reference.named_buffers()]
     return {"gradients": [gradient_error(*pair) for pair in zip(found, expected, strict=True)],
             "buffers": max(buffers, default=0)}
 

@@ -73,7 +73,7 @@ def preempted(directory, resumes):
     if not resumes:
         return with_trainer(directory / "whole", False)
     trainer, _ = new_trainer(directory / "False", enable_jit_checkpoint=True, save_steps=1000)
-    (saver,) = (one for one in trainer.callback_handler.callbacks if isinstance(one, JITCheckpointCallback))
+    (saver,) = (hook for hook in trainer.callback_handler.callbacks if isinstance(hook, JITCheckpointCallback))
     trainer.add_callback(Preempt())
     trainer.train()
     torch.distributed.barrier()
