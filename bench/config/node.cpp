@@ -115,6 +115,7 @@ Node::Kind Node::kind() const {
 }
 
 const std::string& Node::text() const {
+  if (kind() == Kind::kNull) unexpected(*this, "a single value; fill it in, or remove the line");
   if (!is_scalar()) unexpected(*this, "a single value");
   return *std::get<const std::string*>(data_->value);
 }

@@ -91,9 +91,9 @@ Place reject_binary(std::string_view text, const std::string& name) {
   return place;
 }
 
-// Reports tabs and no-break spaces near a syntax error. They make yaml-cpp fail in their line or in
-// the next nonempty line, with a message that blames something else.
-void reject_lookalike_spaces(std::string_view text, const std::string& name, Place error) {
+// Reports tabs, no-break spaces and Markdown fences near a syntax error. They make yaml-cpp fail in
+// their line or in the next nonempty line, with a message that blames something else.
+void reject_pasted_marks(std::string_view text, const std::string& name, Place error) {
   std::istringstream stream{std::string(text)};
   std::deque<std::pair<std::uint32_t, std::string>> last_two;
   std::string next;
@@ -103,6 +103,12 @@ void reject_lookalike_spaces(std::string_view text, const std::string& name, Pla
     if (last_two.size() > 2) last_two.pop_front();
   }
   for (const auto& [number, line] : last_two) {
+    if (const std::size_t at = line.find("```");
+        at != std::string::npos && at == line.find_first_not_of(' ')) {
+      fail_at(name, {number, static_cast<std::uint32_t>(at + 1)},
+              "not valid YAML: this line is a Markdown fence, expected only the text between the "
+              "fences; remove them");
+    }
     if (const std::size_t at = line.find('\t'); at < line.find_first_not_of(" \t")) {
       fail_at(name, {number, static_cast<std::uint32_t>(at + 1)},
               "not valid YAML: a tab indents this line, expected spaces");
@@ -139,7 +145,7 @@ Node read_yaml(std::string_view text, const std::string& name, int max_depth) {
     }
   } catch (const YAML::Exception& error) {
     const Place place = place_of(error.mark);
-    reject_lookalike_spaces(lines, name, place);
+    reject_pasted_marks(lines, name, place);
     if (place.line < end.line || (place.line == end.line && place.column < end.column)) {
       fail_at(name, place, fmt::format("not valid YAML: {}", error.msg));
     }

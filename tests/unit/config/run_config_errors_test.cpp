@@ -104,7 +104,10 @@ INSTANTIATE_TEST_SUITE_P(
         Wrong{"Space", "name: a b\n", "1:7", {"'a b' is not a name"}},
         Wrong{"Hidden", "name: .demo\n", "1:7", {"'.demo' is not a name"}},
         Wrong{"EmptyText", "name: ''\n", "1:7", {"'' is not a name"}},
-        Wrong{"NameNull", "name:\n", "1:1", {"an empty value is not valid here"}},
+        Wrong{"NameNull",
+              "name:\n",
+              "1:1",
+              {"an empty value is not valid here", "fill it in, or remove the line"}},
         Wrong{"Long", "name: " + std::string(101, 'n') + "\n", "1:7", {"nnn...' is not a name"}}),
     label_of);
 

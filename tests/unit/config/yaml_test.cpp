@@ -109,6 +109,12 @@ TEST(Yaml, SaysWhereTheSyntaxIsWrong) {
   expect_refused("a: b: c\n", "1:5", "not valid YAML: ");
 }
 
+TEST(Yaml, NamesAMarkdownFence) {
+  expect_refused("```yaml\na: 1\n```\n", "1:1", "this line is a Markdown fence");
+  expect_refused("\n  ```\n  a: 1\n  ```\n", "2:3", "this line is a Markdown fence");
+  expect_refused("a: 1\n```\n", "2:1", "this line is a Markdown fence");
+}
+
 TEST(Yaml, RefusesAFileThatEndsTooEarly) {
   expect_refused("a: 'open\n", "2:1", "the file ends inside a quoted text");
   expect_refused("a: 'open", "1:9", "the file ends inside a quoted text");
