@@ -11,7 +11,7 @@
 namespace mergewise {
 namespace {
 
-// The modeled step is typically 30 % off, so this ratio is no error of the model.
+// A measured compute of this many times the modeled one is far beyond the model's usual error.
 constexpr double kSuspectComputeRatio = 3;
 // Communication dominates a step from this share on.
 constexpr double kDominantShare = 0.5;
