@@ -45,6 +45,9 @@ def follow(page, directory):
     outputs = [tutorial_page.run(step.command, directory, environment) for step in steps]
     for step, output in zip(steps, outputs, strict=True):
         assert steady_lines(output) == steady_lines(step.shown) != [], f"{step.command}: run ci/figures.sh"
+        if step.command.startswith("mergewise simulate"):
+            answer, shown = (text.partition("\nResult:")[0] for text in (output, step.shown))
+            assert answer == shown, "a prediction is the same on every machine: run ci/figures.sh tutorial write"
     for name in re.findall(r"`(out/[\w/.]+)`", page):
         assert (directory / name).stat().st_size > 0
     assert "mergewise: DDP's default" in outputs[-1]
