@@ -131,7 +131,7 @@ def parallel_run(draw: random.Random, kind: str, late: bool) -> tuple[Traces, in
     for number in range(steps):
         # The ranks of a tensor-parallel group, and the stages of a pipeline, work on the same batch.
         batches = [work_of(draw, deviation, shape) for _ in range(mesh.replicas * mesh.shards)]
-        layers = [batches[rank // mesh.tensor % len(batches)] * draw.gauss(1, 0.01) for rank in job.ranks]
+        layers = [batches[peer // mesh.tensor % len(batches)] * draw.gauss(1, 0.01) for peer in job.ranks]
         loads = mesh.ranks * [50.0]
         loads[rank] += in_loader * extra * 3 * mesh.layers * mesh.micro_batches
         layers[rank] += (not in_loader) * extra

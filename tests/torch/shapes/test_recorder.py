@@ -10,7 +10,7 @@ from torch_ranks import ROOT
 
 
 def layer(document, name):
-    return next(layer for layer in document["layers"] if layer["name"] == name)
+    return next(entry for entry in document["layers"] if entry["name"] == name)
 
 
 @pytest.mark.parametrize("device", [None, "cpu"])
@@ -61,7 +61,7 @@ def test_experts_get_equal_shares(device):
 
 @pytest.mark.parametrize("device", [None, "cpu"])
 def test_attention_with_dropout_saves_no_probabilities(device):
-    (found,) = (layer for layer in recorded("attends", device=device)["layers"] if layer["kind"] == "attention")
+    (found,) = (entry for entry in recorded("attends", device=device)["layers"] if entry["kind"] == "attention")
     assert found["products"][0] == {"m": 512, "n": 256, "k": 4, "count": 2, "batch_in_count": True}
     # It saves its input, its output, and a float for each head.
     assert found["saved_bytes"] == [512 * (16 * size + 8) for size in (4, 2, 2)]
