@@ -113,16 +113,17 @@ std::optional<Shard> segment_of(Shard message, std::size_t index, bool within_ho
   return Shard{message.begin + index * each, std::min(each, message.count - index * each)};
 }
 
+// A rank of a ring has at most two segments of this size on their way to it.
+constexpr std::size_t kRingSegmentBytes = std::size_t{1} << 20;
+
 // What a reduce-scatter's rank sends and receives, segment by segment.
 class RingPlan {
  public:
-  static constexpr std::size_t kMaxSegmentBytes = std::size_t{1} << 20;
-
   RingPlan(int rank, int ranks, std::size_t count, std::size_t element_bytes)
       : rank_(rank),
         ranks_(ranks),
         count_(count),
-        segment_(std::min(kMaxSegmentBytes / element_bytes, shard_of(count, 0, ranks).count)),
+        segment_(std::min(kRingSegmentBytes / element_bytes, shard_of(count, 0, ranks).count)),
         segments_((shard_of(count, 0, ranks).count + segment_ - 1) / segment_) {}
 
   [[nodiscard]] std::size_t segment() const { return segment_; }    // elements of a full one
@@ -300,24 +301,41 @@ void GlooRing::circulate_counted(std::byte* data, std::size_t capacity,
 
 // The ring: in step k a rank sends the block of rank - k to the right and receives that of
 // rank - k - 1 from the left, empty ones too, so that all have entered once it is over.
+//
+// Gloo sends a segment only once its receive is posted, which limits the bytes on their way. Whole
+// blocks let the direction with the larger TCP window fill the link's queue. The acknowledgements
+// of the other direction then wait there, and it stays slow for as long as the connection lasts.
 void GlooRing::circulate(std::byte* data) const {
   const int left = (rank_ + ranks_ - 1) % ranks_;
   const int right = (rank_ + 1) % ranks_;
   const std::uint64_t slot = gloo::Slot::build(kAllGatherSlotPrefix, 0);
   const Block& last = blocks_.back();
   const auto buffer = context_->createUnboundBuffer(data, last.begin + last.bytes);
-  const auto block = [this](int behind) {
-    return blocks_[static_cast<std::size_t>((rank_ - behind + ranks_) % ranks_)];
+  const std::size_t largest = blocks_.front().bytes;
+  const std::size_t each = std::min(largest, kRingSegmentBytes);
+  const std::size_t segments = (largest + each - 1) / each;
+  const std::size_t items = static_cast<std::size_t>(ranks_ - 1) * segments;
+  const auto part = [&](std::size_t item, int behind) {
+    const int owner = (rank_ - static_cast<int>(item / segments) - behind + ranks_) % ranks_;
+    const Block& block = blocks_[static_cast<std::size_t>(owner)];
+    const std::size_t begin = std::min(block.bytes, item % segments * each);
+    return Block{block.begin + begin, std::min(each, block.bytes - begin)};
   };
-  for (int step = 1; step < ranks_; ++step) {
-    buffer->recv(left, slot, block(step).begin, block(step).bytes);
+  const auto receive = [&](std::size_t item) {
+    if (item < items) buffer->recv(left, slot, part(item, 1).begin, part(item, 1).bytes);
+  };
+  const auto send = [&](std::size_t item) {
+    if (item < items) buffer->send(right, slot, part(item, 0).begin, part(item, 0).bytes);
+  };
+  const std::size_t ahead = std::min(items, 2 * kRingSegmentBytes / each);
+  for (std::size_t item = 0; item < ahead; ++item) receive(item);
+  for (std::size_t item = 0; item < segments; ++item) send(item);
+  for (std::size_t item = 0; item < items; ++item) {
+    buffer->waitRecv();
+    receive(item + ahead);
+    send(item + segments);
   }
-  for (int step = 0; step + 1 < ranks_; ++step) {
-    if (step > 0) buffer->waitRecv();
-    buffer->send(right, slot, block(step).begin, block(step).bytes);
-  }
-  buffer->waitRecv();
-  for (int step = 1; step < ranks_; ++step) buffer->waitSend();
+  for (std::size_t item = 0; item < items; ++item) buffer->waitSend();
 }
 
 void GlooRing::all_to_all(const std::byte* from, std::byte* to, std::span<const PeerBytes> peers) {
