@@ -228,7 +228,7 @@ replay graphs resnet50 64 'wfbp, optimal' 'graphs: true'
 if [ "$count" -gt 1 ]; then
   replay registered resnet50 64 optimal 'nccl: {register_buffers: true}'
   # Tests both ways to handle sizes that are not divisible by the number of ranks.
-  for way in grouped padded; do replay "shards_$way" resnet50 64 dear "nccl: {uneven_shards: $way}"; done
+  for way in in_place grouped padded; do replay "shards_$way" resnet50 64 dear "nccl: {uneven_shards: $way}"; done
 fi
 
 sanitizer=$(command -v compute-sanitizer || echo /usr/local/cuda/bin/compute-sanitizer)

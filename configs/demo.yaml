@@ -14,8 +14,9 @@ name: demo
 workloads:
   - {profile: profiles/demo.json}
 
-# Each case takes about 7 s, and wfbp twice as long.
-strategies: [ddp, wfbp, single, tuned, mg_wfbp, optimal, priority]
+# Each case takes about 6 s, and wfbp twice as long.
+strategies: [ddp, wfbp, single, tuned, mg_wfbp, optimal, priority, deferred_gather,
+             {megatron: {distributed_optimizer: true, bucket_size: tuned}}]
 compressors: [none, topk, int8]
 # OMGS-SGD and MergeComp were made for compressed gradients. Their baseline is wfbp, which compresses each tensor alone.
 strategies_by_compressor:
@@ -28,6 +29,6 @@ ranks: [2]
 # If you change the link or the ranks, the pinned costs no longer apply.
 link: {a_us: 1000, gbps: 0.9}
 
-iterations: {block: 1, max: 15, target: 0.01}
+iterations: {block: 1, max: 12, target: 0.01}
 budget: 220s
 seed: 1

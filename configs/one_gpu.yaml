@@ -25,7 +25,8 @@ link: {a_us: 20, gbps: 400, ranks: 8}
 # NCCL settings. The emulated link uses two of them. max_ctas is the number of thread blocks (CTAs) per collective, 0 to 64,
 # where 0 lets NCCL choose. merge is buffer (one collective per bucket) or group_call (one per tensor, launched together).
 # With several GPUs also: min_ctas; register_buffers: true, and with it cta_policy: efficiency or zero (copy engines, where
-# they can); uneven_shards: grouped (a call for each rank) or padded, for sizes not divisible by the number of ranks.
+# they can); uneven_shards: in_place, grouped (a call for each rank) or padded (with copies), for sizes that are not
+# divisible by the number of ranks.
 nccl: {max_ctas: 8}
 
 # activity: true also reports the overlap according to CUPTI. It needs a single model, number of ranks and compressor.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The standard ranking: ten strategies on four models, where sending takes half, one and two backward passes.
-#   mergewise run standard                        two local ranks over an emulated link, in about 30 minutes
+# The standard ranking: twelve strategies on four models, where sending takes half, one and two backward passes.
+#   mergewise run standard                        two local ranks over an emulated link, in about 35 minutes
 #   srun -K -N4 mergewise run standard            several hosts over their real network
 #   mergewise run standard --device cuda          all GPUs, over NCCL
 name: standard
@@ -14,8 +14,21 @@ workloads:
   - {model: bert_base, batch: 64, comm_ratio: [0.5, 1, 2]}
 compute: {mode: timed, accelerator: v100}
 
-strategies: [ddp, wfbp, single, tuned, horovod, mg_wfbp, optimal, robust, dear, priority]
-# tuned chooses its cap in the calibrated performance model. The chosen plan is measured.
+# Each rival enters with the size or the cycle that the calibrated performance model finds best for the job.
+strategies:
+  - ddp
+  - wfbp
+  - single
+  - tuned
+  - horovod: {cycle_ns: tuned, completion: async}
+  - mg_wfbp
+  - optimal
+  - robust
+  - dear: {cap_bytes: tuned}
+  - megatron: {distributed_optimizer: true, bucket_size: tuned}
+  - priority
+  - deferred_gather
+# The strategy tuned chooses its cap in that model too. The chosen plan is measured.
 search: model
 
 ranks: all

@@ -78,13 +78,15 @@ std::string plan_summary(const PlannedCase& planned, const Profile& profile) {
   const Timeline& timeline = planned.timeline;
   const std::string distance = distance_text(planned);
   const std::size_t groups = planned.plan.ends().size();
+  const std::string tuned = tuned_remark(planned.plan.tuned);
   const std::string slowed =
       timeline.slowdown_ns >= 1 ? " slowed down by " + human_time(timeline.slowdown_ns) : "";
   return fmt::format(
       "compute {}, communication {} of which exposed {}\n{}{}: {} of {} tensors, iteration "
       "{}{}{}\n",
       human_time(timeline.compute_ns) + slowed, human_time(timeline.comm_busy_ns),
-      human_time(timeline.exposed_ns), planned.plan.strategy, compressor_text(profile),
+      human_time(timeline.exposed_ns), planned.plan.strategy,
+      (tuned.empty() ? "" : ", " + tuned) + compressor_text(profile),
       groups == 1 ? "one bucket" : fmt::format("{} buckets", groups), profile.tensors.size(),
       human_time(timeline.iteration_ns), distance.empty() ? "" : ", ", distance);
 }
@@ -94,8 +96,10 @@ std::string bucket_table(const PlannedCase& planned, const TimeModel& model) {
   std::vector<std::vector<std::string>> rows;
   for (std::size_t i = 0; i < planned.plan.groups.size(); ++i) {
     const Group& group = planned.plan.groups[i];
-    rows.push_back({fmt::format("{}", i + 1), fmt::format("{}..{}", group.begin, group.end - 1),
-                    name_of(group.collective), human_bytes(model.bytes(group.begin, group.end)),
+    rows.push_back({fmt::format("{}", i + 1),
+                    is_norm(group) ? "the norm" : fmt::format("{}..{}", group.begin, group.end - 1),
+                    name_of(group.collective),
+                    human_bytes(is_norm(group) ? kNormBytes : model.bytes(group.begin, group.end)),
                     human_time(model.ready(group.end - 1)), human_time(sent[i])});
   }
   return format_table({"bucket", "tensors", "collective", "size", "ready after", "transfer"}, rows,
@@ -118,7 +122,8 @@ void print(const PlanArguments& arguments, const Options& given, const PlannedCa
   } else {
     std::string text =
         bucket_table(planned, model) + "\n" +
-        (updates_by_bucket(planned.plan) ? not_for_ddp_note(planned.plan.strategy) : "") +
+        needs_note(needs_of(planned.plan), planned.plan.strategy) +
+        (planned.plan.search_limited ? search_limit_note(planned.plan.strategy) : "") +
         (planned.plan.sharded ? "" : bound_line(planned.bound_ns)) + plan_summary(planned, profile);
     if (planned.plan.sharded)
       text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));
@@ -275,8 +280,9 @@ ExitCode plan(const PlanArguments& arguments) {
   check_not_input(arguments.output, "--output", {plan_file_of({arguments.strategy, options})});
   Profile profile = arguments.profile.empty() ? simulated_profile(arguments, options)
                                               : load_profile(arguments.profile);
-  const ProfileCases cases =
+  ProfileCases cases =
       cases_of(profile, {{arguments.strategy, options}}, named_compressor(arguments.compressor));
+  if (arguments.profile.empty()) use_nccl_defaults(cases.strategies);
   set_compressor(profile, cases.compressors[0].id, cases.compressors[0].options);
   print_notes(topology_notes(profile));
   if (!arguments.own.commands.empty()) {

@@ -34,6 +34,9 @@ nlohmann::json plan_document(const PlannedCase& planned, const Profile& profile)
   json["optimal_iteration_ns"] = or_null(planned.optimal_ns);
   if (planned.bound_ns) json["bound_ns"] = *planned.bound_ns;
   if (updates_by_bucket(planned.plan)) json["updates_by_bucket"] = true;
+  json["needs"] = name_of(needs_of(planned.plan));
+  if (!planned.plan.tuned.values().empty()) json["tuned"] = to_json(planned.plan.tuned);
+  if (planned.plan.search_limited) json["search_limited"] = true;
   json["gap"] = or_null(planned.gap());
   return json;
 }

@@ -26,7 +26,6 @@
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/simulator/advice/advice_text.hpp"
-#include "bench/strategies/priority.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/verdict/run_text.hpp"
 
@@ -67,9 +66,10 @@ RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds 
   config.source = "mergewise recommend";
   for (const std::string& id : strategy_ids()) {
     // DDP cannot follow `priority`, which would take a place on the shortlist.
-    if (make_strategy(id)->replayable() && id != kPriorityStrategy)
+    if (make_strategy(id)->replayable() && !extends_robust(id))
       config.strategies.push_back({id, {}});
   }
+  if (config.device == "cuda") use_nccl_defaults(config.strategies);
   config.ranks = {ranks};
 
   // All strategies get the same number of iterations, and none stops early at a narrow confidence

@@ -79,7 +79,7 @@ RunConfig::Nccl read_nccl(const Node& node, RunConfig::Nccl nccl = {}) {
   }
   if (auto registers = node.find("register_buffers")) nccl.register_buffers = registers->as_bool();
   if (auto uneven = node.find("uneven_shards")) {
-    nccl.uneven_shards = one_of(*uneven, "way of uneven shards", {"grouped", "padded"});
+    nccl.uneven_shards = one_of(*uneven, "way of uneven shards", {"in_place", "grouped", "padded"});
   }
   if (auto merge = node.find("merge")) {
     nccl.merge = one_of(*merge, "way to merge", {"buffer", "group_call"});
@@ -87,16 +87,26 @@ RunConfig::Nccl read_nccl(const Node& node, RunConfig::Nccl nccl = {}) {
   return nccl;
 }
 
-std::vector<RunConfig::Nccl> read_nccl_sweep(const Node& node, const RunConfig::Nccl& base) {
+// A group call sends each tensor from where it lies, and has no room to pad in.
+RunConfig::Nccl settled(const Node& node, RunConfig::Nccl nccl) {
+  if (nccl.merge != "group_call" || nccl.uneven_shards != "in_place") return nccl;
+  if (const auto named = node.find("uneven_shards"))
+    named->fail("'merge: group_call' has no room to pad in: leave it or 'uneven_shards' out");
+  nccl.uneven_shards = "grouped";
+  return nccl;
+}
+
+std::vector<RunConfig::Nccl> read_nccl_sweep(const Node& node, const std::optional<Node>& own) {
   constexpr std::size_t kMaxSweepSettings =
       32;  // Each keeps a communicator and the gradients on the GPU.
   if (node.as_list().size() > kMaxSweepSettings) {
     node.fail(fmt::format("{} settings are given, expected at most {}; split the config",
                           node.as_list().size(), kMaxSweepSettings));
   }
+  const RunConfig::Nccl base = own ? read_nccl(*own) : RunConfig::Nccl{};
   return detail::read_distinct(node, "setting", [&](const Node& entry) {
-    RunConfig::Nccl setting = read_nccl(entry, base);
-    if (setting == base)
+    RunConfig::Nccl setting = settled(entry, read_nccl(entry, base));
+    if (setting == (own ? settled(*own, base) : base))
       entry.fail("this setting is that of 'nccl', which is measured anyway; leave it out");
     return setting;
   });
@@ -135,9 +145,9 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
   }
   if (auto node = root.find("compute")) config.compute = read_compute(*node, directory, vocabulary);
   if (auto node = root.find("link")) config.link = read_link(*node);
-  if (auto node = root.find("nccl")) config.nccl = read_nccl(*node);
+  if (auto node = root.find("nccl")) config.nccl = settled(*node, read_nccl(*node));
   if (auto node = root.find("nccl_sweep")) {
-    config.nccl_sweep = read_nccl_sweep(*node, config.nccl.value_or(RunConfig::Nccl{}));
+    config.nccl_sweep = read_nccl_sweep(*node, root.find("nccl"));
   }
   if (auto node = root.find("accumulation")) {
     config.accumulation = small_integer(*node, 1, kMaxIterations);

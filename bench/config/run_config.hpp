@@ -139,9 +139,11 @@ struct RunConfig {
     /// "default", "efficiency" (use fewer CTAs) or "zero" (use copy engines where possible).
     std::string cta_policy = "default";
     bool register_buffers = false;  ///< Whether NCCL registers the buffers for zero-copy access.
-    /// Selects how data is sharded if its size is not divisible by the number of ranks. "grouped"
-    /// launches one call per rank together, and "padded" pads the data to equal shards.
-    std::string uneven_shards = "grouped";
+    /// Selects how a bucket is sharded if its size is not divisible by the number of ranks.
+    /// "in_place" pads it where it lies, "padded" copies it into equal shards and back, and
+    /// "grouped" launches one call per rank together. The merge "group_call" always does the
+    /// latter.
+    std::string uneven_shards = "in_place";
     /// With "buffer", a bucket is one collective on one buffer. With "group_call", each tensor has
     /// its own collective, and those of a bucket are launched in one NCCL group call.
     std::string merge = "buffer";

@@ -60,6 +60,10 @@ std::string changes_of(const RunConfig::Nccl& setting, const RunConfig::Nccl& ba
   std::string text;
   for (const auto& [key, value] : after.items()) {
     if (value == before.at(key)) continue;
+    // This follows from the change of `merge`.
+    if (key == "uneven_shards" && setting.merge != base.merge &&
+        (setting.merge == "group_call" ? base : setting).uneven_shards == "in_place")
+      continue;
     text += fmt::format("{}{}={}", text.empty() ? "" : " ", key,
                         value.is_string() ? value.get<std::string>() : value.dump());
   }

@@ -32,8 +32,7 @@ class SpanClassifier {
       add_unpack(group, when);
     } else if (activity == "wait") {
       step_.known.push_back({Cause::kLateRank, when.first, when.second, bucket_of(group)});
-    } else if (activity == "replicas" || (activity == "transfer" && plan_.sharding &&
-                                          is_before_forward(plan_.groups[group]))) {
+    } else if (activity == "replicas" || (activity == "transfer" && !carries_gradients(group))) {
       step_.known.push_back({Cause::kOtherCollectives, when.first, when.second, bucket_of(group)});
     } else if (activity == "transfer") {
       add_transfer(group, when);
@@ -47,11 +46,16 @@ class SpanClassifier {
   }
 
  private:
-  // An all-gather belongs to the bucket that was reduced with its first tensor. Buckets are
-  // numbered in the order of sending, as in the timelines.
+  [[nodiscard]] bool carries_gradients(std::size_t group) const {
+    const Group& planned = plan_.groups[group];
+    return !is_norm(planned) && !(plan_.sharding && is_before_forward(planned));
+  }
+
+  // An all-gather belongs to the bucket that was reduced with its first tensor, and the norm to the
+  // last bucket. Buckets are numbered in the order of sending, as in the timelines.
   [[nodiscard]] std::size_t bucket_of(std::size_t group) const {
     if (fixed_order_) return group;
-    const auto found = std::upper_bound(ends_.begin(), ends_.end(), plan_.groups[group].begin);
+    const auto found = std::upper_bound(ends_.begin(), ends_.end() - 1, plan_.groups[group].begin);
     return static_cast<std::size_t>(found - ends_.begin());
   }
 

@@ -86,7 +86,11 @@ std::vector<RuleCheck> check_gpu_rules(const RunConfig& config) {
 }  // namespace
 
 bool can_be_emulated(const RunConfig::Nccl& nccl) {
-  return nccl == RunConfig::Nccl{.max_ctas = nccl.max_ctas, .merge = nccl.merge};
+  // Stored configs have the earlier default, "grouped".
+  return nccl.uneven_shards != "padded" &&
+         nccl == RunConfig::Nccl{.max_ctas = nccl.max_ctas,
+                                 .uneven_shards = nccl.uneven_shards,
+                                 .merge = nccl.merge};
 }
 
 std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms) {

@@ -208,6 +208,10 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, const ExplicitSett
     loaded.cases = cases_of(whole, config.strategies, compressors);
     for (const auto& [id, strategies] : config.strategies_by_compressor)
       loaded.strategies_by_compressor[id] = cases_of(whole, strategies, compressors).strategies;
+    if (config.device == "cuda") {
+      use_nccl_defaults(loaded.cases->strategies);
+      for (auto& [id, strategies] : loaded.strategies_by_compressor) use_nccl_defaults(strategies);
+    }
     if (overrides.all_strategies) keep_plannable(*loaded.cases, whole);
     loaded.cases->compressors =
         compressors_for(config.grad_dtype, loaded.cases->compressors, false, where);

@@ -6,9 +6,9 @@
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace mergewise {
 namespace {
@@ -52,13 +52,17 @@ std::vector<std::size_t> bucket_ends_in(const Node& root,
                            tensors.size()));
 }
 
-bool is_ordered_all_reduce(const Node& send) {
-  const auto says = [&](const char* key, const char* word) {
-    const auto value = send.find(key);
-    return value && value->is_scalar() && as_id(value->text()) == word;
-  };
-  return send.is_map() && says("collective", "all_reduce") && says("release", "before_forward");
+bool send_says(const Node& send, const char* key, const char* word) {
+  const auto value = send.is_map() ? send.find(key) : std::nullopt;
+  return value && value->is_scalar() && as_id(value->text()) == word;
 }
+
+bool is_ordered_all_reduce(const Node& send) {
+  return send_says(send, "collective", "all_reduce") &&
+         send_says(send, "release", "before_forward");
+}
+
+bool is_norm_send(const Node& send) { return send_says(send, "norm", "true"); }
 
 std::size_t bucket_of_send(const Node& send, const std::vector<std::size_t>& ends) {
   const auto begin = static_cast<std::size_t>(send.at("begin").as_integer(0));
@@ -89,6 +93,38 @@ std::vector<std::size_t> order_in(const Node& list, const std::vector<std::size_
   return order;
 }
 
+// The reduce-scatters decide the whole plan. The other sends are only compared with it, so that an
+// edited file is not measured as something else.
+std::vector<std::size_t> deferred_in(const Node& list, const std::vector<std::size_t>& ends) {
+  const std::vector<Node> sends = list.as_list();
+  std::vector<std::size_t> deferred;
+  for (const Node& send : sends) {
+    if (send_says(send, "collective", "reduce_scatter"))
+      deferred.push_back(bucket_of_send(send, ends));
+  }
+  const std::vector<Group> expected = plan_with_deferred_gathers("", ends, deferred).groups;
+  const char* const rule =
+      "a plan with a norm reduces its buckets in ready order, and after the norm gathers those "
+      "that "
+      "it scattered, in forward order";
+  for (std::size_t i = 0; i < std::min(sends.size(), expected.size()); ++i) {
+    const Group& group = expected[i];
+    const char* const release = is_before_forward(group) ? "before_forward" : "when_ready";
+    if (send_says(sends[i], "collective", name_of(group.collective)) &&
+        send_says(sends[i], "release", release) &&
+        std::cmp_equal(sends[i].at("begin").as_integer(0), group.begin) &&
+        std::cmp_equal(sends[i].at("end").as_integer(0), group.end))
+      continue;
+    sends[i].fail(fmt::format("expected the {} of tensors [{}, {}) with `release: {}`: {}",
+                              name_of(group.collective), group.begin, group.end, release, rule));
+  }
+  if (deferred.empty()) list.fail("there is a norm but no reduce_scatter: leave `sends` out");
+  if (sends.size() != expected.size())
+    list.fail(
+        fmt::format("there are {} sends, expected {}: {}", sends.size(), expected.size(), rule));
+  return deferred;
+}
+
 // Unknown keys are allowed, but ignoring a misspelled `order` would measure another plan.
 void reject_misspelled_order(const Node& root) {
   for (const auto& [key, value] : root.as_map()) {
@@ -100,17 +136,13 @@ void reject_misspelled_order(const Node& root) {
 
 }  // namespace
 
-MergePlan GivenBuckets::plan(const std::string& strategy, Collective collective) const {
-  return order.empty() ? plan_from_ends(strategy, ends, collective)
-                       : plan_in_order(strategy, ends, order);
-}
-
 GivenBuckets buckets_in(const Node& root, const std::vector<ProfileTensor>& tensors) {
   reject_other_kind(root, "plan");
   const auto sends = root.find("sends");
-  if (root.find("chunking") ||
-      (sends && (sends->as_list().empty() ||
-                 !std::ranges::all_of(sends->as_list(), is_ordered_all_reduce)))) {
+  const bool has_norm = sends && std::ranges::any_of(sends->as_list(), is_norm_send);
+  if (root.find("chunking") || (sends && !has_norm &&
+                                (sends->as_list().empty() ||
+                                 !std::ranges::all_of(sends->as_list(), is_ordered_all_reduce)))) {
     root.fail(
         "this plan does more than send buckets when they are ready or in a fixed order: name its "
         "strategy instead of the file");
@@ -118,6 +150,11 @@ GivenBuckets buckets_in(const Node& root, const std::vector<ProfileTensor>& tens
   reject_misspelled_order(root);
   GivenBuckets buckets{bucket_ends_in(root, tensors)};
   const auto order = root.find("order");
+  if (has_norm) {
+    if (order) order->fail("a plan with a norm has no `order`: leave it or `sends` out");
+    buckets.deferred = deferred_in(*sends, buckets.ends);
+    return buckets;
+  }
   if (order || sends) buckets.order = order_in(order ? *order : *sends, buckets.ends);
   if (order && sends && buckets.order != order_in(*sends, buckets.ends))
     order->fail("`order` and `sends` give different orders: leave one of them out");
@@ -138,9 +175,7 @@ Options options_of_plan_file(const ChoiceConfig& choice, const std::vector<Choic
 }
 
 Options given_plan_options(const std::string& source, const GivenBuckets& buckets) {
-  std::string text = fmt::format("{}", fmt::join(buckets.ends, " "));
-  if (!buckets.order.empty()) text += fmt::format("; {}", fmt::join(buckets.order, " "));
-  return Options({{"file", source}, {"groups", text}});
+  return Options({{"file", source}, {"groups", buckets.text()}});
 }
 
 std::filesystem::path plan_file_of(const ChoiceConfig& choice) {

@@ -4,7 +4,7 @@
 
 #include "bench/config/run_config.hpp"
 #include "bench/cost/profile.hpp"
-#include "bench/plan/merge_plan.hpp"
+#include "bench/strategies/given_plan.hpp"
 
 #include <vector>
 
@@ -19,20 +19,6 @@ namespace mergewise {
 
 /// Returns the choice's option `file`, or an empty path if it has none.
 [[nodiscard]] std::filesystem::path plan_file_of(const ChoiceConfig& choice);
-
-/// The buckets that a plan file or a command gives.
-struct GivenBuckets {
-  std::vector<std::size_t> ends;
-  /// As plan_in_order() takes it. If it is empty, the next forward pass waits for all buckets.
-  std::vector<std::size_t> order{};
-
-  /// `collective` applies only without an order.
-  [[nodiscard]] MergePlan plan(const std::string& strategy, Collective collective) const;
-};
-
-[[nodiscard]] inline GivenBuckets given_buckets(const MergePlan& plan) {
-  return {plan.ends(), sending_order(plan)};
-}
 
 /// Reads a parsed plan. Throws InputError with the position unless it sends each tensor once.
 [[nodiscard]] GivenBuckets buckets_in(const Node& root, const std::vector<ProfileTensor>& tensors);

@@ -7,6 +7,7 @@
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/strategies/given_plan.hpp"
+#include "bench/strategies/horovod.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
@@ -78,6 +79,18 @@ ProfileCases cases_of(const Profile& profile, const std::vector<ChoiceConfig>& s
     if (labels.insert(label_of(compressor)).second) cases.compressors.push_back(compressor);
   }
   return cases;
+}
+
+ChoiceConfig with_nccl_defaults(ChoiceConfig strategy) {
+  if (as_id(strategy.id) == Horovod().id() && !strategy.options.contains(kHorovodCompletion)) {
+    strategy.options.set(kHorovodCompletion, std::string("async"));
+    strategy.inherited.emplace_back(kHorovodCompletion);
+  }
+  return strategy;
+}
+
+void use_nccl_defaults(std::vector<ChoiceConfig>& strategies) {
+  for (ChoiceConfig& strategy : strategies) strategy = with_nccl_defaults(std::move(strategy));
 }
 
 }  // namespace mergewise

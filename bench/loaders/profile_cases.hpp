@@ -30,4 +30,9 @@ struct ProfileCases {
                                     const std::vector<ChoiceConfig>& strategies,
                                     const std::vector<ChoiceConfig>& compressors);
 
+/// Returns the strategy with the defaults for ranks that communicate by NCCL. Horovod's loop then
+/// does not wait for its collectives. Options that it already has are kept.
+[[nodiscard]] ChoiceConfig with_nccl_defaults(ChoiceConfig strategy);
+void use_nccl_defaults(std::vector<ChoiceConfig>& strategies);
+
 }  // namespace mergewise

@@ -8,7 +8,6 @@
 #include "bench/loaders/plan_file.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/strategies/given_plan.hpp"
-#include "bench/strategies/priority.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
@@ -33,7 +32,7 @@ void check_command_name(const std::string& name, const std::vector<StrategyComma
                     excerpt(name), kLongest));
   }
   std::vector<std::string> taken = strategy_ids();
-  std::erase(taken, kPriorityStrategy);  // Users' commands had this name before a strategy did.
+  std::erase_if(taken, extends_robust);  // Users' commands had these names before strategies did.
   taken.insert(taken.end(), {kGivenPlan, "all"});
   for (const StrategyCommand& command : earlier) taken.push_back(as_id(command.name));
   if (std::ranges::count(taken, as_id(name)) > 0)
@@ -152,6 +151,16 @@ ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile
     const GivenBuckets buckets = buckets_in(plan, profile.tensors);
     if (!buckets.order.empty() && profile.compressor != "none")
       return {command.name, {}, "a plan with an order sends uncompressed gradients only"};
+    if (!buckets.deferred.empty()) {
+      if (profile.compressor != "none")
+        return {command.name, {}, "a plan with a norm sends uncompressed gradients only"};
+      if (!profile.ranks || !profile.reduce_scatter || !profile.all_gather) {
+        return {command.name,
+                {},
+                "a plan with a norm needs the costs of reduce_scatter and all_gather: add them to "
+                "the profile, or measure it beside the strategy `dear`"};
+      }
+    }
     return {command.name, buckets.plan(command.name, collective)};
   } catch (const InputError& error) {
     return failure(

@@ -195,6 +195,18 @@ void check_sharding(const MergePlan& plan) {
   }
 }
 
+void check_deferred_gathers(const MergePlan& plan, std::size_t norm, std::size_t tensor_count) {
+  const std::vector<std::size_t> deferred = deferred_gathers(plan);
+  if (deferred.empty() || plan.chunking || plan.sharded || plan.sharding ||
+      plan.groups != plan_with_deferred_gathers("", plan.ends(), deferred).groups) {
+    const Group& empty = plan.groups[norm];
+    reject(plan, norm,
+           fmt::format("covers tensors [{}, {}), expected at least one tensor", empty.begin,
+                       empty.end));
+  }
+  check_phase(plan_from_ends(plan.strategy, plan.ends()), 0, norm, tensor_count);
+}
+
 }  // namespace
 
 const char* name_of(GradientSync sync) {
@@ -217,8 +229,9 @@ nlohmann::json to_json(const Sharding& sharding) {
 std::vector<std::size_t> MergePlan::ends() const {
   std::vector<std::size_t> ends;
   ends.reserve(groups.size());
-  for (const Group& group : groups) {
-    if (group.collective == groups.front().collective) ends.push_back(group.end);
+  const std::optional<std::size_t> norm = norm_index(*this);
+  for (std::size_t i = 0; i < norm.value_or(groups.size()); ++i) {
+    if (norm || groups[i].collective == groups.front().collective) ends.push_back(groups[i].end);
   }
   if (has_fixed_order(*this)) std::ranges::sort(ends);
   return ends;
@@ -266,6 +279,41 @@ std::vector<std::size_t> sending_order(const MergePlan& plan) {
   return order;
 }
 
+MergePlan plan_with_deferred_gathers(std::string strategy, const std::vector<std::size_t>& ends,
+                                     const std::vector<std::size_t>& deferred) {
+  MergePlan plan = plan_from_ends(std::move(strategy), ends);
+  for (const std::size_t index : deferred) {
+    if (index >= ends.size())
+      reject(plan, index, fmt::format("is deferred, but there are only {}", ends.size()));
+    plan.groups[index].collective = Collective::kReduceScatter;
+  }
+  const std::size_t tensors = ends.empty() ? 0 : ends.back();
+  plan.groups.push_back({tensors, tensors, Collective::kAllReduce, WhenReady{}});
+  for (std::size_t i = ends.size(); i-- > 0;) {
+    if (plan.groups[i].collective == Collective::kReduceScatter)
+      plan.groups.push_back(
+          {plan.groups[i].begin, ends[i], Collective::kAllGather, BeforeForward{}});
+  }
+  return plan;
+}
+
+std::optional<std::size_t> norm_index(const MergePlan& plan) {
+  std::size_t gathers = plan.groups.size();
+  while (gathers > 0 && is_before_forward(plan.groups[gathers - 1])) --gathers;
+  if (gathers == 0 || gathers == plan.groups.size() || !is_norm(plan.groups[gathers - 1]))
+    return std::nullopt;
+  return gathers - 1;
+}
+
+std::vector<std::size_t> deferred_gathers(const MergePlan& plan) {
+  std::vector<std::size_t> deferred;
+  for (std::size_t i = norm_index(plan).value_or(0); i-- > 0;) {
+    if (plan.groups[i].collective == Collective::kReduceScatter) deferred.push_back(i);
+  }
+  std::ranges::reverse(deferred);
+  return deferred;
+}
+
 std::vector<std::size_t> in_ready_order(const MergePlan& plan, std::size_t first,
                                         std::size_t last) {
   std::vector<std::size_t> indices(last - first);
@@ -275,10 +323,24 @@ std::vector<std::size_t> in_ready_order(const MergePlan& plan, std::size_t first
   return indices;
 }
 
-// The all-gathers of the other strategies carry parameters that are already updated.
+// The all-gathers of the other strategies carry updated parameters, or follow the norm.
 bool updates_by_bucket(const MergePlan& plan) {
   return !plan.groups.empty() && is_before_forward(plan.groups.back()) &&
          (plan.groups.back().collective == Collective::kAllReduce || plan.strategy == "dear");
+}
+
+PlanNeeds needs_of(const MergePlan& plan) {
+  if (updates_by_bucket(plan)) return PlanNeeds::kNoClipping;
+  const bool whole_when_ready = std::ranges::all_of(plan.groups, [](const Group& bucket) {
+    return std::holds_alternative<WhenReady>(bucket.release) &&
+           bucket.collective != Collective::kReduceScatter;
+  });
+  return whole_when_ready && !plan.chunking ? PlanNeeds::kDdp : PlanNeeds::kOtherRuntime;
+}
+
+const char* name_of(PlanNeeds needs) {
+  if (needs == PlanNeeds::kDdp) return "ddp";
+  return needs == PlanNeeds::kOtherRuntime ? "other_runtime" : "no_clipping";
 }
 
 bool is_plain(const MergePlan& plan) {
@@ -291,6 +353,7 @@ void check(const MergePlan& plan, std::size_t tensor_count) {
     throw InputError(fmt::format("the '{}' plan has no buckets, expected {} tensors to be covered",
                                  plan.strategy, tensor_count));
   }
+  if (const auto norm = norm_index(plan)) return check_deferred_gathers(plan, *norm, tensor_count);
   std::array<bool, kCollectives.size()> done{};
   for (std::size_t begin = 0; begin < plan.groups.size();) {
     const Collective collective = plan.groups[begin].collective;
@@ -370,6 +433,7 @@ nlohmann::json to_json(const MergePlan& plan) {
                      {"release", to_json(group.release)}});
     if (group.padding > 0) sends.back()["padding_bytes"] = group.padding;
     if (group.again_in_backward) sends.back()["again_in_backward"] = true;
+    if (is_norm(group)) sends.back()["norm"] = true;
     if (group.in_root) sends.back()["in_root"] = true;
   }
   return document;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "bench/core/dtype.hpp"
+#include "bench/core/options.hpp"
 #include "bench/core/units.hpp"
 #include "bench/cost/wire.hpp"
 
@@ -45,7 +46,7 @@ struct NotBefore {
 /// The condition under which a bucket may be sent.
 using Release = std::variant<WhenReady, BeforeForward, NotBefore>;
 
-/// A bucket: the tensors [begin, end), which are sent together.
+/// A bucket: the tensors [begin, end), which are sent together. See is_norm() for an empty one.
 struct Group {
   std::size_t begin = 0;
   std::size_t end = 0;
@@ -67,6 +68,11 @@ struct Group {
 [[nodiscard]] inline bool is_before_forward(const Group& group) {
   return std::holds_alternative<BeforeForward>(group.release);
 }
+
+/// Returns whether this is no bucket, but the all-reduce of one fp32 number that gives every rank
+/// the global norm of the gradients. Only plan_with_deferred_gathers() makes one.
+[[nodiscard]] inline bool is_norm(const Group& group) { return group.begin == group.end; }
+inline constexpr Bytes kNormBytes = sizeof(float);
 
 /// Settings for cutting each bucket into chunks that are sent by priority, as `bytescheduler` does.
 /// Such plans can only be simulated.
@@ -104,8 +110,8 @@ struct Sharding {
 
 /// The buckets of one iteration, in the order in which the communication stream sends them. The
 /// buckets that use the same collective form a phase. All buckets of a phase finish before the next
-/// phase starts. A plan is a plain value. Validate one that you built yourself with check() before
-/// you use it.
+/// phase starts. Only the first phase of plan_with_deferred_gathers() mixes two collectives. A plan
+/// is a plain value. Validate one that you built yourself with check() before you use it.
 struct MergePlan {
   std::string strategy;  ///< The id of the strategy that made the plan.
   std::vector<Group> groups;
@@ -119,6 +125,10 @@ struct MergePlan {
   std::optional<Sharding> sharding{};
   /// The type that the all-gathers of a plan without a Sharding carry, if it is not the gradients'.
   std::optional<DType> gather_dtype{};
+  /// The value that the strategy chose for each option that was given as "tuned".
+  Options tuned{};
+  /// Whether the search for the optimum gave up, so that the strategy started from a good plan.
+  bool search_limited = false;
 
   /// Returns the bucket boundaries: the number of tensors covered at the end of each bucket of the
   /// first phase, in ready order. For example, {3, 7} describes the buckets [0, 3) and [3, 7).
@@ -143,13 +153,39 @@ struct MergePlan {
 /// Returns the `order` that such a plan was built from, and nothing for any other plan.
 [[nodiscard]] std::vector<std::size_t> sending_order(const MergePlan& plan);
 
+/// Builds a plan that knows the global norm before its first update. The buckets are reduced in
+/// ready order: those whose indices into `ends` are in `deferred` by reduce-scatter, and the others
+/// by all-reduce. The norm follows, and then the missing all-gathers, back to back in forward
+/// order. Throws InputError for an index beyond `ends`, and validates nothing else.
+[[nodiscard]] MergePlan plan_with_deferred_gathers(std::string strategy,
+                                                   const std::vector<std::size_t>& ends,
+                                                   const std::vector<std::size_t>& deferred);
+
+/// Returns the index in `groups` of such a plan's norm, and nothing for any other plan.
+[[nodiscard]] std::optional<std::size_t> norm_index(const MergePlan& plan);
+
+/// Returns the `deferred` that such a plan was built from, in increasing order, and nothing for any
+/// other plan.
+[[nodiscard]] std::vector<std::size_t> deferred_gathers(const MergePlan& plan);
+
 /// Returns the indices [first, last) of the plan's buckets, sorted by when they are ready.
 [[nodiscard]] std::vector<std::size_t> in_ready_order(const MergePlan& plan, std::size_t first,
                                                       std::size_t last);
 
-/// Returns whether gradients still arrive during the next forward pass. The optimizer must then
-/// update bucket by bucket, which rules out DDP and clipping by the global norm.
+/// Returns whether gradients are still being summed, or their norm is not yet known, when the next
+/// forward pass begins. The optimizer must then update bucket by bucket, which rules out DDP and
+/// clipping by the global norm.
 [[nodiscard]] bool updates_by_bucket(const MergePlan& plan);
+
+/// What a training needs to follow a plan. Each value asks for more than the one before.
+enum class PlanNeeds {
+  kDdp,           ///< DDP can follow it.
+  kOtherRuntime,  ///< It needs another runtime, and can clip by the global norm.
+  kNoClipping,    ///< It needs another runtime, and cannot clip by the global norm.
+};
+[[nodiscard]] PlanNeeds needs_of(const MergePlan& plan);
+/// Returns "ddp", "other_runtime" or "no_clipping", as a static string.
+[[nodiscard]] const char* name_of(PlanNeeds needs);
 
 /// Returns whether every bucket is all-reduced in one piece as soon as it is ready. Training
 /// frameworks can be configured to follow such a plan.
@@ -158,8 +194,9 @@ struct MergePlan {
 /// Validates a plan. Each phase must be contiguous in `groups`, and must cover the tensors [0,
 /// tensor_count) exactly once with nonempty buckets in ready order. Only the last phase may use
 /// BeforeForward, for all of its buckets, and it may then be in forward order. A plan with
-/// has_fixed_order() may be in any order. Release conditions, chunking and sharding are checked
-/// too. Throws InputError, naming the bucket at fault.
+/// has_fixed_order() may be in any order, and one with a norm must be one that
+/// plan_with_deferred_gathers() builds. Release conditions, chunking and sharding are checked too.
+/// Throws InputError, naming the bucket at fault.
 void check(const MergePlan& plan, std::size_t tensor_count);
 
 /// Returns a 64-bit FNV-1a hash of the plan, the tensors' sizes and the compressor. Ranks compare

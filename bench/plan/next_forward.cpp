@@ -24,6 +24,7 @@ class NextForward {
       : model_(model),
         plan_(plan),
         sink_(sink),
+        norm_(norm_index(plan)),
         backward_start_(plan.sharded ? 0 : model.accumulating()),
         compute_end_(backward_start_),
         ready_(plan.groups.size(), backward_start_),
@@ -44,13 +45,16 @@ class NextForward {
       arrived_ = send_chunks(model_, plan_, ready_, sink_);
       to_send_ = plan_.groups.size();
     }
+    if (norm_) wait_for(*norm_);
     forward();
     return compute_end_;
   }
 
  private:
-  /// Returns the indices of the buckets that use this bucket's collective, in ready order.
+  /// Returns the indices of the buckets that use this bucket's collective, in ready order. With a
+  /// norm, it returns those before the norm.
   [[nodiscard]] std::vector<std::size_t> phase_of(std::size_t index) const {
+    if (norm_) return in_ready_order(plan_, 0, *norm_);
     const std::vector<Group>& groups = plan_.groups;
     std::size_t first = index;
     std::size_t last = index + 1;
@@ -145,10 +149,20 @@ class NextForward {
     sink_(activity, index, begin, compute_end_, duration);
   }
 
-  /// Simulates the forward pass. It visits the layers in the reverse of ready order.
-  void forward() {
+  /// Returns the last collective of each bucket, in forward order.
+  [[nodiscard]] std::vector<std::size_t> awaited() const {
     std::vector<std::size_t> needed = phase_of(plan_.groups.size() - 1);
     std::ranges::reverse(needed);
+    std::size_t gather = norm_.value_or(0);
+    for (std::size_t& index : needed) {
+      if (norm_ && plan_.groups[index].collective == Collective::kReduceScatter) index = ++gather;
+    }
+    return needed;
+  }
+
+  /// Simulates the forward pass. It visits the layers in the reverse of ready order.
+  void forward() {
+    const std::vector<std::size_t> needed = awaited();
     const std::vector<std::size_t>& layer_ends = model_.layer_ends();
     std::size_t waited = 0;  // buckets of this phase that layers have waited for
     const auto waits = [&](std::size_t layer) {
@@ -157,10 +171,8 @@ class NextForward {
     };
     std::size_t tensor = model_.tensor_count();
     for (std::size_t layer = layer_ends.size(); layer > 0;) {
-      const std::size_t waited_before = waited;
       for (; waits(layer - 1); ++waited) receive(needed[waited]);
       const Nanoseconds begin = compute_end_;
-      for (std::size_t i = waited_before; i < waited; ++i) forward_begin_[needed[i]] = begin;
       do {  // this layer and those behind it that wait for nothing else
         --layer;
         const std::size_t end = layer == 0 ? 0 : layer_ends[layer - 1];
@@ -173,13 +185,20 @@ class NextForward {
     }
   }
 
-  /// Waits for the bucket on the compute stream and unpacks it.
-  void receive(std::size_t index) {
+  /// Makes the compute stream wait until the bucket has arrived.
+  void wait_for(std::size_t index) {
     for (; to_send_ <= index; ++to_send_) send(to_send_);
     send_released(plan_.groups.size());
-    const Group& group = plan_.groups[index];
     compute_end_ = std::max(compute_end_, arrived_[index]);
+  }
+
+  /// Waits for the bucket and unpacks it. The next bucket may be issued then, even if the same
+  /// layer waits for that one too.
+  void receive(std::size_t index) {
+    wait_for(index);
+    const Group& group = plan_.groups[index];
     compute(Activity::kUnpack, index, updates_ ? model_.after_send(group.begin, group.end) : 0);
+    forward_begin_[index] = compute_end_;
   }
 
   // Slows compute down from `start` until the communication stream is free.
@@ -228,7 +247,8 @@ class NextForward {
   /// bucket.
   [[nodiscard]] Nanoseconds transfer_time(std::size_t index) const {
     const Group& group = plan_.groups[index];
-    Bytes bytes = model_.bytes(group.begin, group.end) + group.padding;
+    Bytes bytes =
+        is_norm(group) ? kNormBytes : model_.bytes(group.begin, group.end) + group.padding;
     if (group.collective != Collective::kAllGather) {
       return model_.collective_time(group.collective, bytes) +
              (bytes > 0 ? model_.bucket_latency() : 0);
@@ -242,6 +262,7 @@ class NextForward {
   const TimeModel& model_;
   const MergePlan& plan_;
   const SpanSink& sink_;
+  const std::optional<std::size_t> norm_;
   Contention contention_;
   Bytes ranks_ = 1;
   bool updates_ = true;  // this forward pass follows the iteration's last backward pass
@@ -251,7 +272,7 @@ class NextForward {
   std::size_t to_send_ = 0;  // the first bucket that is not sent yet
   std::vector<Nanoseconds> ready_;
   std::vector<Nanoseconds> arrived_;
-  std::vector<std::optional<Nanoseconds>> forward_begin_;  // of each bucket's first layer
+  std::vector<std::optional<Nanoseconds>> forward_begin_;  // when each bucket was unpacked
 };
 
 }  // namespace

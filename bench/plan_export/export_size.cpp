@@ -10,16 +10,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include <algorithm>
-#include <limits>
 #include <memory>
 #include <utility>
 
 namespace mergewise {
 namespace {
 
-constexpr std::size_t kMaxTensorsForAllSizes = 2000;
-constexpr double kSizeStep = 1.02;
 constexpr double kNoticeableGain = 0.01;
 constexpr double kSameTime = 1e-9;  // relative
 
@@ -28,13 +24,6 @@ struct SizeTrial {
   Nanoseconds iteration = 0;
   std::size_t buckets = 0;
 };
-
-/// Returns the number between `low` and `high` that has the most trailing zeros.
-std::int64_t roundest(std::int64_t low, std::int64_t high) {
-  std::int64_t unit = 1;
-  while (unit <= high / 10 && padded_to(low, 10 * unit) <= high) unit *= 10;
-  return padded_to(low, unit);
-}
 
 /// A framework's strategy on one model, with all options fixed but the size.
 class SizeSearch {
@@ -54,7 +43,9 @@ class SizeSearch {
     return options;
   }
 
-  [[nodiscard]] SizeTrial of_given() const { return trial(rule(options_).cap / element()); }
+  [[nodiscard]] SizeTrial of_given() const {
+    return options_.is_word(key(), kTuned) ? best() : trial(rule(options_).cap / element());
+  }
 
   [[nodiscard]] SizeTrial of_default() const {
     Options options = given_;
@@ -62,19 +53,9 @@ class SizeSearch {
     return trial(rule(resolve(strategy_->options(), options)).cap / element());
   }
 
-  /// Among equally fast sizes the largest wins, since it gives the fewest buckets.
   [[nodiscard]] SizeTrial best() const {
-    const double step = model_.tensor_count() > kMaxTensorsForAllSizes ? kSizeStep : 1;
-    SizeTrial best{.iteration = std::numeric_limits<double>::infinity()};
-    for (std::int64_t size = 1;;) {
-      const SizeTrial tried = trial(size);
-      if (tried.iteration <= best.iteration) best = tried;
-      if (tried.buckets == 1) break;
-      size = std::max(next_size(size), static_cast<std::int64_t>(static_cast<double>(size) * step));
-    }
-    // All sizes below the next one give the same buckets.
-    const std::int64_t high = best.buckets == 1 ? 2 * best.size : next_size(best.size) - 1;
-    return trial(roundest(best.size, high));
+    return trial(
+        best_round_size(model_, options_, key(), megatron_ ? megatron_plan : deepspeed_plan));
   }
 
  private:
@@ -82,12 +63,6 @@ class SizeSearch {
 
   [[nodiscard]] SizeRule rule(const Options& complete) const {
     return megatron_ ? megatron_rule(model_, complete) : deepspeed_rule(model_, complete);
-  }
-
-  /// Returns the next larger size that changes the buckets. `size` must give more than one bucket.
-  [[nodiscard]] std::int64_t next_size(std::int64_t size) const {
-    return padded_to(fill_buckets(model_, rule(with(size)), nullptr).next_cap, element()) /
-           element();
   }
 
   [[nodiscard]] SizeTrial trial(std::int64_t size) const {

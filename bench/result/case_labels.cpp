@@ -62,21 +62,60 @@ std::string actual_ratio_text(const CaseRecord& record) {
   return "; ratio " + (ratio < 0.1 ? fmt::format("{:.2g}", ratio) : fixed(ratio, 2));
 }
 
-std::string not_for_ddp_note(std::span<const CaseRecord> cases) {
-  std::set<std::string> strategies;
-  for (const CaseRecord& record : cases) {
-    if (record.updates_by_bucket) strategies.insert(record.strategy);
-  }
-  return strategies.empty()
-             ? ""
-             : not_for_ddp_note(join(std::vector(strategies.begin(), strategies.end())));
+std::string needs_remark(PlanNeeds needs) {
+  if (needs == PlanNeeds::kDdp) return "";
+  return needs == PlanNeeds::kOtherRuntime ? "not for DDP" : "not for DDP, no clipping";
 }
 
-std::string not_for_ddp_note(const std::string& strategies) {
+std::string tuned_remark(const Options& tuned) {
+  std::string text;
+  for (const auto& [name, value] : tuned.values())
+    text += fmt::format(" {}={}", name, to_string(value));
+  return text.empty() ? "" : "tuned" + text;
+}
+
+std::vector<std::string> plan_remarks(const CaseRecord& record) {
+  std::vector<std::string> remarks{needs_remark(record.needs), tuned_remark(record.tuned)};
+  std::erase(remarks, "");
+  return remarks;
+}
+
+std::string needs_note(PlanNeeds needs, const std::string& strategies) {
+  if (needs == PlanNeeds::kDdp) return "";
   return fmt::format(
-      "Not for DDP ({}): the optimizer must update bucket by bucket, which rules out clipping by "
-      "the global norm.\n",
+      "Not for DDP ({}): {}.\n", strategies,
+      needs == PlanNeeds::kOtherRuntime
+          ? "such a plan needs another runtime, which can clip by the global norm"
+          : "the optimizer must update bucket by bucket, which rules out clipping by "
+            "the global norm");
+}
+
+std::string search_limit_note(const std::string& strategies) {
+  return fmt::format(
+      "The search for the optimum reached its limit ({}), so the plan is within 1 % of the best "
+      "one "
+      "found, which may not be the optimum.\n",
       strategies);
+}
+
+std::string plan_notes(std::span<const CaseRecord> cases) {
+  const auto strategies_with = [&](const auto& applies) {
+    std::set<std::string> strategies;
+    for (const CaseRecord& record : cases) {
+      if (applies(record)) strategies.insert(record.strategy);
+    }
+    return join(std::vector(strategies.begin(), strategies.end()));
+  };
+  std::string text;
+  for (const PlanNeeds needs : {PlanNeeds::kOtherRuntime, PlanNeeds::kNoClipping}) {
+    const std::string strategies =
+        strategies_with([&](const CaseRecord& record) { return record.needs == needs; });
+    if (!strategies.empty()) text += needs_note(needs, strategies);
+  }
+  const std::string limited = strategies_with([](const CaseRecord& record) {
+    return std::ranges::count(record.flags, kSearchLimitFlag) > 0;
+  });
+  return limited.empty() ? text : text + search_limit_note(limited);
 }
 
 std::string bound_line(std::optional<Nanoseconds> bound_ns) {

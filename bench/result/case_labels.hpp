@@ -32,12 +32,21 @@ namespace mergewise {
 /// Returns "; ratio 1.48" for the ratio that the job had, or "" if it sent nothing.
 [[nodiscard]] std::string actual_ratio_text(const CaseRecord& record);
 
-/// The remark on a case with `updates_by_bucket`.
-inline constexpr const char* kNotForDdp = "not for DDP";
+/// Returns "", "not for DDP", or "not for DDP, no clipping".
+[[nodiscard]] std::string needs_remark(PlanNeeds needs);
 
-/// These return a line that explains that remark. It is "" if none of the cases has it.
-[[nodiscard]] std::string not_for_ddp_note(const std::string& strategies);
-[[nodiscard]] std::string not_for_ddp_note(std::span<const CaseRecord> cases);
+/// Returns a remark such as "tuned cap_bytes=4000000", or "" if nothing was tuned.
+[[nodiscard]] std::string tuned_remark(const Options& tuned);
+
+/// Returns what a table says about the case's plan: the two remarks above, where they have a text.
+[[nodiscard]] std::vector<std::string> plan_remarks(const CaseRecord& record);
+
+/// Returns a line that explains needs_remark() for these strategies, or "" for kDdp.
+[[nodiscard]] std::string needs_note(PlanNeeds needs, const std::string& strategies);
+/// Returns the line for the flag kSearchLimitFlag.
+[[nodiscard]] std::string search_limit_note(const std::string& strategies);
+/// Returns those of these lines that concern the cases.
+[[nodiscard]] std::string plan_notes(std::span<const CaseRecord> cases);
 
 /// Returns a line on the step that no schedule of all-reduces can beat, or "" if there is none.
 [[nodiscard]] std::string bound_line(std::optional<Nanoseconds> bound_ns);

@@ -208,7 +208,8 @@ void add_times(json& out, const CaseRecord& record) {
   out["optimal_ns"] = number(optimal);
   out["within_optimal"] = record.within_optimal;
   if (record.bound_ns) out["bound_ns"] = number(*record.bound_ns);
-  if (record.updates_by_bucket) out["updates_by_bucket"] = true;
+  if (record.needs == PlanNeeds::kNoClipping) out["updates_by_bucket"] = true;
+  if (record.needs != PlanNeeds::kDdp) out["needs"] = name_of(record.needs);
   out["gap"] = number(predicted / optimal - 1);
   out["prediction_error"] = number(predicted / median - 1);
   out["compute_alone_ns"] = number(alone);
@@ -266,6 +267,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
            {"predicted_spans", predicted_json(record.predicted)},
            {"flags", record.flags}};
   if (record.named_options) out["named_options"] = to_json(*record.named_options);
+  if (!record.tuned.values().empty()) out["tuned"] = to_json(record.tuned);
   if (!record.rounds.empty()) out["rounds"] = record.rounds;
   if (const Timeline& predicted = record.predicted; predicted.iteration_ns > 0) {
     out["predicted_parts"] = {{"busy_ns", number(predicted.comm_busy_ns)},
@@ -327,13 +329,10 @@ void add_trust_and_comparisons(json& out, const std::vector<CaseRecord>& cases) 
 
 void CaseRecord::set_plan(MergePlan planned) {
   plan = std::move(planned);
-  updates_by_bucket = mergewise::updates_by_bucket(plan);
-  if (plan.groups.empty()) return;
-  within_optimal = !is_before_forward(plan.groups.back());
-  for_ddp = !plan.chunking && std::ranges::all_of(plan.groups, [](const Group& bucket) {
-    return std::holds_alternative<WhenReady>(bucket.release) &&
-           bucket.collective != Collective::kReduceScatter;
-  });
+  needs = needs_of(plan);
+  tuned = plan.tuned;
+  if (plan.search_limited) flags.emplace_back(kSearchLimitFlag);
+  if (!plan.groups.empty()) within_optimal = !is_before_forward(plan.groups.back());
 }
 
 bool has_real_compute(const Result& result) {

@@ -36,7 +36,11 @@ inline constexpr const char* kResultSchema = "mergewise/result/1";
 
 /// Counts the releases that changed what a run plans or executes for the same config. Comparisons
 /// need it to tell such a change from a regression.
-inline constexpr int kResultMethod = 5;
+inline constexpr int kResultMethod = 6;
+/// Before this method, NCCL's `uneven_shards` was "grouped" unless the config said otherwise.
+inline constexpr int kMethodOfPaddingInPlace = 6;
+/// The flag of a case whose plan has `search_limited`.
+inline constexpr const char* kSearchLimitFlag = "search_limit";
 /// In an NCCL sweep, this labels the cases that use the config's own `nccl` settings.
 inline constexpr const char* kUnswept = "unchanged";
 
@@ -207,8 +211,8 @@ struct CaseRecord {
   /// Simulated: what compression and decompression take of the compute stream in a step.
   std::optional<Nanoseconds> compression_ns{};
   std::optional<Nanoseconds> bound_ns{};  ///< No plan of all-reduces is predicted to be faster.
-  bool updates_by_bucket = false;  ///< The plan needs such an optimizer, so DDP cannot follow it.
-  bool for_ddp = true;             ///< The plan sends each whole bucket as soon as it is ready.
+  PlanNeeds needs = PlanNeeds::kDdp;
+  Options tuned{};  ///< the values that were chosen for its options with the word "tuned"
 
   /// The options that the config names for this case, which identify it in a history. Older
   /// results lack them.

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <limits>
 
 namespace mergewise {
@@ -212,9 +213,12 @@ CaseRecord case_from_json(const json& document) {
     record.plan =
         plan_from_ends(record.strategy, plan.at("groups").get<std::vector<std::size_t>>());
     *record.stored_sends = plan.value("sends", json());
-    record.updates_by_bucket = document.value("updates_by_bucket", record.strategy == "dear");
-    record.for_ddp = !plan.contains("sends") && !plan.contains("chunking") &&
-                     plan.value("collective", "") != name_of(Collective::kReduceScatter);
+    if (plan.contains("sends") || plan.contains("chunking") ||
+        plan.value("collective", "") == name_of(Collective::kReduceScatter))
+      record.needs = PlanNeeds::kOtherRuntime;
+    if (document.value("updates_by_bucket", record.strategy == "dear"))
+      record.needs = PlanNeeds::kNoClipping;
+    record.tuned = options_from(document.value("tuned", json::object()));
   }
   if (const json other = document.value("other_plan", json()); !other.is_null()) {
     record.other_plan = OtherPlan{other.at("costs"), other.at("groups"), other.at("predicted_ns")};
@@ -240,6 +244,8 @@ CaseRecord case_with_timeline(json& document, bool simulated) {
   if (!document["gbps"].is_null()) record.gbps = document["gbps"];
   if (record.plan.groups.empty()) return record;
   record.plan = stored_plan(document.at("plan"), record.strategy);
+  record.plan.tuned = record.tuned;
+  record.plan.search_limited = std::ranges::count(record.flags, kSearchLimitFlag) > 0;
   if (simulated) {
     for (const MeasuredSpan& span : stored_spans(document.at("predicted_spans"), record.plan)) {
       record.predicted.spans.push_back(predicted_span(span));

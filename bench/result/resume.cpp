@@ -60,6 +60,15 @@ json comparable_config(json config) {
   return config;
 }
 
+// A changed default of a release is no change of the user's config.
+void use_earlier_default(json& config) {
+  const auto replace = [](json& nccl) {
+    if (nccl.at("uneven_shards") == "in_place") nccl["uneven_shards"] = "grouped";
+  };
+  if (config.contains("nccl")) replace(config["nccl"]);
+  if (config.contains("nccl_sweep")) std::ranges::for_each(config["nccl_sweep"], replace);
+}
+
 std::optional<Change> change_of_machines(const json& before, const json& now) {
   const std::pair<const char*, const char*> fields[]{{"processor", "the CPU"},
                                                      {"cores", "the number of cores"},
@@ -110,8 +119,9 @@ std::optional<Change> change_since(const json& earlier, const Result& result) {
     if (before.value(key, json()) != now.value(key, json()))
       return Change{field, before.value(key, json()), now.value(key, json())};
   }
-  auto change =
-      first_change("", comparable_config(earlier.at("config")), comparable_config(*result.config));
+  json config = comparable_config(*result.config);
+  if (earlier.value("method", 1) < kMethodOfPaddingInPlace) use_earlier_default(config);
+  auto change = first_change("", comparable_config(earlier.at("config")), config);
   if (change) return change;
   for (std::size_t i = 0; i < now.at("networks").size(); ++i) {
     if (before.at("networks").at(i) != now["networks"][i])

@@ -31,7 +31,8 @@ json ranked_strategy_json(const RankedStrategy& row) {
   return {{"label", row.label},
           {"place", row.place},
           {"leads", row.leads},
-          {"for_ddp", row.for_ddp},
+          {"needs", name_of(row.needs)},
+          {"for_ddp", row.needs == PlanNeeds::kDdp},
           {"change", step_change_json(row.change)}};
 }
 
@@ -84,15 +85,20 @@ json scores_json(const Scores& scores) {
 }
 
 json headline_json(const Headline& headline) {
-  return {{"compressor", headline.compressor},
-          {"outcome", name_of(headline.standing)},
-          {"by", id_among(std::array{"job", "score", "jobs_led"}, headline.rule)},
-          {"jobs", headline.jobs},
-          {"jobs_led", headline.jobs_led},
-          {"leaders", headline.leaders},
-          {"change", step_change_json(headline.change)},
-          {"for_ddp", or_null(headline.for_ddp)},
-          {"for_ddp_change", step_change_json(headline.for_ddp_change)}};
+  json out{{"compressor", headline.compressor},
+           {"outcome", name_of(headline.standing)},
+           {"by", id_among(std::array{"job", "score", "jobs_led"}, headline.rule)},
+           {"jobs", headline.jobs},
+           {"jobs_led", headline.jobs_led},
+           {"leaders", headline.leaders},
+           {"change", step_change_json(headline.change)}};
+  const auto add = [&](const std::string& key, const std::optional<RunnerUp>& other) {
+    out[key] = other ? json(other->index) : json();
+    out[key + "_change"] = step_change_json(other ? other->change : std::nullopt);
+  };
+  add("for_clipping", headline.for_clipping);
+  add("for_ddp", headline.for_ddp);
+  return out;
 }
 
 }  // namespace

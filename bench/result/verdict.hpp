@@ -7,6 +7,7 @@
 #pragma once
 
 #include "bench/core/units.hpp"
+#include "bench/plan/merge_plan.hpp"
 #include "bench/stats/comparison.hpp"
 
 #include <nlohmann/json_fwd.hpp>
@@ -53,7 +54,7 @@ struct RankedStrategy {
   std::string label;      ///< the id, with the options that tell it from others of that id
   std::size_t place = 1;  ///< Strategies that cannot be told apart share it.
   bool leads = false;     ///< It is not measurably slower than the fastest.
-  bool for_ddp = true;    ///< DDP can follow its plans.
+  PlanNeeds needs = PlanNeeds::kDdp;  ///< the most that any of its plans needs
   /// Against DDP's default with the same compressor. That baseline itself has none.
   std::optional<StepChange> change{};
 };
@@ -104,6 +105,12 @@ struct Scores {
   std::vector<ScoredStrategy> rows{};  ///< The best comes first.
 };
 
+/// The fastest strategy among those that need less than the winner.
+struct RunnerUp {
+  std::size_t index = 0;  ///< one of its cases
+  std::optional<StepChange> change{};
+};
+
 /// Which strategy won with one compressor.
 struct Headline {
   enum class Rule {
@@ -120,9 +127,10 @@ struct Headline {
   std::vector<std::size_t> leaders{};
   /// That of the first leader. In a result of one job, it is against the job's baseline.
   std::optional<StepChange> change{};
+  /// If the first leader cannot clip, this is the fastest strategy that can.
+  std::optional<RunnerUp> for_clipping{};
   /// If DDP cannot follow the first leader, this is the fastest strategy that it can follow.
-  std::optional<std::size_t> for_ddp{};
-  std::optional<StepChange> for_ddp_change{};
+  std::optional<RunnerUp> for_ddp{};
 };
 
 struct StrategyVerdict {

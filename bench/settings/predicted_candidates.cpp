@@ -4,7 +4,6 @@
 #include "bench/core/size_list.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/stats/comparison.hpp"
-#include "bench/strategies/priority.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <algorithm>
@@ -85,8 +84,7 @@ KnownPlans known_plans(std::span<const CaseRecord* const> cases) {
   // A search that has reached its limit once would only reach it again.
   if (known.best.empty() && !has_optimum && fastest != nullptr) {
     known.best = fastest->plan.ends();
-    known.best_strategy =
-        fastest->strategy == kPriorityStrategy ? kRobustStrategy : fastest->strategy;
+    known.best_strategy = extends_robust(fastest->strategy) ? kRobustStrategy : fastest->strategy;
   }
   return known;
 }

@@ -409,6 +409,7 @@ Result simulate(const Simulation& simulation, int threads) {
   std::vector<ProfileCases> cases;
   for (const SimulatedWorkload& workload : simulation.workloads) {
     cases.push_back(cases_of(workload.profile, simulation.strategies, simulation.compressors));
+    if (!simulation.networks.empty()) use_nccl_defaults(cases.back().strategies);
     // The case of `fsdp` must be the same job as the advice's baseline.
     for (ChoiceConfig& strategy : cases.back().strategies) {
       if (strategy.id == "fsdp" && !simulation.networks.empty())

@@ -153,8 +153,8 @@ struct Simulation {
 /// A result is complete up to this many cases, and this many tensors summed over all cases. A
 /// larger result is compact: its cases have no plan and no predicted spans, and it has one profile
 /// for each workload, without the costs of collectives.
-inline constexpr std::size_t kMaxFullCases = 450;
-inline constexpr std::size_t kMaxFullTensors = 450'000;
+inline constexpr std::size_t kMaxFullCases = 500;
+inline constexpr std::size_t kMaxFullTensors = 500'000;
 
 /// Simulates all cases. From the outermost loop inwards, their order is workloads, compressors,
 /// networks, ranks and strategies. The result does not depend on `threads`, which must be at least

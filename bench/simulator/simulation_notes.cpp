@@ -74,7 +74,8 @@ std::string case_remarks(const CaseRecord& record) {
   std::vector<std::string> remarks;
   if (exceeds_memory(record)) remarks.emplace_back("exceeds memory");
   if (!is_ranked(record)) remarks.emplace_back("not ranked");
-  if (record.updates_by_bucket) remarks.emplace_back(kNotForDdp);
+  std::ranges::move(plan_remarks(record), std::back_inserter(remarks));
+  if (std::ranges::count(record.flags, kSearchLimitFlag) > 0) remarks.emplace_back("search limit");
   if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
   if (is_wasteful(record)) remarks.emplace_back("sends more than none");
   // A compact result has dropped its plans, but not their traffic.

@@ -78,8 +78,8 @@ std::string simulated_ranking(const Result& result) {
   std::vector<std::string> tables;
   for (const JobRanking& scenario : result.verdict.rankings)
     tables.push_back(scenario_table(result, scenario));
-  const std::string notes = fit_to_terminal(not_for_ddp_note(cases)) + modeled_costs_text(cases) +
-                            scaled_costs_text(cases);
+  const std::string notes =
+      fit_to_terminal(plan_notes(cases)) + modeled_costs_text(cases) + scaled_costs_text(cases);
   return join(tables, "\n") + (tables.size() > 1 && !notes.empty() ? "\n" : "") + notes + "\n";
 }
 

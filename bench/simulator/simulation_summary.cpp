@@ -220,7 +220,7 @@ std::string simulation_text(const Result& result, bool all) {
   const bool few = cases.size() <= kMaxListedCases;
   return advice +
          fit_to_terminal(few ? simulated_ranking(result)
-                             : simulated_summary(result) + not_for_ddp_note(cases) + "\n") +
+                             : simulated_summary(result) + plan_notes(cases) + "\n") +
          simulated_scores(result);
 }
 

@@ -186,7 +186,7 @@ DiagnosedResult diagnose_result(const std::filesystem::path& file,
   });
   if (found.text.empty()) {
     throw InputError(fmt::format(
-        "{} has no case with a timeline to diagnose: a simulation keeps timelines for up to 450 "
+        "{} has no case with a timeline to diagnose: a simulation keeps timelines for up to 500 "
         "cases, and a run for the cases that it timed, so simulate fewer cases or run again",
         file.string()));
   }

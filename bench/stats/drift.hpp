@@ -6,8 +6,8 @@
 
 namespace mergewise {
 
-/// Returns whether the samples rise or fall by more than steady noise explains, and by enough to
-/// matter. Fewer than 6 samples never drift.
+/// Returns whether the samples rise, fall, or jump to another level by more than steady noise
+/// explains, and by enough to matter. Fewer than 6 samples never drift.
 [[nodiscard]] bool drifts(const SampleRounds& rounds);
 
 }  // namespace mergewise

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/strategies/dear.hpp"
 
+#include "bench/strategies/size_search.hpp"
+
 #include <algorithm>
 
 namespace mergewise {
@@ -9,8 +11,10 @@ namespace {
 constexpr Bytes kDearCap = Bytes{25} << 20;
 
 /// Returns the first tensor of each bucket, with the buckets in forward order. In the loop, [begin,
-/// end) is the next layer that may join the open bucket.
-std::vector<std::size_t> bucket_begins(const TimeModel& model, Bytes cap, Decisions* decisions) {
+/// end) is the next layer that may join the open bucket. `next_cap` receives the smallest larger
+/// cap that gives other buckets.
+std::vector<std::size_t> bucket_begins(const TimeModel& model, Bytes cap,
+                                       std::optional<Bytes>& next_cap, Decisions* decisions) {
   const std::vector<std::size_t>& ends = model.layer_ends();
   std::vector<std::size_t> begins;
   std::size_t bucket_end = model.tensor_count();
@@ -20,6 +24,7 @@ std::vector<std::size_t> bucket_begins(const TimeModel& model, Bytes cap, Decisi
     const Bytes together = model.bytes(begin, bucket_end);
     const bool merged = together < cap;
     if (!merged) {
+      next_cap = std::min(next_cap.value_or(together + 1), together + 1);
       begins.push_back(end);
       bucket_end = end;
     }
@@ -39,14 +44,35 @@ std::vector<std::size_t> bucket_begins(const TimeModel& model, Bytes cap, Decisi
   return begins;
 }
 
+SizedPlan dear_plan(const TimeModel& model, const Options& complete, Decisions* decisions) {
+  const bool all = complete.is_word("prefetch", "all");
+  std::optional<Bytes> next_cap;
+  const std::vector<std::size_t> begins =
+      bucket_begins(model, complete.integer("cap_bytes"), next_cap, decisions);
+  const std::size_t count = begins.size();
+  MergePlan plan{"dear", {}, std::nullopt};
+  plan.groups.reserve(2 * count);
+  const auto end_of = [&](std::size_t i) { return i == 0 ? model.tensor_count() : begins[i - 1]; };
+  for (std::size_t i = count; i-- > 0;) {
+    plan.groups.push_back({begins[i], end_of(i), Collective::kReduceScatter, WhenReady{}});
+  }
+  for (std::size_t i = 0; i < count; ++i) {
+    BeforeForward release;
+    if (i > 0 && !all) release.issued_with = count + i - 1;
+    plan.groups.push_back({begins[i], end_of(i), Collective::kAllGather, release});
+  }
+  return {std::move(plan), next_cap};
+}
+
 }  // namespace
 
 std::vector<OptionSpec> Dear::do_options() const {
   return {{.name = "cap_bytes",
            .kind = OptionKind::kInteger,
-           .summary = "a bucket is closed before a layer that would bring it to this many bytes",
+           .summary = "a bucket is closed before a layer that would bring it to this many bytes; "
+                      "tuned: the cap with the best prediction",
            .default_value = kDearCap,
-           .choices = {}},
+           .choices = {kTuned}},
           {.name = "prefetch",
            .kind = OptionKind::kInteger,
            .summary = "buckets gathered ahead of the forward pass; all: back to back",
@@ -62,24 +88,8 @@ std::vector<Collective> Dear::do_collectives(const TimeModel& model) const {
 }
 
 MergePlan Dear::do_plan(const Task& task) const {
-  const TimeModel& model = task.model;
-  static_cast<void>(model.require_ranks("strategy 'dear'"));
-  const bool all = task.options.is_word("prefetch", "all");
-  const std::vector<std::size_t> begins =
-      bucket_begins(model, task.options.integer("cap_bytes"), task.decisions);
-  const std::size_t count = begins.size();
-  MergePlan plan{id(), {}, std::nullopt};
-  plan.groups.reserve(2 * count);
-  const auto end_of = [&](std::size_t i) { return i == 0 ? model.tensor_count() : begins[i - 1]; };
-  for (std::size_t i = count; i-- > 0;) {
-    plan.groups.push_back({begins[i], end_of(i), Collective::kReduceScatter, WhenReady{}});
-  }
-  for (std::size_t i = 0; i < count; ++i) {
-    BeforeForward release;
-    if (i > 0 && !all) release.issued_with = count + i - 1;
-    plan.groups.push_back({begins[i], end_of(i), Collective::kAllGather, release});
-  }
-  return plan;
+  static_cast<void>(task.model.require_ranks("strategy 'dear'"));
+  return plan_with_size(task.model, task.options, "cap_bytes", dear_plan, task.decisions);
 }
 
 }  // namespace mergewise

@@ -10,10 +10,10 @@
 
 namespace mergewise {
 
-/// Follows Zhang et al., ICDCS 2023 (arXiv 2302.12445), but has a fixed size limit, `cap_bytes`,
-/// instead of the paper's search. Buckets consist of whole layers, and gradients must be
-/// uncompressed. The option `prefetch` sets how early the all-gathers are issued. Planning takes
-/// linear time.
+/// Follows Zhang et al., ICDCS 2023 (arXiv 2302.12445). The paper searches for its size limit, as
+/// `cap_bytes: tuned` does. Buckets consist of whole layers, and gradients must be uncompressed.
+/// The option `prefetch` sets how early the all-gathers are issued. Planning takes linear time for
+/// each size that is tried.
 class Dear final : public Strategy {
  private:
   [[nodiscard]] std::string do_id() const override { return "dear"; }

@@ -19,10 +19,14 @@ std::vector<OptionSpec> Deepspeed::do_options() const {
            .choices = {}}};
 }
 
+SizedPlan deepspeed_plan(const TimeModel& model, const Options& complete, Decisions* decisions) {
+  const FilledBuckets filled = fill_buckets(model, deepspeed_rule(model, complete), decisions);
+  return {plan_from_ends("deepspeed", filled.ends, model.collective()),
+          filled.next_size(model.wire().element_bytes())};
+}
+
 MergePlan Deepspeed::do_plan(const Task& task) const {
-  const SizeRule rule = deepspeed_rule(task.model, task.options);
-  return plan_from_ends(id(), fill_buckets(task.model, rule, task.decisions).ends,
-                        task.model.collective());
+  return deepspeed_plan(task.model, task.options, task.decisions).plan;
 }
 
 }  // namespace mergewise

@@ -16,6 +16,10 @@ inline constexpr const char* kDeepspeedSize = "reduce_bucket_size";
 /// defaults.
 [[nodiscard]] SizeRule deepspeed_rule(const TimeModel& model, const Options& complete);
 
+/// Returns the plan for such options. `decisions` may be null.
+[[nodiscard]] SizedPlan deepspeed_plan(const TimeModel& model, const Options& complete,
+                                       Decisions* decisions);
+
 /// Follows ZeRO stages 1 and 2 in DeepSpeed's stage_1_and_2.py. The option `reduce_bucket_size`
 /// counts elements. Planning takes linear time.
 class Deepspeed final : public Strategy {

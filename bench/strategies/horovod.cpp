@@ -3,8 +3,12 @@
 // the tensors that are ready by then, in order. Times count from the start of the backward pass.
 #include "bench/strategies/horovod.hpp"
 
+#include "bench/plan/timeline.hpp"
+#include "bench/strategies/size_search.hpp"
+
 #include <algorithm>
 #include <cmath>
+#include <map>
 
 namespace mergewise {
 namespace {
@@ -44,36 +48,12 @@ Decision by_size(std::size_t border, Bytes together, Bytes fusion) {
                       : "the next tensor is ready too, but does not fit into the fusion buffer"};
 }
 
-}  // namespace
-
-std::vector<OptionSpec> Horovod::do_options() const {
-  return {{.name = "fusion_bytes",
-           .kind = OptionKind::kInteger,
-           .summary = "tensors are fused while they have at most this many bytes together",
-           .default_value = kDefaultFusion,
-           .choices = {}},
-          {.name = "cycle_ns",
-           .kind = OptionKind::kInteger,
-           .summary = "time from the start of a cycle to that of the next",
-           .default_value = kDefaultCycle,
-           .minimum = 1,
-           .maximum = kLongestCycle,
-           .choices = {}},
-          {.name = "completion",
-           .kind = OptionKind::kWord,
-           .summary = "what a cycle lasts for: sync, until its collectives have ended (CPU "
-                      "operations); async, until they are enqueued (NCCL)",
-           .default_value = std::string("sync"),
-           .choices = {"sync", "async"}}};
-}
-
-MergePlan Horovod::do_plan(const Task& task) const {
-  const TimeModel& model = task.model;
-  const Bytes fusion = task.options.integer("fusion_bytes");
-  const auto cycle = static_cast<Nanoseconds>(task.options.integer("cycle_ns"));
-  const bool waits = task.options.is_word("completion", "sync");
+MergePlan plan_by_cycles(const TimeModel& model, const Options& complete, Nanoseconds cycle,
+                         Decisions* decisions) {
+  const Bytes fusion = complete.integer("fusion_bytes");
+  const bool waits = complete.is_word(kHorovodCompletion, "sync");
   const std::size_t count = model.tensor_count();
-  MergePlan plan{.strategy = id(), .groups = {}, .chunking = {}};
+  MergePlan plan{.strategy = "horovod", .groups = {}, .chunking = {}};
   Nanoseconds start = 0;       // of the cycle
   Nanoseconds sent = 0;        // end of the previous bucket
   Nanoseconds compressed = 0;  // packing and compression of the buckets before the open one
@@ -88,9 +68,9 @@ MergePlan Horovod::do_plan(const Task& task) const {
     const Nanoseconds ready_together = ready(next + 1);
     const bool in_time = ready_together <= start;
     const Bytes together = model.bytes(begin, next + 1);
-    if (task.decisions != nullptr) {
-      task.decisions->push_back(in_time ? by_size(next, together, fusion)
-                                        : next_cycle(next, ready_together, start));
+    if (decisions != nullptr) {
+      decisions->push_back(in_time ? by_size(next, together, fusion)
+                                   : next_cycle(next, ready_together, start));
     }
     return in_time && together <= fusion;
   };
@@ -108,6 +88,81 @@ MergePlan Horovod::do_plan(const Task& task) const {
     }
     start = std::max(start + cycle, waits ? sent : 0);
   }
+  return plan;
+}
+
+// Rounds up to four digits, so that a cycle which just reaches a tensor still does.
+std::int64_t round_cycle(double cycle) {
+  const double unit = std::pow(10.0, std::max(0.0, std::floor(std::log10(cycle)) - 3));
+  return std::llround(std::min(std::ceil(cycle / unit) * unit, kLongestCycle));
+}
+
+// The step is a sawtooth in the cycle: a longer cycle starts every bucket later, until a cycle
+// reaches one more tensor. No tooth is the best for sure, so the search tries close values from a
+// ten-thousandth of the backward pass to all of it, and then closer ones around the best.
+std::int64_t best_cycle(const TimeModel& model, const Options& complete) {
+  constexpr std::size_t kRefined = 8;
+  const double step = model.tensor_count() > 2000 ? 1.02 : 1.004;
+  // Equal times go to the longer cycle, which costs real Horovod fewer negotiations.
+  std::map<std::int64_t, Nanoseconds, std::greater<>> times;
+  const auto try_cycles = [&](double low, double high, double factor) {
+    for (double wanted = std::max(low, 1.0); wanted < high * factor; wanted *= factor) {
+      const auto [tried, is_new] = times.try_emplace(round_cycle(wanted));
+      if (!is_new) continue;
+      tried->second = predict_iteration(
+          model, plan_by_cycles(model, complete, static_cast<double>(tried->first), nullptr));
+    }
+  };
+  const auto fastest_first = [&] {
+    std::vector<std::pair<std::int64_t, Nanoseconds>> sorted(times.begin(), times.end());
+    std::ranges::stable_sort(sorted, {}, [](const auto& tried) { return tried.second; });
+    sorted.resize(std::min(sorted.size(), kRefined));
+    return sorted;
+  };
+  const std::size_t count = model.tensor_count();
+  const Nanoseconds backward =
+      std::clamp(model.ready(count - 1) + model.before_send(0, count), 1.0, kLongestCycle);
+  try_cycles(backward / 1e4, 2 * backward, step);
+  try_cycles(kDefaultCycle, kDefaultCycle, step);
+  for (const auto& [cycle, time] : fastest_first()) {
+    const auto center = static_cast<double>(cycle);
+    try_cycles(center / step, center * step, std::pow(step, 0.1));
+  }
+  return fastest_first().front().first;
+}
+
+}  // namespace
+
+std::vector<OptionSpec> Horovod::do_options() const {
+  return {{.name = "fusion_bytes",
+           .kind = OptionKind::kInteger,
+           .summary = "tensors are fused while they have at most this many bytes together",
+           .default_value = kDefaultFusion,
+           .choices = {}},
+          {.name = "cycle_ns",
+           .kind = OptionKind::kInteger,
+           .summary = "time from the start of a cycle to that of the next; "
+                      "tuned: the cycle with the best prediction",
+           .default_value = kDefaultCycle,
+           .minimum = 1,
+           .maximum = kLongestCycle,
+           .choices = {kTuned}},
+          {.name = kHorovodCompletion,
+           .kind = OptionKind::kWord,
+           .summary = "what a cycle lasts for: sync, until its collectives have ended (CPU "
+                      "operations); async, until they are enqueued (NCCL), which is the "
+                      "default on described GPUs and with `device: cuda`",
+           .default_value = std::string("sync"),
+           .choices = {"sync", "async"}}};
+}
+
+MergePlan Horovod::do_plan(const Task& task) const {
+  const bool tunes = task.options.is_word("cycle_ns", kTuned);
+  const std::int64_t cycle =
+      tunes ? best_cycle(task.model, task.options) : task.options.integer("cycle_ns");
+  MergePlan plan =
+      plan_by_cycles(task.model, task.options, static_cast<double>(cycle), task.decisions);
+  if (tunes) plan.tuned.set("cycle_ns", cycle);
   return plan;
 }
 

@@ -10,10 +10,12 @@
 
 namespace mergewise {
 
+inline constexpr const char* kHorovodCompletion = "completion";
+
 /// Follows Sergeev and Del Balso, arXiv 1802.05799. Horovod decides at run time. This plan is what
 /// it would decide if every rank had exactly the predicted times, and no bucket is sent before its
-/// cycle starts. The option `fusion_bytes` counts uncompressed bytes. Planning takes linear time,
-/// because idle cycles are skipped in one step.
+/// cycle starts. The option `fusion_bytes` counts uncompressed bytes. Planning takes linear time
+/// for each cycle time that is tried, because idle cycles are skipped in one step.
 class Horovod final : public Strategy {
  private:
   [[nodiscard]] std::string do_id() const override { return "horovod"; }

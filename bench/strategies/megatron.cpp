@@ -34,11 +34,12 @@ std::vector<OptionSpec> Megatron::do_options() const {
       {.name = kMegatronSize,
        .kind = OptionKind::kInteger,
        .summary = "a bucket is closed once it has this many elements, as --ddp-bucket-size; "
-                  "auto: 40 million, or a million for each rank if that is more",
+                  "auto: 40 million, or a million for each rank if that is more; "
+                  "tuned: the size with the best prediction",
        .default_value = std::string("auto"),
        .minimum = 1,
        .maximum = kMaxBucketElements,
-       .choices = {"auto"}},
+       .choices = {"auto", kTuned}},
       {.name = kDistributedOptimizer,
        .kind = OptionKind::kWord,
        .summary = "true: reduce-scatter in the backward pass, all-gather in the next forward pass",
@@ -55,14 +56,14 @@ bool Megatron::do_sends_halves(const Options& given) const {
   return resolve(options(), given).is_word(kDistributedOptimizer, "true");
 }
 
-MergePlan Megatron::do_plan(const Task& task) const {
-  const TimeModel& model = task.model;
-  const FilledBuckets filled =
-      fill_buckets(model, megatron_rule(model, task.options), task.decisions);
+SizedPlan megatron_plan(const TimeModel& model, const Options& complete, Decisions* decisions) {
+  const FilledBuckets filled = fill_buckets(model, megatron_rule(model, complete), decisions);
+  const auto next_size = filled.next_size(model.wire().element_bytes());
   // Megatron pads nothing without its distributed optimizer, whatever the flag for padding says.
-  if (!do_sends_halves(task.options)) return plan_from_ends(id(), filled.ends, model.collective());
+  if (!complete.is_word(kDistributedOptimizer, "true"))
+    return {plan_from_ends("megatron", filled.ends, model.collective()), next_size};
   const std::int64_t ranks = model.require_ranks("strategy 'megatron'");
-  const bool wide = task.options.is_word(kPadForBandwidth, "true");
+  const bool wide = complete.is_word(kPadForBandwidth, "true");
   const Bytes multiple = model.wire().element_bytes() *
                          std::lcm(ranks, wide ? kHighBandwidthAlignment : kBucketAlignment);
   std::vector<Bytes> padding;
@@ -70,9 +71,13 @@ MergePlan Megatron::do_plan(const Task& task) const {
     const std::size_t begin = i == 0 ? 0 : filled.ends[i - 1];
     padding.push_back(padded_to(filled.sizes[i], multiple) - model.bytes(begin, filled.ends[i]));
   }
-  MergePlan plan = reduce_scatter_all_gather_plan(id(), filled.ends, padding);
+  MergePlan plan = reduce_scatter_all_gather_plan("megatron", filled.ends, padding);
   if (model.param_dtype() != model.grad_dtype()) plan.gather_dtype = model.param_dtype();
-  return plan;
+  return {std::move(plan), next_size};
+}
+
+MergePlan Megatron::do_plan(const Task& task) const {
+  return plan_with_size(task.model, task.options, kMegatronSize, megatron_plan, task.decisions);
 }
 
 }  // namespace mergewise

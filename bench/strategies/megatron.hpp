@@ -15,12 +15,17 @@ inline constexpr const char* kDistributedOptimizer = "distributed_optimizer";
 inline constexpr const char* kPadForBandwidth = "pad_for_high_bandwidth";
 
 /// Returns the size rule for this model. `complete` is the options of `megatron` with their
-/// defaults.
+/// defaults, and with a number or "auto" as the size.
 [[nodiscard]] SizeRule megatron_rule(const TimeModel& model, const Options& complete);
+
+/// Returns the plan for such options. `decisions` may be null. Throws UnsupportedError for the
+/// distributed optimizer if the model has no number of ranks.
+[[nodiscard]] SizedPlan megatron_plan(const TimeModel& model, const Options& complete,
+                                      Decisions* decisions);
 
 /// Follows Megatron Core's param_and_grad_buffer.py. Megatron fills buckets in reverse order of
 /// registration, which the strategy assumes to be the ready order. The option `bucket_size` counts
-/// elements. Planning takes linear time.
+/// elements. Planning takes linear time for each size that is tried.
 class Megatron final : public Strategy {
  private:
   [[nodiscard]] std::string do_id() const override { return "megatron"; }

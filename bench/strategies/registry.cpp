@@ -8,6 +8,7 @@
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/dear.hpp"
 #include "bench/strategies/deepspeed.hpp"
+#include "bench/strategies/deferred_gather.hpp"
 #include "bench/strategies/fsdp.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/horovod.hpp"
@@ -35,10 +36,10 @@ std::unique_ptr<Strategy> make() {
 }
 
 constexpr Factory kFactories[] = {
-    make<Wfbp>,       make<Single>,    make<Ddp>,      make<Horovod>,       make<MgWfbp>,
-    make<Omgs>,       make<Mergecomp>, make<Dear>,     make<Bytescheduler>, make<Tuned>,
-    make<Optimal>,    make<Robust>,    make<Megatron>, make<Deepspeed>,     make<Xla>,
-    make<Saturation>, make<Fsdp>,      make<Priority>,
+    make<Wfbp>,       make<Single>,    make<Ddp>,      make<Horovod>,        make<MgWfbp>,
+    make<Omgs>,       make<Mergecomp>, make<Dear>,     make<Bytescheduler>,  make<Tuned>,
+    make<Optimal>,    make<Robust>,    make<Megatron>, make<Deepspeed>,      make<Xla>,
+    make<Saturation>, make<Fsdp>,      make<Priority>, make<DeferredGather>,
 };
 
 }  // namespace
@@ -47,6 +48,10 @@ std::vector<std::string> strategy_ids() {
   std::vector<std::string> ids;
   for (const Factory factory : kFactories) ids.push_back(factory()->id());
   return ids;
+}
+
+bool extends_robust(std::string_view id) {
+  return id == kPriorityStrategy || id == kDeferredGatherStrategy;
 }
 
 std::unique_ptr<Strategy> make_strategy(std::string_view id) {

@@ -14,6 +14,10 @@ namespace mergewise {
 /// Returns the ids of the built-in strategies, in the order in which `mergewise list` prints them.
 [[nodiscard]] std::vector<std::string> strategy_ids();
 
+/// Returns whether this strategy defers communication into the next forward pass where that pays,
+/// and otherwise makes the plan of `robust`. That is its only plan which DDP can follow.
+[[nodiscard]] bool extends_robust(std::string_view id);
+
 /// Creates a strategy, which the caller owns. The id may be in any case, and may have '-' for '_'.
 /// The id "plan" is accepted too, for a strategy that takes its bucket boundaries from the option
 /// `groups`. Throws InputError for an unknown id, with the valid ids and the nearest match.

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/strategies/robust.hpp"
 
+#include "bench/core/error.hpp"
 #include "bench/plan/timeline.hpp"
 #include "bench/strategies/explain.hpp"
 #include "bench/strategies/optimal.hpp"
 #include "bench/strategies/robustness.hpp"
+#include "bench/strategies/tuned.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -26,9 +28,11 @@ class RobustSearch {
   explicit RobustSearch(const TimeModel& model)
       : model_(model),
         searched_(detail::searched_boundaries(model)),
-        optimum_(Optimal().plan(model, {}).ends()),
+        optimum_(best_known_plan()),
         optimum_ns_(predict_iteration(model, optimum_)),
         bucket_ns_(detail::bucket_surcharge(model, optimum_ns_)) {}
+
+  [[nodiscard]] bool limited() const { return limited_; }
 
   Boundaries run() {
     if (optimum_ns_ <= 0) return optimum_;
@@ -70,6 +74,19 @@ class RobustSearch {
                                               : detail::nearly_optimal_ends(coarse);
     for (std::size_t& end : ends) end = searched_[end - 1];
     return ends;
+  }
+
+  Boundaries best_known_plan() {
+    try {
+      return Optimal().plan(model_, {}).ends();
+    } catch (const UnsupportedError&) {
+      limited_ = true;
+      // The narrower search can miss even a plan that a single cap gives.
+      return std::min(optimum_of(model_), Tuned().plan(model_, {}).ends(),
+                      [&](const Boundaries& a, const Boundaries& b) {
+                        return predict_iteration(model_, a) < predict_iteration(model_, b);
+                      });
+    }
   }
 
   // Returns the scenario's optimal plan.
@@ -133,6 +150,7 @@ class RobustSearch {
 
   const TimeModel& model_;
   const Boundaries searched_;
+  bool limited_ = false;  // The search for `optimum_` reached its limit, so that is not proven.
   const Boundaries optimum_;
   const Nanoseconds optimum_ns_;
   const Nanoseconds bucket_ns_;
@@ -143,9 +161,12 @@ class RobustSearch {
 }  // namespace
 
 MergePlan Robust::do_plan(const Task& task) const {
-  const Boundaries ends = RobustSearch(task.model).run();
+  RobustSearch search(task.model);
+  const Boundaries ends = search.run();
   if (task.decisions != nullptr) *task.decisions = explain_by_toggling(task.model, ends);
-  return plan_from_ends(id(), ends, task.model.collective());
+  MergePlan plan = plan_from_ends(id(), ends, task.model.collective());
+  plan.search_limited = search.limited();
+  return plan;
 }
 
 }  // namespace mergewise

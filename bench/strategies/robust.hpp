@@ -10,7 +10,8 @@ namespace mergewise {
 /// Considers a slower link, a higher cost for each bucket, both, and a faster link. In each of
 /// these scenarios, a plan's regret is how much longer it takes than the scenario's own optimum. A
 /// local search lowers the squared regrets. The bound of 1 % is exact, but that search is a
-/// heuristic. It throws UnsupportedError where `optimal` does.
+/// heuristic. Where `optimal` reaches its limit, the bound refers to the best plan of a narrower
+/// search, and the plan has `search_limited`.
 class Robust final : public Strategy {
  private:
   [[nodiscard]] std::string do_id() const override { return "robust"; }

@@ -3,7 +3,7 @@
 // to a size limit, the cap.
 #pragma once
 
-#include "bench/strategies/strategy.hpp"
+#include "bench/strategies/size_search.hpp"
 
 #include <cstddef>
 #include <limits>
@@ -33,6 +33,12 @@ struct FilledBuckets {
   /// The smallest larger cap that gives different buckets, or the maximum of Bytes if there is
   /// none.
   Bytes next_cap = std::numeric_limits<Bytes>::max();
+
+  /// Returns `next_cap` in whole units of this many bytes, or nothing if there is none.
+  [[nodiscard]] std::optional<std::int64_t> next_size(Bytes unit) const {
+    if (next_cap == std::numeric_limits<Bytes>::max()) return std::nullopt;
+    return (next_cap + unit - 1) / unit;
+  }
 };
 
 /// Fills the buckets in linear time. It appends one decision per boundary to `decisions` unless

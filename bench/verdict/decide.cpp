@@ -36,12 +36,8 @@ Headline headline_of_job(const StepEvidence& evidence, const StrategyVerdict& ve
                          const JobRanking& ranking) {
   Headline headline{.compressor = ranking.compressor, .standing = ranking.standing};
   std::vector<const RankedCase*> leaders;
-  std::vector<const RankedCase*> for_ddp;
   for (const RankedCase& row : ranking.rows) {
     if (row.leads) leaders.push_back(&row);
-    if (row.for_ddp &&
-        (for_ddp.empty() || row_ordering(evidence, ranking, row, *for_ddp[0]) != Ordering::kSlower))
-      for_ddp.push_back(&row);
   }
   const RankedCase& named = row_to_name(evidence, ranking, leaders);
   headline.leaders = {named.index};
@@ -49,10 +45,19 @@ Headline headline_of_job(const StepEvidence& evidence, const StrategyVerdict& ve
   for (const RankedCase* row : leaders) {
     if (row != &named) headline.leaders.push_back(row->index);
   }
-  if (named.for_ddp || for_ddp.empty()) return headline;
-  const RankedCase& followed = row_to_name(evidence, ranking, for_ddp);
-  headline.for_ddp = followed.index;
-  headline.for_ddp_change = verdict.shown_change(followed);
+  const auto fastest_with = [&](PlanNeeds most) -> std::optional<RunnerUp> {
+    std::vector<const RankedCase*> tied;
+    for (const RankedCase& row : ranking.rows) {
+      if (row.needs <= most &&
+          (tied.empty() || row_ordering(evidence, ranking, row, *tied[0]) != Ordering::kSlower))
+        tied.push_back(&row);
+    }
+    if (named.needs <= most || tied.empty()) return std::nullopt;
+    const RankedCase& row = row_to_name(evidence, ranking, tied);
+    return RunnerUp{row.index, verdict.shown_change(row)};
+  };
+  headline.for_clipping = fastest_with(PlanNeeds::kOtherRuntime);
+  headline.for_ddp = fastest_with(PlanNeeds::kDdp);
   return headline;
 }
 
@@ -84,11 +89,14 @@ Headline headline_of_scores(const Scores& scores) {
   for (const ScoredStrategy& row : scores.rows) {
     if (row.leads && &row != &named) headline.leaders.push_back(row.cases.front());
   }
-  const ScoredStrategy* followed =
-      score_to_name(scores, [](const ScoredStrategy& row) { return row.for_ddp; });
-  if (named.for_ddp || followed == nullptr) return headline;
-  headline.for_ddp = followed->cases.front();
-  headline.for_ddp_change = followed->change;
+  const auto fastest_with = [&](PlanNeeds most) -> std::optional<RunnerUp> {
+    const ScoredStrategy* const found =
+        score_to_name(scores, [&](const ScoredStrategy& row) { return row.needs <= most; });
+    if (named.needs <= most || found == nullptr) return std::nullopt;
+    return RunnerUp{found->cases.front(), found->change};
+  };
+  headline.for_clipping = fastest_with(PlanNeeds::kOtherRuntime);
+  headline.for_ddp = fastest_with(PlanNeeds::kDdp);
   return headline;
 }
 

@@ -50,7 +50,7 @@ class HeadlineWriter {
     if (headline_.standing == Standing::kAlone) return "";
     const std::string start = compressor_phrase(headline_.compressor) + ", ";
     if (headline_.standing == Standing::kTooFewSamples) return start + undecided();
-    return start + leaders() + for_ddp() + doubt();
+    return start + leaders() + runners_up() + doubt();
   }
 
  private:
@@ -120,16 +120,27 @@ class HeadlineWriter {
     return fmt::format("{} {} is at {}.{}", tie, names.front(), against_baseline(*change), causes);
   }
 
-  [[nodiscard]] std::string for_ddp() const {
-    if (!headline_.for_ddp) return "";
-    const auto& change = headline_.for_ddp_change;
-    const bool is_baseline = verdict_.ranking_of(*headline_.for_ddp).baseline == headline_.for_ddp;
-    const std::string start = fmt::format(" DDP cannot follow {}", name(first_));
-    if (is_baseline)
-      return start + ", and nothing that it can follow measurably beats its default.";
-    return fmt::format("{}. The fastest that it can follow is {}{}.", start,
-                       name(*headline_.for_ddp),
-                       change ? ", at " + change_text(change->value) : "");
+  [[nodiscard]] std::string with_change(const RunnerUp& other) const {
+    return name(other.index) + (other.change ? ", at " + change_text(other.change->value) : "");
+  }
+
+  // The fastest that can clip is named only if DDP cannot follow it. Otherwise the next sentence
+  // has it.
+  [[nodiscard]] std::string runners_up() const {
+    const auto& clips = headline_.for_clipping;
+    const auto& ddp = headline_.for_ddp;
+    std::string text;
+    if (clips && (!ddp || ddp->index != clips->index)) {
+      text = fmt::format(" {} cannot clip by the global norm. The fastest that can is {}.",
+                         name(first_), with_change(*clips));
+    }
+    if (!ddp) return text;
+    text += fmt::format(" DDP cannot follow {}{}", name(first_),
+                        clips && text.empty() ? ", which also rules out clipping" : "");
+    if (verdict_.ranking_of(ddp->index).baseline == ddp->index)
+      return text + ", and nothing that it can follow measurably beats its default.";
+    return fmt::format("{}. The fastest that {} can follow is {}.", text, clips ? "DDP" : "it",
+                       with_change(*ddp));
   }
 
   // Returns a short caveat if the times are distrusted. The full warning is printed separately, but

@@ -66,7 +66,7 @@ void add_rows(const StepEvidence& evidence, JobRanking& ranking) {
     for (const std::size_t i : plan) {
       RankedCase& row = ranking.rows.emplace_back();
       row.label = labels[i - first];
-      row.for_ddp = evidence.suits_ddp(i);
+      row.needs = evidence.needs(i);
       row.index = i;
       if (i != plan.front()) row.same_plan_as = plan.front();
       row.step_ns = evidence.step(i);

@@ -49,7 +49,7 @@ void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
 
 std::vector<std::string> remarks_of(const CaseRecord& record) {
   std::vector<std::string> remarks = record.flags;
-  if (record.updates_by_bucket) remarks.emplace_back(kNotForDdp);
+  std::ranges::move(plan_remarks(record), std::back_inserter(remarks));
   add_remarks(remarks, record);
   if (const double sent = record.compression ? relative_sent_bytes(*record.compression) : 0;
       sent > 1) {
@@ -284,7 +284,7 @@ std::string job_tables(std::span<const CaseRecord> cases, const StrategyVerdict&
   if (std::ranges::any_of(cases, sends_nothing, &CaseRecord::flags))
     text += fmt::format("Note: {}.\n", kOneRankText);
   if (!common.empty()) text += "All cases: " + join(common) + "\n";
-  if (std::ranges::any_of(cases, is_timed)) text += not_for_ddp_note(cases);
+  if (std::ranges::any_of(cases, is_timed)) text += plan_notes(cases);
   return text;
 }
 

@@ -83,7 +83,7 @@ std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVe
       rows.push_back({row.label, ranking.compressor,
                       fmt::format("{} [{}, {}]", fixed(row.step_ns / 1e6, 1),
                                   fixed(step.low / 1e6, 1), fixed(step.high / 1e6, 1)),
-                      against, row.for_ddp ? "" : kNotForDdp});
+                      against, needs_remark(row.needs)});
     }
   }
   return wrapped_line(setting_label(cases.front()) + " (times in ms)") +

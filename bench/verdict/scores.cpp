@@ -62,7 +62,7 @@ void choose_jobs(const StepEvidence& evidence, std::span<const JobRanking> ranki
     for (ScoredStrategy& row : scores.rows) {
       const RankedCase& own = *usable.at(row.label);
       row.cases.push_back(own.index);
-      row.for_ddp = row.for_ddp && own.for_ddp;
+      row.needs = std::max(row.needs, own.needs);
     }
   }
 }

@@ -119,9 +119,10 @@ bool StepEvidence::same_plan(std::size_t i, std::size_t j) const {
   });
 }
 
-bool StepEvidence::suits_ddp(std::size_t i) const {
-  return std::ranges::all_of(launches_,
-                             [&](std::span<const CaseRecord> launch) { return launch[i].for_ddp; });
+PlanNeeds StepEvidence::needs(std::size_t i) const {
+  PlanNeeds most = PlanNeeds::kDdp;
+  for (const std::span<const CaseRecord> launch : launches_) most = std::max(most, launch[i].needs);
+  return most;
 }
 
 std::optional<Nanoseconds> StepEvidence::bound(std::size_t i) const {

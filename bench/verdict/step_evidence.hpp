@@ -46,9 +46,10 @@ class StepEvidence {
   [[nodiscard]] bool has_step(std::size_t i) const;
   [[nodiscard]] Nanoseconds step(std::size_t i) const;
   [[nodiscard]] std::optional<Interval> step_interval(std::size_t i) const;
-  /// These hold only if they hold in every launch.
+  /// This holds only if it holds in every launch.
   [[nodiscard]] bool same_plan(std::size_t i, std::size_t j) const;
-  [[nodiscard]] bool suits_ddp(std::size_t i) const;
+  /// Returns the most that the case's plan needs in any launch.
+  [[nodiscard]] PlanNeeds needs(std::size_t i) const;
   /// Returns the bound of all schedules, and its change against the prediction for a baseline.
   [[nodiscard]] std::optional<Nanoseconds> bound(std::size_t i) const;
   [[nodiscard]] std::optional<double> bound_change(std::size_t baseline) const;

@@ -222,7 +222,10 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
       const auto own = std::ranges::find(scores->rows, strategy.label, &ScoredStrategy::label);
       row.push_back(own == scores->rows.end() ? "-" : score_cell(own->change, scores == overall));
     }
-    row.emplace_back(strategy.for_ddp ? "" : kNotForDdp);
+    std::vector<std::string> remarks{needs_remark(strategy.needs)};
+    if (!cases[strategy.cases.front()].tuned.values().empty()) remarks.emplace_back("tuned");
+    std::erase(remarks, "");
+    row.push_back(join(remarks));
   }
   return wrapped_line(fmt::format("{}: the score is the geometric mean of {} against DDP's default",
                                   compressor_phrase(compressor),

@@ -102,11 +102,13 @@ def _forward_times(passes, order, forward_ns):
 
 
 def _forward_shares(one, rank):
-    begins = []
+    begins, called = [], set()
     for own, time in one.begins:
         ranks = [rank[name] for name in own if name in rank]
         if ranks and time <= one.forward:  # and not again in the backward pass, by a checkpoint
-            begins.append((min(ranks), time))
+            # A repeated call, such as that of a tied head, follows all that was called before it.
+            begins.append((min(set(ranks) - called or called), time))
+            called.update(ranks)
     if not begins:
         return None
     shares = [0.0] * len(rank)

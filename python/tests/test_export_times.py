@@ -56,10 +56,11 @@ def test_forward_time_belongs_to_the_first_ready_tensor_of_the_module_that_runs(
     assert dict(zip(times.order, times.forward)) == {"a.weight": 60, "a.bias": 0, "b.bias": 40, "b.weight": 0}
 
 
-def test_a_module_that_is_called_twice_has_both_times():
+def test_a_repeated_call_counts_where_it_happens():
     begins = [(("a",), 0), (("b",), 20), (("a",), 50)]
-    times = summarise([one({"b": 1, "a": 2}, begins=begins)])
-    assert times.forward == [30, 70]
+    assert summarise([one({"b": 1, "a": 2}, begins=begins)]).forward == [80, 20]
+    begins = [(("a",), 0), (("b",), 10), (("a",), 30), (("c", "a"), 60)]
+    assert summarise([one({"c": 1, "b": 2, "a": 3}, begins=begins)]).forward == [40, 50, 10]
 
 
 def test_a_module_that_a_checkpoint_calls_in_the_backward_pass_is_not_timed():

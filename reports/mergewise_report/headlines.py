@@ -7,7 +7,7 @@ from mergewise_report import doubts, metrics, strategy_descriptions
 from mergewise_report.lists import listed
 from mergewise_report.results import Case, Result
 from mergewise_report.units import change_range, change_text, duration, plural
-from mergewise_report.verdict import Change, Headline, RankedCase, Ranking
+from mergewise_report.verdict import Change, Headline, Needs, RankedCase, Ranking
 
 
 @dataclass(frozen=True)
@@ -75,22 +75,27 @@ def _details(result: Result, headline: Headline) -> list[str]:
 
 
 def _for_ddp(result: Result, headline: Headline) -> str:
-    """Says what DDP can use. It says nothing of a leader that DDP can follow for no gain."""
+    """Says what can clip, and what DDP can use. It says nothing of a leader that DDP can follow for no gain."""
     first = result.cases[headline.leaders[0]]
     rows = _rows_of_leader(result, headline)
     cases = [result.cases[row.case] for row in rows]
-    if all(row.for_ddp for row in rows):
+    needs = max(row.needs for row in rows)
+    if needs == Needs.DDP:
         is_gain = headline.change is not None and headline.change.verdict == "faster"
         return f"DDP can follow the buckets of {_name(first)}." * (is_gain and all(case.is_plain for case in cases))
-    why = ", which updates the weights bucket by bucket" * any(case.updates_by_bucket for case in cases)
-    text = f"DDP cannot follow {_name(first)}{why}."
-    if headline.for_ddp is None or not result.cases[headline.for_ddp].fits:
+    text = f"DDP cannot follow {_name(first)}{', which also rules out clipping' * (needs == Needs.NO_CLIPPING)}."
+    clips, for_ddp = headline.for_clipping, headline.for_ddp
+    if clips is not None and clips != for_ddp and result.cases[clips].fits:
+        text += f" The fastest that can clip is {_with_change(result, clips, headline.for_clipping_change)}."
+    if for_ddp is None or not result.cases[for_ddp].fits:
         return text
-    other, change = result.cases[headline.for_ddp], headline.for_ddp_change
-    if other.is_default and change is None:
-        return f"{text} Nothing that it can follow measurably beats its default."
-    gain = f", at {change_text(change.value)}{_remark(result, change)}" if change else ""
-    return f"{text} The fastest that DDP can follow is {_name(other)}{gain}."
+    if result.cases[for_ddp].is_default and headline.for_ddp_change is None:
+        return f"{text} Nothing that DDP can follow measurably beats its default."
+    return f"{text} The fastest that DDP can follow is {_with_change(result, for_ddp, headline.for_ddp_change)}."
+
+
+def _with_change(result: Result, case: int, change: Change | None) -> str:
+    return _name(result.cases[case]) + (f", at {change_text(change.value)}{_remark(result, change)}" if change else "")
 
 
 def baseline_name(result: Result, ranking: Ranking) -> str:

@@ -12,7 +12,7 @@ from mergewise_report.metrics import Row, Section
 from mergewise_report.ranking_view import shade_of
 from mergewise_report.results import Result
 from mergewise_report.units import DASH, NBSP, change_range, change_text, duration
-from mergewise_report.verdict import Change, Score
+from mergewise_report.verdict import Change, Needs, Score
 
 MAX_JOBS = 100  # Of more jobs, the table has only the scores.
 
@@ -30,7 +30,7 @@ class Cell:
 class Line:
     name: str
     place: str
-    for_ddp: bool
+    tag: str
     scores: list[Cell]
     cells: list[Cell]
     is_bound: bool = False
@@ -74,13 +74,14 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
     lines = []
     for label in {**overall, **examples}:
         place = overall[label].place if label in overall else None
+        needs = max((row.entry.needs for rows in by_label if (row := rows.get(label)) and row.entry), default=Needs.DDP)
         lines.append(Line(
             examples[label].name, "" if place is None else f"{'=' * (places.count(place) > 1)}{place}",
-            all(row.entry.for_ddp for rows in by_label if (row := rows.get(label)) and row.entry),
+            ", ".join(filter(None, ("tuned" * bool(examples[label].case.tuned), needs.remark))),
             [_score(score, label) for score in scores],
             [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)]))
     if any(section.ranking.bound_change is not None for _, section in own):
-        lines.append(Line("bound (predicted)", "", True, [Cell(_number(score.bound_change)) for score in scores],
+        lines.append(Line("bound (predicted)", "", "", [Cell(_number(score.bound_change)) for score in scores],
                           [Cell(_number(section.ranking.bound_change)) for _, section in shown], is_bound=True))
     based = next((section.ranking for _, section in own if section.ranking.baseline is not None), None)
     return Matrix(

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from mergewise_report import metrics
 from mergewise_report.older_changes import Judge
-from mergewise_report.verdict import Change, Headline, RankedCase, Ranking, Score, ScoredStrategy
+from mergewise_report.verdict import Change, Headline, Needs, RankedCase, Ranking, Score, ScoredStrategy
 
 _DECIDED = ("winner", "tie", "inconclusive")
 
@@ -26,15 +26,18 @@ def _of_job(ranking: Ranking, is_one_of_several: bool, judge: Judge) -> Headline
     def shown(row: RankedCase) -> Change | None:
         return row.change if is_one_of_several else ranking.change_in_job(row)
 
+    def fastest_with(most: Needs) -> tuple[int | None, Change | None]:
+        usable = [(row, judge.cases[row.case]) for row in ranking.rows if row.needs <= most < named.needs]
+        tied = [row for row, case in usable
+                if case.fits == usable[0][1].fits and judge.change(case, usable[0][1]).verdict != "slower"]
+        found = _row_to_name(ranking, tied, judge) if tied else None
+        return (found.case, shown(found)) if found else (None, None)
+
     leaders = [row for row in ranking.rows if row.leads]
     named = _row_to_name(ranking, leaders, judge)
-    usable = [(row, judge.cases[row.case]) for row in ranking.rows if row.for_ddp and not named.for_ddp]
-    tied = [row for row, case in usable
-            if case.fits == usable[0][1].fits and judge.change(case, usable[0][1]).verdict != "slower"]
-    followed = _row_to_name(ranking, tied, judge) if tied else None
     return Headline(ranking.compressor, ranking.outcome, "job", 1, 0,
                     (named.case, *(row.case for row in leaders if row is not named)), shown(named),
-                    followed.case if followed else None, shown(followed) if followed else None)
+                    *fastest_with(Needs.DDP), *fastest_with(Needs.OTHER_RUNTIME))
 
 
 def _row_to_name(ranking: Ranking, tied: Sequence[RankedCase], judge: Judge) -> RankedCase:
@@ -65,13 +68,15 @@ def _of_score(score: Score) -> Headline:
         fallback = baseline if baseline and score.outcome in _DECIDED else rows[0]
         return next((row for row in rows if _is_gain(row.change)), fallback)
 
+    def fastest_with(most: Needs) -> tuple[int | None, Change | None]:
+        usable = [row for row in score.rows if row.needs <= most < named.needs]
+        return (to_name(usable).cases[0], to_name(usable).change) if usable else (None, None)
+
     leaders = [row for row in score.rows if row.leads]
     named = to_name(leaders)
-    usable = [row for row in score.rows if row.for_ddp and not named.for_ddp]
-    followed = to_name(usable) if usable else None
     return Headline(score.compressor, score.outcome, "score", len(score.rankings), 0,
                     (named.cases[0], *(row.cases[0] for row in leaders if row is not named)), named.change,
-                    followed.cases[0] if followed else None, followed.change if followed else None)
+                    *fastest_with(Needs.DDP), *fastest_with(Needs.OTHER_RUNTIME))
 
 
 def _of_jobs_led(rankings: Sequence[Ranking]) -> Headline:

@@ -57,19 +57,13 @@ def _ranking(number: int, cases: list[Case], baseline: Case | None, job_baseline
         low_ns, high_ns = judge.interval(case) or (None, None)
         rows.append(RankedCase(
             case.index, labels[case.index], place, leads, None if case is first else first.index,
-            _suits_ddp(case), judge.step(case), low_ns, high_ns, change,
+            case.needs, judge.step(case), low_ns, high_ns, change,
             judge.change(case, job_baseline) if job_baseline and job_baseline is not baseline else None,
             _causes(case, baseline, change, judge) if baseline and change and change.verdict == "faster" else ()))
     return Ranking(number, cases[0].compressor, tuple(case.index for case in cases), outcome,
                    baseline.index if baseline else None, job_baseline.index if job_baseline else None,
                    next(filter(None, (_bound(case, judge) for case, _ in ordered)), None),
                    _bound_change(baseline, judge) if baseline else None, tuple(rows))
-
-
-def _suits_ddp(case: Case) -> bool:
-    """A large simulation stores no plans."""
-    is_plain = case.plan.is_plain if case.plan else case.strategy not in ("fsdp", "horovod")
-    return is_plain and not case.updates_by_bucket
 
 
 def _bound(case: Case, judge: Judge) -> float | None:

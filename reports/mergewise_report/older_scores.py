@@ -70,5 +70,5 @@ def _score(rankings: dict[int, Ranking], ratio: float | None, judge: Judge) -> S
         tuple(label for label in named if label not in own), outcome,
         None if None in bounds else math.expm1(fmean(math.log(max(1 + (bound or 0), 1e-300)) for bound in bounds)),
         tuple(ScoredStrategy(label, tuple(case.index for case in own[label]), place, leads,
-                             all(usable[index][label].for_ddp for index in covered), changes.get(label))
+                             max(usable[index][label].needs for index in covered), changes.get(label))
               for label, (place, leads) in zip(labels, places, strict=True)))

@@ -123,7 +123,8 @@ def _tags(row: Row, section: Section) -> list[str]:
     case = row.case
     tags = {
         {"failed": "failed", "skipped": "skipped", "partial": "stopped early"}.get(case.status, ""): True,
-        "not for DDP": row.entry is not None and not row.entry.for_ddp,
+        row.entry.needs.remark if row.entry else "": True,
+        f"tuned: {metrics.options_text(case.tuned)}": bool(case.tuned),
         f"same plan as {row.same_plan_as}": bool(row.same_plan_as),
         "the plan of DDP's default": case.index == section.ranking.baseline and not case.is_default,
         "does not fit into memory": not case.fits,

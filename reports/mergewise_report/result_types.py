@@ -10,7 +10,7 @@ from mergewise_report.host_records import HostRecords
 from mergewise_report.predicted_parts import PredictedParts
 from mergewise_report.spans import Span
 from mergewise_report.stored_labels import Communicator
-from mergewise_report.verdict import Verdict
+from mergewise_report.verdict import Needs, Verdict
 
 DEFAULT_NAME = "DDP's default"
 _MEBIBYTE = 2**20
@@ -158,7 +158,8 @@ class Case:
     sent_bytes: float | None = None
     compression_ns: float | None = None  # A simulation predicts this time for compression.
     bound_ns: float | None = None  # No plan of all-reduces is predicted to be faster.
-    updates_by_bucket: bool = False  # The optimizer must update each bucket alone, which DDP cannot do.
+    updates_by_bucket: bool = False  # The optimizer must update each bucket alone, which rules out clipping.
+    tuned: dict[str, Any] = field(default_factory=dict)  # The values that were chosen for the word "tuned".
     index: int = field(default=0, compare=False)  # It is the case's place in the file.
     # These are the result's verdicts against other cases, by their index.
     verdicts: dict[int, str] = field(default_factory=dict, compare=False, repr=False)
@@ -185,6 +186,15 @@ class Case:
     def is_plain(self) -> bool:
         """Whether the case only chooses buckets of uncompressed gradients."""
         return self.compressor == "none" and self.plan is not None and self.plan.is_plain
+
+    @property
+    def needs(self) -> Needs:
+        if self.updates_by_bucket:
+            return Needs.NO_CLIPPING
+        # A large simulation stores no plans.
+        is_plain = self.plan.is_plain if self.plan else (
+            self.within_optimal and self.strategy not in ("fsdp", "horovod"))
+        return Needs.DDP if is_plain else Needs.OTHER_RUNTIME
 
     @property
     def fits(self) -> bool:

@@ -158,6 +158,7 @@ def _case(node):
         communicator=stored_labels.communicator_from(node.get("communicator").text()),
         compressor_id=compression.id if compression else stored_labels.compressor_id_from(compressor),
         named_options=_optional(node.get("named_options"), Node.as_given),
+        tuned=_optional(node.get("tuned"), Node.as_given) or {},
         collectives_ns=node.get("collectives_ns").number(),
         within_optimal=_within_optimal(node),
         sweep=node.get("sweep").text(),

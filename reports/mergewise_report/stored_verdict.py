@@ -2,7 +2,7 @@
 """Reads the key `verdict` of a result or of launches.json, and checks that it fits the cases."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from mergewise_report import metrics
 from mergewise_report.document import Node
@@ -16,6 +16,7 @@ from mergewise_report.verdict import (
     Change,
     GainCause,
     Headline,
+    Needs,
     RankedCase,
     Ranking,
     Score,
@@ -31,18 +32,19 @@ def verdict_from(node: Node, cases: Sequence[Case], simulated: bool) -> Verdict:
     basis = _choice(node["basis"], BASES)
     # Other launches may have timed a case that the first one did not.
     timed = {case.index for case in cases if basis == "launches" or metrics.time_of(case, simulated) is not None}
-    rankings = tuple(_ranking(item, len(cases), timed) for item in node["rankings"].items())
+    rankings = tuple(_ranking(item, cases, timed) for item in node["rankings"].items())
     counts = Counter(index for ranking in rankings for index in ranking.cases)
     for index in range(len(cases)):
         if counts[index] != 1:
             node["rankings"].fail(f"has case {index} {counts[index]} times, expected once; {_REMEDY}")
     ranked = {row.case for ranking in rankings for row in ranking.rows}
     return Verdict(basis, _count(node["launches"]), rankings,
-                   tuple(_score(item, rankings) for item in node["scores"].items()),
+                   tuple(_score(item, rankings, cases) for item in node["scores"].items()),
                    tuple(_headline(item, ranked) for item in node["headlines"].items()))
 
 
-def _ranking(node: Node, count: int, timed: set[int]) -> Ranking:
+def _ranking(node: Node, all_cases: Sequence[Case], timed: set[int]) -> Ranking:
+    count = len(all_cases)
     cases = tuple(item.index(count, "cases") for item in node["cases"].items())
     if not cases:
         node["cases"].fail(f"is empty, expected the cases of a job; {_REMEDY}")
@@ -59,18 +61,27 @@ def _ranking(node: Node, count: int, timed: set[int]) -> Ranking:
         job_baseline=_optional_case(node["job_baseline"], timed),
         bound_ns=node["bound_ns"].number(),
         bound_change=node["bound_change"].number(),
-        rows=tuple(_row(item, with_row) for item in node["rows"].items()),
+        rows=tuple(_row(item, with_row, all_cases) for item in node["rows"].items()),
     )
 
 
-def _row(node: Node, with_row: set[int]) -> RankedCase:
+def _needs(node: Node, cases: Iterable[Case]) -> Needs:
+    """An older verdict says only whether DDP can follow the plans of the row's cases."""
+    if not node.get("needs").is_null():
+        return Needs[_choice(node["needs"], tuple(needs.key for needs in Needs)).upper()]
+    if node["for_ddp"].flag():
+        return Needs.DDP
+    return max(Needs.OTHER_RUNTIME, *(case.needs for case in cases))
+
+
+def _row(node: Node, with_row: set[int], cases: Sequence[Case]) -> RankedCase:
     return RankedCase(
         case=_count(node["case"]),
         label=node["label"].required_text(),
         place=_count(node["place"]),
         leads=node["leads"].flag(),
         same_plan_as=_optional_case(node["same_plan_as"], with_row),
-        for_ddp=node["for_ddp"].flag(),
+        needs=_needs(node, [cases[_count(node["case"])]]),
         step_ns=_number(node["step_ns"]),
         low_ns=node["low_ns"].number(),
         high_ns=node["high_ns"].number(),
@@ -81,7 +92,7 @@ def _row(node: Node, with_row: set[int]) -> RankedCase:
     )
 
 
-def _score(node: Node, rankings: Sequence[Ranking]) -> Score:
+def _score(node: Node, rankings: Sequence[Ranking], cases: Sequence[Case]) -> Score:
     covered, left_out = (tuple(item.index(len(rankings), "rankings") for item in node[key].items())
                          for key in ("rankings", "left_out_rankings"))
     with_row = [{row.case for row in rankings[index].rows} for index in covered]
@@ -93,21 +104,21 @@ def _score(node: Node, rankings: Sequence[Ranking]) -> Score:
         left_out_strategies=tuple(item.required_text() for item in node["left_out_strategies"].items()),
         outcome=_choice(node["outcome"], OUTCOMES),
         bound_change=node["bound_change"].number(),
-        rows=tuple(_scored(item, with_row) for item in node["rows"].items()),
+        rows=tuple(_scored(item, with_row, cases) for item in node["rows"].items()),
     )
 
 
-def _scored(node: Node, with_row: Sequence[set[int]]) -> ScoredStrategy:
+def _scored(node: Node, with_row: Sequence[set[int]], all_cases: Sequence[Case]) -> ScoredStrategy:
     cases = node["cases"].items()
     if len(cases) != len(with_row) or not cases:
         node["cases"].fail(f"has {len(cases)} cases, expected one for each of the score's rankings; {_REMEDY}")
+    own = tuple(_case(item, allowed, "a ranked case of its job") for item, allowed in zip(cases, with_row, strict=True))
     return ScoredStrategy(
         label=node["label"].required_text(),
-        cases=tuple(_case(item, allowed, "a ranked case of its job")
-                    for item, allowed in zip(cases, with_row, strict=True)),
+        cases=own,
         place=_count(node["place"]),
         leads=node["leads"].flag(),
-        for_ddp=node["for_ddp"].flag(),
+        needs=_needs(node, (all_cases[index] for index in own)),
         change=_change(node["change"]),
     )
 
@@ -123,6 +134,8 @@ def _headline(node: Node, ranked: set[int]) -> Headline:
         change=_change(node["change"]),
         for_ddp=_optional_case(node["for_ddp"], ranked),
         for_ddp_change=_change(node["for_ddp_change"]),
+        for_clipping=_optional_case(node.get("for_clipping"), ranked),
+        for_clipping_change=_change(node.get("for_clipping_change")),
     )
 
 

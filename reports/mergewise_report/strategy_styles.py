@@ -9,7 +9,7 @@ from mergewise_report.figures.canvas import SERIES
 # The position is the colour in report.css, so a new strategy goes to the end.
 KNOWN = (
     "wfbp", "single", "ddp", "horovod", "mg_wfbp", "bytescheduler", "dear", "mergecomp", "tuned", "optimal", "omgs",
-    "plan", "megatron", "deepspeed", "xla", "saturation", "fsdp", "robust", "priority",
+    "plan", "megatron", "deepspeed", "xla", "saturation", "fsdp", "robust", "priority", "deferred_gather",
 )
 
 

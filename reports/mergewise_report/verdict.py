@@ -6,6 +6,7 @@ docs/reference/formats.md defines the keys.
 """
 
 from dataclasses import dataclass
+from enum import IntEnum
 from functools import cached_property
 
 BASES = ("measured", "predicted", "launches")
@@ -13,6 +14,23 @@ OUTCOMES = ("winner", "tie", "inconclusive", "too_few_samples", "alone", "unrank
 ORDERINGS = ("faster", "slower", "no_difference", "inconclusive", "too_few_samples")
 CAUSES = ("communication", "overlap", "compute")
 HEADLINE_BASES = ("job", "score", "jobs_led")
+
+
+class Needs(IntEnum):
+    """What a training needs to follow a plan. Each value asks for more than the one before."""
+
+    DDP = 0
+    OTHER_RUNTIME = 1  # It can clip by the global norm.
+    NO_CLIPPING = 2
+
+    @property
+    def key(self) -> str:
+        """The value as files have it."""
+        return self.name.lower()
+
+    @property
+    def remark(self) -> str:
+        return ("", "not for DDP", "not for DDP, no clipping")[self]
 
 
 @dataclass(frozen=True)
@@ -38,7 +56,7 @@ class RankedCase:
     place: int  # It counts from 1, and ties share it.
     leads: bool  # The case is not measurably slower than the fastest.
     same_plan_as: int | None
-    for_ddp: bool
+    needs: Needs
     step_ns: float  # It is pooled if there are several launches, unlike the case's summary.
     low_ns: float | None
     high_ns: float | None
@@ -77,7 +95,7 @@ class ScoredStrategy:
     cases: tuple[int, ...]  # There is one for each of Score.rankings.
     place: int
     leads: bool
-    for_ddp: bool
+    needs: Needs
     change: Change | None  # It is None for the baseline.
 
 
@@ -106,6 +124,8 @@ class Headline:
     change: Change | None  # of the first leader
     for_ddp: int | None  # It is the fastest case that DDP can follow, if it cannot follow the first leader.
     for_ddp_change: Change | None
+    for_clipping: int | None = None  # It is the fastest case that can clip, if the first leader cannot.
+    for_clipping_change: Change | None = None
 
 
 @dataclass(frozen=True)

@@ -25,6 +25,7 @@ FLAGS = {
     "costs_measured": "collective costs are measured",
     "costs_scaled": "collective costs are scaled, not measured",
     "search_cut_short": "the budget ended its search",
+    "search_limit": "its search for the optimum reached its limit",
     "plan_sensitive": "plan depends on uncertain costs",
     "gather_not_counted": "not ranked, because its time leaves out the all-gather",
     "exceeds_memory": "does not fit into the GPU's memory",
@@ -102,6 +103,10 @@ def _about_plan(case):
         found.append(text)
     if case.updates_by_bucket:
         found.append("not for DDP: it updates bucket by bucket, which rules out clipping by the global norm")
+    elif case.plan and not case.plan.is_plain:
+        found.append("not for DDP: it needs another runtime, which can clip by the global norm")
+    if case.tuned:
+        found.append(f"tuned: {metrics.options_text(case.tuned)}")
     if case.strategy == "horovod":
         found.append("emulates a rule that decides at run time")
     if case.probes:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from mergewise_track.cases import name_of, nonempty_fields, printable
 from mergewise_track.matching import match
 from mergewise_track.readers.deterministic_fields import TIMES, DeterministicFields
-from mergewise_track.release_changes import MODEL_CHANGED, PLANNER_CHANGED
+from mergewise_track.release_changes import MODEL_CHANGED, PLANNER_CHANGED, RULE_CHANGED
 from mergewise_track.verdicts import Row
 
 _MAX_NAMED_BOUNDARIES = 3  # Further boundaries are only counted.
@@ -63,6 +63,8 @@ def _row(name: str, old: DeterministicFields, new: DeterministicFields) -> Row:
         return Row(name, "missing", printable(why), fails=not old.problem, due=not old.problem)
     if old.unpinned or new.unpinned or old.costs != new.costs:
         return Row(name, "not comparable", old.unpinned or new.unpinned or "the costs differ: give both one profile")
+    if old.follows_nccl != new.follows_nccl:
+        return Row(name, "not comparable", f"{RULE_CHANGED.text}: make both sides with one release", due=False)
     if old.planner != new.planner and old.ends != new.ends:
         return Row(name, "not comparable", f"{PLANNER_CHANGED.text}: make both sides with one release", due=False)
     said = printable("; ".join(_differences(old, new)))

@@ -4,7 +4,7 @@
 import math
 from typing import NamedTuple
 
-from mergewise_track.cases import Fields, value_text
+from mergewise_track.cases import Fields, option_key, value_text
 from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details
 
@@ -23,6 +23,9 @@ PLANNER_CHANGED = Change("its plan is made in another way since a release of Mer
 MODEL_CHANGED = Change("a release of Mergewise changed how it models a cluster")
 WORK_CHANGED = Change("a release of Mergewise changed the work on the GPU")
 CLOCK_CHANGED = Change("only one side has virtual times", remedy="measure both sides on real GPUs")
+RULE_CHANGED = Change("Horovod follows its rule for CPUs on one side, and that for NCCL on the other", due=False,
+                      remedy="name its option `completion`, or measure both sides with one release")
+HOROVOD_RULE = option_key("horovod", "completion")
 BATCH_CHANGED = Change("a release of Mergewise raised its batch in the config `cluster`")
 
 
@@ -47,6 +50,8 @@ def _passes_ns(details: Details) -> float:
 def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> Change | None:
     if old_software.get("clock") != new_software.get("clock"):
         return CLOCK_CHANGED
+    if len({old_software.get(HOROVOD_RULE), new_software.get(HOROVOD_RULE)} - {None}) > 1:
+        return RULE_CHANGED
     if old.work != new.work:
         return WORK_CHANGED
     if layers := _layer_times(old, old_software, new, new_software):

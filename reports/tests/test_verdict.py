@@ -7,6 +7,7 @@ from dataclasses import asdict
 import pytest
 from mergewise_report import metrics
 from mergewise_report.document import ResultError
+from mergewise_report.verdict import Needs
 from test_rankings import case, document_of
 
 
@@ -15,6 +16,8 @@ def with_verdict(read, document):
     def listed(value):
         if isinstance(value, dict):
             return {key: listed(item) for key, item in value.items()}
+        if isinstance(value, Needs):
+            return value.key
         return list(map(listed, value)) if isinstance(value, tuple) else value
 
     return document | {"verdict": listed(asdict(read(document).verdict))}

@@ -23,8 +23,11 @@ def two_jobs(*more):
     ([case("ddp", 100, 1), case("tuned", 80, 1)], "`tuned` is fastest: −20.0 % step time against DDP's default.",
      "DDP can follow the buckets of `tuned`."),
     ([case("ddp", 100, 1), case("tuned", 80, 1), case("dear", 70, 1)], "`dear` is fastest: −30.0 % step time",
-     "DDP cannot follow `dear`, which updates the weights bucket by bucket. "
-     "The fastest that DDP can follow is `tuned`, at −20.0 %."),
+     "DDP cannot follow `dear`, which also rules out clipping. The fastest that DDP can follow is `tuned`, at −20.0 %."),
+    ([case("ddp", 100, 1), case("tuned", 90, 1), case("megatron", 80, 1) | {"within_optimal": False, "plan": None},
+      case("dear", 70, 1)], "`dear` is fastest",
+     "DDP cannot follow `dear`, which also rules out clipping. The fastest that can clip is `megatron`, at −20.0 %. "
+     "The fastest that DDP can follow is `tuned`, at −10.0 %."),
     ([case("ddp", 100, 1), case("tuned", 99, 1)], "No strategy is measurably faster than DDP's default.", ""),
     ([case("ddp", 100, 1), case("wfbp", 200, 1)], "DDP's default is fastest.", ""),
     ([case("ddp", 100, 1, count=4), case("tuned", 80, 1)],
@@ -70,7 +73,7 @@ def test_every_case_has_a_named_bar_and_all_compressors_share_one_baseline(read)
                            case("ddp", 60, 1, compressor="int8"))
     (group,) = page.run_view(read(document), "r1").groups.values()
     assert [(line.row.full_name, plain(line.change), line.tags) for line in group.ranking.lines] == [
-        ("dear", "−30.0 %", ["not for DDP"]), ("DDP's default", "baseline", []),
+        ("dear", "−30.0 %", ["not for DDP, no clipping"]), ("DDP's default", "baseline", []),
         ("DDP's default with int8", "−40.0 %", [])]
     widths = [sum(width for _, width in line.parts) for line in group.ranking.lines]
     assert [width / widths[1] for width in widths] == pytest.approx([0.7, 1, 0.6])

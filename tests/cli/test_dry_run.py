@@ -34,7 +34,8 @@ def test_memory_counts_gradients_compression_gemms_and_every_nccl_setting(progra
     groups = dry(program, make_config(compressors=["none", "topk"]))["groups"]
     assert [group["memory_bytes"] for group in groups] == [gradients, pytest.approx(5 * gradients, rel=0.01)]
     swept = dry(program, make_config(device="cuda", collective="nccl", nccl_sweep=[{"max_ctas": 1}, {"max_ctas": 2}]))
-    assert (swept["memory_bytes"], swept["cases"]) == (3 * gradients, 15)
+    padding = 3 * 2 * 16  # Each tensor may be a bucket with an aligned shard for each rank.
+    assert (swept["memory_bytes"], swept["cases"]) == (3 * (gradients + padding), 15)
     small, large, timed = (
         dry(program, make_config(workloads=[{"model": "resnet18", "batch": batch}],
                                  compute={"mode": mode}))["memory_bytes"]

@@ -57,13 +57,13 @@ def test_equal_input_gives_the_same_bytes(program, make_simulation, tmp_path):
 
 
 def test_many_cases_are_summed_up_and_written_without_plans(program, make_simulation, tmp_path):
-    config = make_simulation(bandwidths_gbps=[1, 2, 5, 10, 20, 50, 100], ranks=[2, 4, 8, 16, 32, 64, 128])
+    config = make_simulation(bandwidths_gbps=[1, 2, 5, 10, 20, 50, 100, 200], ranks=[2, 4, 8, 16, 32, 64, 128])
     out = tmp_path / "out"
     done = program.run("simulate", config, "--out", out)
     assert done.returncode == 0, done.stderr
-    assert "Simulated, nothing was run: 490 cases, 10 strategies on 49 combinations" in done.stdout
+    assert "Simulated, nothing was run: 560 cases, 10 strategies on 56 combinations" in done.stdout
     result = result_of(out)
-    assert len(result["cases"]) == 490
+    assert len(result["cases"]) == 560
     assert all(case["plan"] is None and case["predicted_spans"] == [] for case in result["cases"])
     assert len(result["profiles"]) == 1
     assert result["cases"][0]["workload"]["bytes"] == 44400

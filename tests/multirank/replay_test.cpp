@@ -59,6 +59,7 @@ std::vector<MergePlan> replayable_plans(const TimeModel& model) {
     const auto strategy = make_strategy(id);
     if (strategy->replayable()) plans.push_back(strategy->plan(model, options_for(*strategy)));
   }
+  plans.push_back(plan_with_deferred_gathers("with a norm", {1, 4, 7, 10}, {0, 2}));
   return plans;
 }
 

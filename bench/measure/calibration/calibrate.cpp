@@ -31,6 +31,8 @@ detail::Operation operation_of(Collective collective, Communicator& communicator
       count = padded_to(count, communicator.aligned_elements(dtype)) *
               static_cast<std::size_t>(communicator.shards());
     }
+    if (collective == Collective::kReduceScatter)
+      count = padded_to(count, communicator.sharding_multiple(dtype));
     const Bytes offset = communicator.alignment() > 1 ? 0 : detail::bytes_off(bytes, dtype);
     enqueue(collective, communicator, data + offset, count, dtype, stream);
   };
@@ -108,10 +110,10 @@ MeasuredCosts calibrate_collective(ControlPlane& control, Device* device,
     return calibrate_all_to_all(control, *device, *communicator, settings);
   }
   const Bytes largest = *std::max_element(settings.sizes.begin(), settings.sizes.end());
-  const auto buffer =
-      communicator->allocate(*device, (largest + static_cast<Bytes>(communicator->alignment())) *
-                                              bytes_for_each(collective, *communicator) +
-                                          kElement);
+  const auto buffer = communicator->allocate(
+      *device, (largest + static_cast<Bytes>(communicator->alignment())) *
+                       bytes_for_each(collective, *communicator) +
+                   kElement * static_cast<Bytes>(communicator->sharding_multiple(settings.dtype)));
   const auto stream = device->create_stream(StreamRole::kCommunication);
   const auto operation =
       operation_of(collective, *communicator, buffer->data(), settings.dtype, *stream);

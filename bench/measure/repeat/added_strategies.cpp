@@ -12,16 +12,18 @@
 namespace mergewise {
 namespace {
 
-void add_to_set(StoredSet& set, const ChoiceConfig& strategy,
-                const std::optional<RatioFit>& ratio) {
+void add_to_set(StoredSet& set, const ChoiceConfig& strategy, const std::optional<RatioFit>& ratio,
+                bool uses_nccl) {
   const auto planner = make_strategy(strategy.id);
-  const Options options = cases_of(set.profile, {strategy}, {}).strategies.at(0).options;
+  const ChoiceConfig choice = cases_of(set.profile, {strategy}, {}).strategies.at(0);
+  const Options options = (uses_nccl ? with_nccl_defaults(choice) : choice).options;
   ReadyPlan added{strategy.id};
   added.options = planner->recorded(options);
   added.within_optimal = planner->within_optimal(added.options);
   const auto stored = std::ranges::find_if(set.plans, [&](const ReadyPlan& plan) {
     return plan.strategy == strategy.id &&
-           (plan.named_options ? *plan.named_options == Options() : plan.options == added.options);
+           (plan.named_options ? *plan.named_options == Options()
+                               : plan.options == planner->recorded(choice.options));
   });
   if (stored != set.plans.end() && !stored->plan.groups.empty()) return;
   if (is_skipped(ratio)) {
@@ -73,7 +75,8 @@ void add_strategies(StoredRun& run, const std::vector<ChoiceConfig>& strategies,
       continue;
     }
     for (LoadedWorkload& loaded : run.workloads) {
-      for (auto& [key, set] : loaded.stored) add_to_set(set, strategy, loaded.ratio);
+      for (auto& [key, set] : loaded.stored)
+        add_to_set(set, strategy, loaded.ratio, run.config.device == "cuda");
     }
     const auto name_in = [&](std::vector<ChoiceConfig>& list) {
       if (std::ranges::count(list, strategy) == 0) list.push_back(strategy);

@@ -35,8 +35,11 @@ std::vector<ChoiceConfig> stored_choices(const json& list) {
 
 // The config's reader would look for files that a repetition does not need, so it gets stand-ins
 // for the keys that can name one.
-RunConfig stored_config(const json& stored, const std::filesystem::path& file) {
+RunConfig stored_config(const json& document, const std::filesystem::path& file) {
+  const json& stored = document.at("config");
   json plain = stored;
+  if (document.value("method", 1) < kMethodOfPaddingInPlace && stored.value("device", "") == "cuda")
+    plain["nccl"].emplace("uneven_shards", "grouped");
   plain["workloads"] = json::array({{{"model", "resnet50"}, {"batch", 1}}});
   plain["strategies"] = "all";
   plain.erase("strategies_by_compressor");
@@ -196,7 +199,7 @@ StoredRun stored_run(const std::filesystem::path& file) {
   if (document.value("simulated", false))
     throw InputError("it is a simulation, expected the result of `mergewise run`");
   StoredRun run;
-  run.config = stored_config(document.at("config"), file);
+  run.config = stored_config(document, file);
   const json setup = document.value("setup", json::object());
   run.ranks = setup.value("ranks", std::ranges::max(run.config.ranks));
   run.ranks_per_host = setup.value("ranks_per_host", std::vector<int>());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/memory_need.hpp"
 
+#include "bench/core/alignment.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/measure/session/sweep.hpp"
 #include "kernels/compress/host_compressor.hpp"
@@ -56,7 +57,12 @@ GradientMemory message_memory(const GradientSizes& sizes, const CompressorSpec& 
 GradientMemory one_setting_memory(const RunConfig& config, const LoadedWorkload& loaded,
                                   const WireFormat& wire, int ranks, Bytes bucket) {
   const Bytes total = loaded.total_bytes();
-  if (wire.dense() || total == 0) return {total, total};
+  // Under NCCL, every tensor may be a bucket that is padded to equal shards.
+  const Bytes padding =
+      config.device == "cuda" && ranks > 1
+          ? std::ssize(loaded.workload.tensors) * ranks * Bytes{kCollectiveAlignment}
+          : 0;
+  if (wire.dense() || total == 0) return {total, total + padding};
   GradientSizes sizes{.dense = static_cast<double>(total)};
   sizes.floats = 4 * sizes.dense / static_cast<double>(wire.element_bytes());
   for (const WorkloadTensor& tensor : loaded.workload.tensors) {

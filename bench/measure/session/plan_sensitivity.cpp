@@ -5,6 +5,7 @@
 #include "bench/cost/fit.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/measure/calibration/rank_group.hpp"
+#include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <algorithm>
@@ -79,8 +80,7 @@ void plan_again(CaseSet& set, const std::vector<ChoiceConfig>& choices, const Pr
     } catch (const UnsupportedError&) {
       continue;  // A search that reaches its limit under these costs has no plan to compare.
     }
-    const MergePlan& own = strategy.planned.plan;
-    if (plan.ends() == own.ends() && sending_order(plan) == sending_order(own)) continue;
+    if (given_buckets(plan) == given_buckets(strategy.planned.plan)) continue;
     keep_if_furthest(strategy, {costs, plan.ends(), predict_iteration(calibrated, plan)});
   }
 }

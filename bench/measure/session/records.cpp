@@ -68,7 +68,6 @@ std::optional<Nanoseconds> overrun_cost(const CaseRecord& record,
 }
 
 void set_flags(CaseRecord& record, const CaseSet& set, bool cut_short) {
-  record.flags = set.flags;
   if (std::ranges::count(set.flags, kVirtualClockFlag) > 0) record.verified = false;
   if (!record.clocks.throttled_by().empty()) record.flags.emplace_back("throttled");
   if (cut_short) record.flags.emplace_back("search_cut_short");
@@ -181,6 +180,7 @@ CaseRecord planned_record(const CaseSet& set, const PlannedStrategy& strategy) {
   record.compute = set.compute;
   record.communicator = set.communicator;
   record.within_optimal = strategy.within_optimal;
+  record.flags = set.flags;
   record.set_plan(strategy.planned.plan);
   record.plan_hash = fmt::format("{:016x}", strategy.hash);
   record.profile = set.profile_key;
@@ -205,7 +205,6 @@ CaseRecord skipped_record(const CaseSet& set, const SkippedStrategy& left_out) {
   }
   record.status = left_out.failed ? CaseStatus::kFailed : CaseStatus::kSkipped;
   record.reason = left_out.reason;
-  record.flags = set.flags;
   return record;
 }
 

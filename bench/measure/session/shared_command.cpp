@@ -25,8 +25,7 @@ std::optional<ReadyPlan> plan_on_rank0(ControlPlane& control, const StrategyComm
       return stop_requested();
     });
     answer = control.broadcast(nlohmann::json{
-        {"ends", own.plan.ends()},
-        {"order", sending_order(own.plan)},
+        {"buckets", given_buckets(own.plan).text()},
         {"failed", own.failed},
         {"reason", own.reason},
         {"stopped",
@@ -35,7 +34,7 @@ std::optional<ReadyPlan> plan_on_rank0(ControlPlane& control, const StrategyComm
   while (answer.empty()) answer = control.broadcast("");
   const auto shared = nlohmann::json::parse(answer);
   if (shared.at("stopped")) return std::nullopt;
-  const GivenBuckets buckets{shared.at("ends"), shared.at("order")};
+  const GivenBuckets buckets = parse_given_buckets(shared.at("buckets"));
   return ReadyPlan{command.name, buckets.plan(command.name, TimeModel(profile).collective()),
                    shared.at("reason"), shared.at("failed")};
 }

@@ -57,8 +57,9 @@ NcclOptions nccl_options(const RunConfig::Nccl& nccl) {
   options.max_ctas = nccl.max_ctas;
   options.cta_policy = kPolicies.at(nccl.cta_policy);
   options.register_buffers = nccl.register_buffers;
-  options.uneven_shards =
-      nccl.uneven_shards == "padded" ? UnevenShards::kPadded : UnevenShards::kGrouped;
+  if (nccl.uneven_shards == "padded") options.uneven_shards = UnevenShards::kPadded;
+  if (nccl.uneven_shards == "grouped" || nccl.merge == "group_call")
+    options.uneven_shards = UnevenShards::kGrouped;
   return options;
 }
 

@@ -70,6 +70,9 @@ class Communicator {
   [[nodiscard]] std::size_t aligned_elements(DType dtype) const {
     return std::max<std::size_t>(alignment() / static_cast<std::size_t>(size_of(dtype)), 1);
   }
+  /// A reduce-scatter or all-gather is fastest if its count is a multiple of this. A caller that
+  /// has room behind its data should pad them. The results are right in any case.
+  [[nodiscard]] virtual std::size_t sharding_multiple(DType /*dtype*/) const { return 1; }
   /// Returns whether some ranks share a GPU. Sums are then correct, but times are meaningless.
   [[nodiscard]] virtual bool shares_gpu() const { return false; }
   /// Returns "KEY not used because ..." if a requested option has had no effect so far, otherwise

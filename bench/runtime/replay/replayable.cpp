@@ -34,6 +34,7 @@ bool replayable(const MergePlan& plan) {
   const std::size_t all = plan.groups.size();
   const std::size_t backward = backward_buckets_of(plan);
   if (plan.chunking || plan.sharded) return false;
+  if (norm_index(plan)) return true;
   if (backward == all) return all_are(plan, 0, all, Collective::kAllReduce);
   return all_are(plan, 0, backward, Collective::kReduceScatter) &&
          all_are(plan, backward, all, Collective::kAllGather) &&
@@ -44,6 +45,7 @@ bool replayable(const MergePlan& plan) {
 
 std::size_t backward_buckets_of(const MergePlan& plan) {
   if (has_fixed_order(plan)) return plan.groups.size();
+  if (const auto norm = norm_index(plan)) return *norm;
   const auto first = std::find_if(plan.groups.begin(), plan.groups.end(), is_before_forward);
   return static_cast<std::size_t>(first - plan.groups.begin());
 }

@@ -28,6 +28,16 @@ std::vector<std::size_t> element_offsets(const std::vector<Bytes>& tensor_bytes,
   return offsets;
 }
 
+// Marks the tensors that the next forward pass may use once this collective has ended.
+void mark_usable(OrderCheck& order, const PreparedPlan& plan, std::size_t index, Stream& stream) {
+  if (plan.norm && index < plan.backward_buckets) return;
+  const bool is_the_norm = plan.norm && index == plan.backward_buckets;
+  for (std::size_t i = is_the_norm ? 0 : index; i < (is_the_norm ? index : index + 1); ++i) {
+    const Group& bucket = plan.buckets[i].planned;
+    if (bucket.collective != Collective::kReduceScatter) order.set_arrived(stream, bucket);
+  }
+}
+
 }  // namespace
 
 void enqueue(Collective collective, Communicator& communicator, std::byte* data, std::size_t count,
@@ -99,17 +109,34 @@ std::span<float> Replayer::compressor_state() {
   return compressor_ ? compressor_->state() : std::span<float>();
 }
 
-// Every tensor may begin a bucket.
+// Every tensor may begin a bucket. Only uncompressed buckets are sent in two halves.
 std::size_t Replayer::padded_elements() const {
-  return elements() + (offsets_.size() - 1) * (communicator_.aligned_elements(dtype_) - 1);
+  const std::size_t multiple =
+      std::max(communicator_.aligned_elements(dtype_),
+               compression_.blocks != nullptr || compression_.compressor != nullptr
+                   ? 1
+                   : communicator_.sharding_multiple(dtype_));
+  return elements() + (offsets_.size() - 1) * (multiple - 1);
+}
+
+std::size_t Replayer::sent_elements(const Group& bucket) const {
+  const std::size_t count = offsets_[bucket.end] - offsets_[bucket.begin];
+  const bool is_half = !compressor_ && bucket.collective != Collective::kAllReduce;
+  return is_half ? padded_to(count, communicator_.sharding_multiple(dtype_)) : count;
 }
 
 std::vector<std::size_t> Replayer::places_for(const MergePlan& plan) const {
   std::vector<bool> begins_message(offsets_.size(), buffers_ == Buffers::kApart && !compressor_);
-  for (const Group& bucket : plan.groups) begins_message[bucket.begin] = true;
+  std::vector<std::size_t> padding(offsets_.size());  // before each tensor
+  for (const Group& bucket : plan.groups) {
+    begins_message[bucket.begin] = true;
+    if (bucket.collective == Collective::kReduceScatter && buffers_ != Buffers::kApart)
+      padding[bucket.end] = sent_elements(bucket) - (offsets_[bucket.end] - offsets_[bucket.begin]);
+  }
   std::vector<std::size_t> places;
   for (std::size_t tensor = 0, place = 0; tensor + 1 < offsets_.size(); ++tensor) {
-    if (begins_message[tensor]) place = padded_to(place, communicator_.aligned_elements(dtype_));
+    if (begins_message[tensor])
+      place = padded_to(place + padding[tensor], communicator_.aligned_elements(dtype_));
     places.push_back(place);
     place += offsets_[tensor + 1] - offsets_[tensor];
   }
@@ -136,8 +163,11 @@ PreparedPlan Replayer::prepare(const MergePlan& plan) const {
     before = std::min(before, prepared.buckets[i].forward_step);
   }
   prepared.ready_order = in_ready_order(plan, 0, prepared.backward_buckets);
+  if (norm_index(plan)) prepared.norm = device_.allocate(kNormBytes);
   for (std::size_t i = 0; i < plan.groups.size(); ++i) {
-    if (is_before_forward(plan.groups[i])) prepared.forward_order.push_back(i);
+    const bool follows_norm = prepared.norm && i < prepared.backward_buckets &&
+                              plan.groups[i].collective == Collective::kAllReduce;
+    if (follows_norm || is_before_forward(plan.groups[i])) prepared.forward_order.push_back(i);
   }
   std::ranges::stable_sort(prepared.forward_order, {},
                            [&](std::size_t i) { return prepared.buckets[i].forward_step; });
@@ -147,7 +177,7 @@ PreparedPlan Replayer::prepare(const MergePlan& plan) const {
 
 // Returns the first forward step that uses any of the bucket's tensors.
 std::size_t Replayer::forward_step_of(const Group& bucket) const {
-  if (iteration_.forward_step.empty()) return 0;
+  if (iteration_.forward_step.empty() || is_norm(bucket)) return 0;
   const auto begin = iteration_.forward_step.begin();
   return *std::min_element(begin + static_cast<std::ptrdiff_t>(bucket.begin),
                            begin + static_cast<std::ptrdiff_t>(bucket.end));
@@ -169,7 +199,8 @@ void Replayer::copy_tensors(const PreparedPlan& plan, std::size_t bucket, Buffer
 
 // Opens an NVTX range for this bucket's work on the stream.
 Range Replayer::open_range(Stream& stream, const Pass& pass, RangeKind kind, std::size_t bucket) {
-  const Bytes bytes = bytes_of(pass.plan.buckets[bucket].count);
+  const PreparedPlan::PreparedBucket& own = pass.plan.buckets[bucket];
+  const Bytes bytes = is_norm(own.planned) ? kNormBytes : bytes_of(own.count);
   return ranges_.open(stream, {kind, pass.plan.strategy, bucket, bytes});
 }
 
@@ -270,10 +301,18 @@ void Replayer::enqueue_communicating_backward(const Pass& pass) {
       enqueue_collective(pass, to_send++);
     }
   }
+  if (pass.plan.norm) enqueue_norm(pass);
 }
 
-// `ready` is never recorded for a bucket that is gathered for the next forward pass. It needs none,
-// because the communication stream is in order and the reduce-scatters come first.
+// No bucket may be used before the norm has arrived, because its update depends on that.
+void Replayer::enqueue_norm(const Pass& pass) {
+  enqueue_collective(pass, pass.plan.backward_buckets);
+  compute_stream_->wait(*pass.plan.buckets[pass.plan.backward_buckets].done);
+}
+
+// `ready` is never recorded for the norm, or for a bucket that is gathered for the next forward
+// pass. They need none, because the communication stream is in order and the reduce-scatters come
+// first.
 void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
   PreparedPlan::PreparedBucket& bucket = pass.plan.buckets[index];
   Stream& communication = *communication_stream_;
@@ -292,6 +331,8 @@ void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
   const Range range = open_range(communication, pass, RangeKind::kCollective, index);
   if (compressor_) {
     enqueue_stages(pass, index);
+  } else if (is_norm(bucket.planned)) {
+    communicator_.all_reduce(pass.plan.norm->data(), 1, DType::kFloat32, communication);
   } else if (buffers_ == Buffers::kApart) {
     communicator_.group_begin();
     for (std::size_t tensor = bucket.planned.begin; tensor < bucket.planned.end; ++tensor) {
@@ -302,12 +343,11 @@ void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
     communicator_.group_end();
   } else {
     enqueue(bucket.planned.collective, communicator_,
-            send_buffer() + bytes_of(pass.plan.places[bucket.planned.begin]), bucket.count, dtype_,
-            communication);
+            send_buffer() + bytes_of(pass.plan.places[bucket.planned.begin]),
+            sent_elements(bucket.planned), dtype_, communication);
   }
   close(pass, Activity::kTransfer, index);
-  if (pass.order != nullptr && bucket.planned.collective != Collective::kReduceScatter)
-    pass.order->set_arrived(communication, bucket.planned);
+  if (pass.order != nullptr) mark_usable(*pass.order, pass.plan, index, communication);
   communication.record(*bucket.done);
   if (pass.spans != nullptr) pass.spans->resume_compute();
 }
@@ -365,11 +405,20 @@ void Replayer::enqueue_waiting_forward(const Pass& pass) {
   const std::size_t steps = compute_.forward_steps();
   const std::vector<std::size_t>& order = pass.plan.forward_order;
   std::size_t next = 0;  // the place in that order of the next bucket to wait for
+  // All-gathers that wait for no forward work go back to back, however long the host needs to
+  // enqueue the layers.
+  std::size_t to_gather = pass.plan.backward_buckets + (pass.plan.norm ? 1 : 0);
+  const auto gather_up_to = [&](std::size_t end) {
+    while (to_gather < end || (to_gather < buckets.size() &&
+                               buckets[to_gather].planned.release == Release{BeforeForward{}}))
+      enqueue_collective(pass, to_gather++);
+  };
+  gather_up_to(0);
   for (std::size_t step = 0; step < steps || next < order.size();) {
     for (; next < order.size() && buckets[order[next]].forward_step <= step; ++next) {
       const std::size_t index = order[next];
       const bool gathers = index >= pass.plan.backward_buckets;
-      if (gathers) enqueue_collective(pass, index);
+      gather_up_to(index + 1);
       enqueue_arrival(pass, index);
       if (gathers) compute_stream_->record(*buckets[index].worked);
     }

@@ -66,7 +66,8 @@ struct PreparedPlan {
   };
   std::string strategy;
   std::vector<PreparedBucket> buckets;
-  /// The number of buckets that the backward pass issues. The next forward pass issues the others.
+  /// The number of buckets that the backward pass issues. The norm follows them, if there is one.
+  /// The next forward pass issues the others.
   std::size_t backward_buckets = 0;
   bool holds = false;  ///< Some buckets wait for a fixed delay after the backward pass starts.
   std::size_t tensor_count = 0;
@@ -81,6 +82,7 @@ struct PreparedPlan {
   /// backward pass fills, and the second those that the next forward pass waits for.
   std::vector<std::size_t> ready_order{};
   std::vector<std::size_t> forward_order{};
+  std::unique_ptr<Buffer> norm{};  ///< the number that is summed for it; null if there is no norm
 
   [[nodiscard]] bool reaches_forward() const { return !forward_order.empty(); }
 };
@@ -204,12 +206,14 @@ class Replayer {
   void enqueue_communicating_backward(const Pass& pass);
   void enqueue_waiting_forward(const Pass& pass);
   void enqueue_collective(const Pass& pass, std::size_t index);
+  void enqueue_norm(const Pass& pass);
   void enqueue_stages(const Pass& pass, std::size_t index);
   void enqueue_arrival(const Pass& pass, std::size_t index);
   void synchronize();
   void drain(const Pass& pass);
   [[nodiscard]] std::vector<std::size_t> places_for(const MergePlan& plan) const;
   [[nodiscard]] std::size_t padded_elements() const;
+  [[nodiscard]] std::size_t sent_elements(const Group& bucket) const;
   [[nodiscard]] std::size_t stages() const {
     return compressor_ ? compressor_->stages().size() : 1;
   }
@@ -224,6 +228,8 @@ class Replayer {
   void fill_known_gradients(const PreparedPlan& plan);
   void check_results(const PreparedPlan& plan, std::uint32_t iteration);
   void check_sums(const PreparedPlan& plan);
+  void set_norm(const PreparedPlan& plan, float value);
+  void check_norm(const PreparedPlan& plan);
   void check_means(const PreparedPlan& plan, std::uint32_t iteration);
   void check_two_rounds(const PreparedPlan& plan, std::uint32_t iteration);
   void compare(const PreparedPlan& plan, std::size_t offset, const char* what, DeviceFloats& reader,

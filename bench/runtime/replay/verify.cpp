@@ -20,6 +20,9 @@
 namespace mergewise {
 namespace {
 
+// The ranks' parts of the norm repeat with this period, so that fp32 adds them exactly.
+constexpr int kNormPeriod = 64;
+
 std::optional<GradientMismatch> find_half_mismatch(std::span<const float> values, int ranks,
                                                    std::size_t tensor, std::size_t first) {
   const HalfGradients halves(ranks);
@@ -104,6 +107,7 @@ Nanoseconds Replayer::verify(PreparedPlan& plan) {
   }
   clear_outputs();
   fill_known_gradients(plan);
+  set_norm(plan, static_cast<float>(communicator_.rank() % kNormPeriod + 1));
   const std::uint32_t iteration = compressor_ ? compressor_->iteration() : 0;
   run(plan, 1, stamps, Kernels::kReal, &order);
   // The other ranks need this one to check their results, so a wrong order is reported afterwards.
@@ -115,6 +119,7 @@ Nanoseconds Replayer::verify(PreparedPlan& plan) {
   }
   if (plan.messages) plan.messages->totals = {};
   reset_gradients();
+  set_norm(plan, 0);
   if (violation.empty()) return static_cast<Nanoseconds>(stamps.back() - stamps.front());
   throw VerificationError(fmt::format(
       "strategy '{}' on rank {}: {}: the streams do not wait for each other, so this plan would "
@@ -125,6 +130,7 @@ Nanoseconds Replayer::verify(PreparedPlan& plan) {
 void Replayer::check_results(const PreparedPlan& plan, std::uint32_t iteration) {
   if (!plan.messages) {
     check_sums(plan);
+    check_norm(plan);
   } else if (compression_.blocks != nullptr) {
     check_two_rounds(plan, iteration);
   } else {
@@ -150,6 +156,24 @@ void Replayer::check_sums(const PreparedPlan& plan) {
                    offsets_[tensor + 1] - offsets_[tensor], check);
     }
   }
+}
+
+void Replayer::set_norm(const PreparedPlan& plan, float value) {
+  if (plan.norm)
+    device_.upload(reinterpret_cast<const std::byte*>(&value), plan.norm->data(), kNormBytes);
+}
+
+void Replayer::check_norm(const PreparedPlan& plan) {
+  if (!plan.norm) return;
+  float found = 0;
+  device_.download(plan.norm->data(), reinterpret_cast<std::byte*>(&found), kNormBytes);
+  int expected = 0;
+  for (int rank = 0; rank < communicator_.size(); ++rank) expected += rank % kNormPeriod + 1;
+  if (found == static_cast<float>(expected)) return;
+  throw VerificationError(fmt::format(
+      "strategy '{}' on rank {}: the norm is {} after its all-reduce, expected {}: this collective "
+      "loses values",
+      plan.strategy, communicator_.rank(), found, expected));
 }
 
 void Replayer::check_means(const PreparedPlan& plan, std::uint32_t iteration) {

@@ -10,7 +10,7 @@
 #include "bench/result/untimed.hpp"
 #include "bench/settings/predicted_candidates.hpp"
 #include "bench/simulator/advice/uncertainty.hpp"
-#include "bench/strategies/priority.hpp"
+#include "bench/strategies/registry.hpp"
 #include "bench/verdict/baseline.hpp"
 
 #include <fmt/format.h>
@@ -29,10 +29,9 @@ bool is_settable(const CaseRecord& record) {
          (record.sweep.empty() || record.sweep == kUnswept);
 }
 
-// The only plan of `priority` that DDP can follow is that of `robust`. A user's command of that
-// name has no options.
+// A user's command may have the name of such a strategy, but has no options.
 std::string advised_name(const CaseRecord& record) {
-  const bool fell_back = record.strategy == kPriorityStrategy && !record.options.values().empty();
+  const bool fell_back = extends_robust(record.strategy) && !record.options.values().empty();
   return fell_back ? kRobustStrategy : record.strategy;
 }
 

@@ -11,7 +11,7 @@ from mergewise_report import metrics, untimed
 from mergewise_report.results import Case, Result
 from mergewise_report.sent_bytes import all_reduce_bytes
 from mergewise_report.units import ratio
-from mergewise_report.verdict import CAUSES, Change, Verdict
+from mergewise_report.verdict import CAUSES, Change, Needs, Verdict
 
 Row = dict[str, object]
 
@@ -30,11 +30,11 @@ _CHANGE_COLUMNS = ("change_fraction", "change_low_fraction", "change_high_fracti
 _VERDICT_COLUMNS = (
     "job", "launches", "place", "leads", "for_ddp", "same_plan_as", "step_ns", "step_low_ns", "step_high_ns",
     "baseline_case", *_CHANGE_COLUMNS, "job_baseline_case", *(f"job_{column}" for column in _CHANGE_COLUMNS),
-    *(f"saved_by_{cause}_ns" for cause in CAUSES),
+    *(f"saved_by_{cause}_ns" for cause in CAUSES), "needs", "tuned",
 )
 _SCORE_COLUMNS = (
     "file", "run", "simulated", "launches", "compressor", "requested_comm_ratio", "strategy", "label", "place", "leads",
-    "for_ddp", *_CHANGE_COLUMNS, "bound_change_fraction", "jobs", "left_out_jobs", "left_out_strategies",
+    "for_ddp", *_CHANGE_COLUMNS, "bound_change_fraction", "jobs", "left_out_jobs", "left_out_strategies", "needs",
 )
 # A spreadsheet takes these for a formula, a number or a date.
 _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
@@ -78,7 +78,7 @@ def scores(results: Sequence[Result]) -> str:
          "compressor": score.compressor, "requested_comm_ratio": score.comm_ratio,
          "bound_change_fraction": score.bound_change, "jobs": len(score.rankings),
          "left_out_jobs": len(score.left_out_rankings), "left_out_strategies": ", ".join(score.left_out_strategies),
-         **_take(result.cases[row.cases[0]], "strategy", "label"), **_take(row, "place", "leads", "for_ddp"),
+         **_take(result.cases[row.cases[0]], "strategy", "label"), **_take(row, "place", "leads"), **_needs(row.needs),
          **_change(row.change, row.change is None)}
         for result in results for score in result.verdict.scores for row in score.rows))
 
@@ -92,7 +92,7 @@ def _ranked(verdict: Verdict) -> dict[int, Row]:
             found[row.case] |= {
                 "step_low_ns": row.low_ns, "step_high_ns": row.high_ns, "baseline_case": ranking.baseline,
                 "job_baseline_case": ranking.job_baseline,
-                **_take(row, "place", "leads", "for_ddp", "same_plan_as", "step_ns"),
+                **_take(row, "place", "leads", "same_plan_as", "step_ns"), **_needs(row.needs),
                 **_change(row.change, row.case == ranking.baseline),
                 **{f"job_{column}": value for column, value in in_job.items()},
                 **{f"saved_by_{cause.cause}_ns": cause.saved_ns for cause in row.causes}}
@@ -136,6 +136,7 @@ def _facts(case: Case) -> Row:
         "grad_dtype": case.workload.grad_dtype,
         "dense_sent_bytes": all_reduce_bytes(case.workload.bytes, ranks) if ranks and case.workload.bytes else None,
         "comm_ratio": case.workload.comm_ratio,
+        "tuned": " ".join(f"{name}={value}" for name, value in case.tuned.items()),
         **_take(case, "reason", "verified", "sent_bytes", "updates_by_bucket"),
         **_take(case.compression, "dense_sent_bytes"),
     }
@@ -170,6 +171,10 @@ def _measured(case: Case) -> Row:
         **_take(case.breakdown, "exposed_ns", "hidden_ns"),
         **(interval if metrics.has_interval(summary) else {}),
     }
+
+
+def _needs(needs: Needs) -> Row:
+    return {"needs": needs.key, "for_ddp": needs == Needs.DDP}
 
 
 def _take(record: object, *names: str) -> Row:

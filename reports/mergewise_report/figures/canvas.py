@@ -29,9 +29,9 @@ from mergewise_report.figures.names import fitted
 INKS = (
     "ink muted grid panel compute compute-2 forward tax transfer transfer-2 wait "
     "pack pack-2 update idle other exposed mark band bad predicted s0 s1 s2 s3 s4 s5 s6 s7 s8 s9 s10 s11 "
-    "s12 s13 s14 s15 s16 s17 s18"
+    "s12 s13 s14 s15 s16 s17 s18 s19"
 ).split()
-SERIES = 19  # colours that tell strategies apart
+SERIES = 20  # colours that tell strategies apart
 INKS += ["page", *(f"{kind}{shade}" for kind in ("gain", "loss") for shade in range(4)), "caution"]
 _PLACEHOLDER = re.compile(r"#fe01([0-9a-f]{2})")
 _PALETTE: ContextVar[dict[str, str] | None] = ContextVar("palette", default=None)

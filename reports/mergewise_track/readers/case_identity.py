@@ -18,6 +18,7 @@ class Config(Struct):
     strategies: list[str | dict[str, dict[str, Any]]] = []
     strategies_by_compressor: dict[str, list[str | dict[str, dict[str, Any]]]] = {}
     compute: dict[str, Any] = {}
+    nccl: dict[str, Any] = {}
     buffers: str | None = None
     accumulation: int | None = None
     grad_dtype: str = USUAL_DTYPE

@@ -35,6 +35,7 @@ class DeterministicFields(Struct, omit_defaults=True):
     sending: str = ""  # The collective, or a digest of when and how each message is sent.
     numbers: dict[str, float] = {}  # Keyed by the name in messages. TIMES has those that are in nanoseconds.
     planner: int = 1  # The latest method that changed how this case gets its plan.
+    follows_nccl: bool = False  # Horovod follows its rule for NCCL, although the case does not name it.
     model: int = 1  # The latest method that changed the times of a simulated cluster.
     earlier_fields: Fields = {}  # What a file of --save from an earlier release calls this case. It is not saved.
 
@@ -97,6 +98,7 @@ def _of_result(result: Result) -> list[DeterministicFields]:
         facts.earlier_fields = earlier if earlier != fields else {}
         facts.tensors = names.get(case.profile, [])
         facts.planner = mergewise_json.planner_of(case, result.method, case.profile in tables)
+        facts.follows_nccl = case.options.get("completion") == "async" and "completion" not in fields
         facts.model = 4 if result.method >= 4 and case.cluster else 1
         sent = case.compression.planned_bytes if case.compression else None
         facts.numbers |= _numbers({"predicted time": case.predicted_ns, "optimal time": case.optimal_ns,

@@ -22,6 +22,7 @@ INSTANTIATE_TEST_SUITE_P(Tuned, StrategyContract, Values("tuned"));
 INSTANTIATE_TEST_SUITE_P(Optimal, StrategyContract, Values("optimal"));
 INSTANTIATE_TEST_SUITE_P(Robust, StrategyContract, Values("robust"));
 INSTANTIATE_TEST_SUITE_P(Priority, StrategyContract, Values("priority"));
+INSTANTIATE_TEST_SUITE_P(DeferredGather, StrategyContract, Values("deferred_gather"));
 INSTANTIATE_TEST_SUITE_P(Megatron, StrategyContract, Values("megatron"));
 INSTANTIATE_TEST_SUITE_P(Deepspeed, StrategyContract, Values("deepspeed"));
 INSTANTIATE_TEST_SUITE_P(Xla, StrategyContract, Values("xla"));

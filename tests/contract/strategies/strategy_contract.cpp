@@ -16,6 +16,7 @@
 #include <iterator>
 #include <map>
 #include <optional>
+#include <random>
 #include <set>
 #include <string>
 #include <thread>
@@ -88,7 +89,10 @@ TEST_P(StrategyContract, CoversEveryByteOncePerPhase) {
     for (const Group& group : plan.groups) {
       sent[group.collective] += model.bytes(group.begin, group.end);
     }
-    for (const auto& phase : sent) EXPECT_EQ(phase.second, model.bytes(0, count));
+    // A bucket is either all-reduced, or sent in two halves.
+    EXPECT_EQ(sent[Collective::kAllReduce] + sent[Collective::kReduceScatter],
+              model.bytes(0, count));
+    EXPECT_EQ(sent[Collective::kAllGather], sent[Collective::kReduceScatter]);
   }
 }
 
@@ -209,6 +213,50 @@ TEST_P(StrategyContract, UnitLayerNeverSplitsALayer) {
       EXPECT_TRUE(std::binary_search(layers.begin(), layers.end(), group.end)) << group.end;
     }
   }
+}
+
+OptionValue random_value(const OptionSpec& spec, std::mt19937_64& engine) {
+  const bool is_number = spec.kind == OptionKind::kInteger || spec.kind == OptionKind::kNumber;
+  if (!spec.choices.empty() && (!is_number || engine() % 4 == 0))
+    return spec.choices[engine() % spec.choices.size()];
+  if (!is_number) return spec.default_value;
+  const double share = std::uniform_real_distribution<double>(0, 1)(engine);
+  // Without an upper limit, the number is a size or a time, and lies around those of the models.
+  const double number = spec.maximum < 1e9 ? spec.minimum + share * (spec.maximum - spec.minimum)
+                                           : std::exp2(10 + 16 * share);
+  if (spec.kind == OptionKind::kNumber) return number;
+  return std::int64_t{std::llround(number)};
+}
+
+TEST_P(StrategyContract, PlansAndPredictsWithRandomOptionsOnLayersOfSeveralTensors) {
+  const auto strategy = make_strategy(GetParam());
+  std::mt19937_64 engine(94);
+  int planned = 0;
+  for (std::uint64_t seed = 0; seed < 40; ++seed) {
+    Profile profile = network(30, seed);
+    if (seed % 2 == 0) profile.slowdown = 0.2;
+    const TimeModel model(profile);
+    Options options;
+    std::string text;
+    for (const OptionSpec& spec : strategy->options()) {
+      if (engine() % 3 == 0) continue;
+      options.set(spec.name, random_value(spec, engine));
+      text += spec.name + "=" + to_string(options.values().at(spec.name)) + " ";
+    }
+    SCOPED_TRACE(text);
+    MergePlan plan;
+    try {
+      plan = strategy->plan(model, options);
+    } catch (const Error&) {
+      // Only options of FSDP2 can contradict each other, or need more than these profiles have.
+      EXPECT_EQ(GetParam(), "fsdp");
+      continue;
+    }
+    ++planned;
+    EXPECT_GE(predict(model, plan).iteration_ns,
+              model.forward() + model.ready(29) * (1 - kRounding));
+  }
+  EXPECT_GT(planned, 0);
 }
 
 TEST_P(StrategyContract, NeverBetterThanTheOptimumOfItsUnit) {

@@ -1,21 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that plans are right in every order of the emulated streams, and that a missing wait fails them."""
 
+import json
 from itertools import product
 
 import pytest
+from plans_with_norm import plan_with_norm
 
 LINK = {"a_us": 20, "gbps": 400, "ranks": 8}
-# On so small a model `priority` may keep the ready order, so a command supplies a plan that certainly has another.
-REORDERED = ("--strategy-command", 'reordered=echo \'{"groups": [1, 3, 5], "order": [1, 2, 0]}\'')
+# On so small a model nothing may be worth deferring, so commands supply plans that certainly defer.
+DEFERRING = {"reordered": {"groups": [1, 3, 5], "order": [1, 2, 0]}, "gathering": plan_with_norm([1, 3, 5], [0, 1])}
+COMMANDS = [f"--strategy-command={name}=echo '{json.dumps(plan)}'" for name, plan in DEFERRING.items()]
 KINDS = ["wfbp", "single", "horovod", "dear", "priority"]
 
 
 @pytest.mark.parametrize("order", ["first", "last"])
 def test_a_plan_of_each_kind_is_verified_in_hostile_orders(machine, order):
-    machine.run(*REORDERED, ranks=[2], strategies=KINDS, compressors=["none", "int8"], buffers="copy",
+    machine.run(*COMMANDS, ranks=[2], strategies=KINDS, compressors=["none", "int8"], buffers="copy",
                 strategies_by_compressor={"int8": ["wfbp"]}, PTX_STREAMS=order)
-    assert machine.verified() >= {*product([*KINDS, "reordered"], ["none"]), ("wfbp", "int8")}
+    assert machine.verified() >= {*product([*KINDS, *DEFERRING], ["none"]), ("wfbp", "int8")}
 
 
 @pytest.mark.parametrize("keys", [{"ranks": [2]}, {"link": LINK, "nccl": {"max_ctas": 1}}], ids=["NCCL", "one GPU"])
@@ -23,9 +26,9 @@ def test_a_plan_of_each_kind_is_verified_in_hostile_orders(machine, order):
                                                  ("compute", "before its bucket had arrived")])
 def test_a_stream_that_never_waits_fails_every_uncompressed_plan(machine, keys, stream, symptom):
     strategies = [strategy for strategy in KINDS if strategy != "horovod"]
-    machine.run(*REORDERED, strategies=strategies, status=3, PTX_TROUBLE=f"{stream}_never_waits", **keys)
+    machine.run(*COMMANDS, strategies=strategies, status=3, PTX_TROUBLE=f"{stream}_never_waits", **keys)
     cases = machine.result()["cases"]
-    assert len(cases) == len(strategies) + 1
+    assert len(cases) == len(strategies) + len(DEFERRING)
     for case in cases:
         assert case["status"] == "failed" and symptom in case["reason"], case["strategy"]
 

@@ -2,6 +2,7 @@
 """Nothing favours a strategy on GPUs by accident. The emulated NCCL rejects every misaligned collective."""
 
 import json
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -37,10 +38,35 @@ def test_every_compressor_is_aligned(machine: Any, dtype: str) -> None:
     assert len(machine.verified()) == len(names + variants)
 
 
-@pytest.mark.parametrize("nccl", [{}, {"uneven_shards": "padded"}, {"merge": "group_call"}])
+@pytest.mark.parametrize("nccl", [{}, {"uneven_shards": "grouped"}, {"uneven_shards": "padded"}, {"merge": "group_call"}])
 def test_equal_shards_of_an_odd_size_are_aligned(machine: Any, nccl: dict[str, str]) -> None:
     machine.run(workloads=profile(machine, [6, 38, 2], "bf16"), strategies=["dear"], ranks=[2], nccl=nccl)
     assert machine.verified() == {("dear", "none")}
+
+
+def nccl_calls(machine: Any, *arguments: object, **keys: Any) -> set[str]:
+    """Runs the config of these keys, or else the arguments, and returns the names of rank 0's collectives."""
+    (machine.directory / "calls.0").unlink(missing_ok=True)
+    if keys:
+        machine.run(**keys, PTX_CALLS=".")
+    else:
+        machine.call(machine.program, "run", *arguments, PTX_CALLS=".")
+    return set(re.findall(r"\bnccl(?:Reduce|Broadcast|ReduceScatter|AllGather)\b", (machine.directory / "calls.0").read_text()))
+
+
+def test_each_half_of_an_uneven_bucket_is_one_call_and_an_older_run_keeps_its_calls(machine: Any) -> None:
+    keys = {"workloads": profile(machine, [1000, 2047, 3]), "strategies": [{"dear": {"cap_bytes": 1}}], "ranks": [3]}
+    assert "ncclReduce" in nccl_calls(machine, **keys, nccl={"merge": "group_call"})
+    assert machine.result()["config"]["nccl"]["uneven_shards"] == "grouped"
+    assert nccl_calls(machine, **keys) == nccl_calls(machine, "result.json") == {"ncclReduceScatter", "ncclAllGather"}
+    (machine.directory / "older.json").write_text(json.dumps(machine.result() | {"method": 5}))
+    assert nccl_calls(machine, "older.json") == {"ncclReduce", "ncclBroadcast"}
+
+
+def test_a_calibration_on_three_ranks_times_the_calls_of_the_replay(machine: Any) -> None:
+    assert nccl_calls(machine, strategies=["dear", "horovod"], ranks=[3]) == {"ncclReduceScatter", "ncclAllGather"}
+    horovod = machine.result()["cases"][1]
+    assert (horovod["options"]["completion"], horovod["named_options"]) == ("async", {})
 
 
 @pytest.mark.parametrize(("version", "trouble", "way"), [

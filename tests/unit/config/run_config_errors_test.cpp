@@ -353,7 +353,7 @@ INSTANTIATE_TEST_SUITE_P(
         Wrong{"UnevenShards",
               with("nccl: {uneven_shards: paded}"),
               "4:23",
-              {"did you mean 'padded'?", "Valid: grouped, padded"}},
+              {"did you mean 'padded'?", "Valid: in_place, grouped, padded"}},
         Wrong{"AccumulationZero", with("accumulation: 0"), "4:15", {"'0'", "an integer from 1 to"}},
         Wrong{"GradDtype", with("grad_dtype: fp8"), "4:13", {"'fp8'", "Valid: fp32, bf16, fp16"}},
         Wrong{"Buffers",

@@ -173,13 +173,19 @@ TEST(NextForward, ALayerWaitsForAllGroupsThatCarryItsTensors) {
   EXPECT_EQ(predict_iteration(TimeModel(profile), forward_all_reduces({1, 2, 3})), 108);
 }
 
+// Megatron issues the next all-gather when one has arrived, whichever layer needs it.
+TEST(NextForward, ALayerMayWaitForAGatherThatItsOtherBucketIssues) {
+  Profile profile = example();
+  for (ProfileTensor& tensor : profile.tensors) tensor.layer = "a";
+  const Timeline timeline = predict(TimeModel(profile), halves({1, 3}));
+  EXPECT_EQ(lane(timeline, Lane::kCompute).back(), compute(Activity::kForward, 3, 94, 154));
+}
+
 TEST(NextForward, RefusesAGroupThatWaitsForItself) {
   MergePlan plan = halves({1, 3});
-  Profile profile = example();
-  profile.tensors[0].layer = profile.tensors[1].layer = "a";
-  profile.tensors[2].layer = "b";
-  EXPECT_NO_THROW(static_cast<void>(predict(TimeModel(profile), halves({2, 3}))));
-  for (ProfileTensor& tensor : profile.tensors) tensor.layer = "a";
+  std::swap(plan.groups[2].begin, plan.groups[3].begin);
+  std::swap(plan.groups[2].end, plan.groups[3].end);
+  const Profile profile = example();
   EXPECT_THAT([&] { static_cast<void>(predict(TimeModel(profile), plan)); },
               ThrowsMessage<InputError>(AllOf(HasSubstr("bucket 3 of the 'halves' plan"),
                                               HasSubstr("bucket 2, which waits for it"))));

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Compares `priority` and the bound with all partitions in all orders.
+// Compares `priority` and the bound with all partitions in all orders, and `deferred_gather` with
+// all partitions and all choices of deferred buckets.
 #include "bench/core/error.hpp"
 #include "bench/plan/bound.hpp"
 #include "bench/plan/deferral.hpp"
@@ -46,14 +47,53 @@ Profile random_deferral_problem(Random& random, std::size_t count) {
   return profile;
 }
 
-Nanoseconds best_of_all_orders(const TimeModel& model) {
-  const std::size_t count = model.tensor_count();
-  Nanoseconds least = std::numeric_limits<double>::infinity();
-  for (std::size_t boundaries = 0; boundaries < (std::size_t{1} << (count - 1)); ++boundaries) {
-    std::vector<std::size_t> ends;
+std::vector<std::vector<std::size_t>> all_partitions(std::size_t count) {
+  std::vector<std::vector<std::size_t>> all(std::size_t{1} << (count - 1));
+  for (std::size_t boundaries = 0; boundaries < all.size(); ++boundaries) {
     for (std::size_t end = 1; end <= count; ++end) {
-      if (end == count || ((boundaries >> (end - 1)) & 1U) != 0) ends.push_back(end);
+      if (end == count || ((boundaries >> (end - 1)) & 1U) != 0) all[boundaries].push_back(end);
     }
+  }
+  return all;
+}
+
+// A half has its own latency, and costs from 40 to 60 % of an all-reduce for each byte.
+Profile with_halves(Profile profile, Random& random) {
+  const CostModel& whole = profile.all_reduce->planning();
+  const auto half = [&](double ranks) {
+    CollectiveCost cost;
+    cost.isolated = LinearCost{whole(1) * 0.25 * static_cast<double>(random.integer(1, 4)),
+                               ranks * std::abs(whole(100'001) - whole(1)) * 1e-6 *
+                                   static_cast<double>(random.integer(4, 6))};
+    return cost;
+  };
+  profile.ranks = 4;
+  profile.reduce_scatter = half(1);
+  profile.all_gather = half(4);
+  if (profile.slowdown_ns_per_byte > 0) profile.slowdown_ns_per_sharded_byte = 0.05;
+  return profile;
+}
+
+Nanoseconds best_of_all_gathers(const TimeModel& model) {
+  const detail::DeferralModel deferrals(model, detail::Deferred::kAllGather);
+  Nanoseconds least = std::numeric_limits<double>::infinity();
+  for (const std::vector<std::size_t>& ends : all_partitions(model.tensor_count())) {
+    for (std::size_t chosen = 1; chosen < (std::size_t{1} << ends.size()); ++chosen) {
+      detail::Deferral buckets;
+      for (const std::size_t end : ends)
+        buckets.push_back({end, ((chosen >> buckets.size()) & 1U) != 0});
+      const Nanoseconds time =
+          predict_iteration(model, detail::plan_of("any", buckets, detail::Deferred::kAllGather));
+      expect_same_time(deferrals.iteration(buckets), time);
+      least = std::min(least, time);
+    }
+  }
+  return least;
+}
+
+Nanoseconds best_of_all_orders(const TimeModel& model) {
+  Nanoseconds least = std::numeric_limits<double>::infinity();
+  for (const std::vector<std::size_t>& ends : all_partitions(model.tensor_count())) {
     std::vector<std::size_t> order(ends.size());
     std::iota(order.begin(), order.end(), 0);
     do {
@@ -106,6 +146,63 @@ TEST(Priority, IsWithinOnePercentOfAllPartitionsInAllOrders) {
   EXPECT_LE(std::ranges::max(gaps), 0.01);
   EXPECT_GT(ordered, 50);
   std::cout << ordered << " ordered plans; mean gap "
+            << std::reduce(gaps.begin(), gaps.end()) / kProblems << ", largest "
+            << std::ranges::max(gaps) << "\n";
+}
+
+// The first bucket is scattered from 10 to 30, and the others arrive at 58. The norm takes until
+// 62. The all-gather then overlaps with the first two layers, which end at 92.
+TEST(DeferredGather, HasTheTimesOfTheWorkedExample) {
+  Profile profile = three_deferrable_layers();
+  profile.ranks = 4;
+  profile.reduce_scatter.emplace().isolated = LinearCost{0, 0.5};
+  profile.all_gather.emplace().isolated = LinearCost{0, 2};
+  const TimeModel model(profile);
+  const MergePlan plan = plan_with_deferred_gathers("given", {1, 3}, {0});
+  check(plan, 3);
+  EXPECT_EQ(predict_iteration(model, plan), 122);
+  EXPECT_EQ(plan.ends(), (std::vector<std::size_t>{1, 3}));
+  EXPECT_EQ(deferred_gathers(plan), std::vector<std::size_t>{0});
+  EXPECT_EQ(needs_of(plan), PlanNeeds::kOtherRuntime);
+  EXPECT_EQ(predict_iteration(model, make_strategy("deferred_gather")->plan(model, {})),
+            best_of_all_gathers(model));
+}
+
+TEST(DeferredGather, MustGatherWhatItScattersAfterTheNorm) {
+  const MergePlan plan = plan_with_deferred_gathers("given", {1, 3, 4}, {0, 2});
+  check(plan, 4);
+  EXPECT_THROW(check(plan, 5), InputError);
+  for (std::size_t i = 0; i < plan.groups.size(); ++i) {
+    MergePlan without = plan;
+    without.groups.erase(without.groups.begin() + static_cast<std::ptrdiff_t>(i));
+    EXPECT_THROW(check(without, 4), InputError) << i;
+    if (i == 0) continue;
+    MergePlan swapped = plan;
+    std::swap(swapped.groups[i - 1], swapped.groups[i]);
+    EXPECT_THROW(check(swapped, 4), InputError) << i;
+  }
+  EXPECT_THROW(check(plan_with_deferred_gathers("given", {1, 4}, {}), 4), InputError);
+}
+
+TEST(DeferredGather, IsWithinOnePercentOfAllPlansOfItsKind) {
+  constexpr std::size_t kProblems = 490;
+  Random random(94);
+  std::vector<double> gaps;
+  int deferring = 0;
+  for (std::size_t problem = 0; problem < kProblems; ++problem) {
+    SCOPED_TRACE(problem);
+    const TimeModel model(with_halves(random_deferral_problem(random, 1 + problem % 7), random));
+    const Nanoseconds best = std::min(best_of_all_gathers(model), brute_force(model));
+    const MergePlan plan = make_strategy("deferred_gather")->plan(model, {});
+    const MergePlan robust = make_strategy("robust")->plan(model, {});
+    EXPECT_EQ(plan.groups == robust.groups, predict_iteration(model, robust) <= 1.01 * best);
+    EXPECT_NE(needs_of(plan), PlanNeeds::kNoClipping);
+    deferring += int{norm_index(plan).has_value()};
+    gaps.push_back(predict_iteration(model, plan) / best - 1);
+  }
+  EXPECT_LE(std::ranges::max(gaps), 0.01);
+  EXPECT_GT(deferring, 30);
+  std::cout << deferring << " plans with a norm; mean gap "
             << std::reduce(gaps.begin(), gaps.end()) / kProblems << ", largest "
             << std::ranges::max(gaps) << "\n";
 }

@@ -58,11 +58,25 @@ TEST_F(RunConclusion, StrategiesWithOnePlanTie) {
 
 TEST_F(RunConclusion, NamesTheFastestThatDdpCanFollowToo) {
   add("ddp", 1, 200);
-  add("priority", 2, 150).for_ddp = false;
+  add("priority", 2, 150).needs = PlanNeeds::kOtherRuntime;
   EXPECT_THAT(summary_of_run(cases), HasSubstr("and nothing that it can follow measurably beats"));
   add("robust", 3, 180);
   EXPECT_THAT(summary_of_run(cases), HasSubstr("DDP cannot follow `priority`. The fastest that it "
                                                "can follow is `robust`, at -10.0 %."));
+}
+
+TEST_F(RunConclusion, NamesTheFastestThatCanClipAfterAWinnerThatCannot) {
+  add("ddp", 1, 200);
+  add("priority", 2, 150).needs = PlanNeeds::kNoClipping;
+  add("robust", 3, 180);
+  EXPECT_THAT(summary_of_run(cases),
+              HasSubstr("DDP cannot follow `priority`, which also rules out clipping. The fastest "
+                        "that DDP can follow is `robust`"));
+  add("megatron", 4, 160).needs = PlanNeeds::kOtherRuntime;
+  EXPECT_THAT(summary_of_run(cases),
+              HasSubstr("`priority` cannot clip by the global norm. The fastest that can is "
+                        "`megatron`, at -20.0 %. DDP cannot follow `priority`. The fastest that "
+                        "DDP can follow is `robust`, at -10.0 %."));
 }
 
 TEST_F(RunConclusion, FewSamplesOrAMissingCaseDecideNothing) {

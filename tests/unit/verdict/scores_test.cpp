@@ -95,13 +95,13 @@ TEST_F(StrategyScores, NameAMeasurableGainForDdpBeforeALargerUncertainOne) {
     model = name;
     noise = 0;
     add("ddp", 1, 100);
-    add("priority", 2, 30).for_ddp = false;
+    add("priority", 2, 30).needs = PlanNeeds::kOtherRuntime;
     add("optimal", 3, 97);
     CaseRecord& unsure = add("robust", 4, 95);
     unsure.samples_ns = {50e6, 60e6, 70e6, 80e6, 95e6, 95e6, 110e6, 130e6, 150e6, 170e6};
     unsure.summary = summarize(unsure.samples_ns, block, 1);
   }
-  EXPECT_EQ(decide_verdict(cases).headlines.at(0).for_ddp, 2U);
+  EXPECT_EQ(decide_verdict(cases).headlines.at(0).for_ddp.value().index, 2U);
 }
 
 TEST_F(StrategyScores, CoverTheTrueScoreUnderNoise) {
@@ -159,7 +159,7 @@ TEST_F(StrategyScores, OfTheStandardJobsFitOneScreenWithTheirWarning) {
         CaseRecord& record =
             add(strategy, plan, plan == 2 ? 6000 : 2600.0 - 70.0 * static_cast<double>(plan));
         record.bound_ns = 1800e6;
-        record.for_ddp = plan < 9;
+        record.needs = plan < 9 ? PlanNeeds::kDdp : PlanNeeds::kNoClipping;
         if (plan == 2) record.flags = {"drift"};
       }
     }

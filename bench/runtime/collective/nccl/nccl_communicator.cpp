@@ -120,6 +120,10 @@ class NcclCommunicator : public Communicator {
   [[nodiscard]] int rank() const override { return rank_; }
   [[nodiscard]] int size() const override { return ranks_; }
   [[nodiscard]] std::size_t alignment() const override { return kCollectiveAlignment; }
+  [[nodiscard]] std::size_t sharding_multiple(DType dtype) const override {
+    const bool pads = options_.uneven_shards == UnevenShards::kInPlace && ranks_ > 1;
+    return pads ? static_cast<std::size_t>(ranks_) * aligned_elements(dtype) : 1;
+  }
   [[nodiscard]] bool shares_gpu() const override { return shares_gpu_; }
   [[nodiscard]] std::string not_used() const override { return not_used_; }
 
@@ -206,6 +210,8 @@ std::string NcclCommunicator::description() const {
     text += fmt::format(", {} of {} buffers registered{}", windows_ + local_registrations_,
                         allocated_, fmt::join(ways, " and"));
   }
+  if (options_.uneven_shards == UnevenShards::kInPlace)
+    return text + ", uneven shards padded in place";
   const bool padded = options_.uneven_shards == UnevenShards::kPadded;
   return text + (padded ? ", uneven shards padded" : ", uneven shards by a call for each rank");
 }

@@ -22,6 +22,7 @@ enum class CtaPolicy {
 /// How to handle shards of unequal length, which NCCL's reduce-scatter and all-gather do not
 /// support.
 enum class UnevenShards {
+  kInPlace,  ///< The caller pads its data to sharding_multiple(). Other counts are grouped.
   kGrouped,  ///< a reduction to, or broadcast from, each rank, launched as one
   kPadded    ///< a copy to a buffer with equal, padded shards, and back
 };
@@ -30,7 +31,7 @@ struct NcclOptions {
   int min_ctas = 0;  ///< thread blocks per collective; 0 lets NCCL choose
   int max_ctas = 0;
   CtaPolicy cta_policy = CtaPolicy::kDefault;
-  UnevenShards uneven_shards = UnevenShards::kGrouped;
+  UnevenShards uneven_shards = UnevenShards::kInPlace;
   bool register_buffers = false;  ///< lets peers access allocate()'s buffers without copies
 
   /// The timeout for connecting, and for each collective once the earlier ones have ended.

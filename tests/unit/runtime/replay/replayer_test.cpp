@@ -184,7 +184,8 @@ TEST(Replayer, VerificationNamesAStreamThatDoesNotWait) {
       rig.replayer->verify(prepared);
     };
   };
-  for (const MergePlan& plan : {plan_from_ends("test", {2, 5}), scatter_and_gather()}) {
+  for (const MergePlan& plan : {plan_from_ends("test", {2, 5}), scatter_and_gather(),
+                                plan_with_deferred_gathers("test", {2, 5}, {0})}) {
     EXPECT_THAT(verify(StreamRole::kCommunication, Buffers::kSlice, plan),
                 ThrowsMessage<VerificationError>(HasSubstr("a collective started before")));
     EXPECT_THAT(verify(StreamRole::kCompute, Buffers::kSlice, plan),

@@ -60,8 +60,10 @@ struct Way {
 /// Plans for a model with as many tensors as kTensorBytes. Its tensors are larger, so that
 /// strategies merge some of them but not all.
 MergePlan plan_of(const std::string& strategy, const std::string& compressor) {
-  // No order pays on this link, so `priority` would return a plan like the others.
+  // Deferring does not pay on this link, so these two would return a plan like the others.
   if (strategy == "priority") return plan_in_order(strategy, {1, 3, 4, 6, 8}, {1, 0, 4, 2, 3});
+  if (strategy == "deferred_gather")
+    return plan_with_deferred_gathers(strategy, {1, 3, 4, 6, 8}, {0, 2});
   constexpr Nanoseconds kBackward = 4e5;
   Profile profile = test::profile_of(
       std::vector<ProfileTensor>(kTensorBytes.size(), test::tensor(Bytes{4} << 20, kBackward)));
@@ -102,7 +104,7 @@ class CudaReplay : public testing::TestWithParam<std::string> {
   template <typename Body>
   static void for_each_way(const Body& body) {
     for (const std::string compressor : {"none", "fp16", "topk"}) {
-      if ((GetParam() == "dear" || GetParam() == "priority") && compressor != "none")
+      if ((GetParam() == "dear" || extends_robust(GetParam())) && compressor != "none")
         continue;  // it sends uncompressed gradients only
       const MergePlan plan = plan_of(GetParam(), compressor);
       for (const Buffers buffers : {Buffers::kSlice, Buffers::kCopy}) {
@@ -214,8 +216,8 @@ TEST_P(CudaReplay, FailsItsVerificationWithoutAnyOneWaitForGradients) {
     if (buckets[i].planned.end > ready) ++needed_by_collectives;
     ready = std::max(ready, buckets[i].planned.end);
   }
-  int needed_by_layers = prepared.reaches_forward() ? 0 : 1;
-  std::size_t arrived = 0;
+  int needed_by_layers = prepared.reaches_forward() && !prepared.norm ? 0 : 1;
+  std::size_t arrived = prepared.norm ? prepared.backward_buckets + 1 : 0;
   for (const std::size_t i : prepared.forward_order) {
     if (i >= arrived) ++needed_by_layers;
     arrived = std::max(arrived, i + 1);
@@ -226,7 +228,7 @@ TEST_P(CudaReplay, FailsItsVerificationWithoutAnyOneWaitForGradients) {
 
 TEST_P(CudaReplay, SendsTensorsFromWhereTheyAreInOneCallOfAGroup) {
   const MergePlan plan = plan_of(GetParam(), "none");
-  const auto groups = static_cast<std::ptrdiff_t>(plan.groups.size());
+  const auto groups = std::ssize(plan.groups) - std::ranges::count_if(plan.groups, is_norm);
   const std::vector<Call> calls = iterate(plan, {Buffers::kApart, "none"});
   const auto count = [&calls](const std::string& start) {
     return std::count_if(calls.begin(), calls.end(),

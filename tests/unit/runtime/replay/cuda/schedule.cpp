@@ -27,9 +27,35 @@ const char* function_of(Collective collective) {
   return "ncclAllReduce";
 }
 
+Schedule planned_with_norm(const MergePlan& plan, std::size_t norm, const std::string& moved) {
+  Schedule schedule;
+  const auto sent = [&](std::size_t i) {
+    return fmt::format("{} {}", function_of(plan.groups[i].collective), i);
+  };
+  for (std::size_t i = 0; i < plan.groups.size(); ++i) {
+    if (i < norm) {
+      for (std::size_t tensor = plan.groups[i].begin; tensor < plan.groups[i].end; ++tensor)
+        schedule.compute.push_back(fmt::format("backward {}", tensor));
+      schedule.communication.push_back(behind(schedule.compute.back() += moved));
+    }
+    schedule.communication.push_back(sent(i));
+  }
+  schedule.compute.push_back(behind(sent(norm)));
+  std::size_t step = 0;
+  for (std::size_t i = norm, gather = norm; i-- > 0;) {
+    const Group& bucket = plan.groups[i];
+    schedule.compute.push_back(
+        behind(sent(bucket.collective == Collective::kAllReduce ? i : ++gather)) + moved);
+    for (std::size_t tensor = bucket.begin; tensor < bucket.end; ++tensor)
+      schedule.compute.push_back(fmt::format("forward {}", step++));
+  }
+  return schedule;
+}
+
 }  // namespace
 
 Schedule planned(const MergePlan& plan, bool moves) {
+  if (const auto norm = norm_index(plan)) return planned_with_norm(plan, *norm, moves ? "+" : "");
   Schedule schedule;
   std::vector<std::string>& compute = schedule.compute;
   std::vector<std::string>& communication = schedule.communication;

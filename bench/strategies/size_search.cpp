@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/strategies/size_search.hpp"
+
+#include "bench/plan/timeline.hpp"
+#include "bench/strategies/size_rule.hpp"
+
+#include <algorithm>
+
+namespace mergewise {
+
+std::vector<SizeRange> fastest_sizes(const TimeModel& model, const SizedPlanner& planner,
+                                     std::int64_t first, double step, std::size_t count) {
+  std::vector<SizeRange> best;
+  for (std::int64_t size = first;;) {
+    const SizedPlan sized = planner(size);
+    const SizeRange tried{size, sized.next_size, predict_iteration(model, sized.plan)};
+    best.insert(std::ranges::lower_bound(best, tried.iteration_ns, {}, &SizeRange::iteration_ns),
+                tried);
+    if (best.size() > count) best.pop_back();
+    if (!sized.next_size) return best;
+    size = std::max(*sized.next_size, static_cast<std::int64_t>(static_cast<double>(size) * step));
+  }
+}
+
+std::int64_t best_round_size(const TimeModel& model, Options complete, const char* name,
+                             SizedRule rule) {
+  const auto planner = [&](std::int64_t size) {
+    complete.set(name, size);
+    return rule(model, complete, nullptr);
+  };
+  constexpr std::size_t kMaxTensorsForAllSizes = 2000;
+  const double step = model.tensor_count() > kMaxTensorsForAllSizes ? 1.01 : 1;
+  const SizeRange best = fastest_sizes(model, planner, 1, step, 1).front();
+  const std::int64_t high = best.next_size ? *best.next_size - 1 : 2 * best.size;
+  std::int64_t unit = 1;
+  while (unit <= high / 10 && padded_to(best.size, 10 * unit) <= high) unit *= 10;
+  return padded_to(best.size, unit);
+}
+
+MergePlan plan_with_size(const TimeModel& model, Options complete, const char* name, SizedRule rule,
+                         Decisions* decisions) {
+  Options tuned;
+  if (complete.is_word(name, kTuned)) {
+    tuned.set(name, best_round_size(model, complete, name, rule));
+    complete.set(name, tuned.integer(name));
+  }
+  MergePlan plan = rule(model, complete, decisions).plan;
+  plan.tuned = std::move(tuned);
+  return plan;
+}
+
+}  // namespace mergewise
