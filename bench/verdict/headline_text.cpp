@@ -124,23 +124,18 @@ class HeadlineWriter {
     return name(other.index) + (other.change ? ", at " + change_text(other.change->value) : "");
   }
 
-  // The fastest that can clip is named only if DDP cannot follow it. Otherwise the next sentence
-  // has it.
   [[nodiscard]] std::string runners_up() const {
     const auto& clips = headline_.for_clipping;
     const auto& ddp = headline_.for_ddp;
-    std::string text;
-    if (clips && (!ddp || ddp->index != clips->index)) {
-      text = fmt::format(" {} cannot clip by the global norm. The fastest that can is {}.",
-                         name(first_), with_change(*clips));
-    }
+    if (!clips && !ddp) return "";
+    std::string text = fmt::format(" DDP cannot follow {}{}.", name(first_),
+                                   clips ? ", which also rules out clipping" : "");
+    if (clips && (!ddp || ddp->index != clips->index))
+      text += fmt::format(" The fastest that can clip is {}.", with_change(*clips));
     if (!ddp) return text;
-    text += fmt::format(" DDP cannot follow {}{}", name(first_),
-                        clips && text.empty() ? ", which also rules out clipping" : "");
     if (verdict_.ranking_of(ddp->index).baseline == ddp->index)
-      return text + ", and nothing that it can follow measurably beats its default.";
-    return fmt::format("{}. The fastest that {} can follow is {}.", text, clips ? "DDP" : "it",
-                       with_change(*ddp));
+      return text + " Nothing that DDP can follow measurably beats its default.";
+    return text + fmt::format(" The fastest that DDP can follow is {}.", with_change(*ddp));
   }
 
   // Returns a short caveat if the times are distrusted. The full warning is printed separately, but

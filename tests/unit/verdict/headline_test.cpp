@@ -59,9 +59,9 @@ TEST_F(RunConclusion, StrategiesWithOnePlanTie) {
 TEST_F(RunConclusion, NamesTheFastestThatDdpCanFollowToo) {
   add("ddp", 1, 200);
   add("priority", 2, 150).needs = PlanNeeds::kOtherRuntime;
-  EXPECT_THAT(summary_of_run(cases), HasSubstr("and nothing that it can follow measurably beats"));
+  EXPECT_THAT(summary_of_run(cases), HasSubstr("Nothing that DDP can follow measurably beats"));
   add("robust", 3, 180);
-  EXPECT_THAT(summary_of_run(cases), HasSubstr("DDP cannot follow `priority`. The fastest that it "
+  EXPECT_THAT(summary_of_run(cases), HasSubstr("DDP cannot follow `priority`. The fastest that DDP "
                                                "can follow is `robust`, at -10.0 %."));
 }
 
@@ -74,9 +74,8 @@ TEST_F(RunConclusion, NamesTheFastestThatCanClipAfterAWinnerThatCannot) {
                         "that DDP can follow is `robust`"));
   add("megatron", 4, 160).needs = PlanNeeds::kOtherRuntime;
   EXPECT_THAT(summary_of_run(cases),
-              HasSubstr("`priority` cannot clip by the global norm. The fastest that can is "
-                        "`megatron`, at -20.0 %. DDP cannot follow `priority`. The fastest that "
-                        "DDP can follow is `robust`, at -10.0 %."));
+              HasSubstr("rules out clipping. The fastest that can clip is `megatron`, at -20.0 %. "
+                        "The fastest that DDP can follow is `robust`, at -10.0 %."));
 }
 
 TEST_F(RunConclusion, FewSamplesOrAMissingCaseDecideNothing) {
