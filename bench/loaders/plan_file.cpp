@@ -96,7 +96,7 @@ std::vector<std::size_t> order_in(const Node& list, const std::vector<std::size_
 // The reduce-scatters decide the whole plan. The other sends are only compared with it, so that an
 // edited file is not measured as something else.
 std::vector<std::size_t> deferred_in(const Node& list, const std::vector<std::size_t>& ends) {
-  const std::vector<Node> sends = list.as_list();
+  const std::vector<Node>& sends = list.as_list();
   std::vector<std::size_t> deferred;
   for (const Node& send : sends) {
     if (send_says(send, "collective", "reduce_scatter"))

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(plan
   SOURCES blocks.cpp bound.cpp changed_costs.cpp chunks.cpp comm_ratio.cpp contention.cpp deferral.cpp
-          fsdp_schedule.cpp merge_plan.cpp next_forward.cpp time_model.cpp timeline.cpp
+          fsdp_schedule.cpp merge_plan.cpp next_forward.cpp plan_hash.cpp time_model.cpp timeline.cpp
   DEPENDS mergewise::cost
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)

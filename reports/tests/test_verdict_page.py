@@ -23,7 +23,8 @@ def two_jobs(*more):
     ([case("ddp", 100, 1), case("tuned", 80, 1)], "`tuned` is fastest: −20.0 % step time against DDP's default.",
      "DDP can follow the buckets of `tuned`."),
     ([case("ddp", 100, 1), case("tuned", 80, 1), case("dear", 70, 1)], "`dear` is fastest: −30.0 % step time",
-     "DDP cannot follow `dear`, which also rules out clipping. The fastest that DDP can follow is `tuned`, at −20.0 %."),
+     "DDP cannot follow `dear`, which also rules out clipping. "
+     "The fastest that DDP can follow is `tuned`, at −20.0 %."),
     ([case("ddp", 100, 1), case("tuned", 90, 1), case("megatron", 80, 1) | {"within_optimal": False, "plan": None},
       case("dear", 70, 1)], "`dear` is fastest",
      "DDP cannot follow `dear`, which also rules out clipping. The fastest that can clip is `megatron`, at −20.0 %. "

@@ -89,7 +89,8 @@ def test_a_command_with_a_norm_is_skipped_without_its_costs_or_with_a_compressor
 
 def test_the_advice_never_names_it(program):
     result = program.json("simulate", *JOB[:-1], "4,400", "--json")
-    assert [case["within_optimal"] for case in result["cases"] if case["strategy"] == "deferred_gather"] == [False, True]
+    own = [case for case in result["cases"] if case["strategy"] == "deferred_gather"]
+    assert [case["within_optimal"] for case in own] == [False, True]
     assert result["advice"]["settings"] and "deferred_gather" not in json.dumps(result["advice"])
 
 

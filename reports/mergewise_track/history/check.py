@@ -82,7 +82,7 @@ class Line:
         """Drops the entries before the case's work last changed, and describes that change."""
         if any(details.modeled or details.ratio_batch or max(details.planner, details.work) > 1
                for details in self.details.values()) or any(
-                key in self.software[entry] for entry in self.entries for key in ("clock", release_changes.HOROVOD_RULE)):
+                {"clock", release_changes.HOROVOD_RULE} & self.software[entry].keys() for entry in self.entries):
             runs = [(self.details.get(entry, NO_DETAILS), self.software[entry]) for entry in self.entries]
             for at in reversed(range(1, len(runs))):
                 if change := (release_changes.ratio_change(runs[at - 1][0], runs[-1][0])

@@ -161,8 +161,8 @@ def _name_with_batch(fields: Fields, batch: int) -> str:
 
 def _work_of(case: Case, result: Result, config: Config, profile: Profile | None) -> int:
     # Method 6 changed how NCCL sends the halves of an uneven bucket, unless the config says how.
-    if (result.method >= 6 and result.environment.get("gpu") and not case.link and case.plan
-            and "reduce_scatter" in case.plan.collectives and config.nccl.get("uneven_shards", "in_place") == "in_place"):
+    pads = result.method >= 6 and config.nccl.get("uneven_shards", "in_place") == "in_place" and not case.link
+    if pads and result.environment.get("gpu") and case.plan and "reduce_scatter" in case.plan.collectives:
         return 6
     # Method 5 added the loss of language models.
     if result.method >= 5 and config.has_real_gemms and profile and profile.is_language_model():

@@ -38,7 +38,8 @@ def test_every_compressor_is_aligned(machine: Any, dtype: str) -> None:
     assert len(machine.verified()) == len(names + variants)
 
 
-@pytest.mark.parametrize("nccl", [{}, {"uneven_shards": "grouped"}, {"uneven_shards": "padded"}, {"merge": "group_call"}])
+@pytest.mark.parametrize("nccl", [{}, {"uneven_shards": "grouped"}, {"uneven_shards": "padded"},
+                                  {"merge": "group_call"}])
 def test_equal_shards_of_an_odd_size_are_aligned(machine: Any, nccl: dict[str, str]) -> None:
     machine.run(workloads=profile(machine, [6, 38, 2], "bf16"), strategies=["dear"], ranks=[2], nccl=nccl)
     assert machine.verified() == {("dear", "none")}
@@ -51,7 +52,8 @@ def nccl_calls(machine: Any, *arguments: object, **keys: Any) -> set[str]:
         machine.run(**keys, PTX_CALLS=".")
     else:
         machine.call(machine.program, "run", *arguments, PTX_CALLS=".")
-    return set(re.findall(r"\bnccl(?:Reduce|Broadcast|ReduceScatter|AllGather)\b", (machine.directory / "calls.0").read_text()))
+    calls = (machine.directory / "calls.0").read_text()
+    return set(re.findall(r"\bnccl(?:Reduce|Broadcast|ReduceScatter|AllGather)\b", calls))
 
 
 def test_each_half_of_an_uneven_bucket_is_one_call_and_an_older_run_keeps_its_calls(machine: Any) -> None:
