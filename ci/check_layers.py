@@ -15,7 +15,7 @@ SESSION, CALIBRATION, CLUSTER_CHECK = (f"bench/measure/{name}" for name in ("ses
 DEVICE, RESULT, VERDICT = "bench/device", "bench/result", "bench/verdict"
 TRACE_READER, TRACE_STEPS = "bench/traces/reader", "bench/traces/steps"
 PLAN_EXPORT, DIAGNOSE, SETTINGS = "bench/plan_export", "bench/diagnose", "bench/settings"
-TIMING, TERMINAL = "bench/runtime/timing", "bench/measure/terminal"
+TIMING, TERMINAL, RUN = "bench/runtime/timing", "bench/measure/terminal", "bench/measure/run"
 SIMULATOR, ADVICE, SHARDING = "bench/simulator", "bench/simulator/advice", "bench/simulator/sharding"
 PLANNING = ["bench/core", "bench/config", "workloads", "bench/cost", "bench/plan", "bench/strategies"]
 REPLAYING = [DEVICE, NET, CONTROL, COLLECTIVE, "kernels", REPLAY]
@@ -56,7 +56,7 @@ ALLOWED = {
     SIMULATOR: [
         *PLANNING, "workloads/models", "bench/stats", "bench/loaders", RESULT, VERDICT, SETTINGS, DIAGNOSE, ADVICE, SHARDING,
     ],
-    "bench/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE],
+    "bench/recommend": [*PLANNING, "bench/stats", "bench/loaders", RESULT, ADVICE, VERDICT, f"{RUN}/plan_cases.hpp"],
     "bench/traces/fsdp": [*PLANNING, "bench/stats", TRACE_READER, TRACE_STEPS, SETTINGS, SHARDING],
     "bench/traces/diagnosis": [
         *PLANNING, "bench/stats", "bench/loaders", TRACE_READER, TRACE_STEPS, PLAN_EXPORT, DIAGNOSE, SETTINGS, ADVICE,
@@ -71,10 +71,14 @@ ALLOWED = {
     ],
     TERMINAL: ["bench/core", "bench/config", "bench/loaders", CONTROL, RESULT, CLUSTER_CHECK],
     SESSION: [
+        *PLANNING, *REPLAYING, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, VERDICT, TERMINAL, RUN,
+        "bench/measure/ratio",
+    ],
+    RUN: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
         VERDICT, TIMING, TERMINAL, "bench/measure/ratio",
     ],
-    "bench/measure/dry_run": [*PLANNING, "bench/loaders", RESULT, SESSION],
+    "bench/measure/dry_run": [*PLANNING, "bench/loaders", RESULT, RUN],
     "bench/measure/ratio": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/repeat": [*PLANNING, "bench/loaders", RESULT, "bench/distributed/launch/digest.hpp"],
     "bench/measure/layers": ["bench/core", "workloads", "kernels"],

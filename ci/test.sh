@@ -22,7 +22,7 @@ declare -A sanitized_directories=(
           unit/loaders unit/emulation/simt
           unit/runtime/backend unit/runtime/collective unit/device unit/runtime/replay
           unit/distributed/control unit/distributed/launch unit/distributed/net
-          unit/measure/calibration unit/measure/cluster_check unit/measure/session unit/traces"
+          unit/measure/calibration unit/measure/cluster_check unit/measure/run unit/traces"
   [asan_long]="unit/diagnose unit/plan_export unit/papers unit/recommend
                unit/advice unit/simulator unit/verdict unit/workloads"
   [tsan]="contract/device unit/runtime/collective unit/device unit/runtime/replay unit/distributed/control

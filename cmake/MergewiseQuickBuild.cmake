@@ -36,7 +36,7 @@ target_compile_options(mergewise_workloads PRIVATE $<$<CONFIG:Release>:-O1>)
 mergewise_merge_libraries(files -Og simulator loaders result traces_reader traces_steps)
 mergewise_merge_libraries(analysis -Og verdict settings advice sharding papers plan_export recommend diagnose
                           traces_run traces_fsdp traces_diagnosis)
-mergewise_merge_libraries(sessions -Og launch backend cluster_check terminal ratio session dry_run selftest layers)
+mergewise_merge_libraries(sessions -Og launch backend cluster_check terminal ratio run session dry_run selftest layers)
 mergewise_merge_libraries(commands -Og describe repeat cli)
 
 # clang's precompiled headers would tie the compiler cache to one checkout.

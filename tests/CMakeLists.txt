@@ -27,7 +27,7 @@ endif()
 foreach(directory core stats config workloads traces cost plan strategies device runtime/nvtx
                distributed/control runtime/collective kernels runtime/replay result loaders simulator
                papers plan_export recommend diagnose distributed/launch
-               runtime/backend measure/cluster_check measure/calibration measure/session cli emulation/simt
+               runtime/backend measure/cluster_check measure/calibration measure/run cli emulation/simt
                emulation/ptx distributed/net advice verdict)
   add_subdirectory(unit/${directory})
 endforeach()

@@ -30,6 +30,7 @@ mergewise_library(cli
     options/report_option.cpp
     reproduce_command.cpp
     run_advisor.cpp
+    run_arguments.cpp
     run_command.cpp
     selftest_command.cpp
     simulate_command.cpp

@@ -21,6 +21,7 @@
 #include "bench/measure/terminal/device_line.hpp"
 #include "bench/measure/terminal/placement_summary.hpp"
 #include "bench/plan_export/export_ddp.hpp"
+#include "bench/recommend/best_cases.hpp"
 #include "bench/recommend/recommendation.hpp"
 #include "bench/result/output_checks.hpp"
 #include "bench/result/untimed.hpp"
@@ -69,7 +70,7 @@ RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds 
     if (make_strategy(id)->replayable() && !extends_robust(id))
       config.strategies.push_back({id, {}});
   }
-  if (config.device == "cuda") use_nccl_defaults(config.strategies);
+  if (is_gpu(config.device)) use_nccl_defaults(config.strategies);
   config.ranks = {ranks};
 
   // All strategies get the same number of iterations, and none stops early at a narrow confidence
@@ -192,12 +193,12 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   options.format = arguments.format;
   options.local_launch = become_rank();
   options.advisor = run_advisor({.framework = arguments.framework, .one_compressor = true});
-  options.shortlist = kShortlist;
+  options.choose = std::bind_front(keep_best, kShortlist);
   options.conclude = [&](const ResultWriter& writer) { return conclude(writer, config, options); };
   if (arguments.report) options.afterwards = write_report_page;
   const Rendezvous rendezvous =
       rendezvous_of(arguments.rank, identity, run_fingerprint("recommend", config, workloads));
-  return run_session(config, workloads, identity, rendezvous, network, options);
+  return run_session({config, workloads}, identity, rendezvous, network, options);
 }
 
 }  // namespace

@@ -2,7 +2,7 @@
 // Connects the advice to the commands that measure.
 #pragma once
 
-#include "bench/measure/session/advisor.hpp"
+#include "bench/measure/run/advisor.hpp"
 #include "bench/settings/framework.hpp"
 
 namespace mergewise {

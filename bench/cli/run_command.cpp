@@ -6,398 +6,57 @@
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/link_option.hpp"
-#include "bench/cli/options/model_options.hpp"
-#include "bench/cli/options/rank_options.hpp"
 #include "bench/cli/options/report_option.hpp"
-#include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/cli/run_advisor.hpp"
-#include "bench/config/config_keys.hpp"
-#include "bench/config/config_readers.hpp"
+#include "bench/cli/run_arguments.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
-#include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
 #include "bench/distributed/launch/launcher.hpp"
-#include "bench/loaders/compressor_choice.hpp"
-#include "bench/loaders/device_rules.hpp"
-#include "bench/loaders/shipped_configs.hpp"
-#include "bench/loaders/unit_notes.hpp"
-#include "bench/loaders/vocabulary.hpp"
 #include "bench/measure/dry_run/dry_run.hpp"
-#include "bench/measure/repeat/added_strategies.hpp"
-#include "bench/measure/repeat/stored_run.hpp"
-#include "bench/measure/repeat/workload_sources.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/result/output_checks.hpp"
-#include "bench/result/untimed.hpp"
-#include "bench/runtime/backend/backend.hpp"
-#include "bench/runtime/backend/gpu_module.hpp"
-#include "bench/runtime/backend/gpu_variables.hpp"
-#include "bench/runtime/nvtx/ranges.hpp"
-#include "bench/simulator/advice/advice_text.hpp"
-#include "bench/simulator/stored_result.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
-#include <algorithm>
 #include <memory>
 
 namespace mergewise {
 namespace {
 
-struct RunArguments {
-  std::string config;
-  std::vector<std::string> compressors;
-  std::string out;
-  RankArguments rank;
-  int launches = 1;
-  std::string budget;
-  ModelOptions model;
-  std::vector<std::string> strategies;
-  StrategyCommandOptions own;
-  std::string link;
-  std::string device;
-  std::string nvtx;
-  std::string format = "table";
-  std::optional<Framework> framework;
-  bool report = true;
-  bool resume = false;
-  bool dry_run = false;
-};
-
-int max_ranks(const RunConfig& config) {
-  return *std::max_element(config.ranks.begin(), config.ranks.end());
+ExitCode print_dry_run(const RunArguments& arguments, const ResolvedRun& run) {
+  const std::string text = dry_run(run.settings, arguments.launches, arguments.format);
+  if (run.identity.rank == 0)
+    fmt::print(standard_output(), "{}", arguments.format == "json" ? text : fit_to_terminal(text));
+  return ExitCode::kOk;
 }
 
-// A config, with the settings that its file did not name and that the run may therefore choose.
-struct RunSource {
-  RunConfig config;
-  std::vector<std::string> notes{};
-  ExplicitSettings named{};
-  bool takes_all_ranks = true;
-  bool names_compute = true;
-  bool names_precision = true;
-  std::optional<StoredRun> stored{};
-};
-
-std::vector<std::string> built_in_strategies(const RunArguments& arguments) {
-  std::vector<std::string> built_in = arguments.strategies;
-  for (const StrategyCommand& own : arguments.own.parsed()) std::erase(built_in, own.name);
-  return built_in;
+ExitCode start_local_ranks(const RunArguments& arguments, const ResolvedRun& run) {
+  const std::filesystem::path& out = run.options.out;
+  prepare_output_directory(out);
+  const Launch launch = std::bind_front(launch_local_ranks, run.ranks);
+  if (arguments.launches == 1) return launch(out, {});
+  return run_launches(arguments.launches, out, {arguments.format, arguments.report}, launch);
 }
 
-RunSource from_result(const RunArguments& arguments, const std::filesystem::path& file) {
-  StoredRun stored = load_stored_run(file);
-  if (!arguments.compressors.empty() || !arguments.link.empty() || arguments.model.grad_dtype ||
-      (!arguments.device.empty() && arguments.device != stored.config.device)) {
-    throw InputError(
-        fmt::format("{} is repeated as it was measured: leave out --compressor, "
-                    "--link, --device and --grad-dtype, or run its config",
-                    file.string()));
-  }
-  add_strategies(stored, strategies_named(built_in_strategies(arguments), vocabulary()),
-                 names_all(arguments.strategies));
-  return {.config = stored.config,
-          .notes = stored.notes,
-          .takes_all_ranks = false,
-          .stored = std::move(stored)};
-}
-
-RunSource from_file(const RunArguments& arguments) {
-  if (workload_of(arguments.model) || !arguments.model.arithmetic.empty())
-    throw InputError("expected either CONFIG or the flags for a model: leave one out");
-  const FoundConfig found = find_config(arguments.config);
-  if (const auto result = as_result_file(found.file)) return from_result(arguments, *result);
-  const Node root = parse_file(found.file, kConfigLimits);
-  const auto compute = root.find("compute");
-  RunSource source{run_config_from(root, found.file, vocabulary()),
-                   found.notes,
-                   {root.find("compressors").has_value(), false,
-                    root.find("grad_dtype").has_value(), names_all_strategies(root)},
-                   names_all_ranks(root),
-                   compute.has_value(),
-                   compute && compute->find("precision")};
-  std::ranges::move(ignored_key_notes(ConfigReader::kRun, root), std::back_inserter(source.notes));
-  if (const auto link = parse_link(arguments.link)) {
-    check_link_suits_device(arguments.device.empty() ? source.config.device : arguments.device,
-                            arguments.link);
-    source.config.link = {link->a_us, link->gbps};
-  }
-  return source;
-}
-
-RunSource from_flags(const RunArguments& arguments) {
-  if (!workload_of(arguments.model))
-    throw InputError(
-        "CONFIG is required, or else a model, as in --model resnet50 --batch 32 --ranks 2");
-  RunConfig config = measuring_config(
-      arguments.model, arguments.device.empty() ? "cpu" : arguments.device, arguments.link);
-  config.name = short_name_of(arguments.model.model + arguments.model.file);
-  config.source = "mergewise run";
-  config.strategies = strategies_named(
-      {"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal", "robust", "priority"}, vocabulary());
-  config.iterations.max = 40;
-  config.budget_ns = parse_duration("15m");
-  if (config.device == "cuda" && config.compute.mode == "gemm")
-    config.compute.precision =
-        arguments.model.arithmetic.empty() ? "mixed" : arguments.model.arithmetic;
-  return {config};
-}
-
-// Applies the command line's overrides to the config file, or to the config of a model.
-RunSource source_of(const RunArguments& arguments) {
-  RunSource source = arguments.config.empty() ? from_flags(arguments) : from_file(arguments);
-  RunConfig& config = source.config;
-  source.named.compressors = source.named.compressors || !arguments.compressors.empty();
-  source.named.all_compressors = names_all(arguments.compressors);
-  source.named.grad_dtype = source.named.grad_dtype || arguments.model.grad_dtype;
-  if (!arguments.strategies.empty() && !source.stored) {
-    std::vector<std::string> built_in = built_in_strategies(arguments);
-    if (built_in.empty()) built_in = {kDdpBaseline};  // A time means little without the baseline's.
-    config.strategies = strategies_named(built_in, vocabulary());
-    config.strategies_by_compressor.clear();
-    source.named.all_strategies = names_all(arguments.strategies);
-  }
-  drop_replaced_strategies(config.strategies, arguments.own.parsed());
-  for (auto& [compressor, strategies] : config.strategies_by_compressor)
-    drop_replaced_strategies(strategies, arguments.own.parsed());
-  if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
-  if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
-  if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;
-  if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
-  (void)range_level(config.nvtx);  // throws here, before any rank is started
-  return source;
-}
-
-// Returns the number of ranks of a run that takes all there are.
-int all_ranks(const RunArguments& arguments, const RankIdentity& identity, bool on_gpus) {
-  if (!is_alone(identity)) return identity.size;
-  if (arguments.rank.ranks) return *arguments.rank.ranks;
-  if (!on_gpus) return kDefaultRanks;
-  if (!arguments.dry_run) return static_cast<int>(load_gpu_module().devices().size());
-  print_notes({fmt::format("a dry run counts no GPUs, so it assumes {}: give yours with --ranks",
-                           kDefaultRanks)});
-  return kDefaultRanks;
-}
-
-// Applies --device and `ranks: all`, and returns the notes about them.
-std::vector<std::string> choose_device(const RunArguments& arguments, const RankIdentity& identity,
-                                       RunSource& source) {
-  RunConfig& config = source.config;
-  if (source.stored) return {};
-  if (arguments.device == "cpu") {
-    config.device = "cpu";
-    config.collective = "gloo";
-  }
-  // A single GPU needs its config's emulated link, which only several ranks replace.
-  const bool counts_gpus = arguments.device == "cuda" && !arguments.dry_run;
-  const bool drops_link =
-      config.link && (counts_gpus ? all_ranks(arguments, identity, true)
-                                  : arguments.rank.ranks.value_or(identity.size)) > 1;
-  if (arguments.device != "cuda" || (config.device == "cuda" && !drops_link)) {
-    if (source.takes_all_ranks)
-      config.ranks = {all_ranks(arguments, identity, config.device == "cuda")};
-    return {};
-  }
-  const int gpus = all_ranks(arguments, identity, true);
-  // The default layer times are a V100's, and would be mistaken for those of the actual GPUs.
-  const bool real_gemms =
-      !source.names_compute &&
-      std::none_of(config.workloads.begin(), config.workloads.end(),
-                   [](const WorkloadConfig& workload) { return workload.model.empty(); });
-  return {move_to_gpus(config, gpus, real_gemms)};
-}
-
-// Adapts what the config leaves open to this host's GPUs and NCCL, and returns the notes about it.
-std::vector<std::string> fit_to_gpus(const RunArguments& arguments, RunSource& source) {
-  RunConfig& config = source.config;
-  if (arguments.config.empty()) return compute_as_in_training(config, arguments.model.arithmetic);
-  std::vector<std::string> notes = drop_unsupported_settings(config);
-  const auto choose = source.names_precision ? resolve_mixed_precision : choose_precision;
-  for (std::string& note : choose(config)) notes.push_back(std::move(note));
-  return notes;
-}
-
-// Applies --ranks, and returns how many ranks are started.
-int choose_ranks(const RunArguments& arguments, const RankIdentity& identity, RunConfig& config) {
-  const bool alone = is_alone(identity);
-  const int ranks = alone ? arguments.rank.ranks.value_or(max_ranks(config)) : identity.size;
-  if (alone && !arguments.dry_run && ranks > kMaxLocalRanks) {
-    throw InputError(
-        fmt::format("{} asks for {} ranks, but at most {} are started on one host: start them with "
-                    "a launcher (docs/clusters.md), or change `ranks`",
-                    arguments.rank.ranks ? "--ranks" : arguments.config, ranks, kMaxLocalRanks));
-  }
-  if (arguments.rank.ranks && config.ranks.size() == 1 && config.ranks[0] != ranks) {
-    if (alone) {
-      print_notes({fmt::format("--ranks overrides the config: {} instead of {}",
-                               counted(ranks, "rank"), config.ranks[0])});
-    }
-    config.ranks = {ranks};
-  }
-  if (max_ranks(config) > ranks) {
-    throw InputError(
-        fmt::format("{} asks for a case with {} ranks, but there are {}: start more "
-                    "ranks or change `ranks`",
-                    arguments.config, max_ranks(config), ranks));
-  }
-  return ranks;
-}
-
-int stored_ranks(const RunArguments& arguments, const RankIdentity& identity,
-                 const StoredRun& stored) {
-  const bool alone = is_alone(identity);
-  const int ranks = alone ? arguments.rank.ranks.value_or(stored.ranks) : identity.size;
-  if (ranks != stored.ranks || ranks < max_ranks(stored.config)) {
-    throw InputError(
-        fmt::format("cannot repeat {}: it was measured on {}, but there are {}: start as many, or "
-                    "run its config",
-                    arguments.config, counted(stored.ranks, "rank"), ranks));
-  }
-  if (alone && !arguments.dry_run && (stored.ranks_per_host.size() > 1 || ranks > kMaxLocalRanks)) {
-    throw InputError(
-        fmt::format("cannot repeat {}: its {} ranks were not local ones: start them with a "
-                    "launcher (docs/clusters.md)",
-                    arguments.config, ranks));
-  }
-  return ranks;
-}
-
-// Returns --out or its default. For a repetition, the default differs from the directory of the
-// repeated result, which must not be overwritten.
-std::string output_directory(const RunArguments& arguments, const RunSource& source) {
-  const RunConfig& config = source.config;
-  std::filesystem::path out = arguments.out;
-  if (out.empty()) {
-    out = "out/" + config.name + (source.stored ? "-repeat" : "");
-    std::error_code ignored;
-    if (std::filesystem::equivalent(out / "result.json", config.source, ignored) && source.stored)
-      out += "-repeat";
-  }
-  std::vector<std::string> files{"result.json", "trace.json"};
-  for (int i = 1; i <= arguments.launches && arguments.launches > 1; ++i)
-    files.push_back(fmt::format("launch-{}/result.json", i));
-  if (source.stored) files.insert(files.end(), {"launches.json", std::string(kCapsFile) + ".json"});
-  check_outputs_are_not_inputs(out, files, config.source, config.workloads);
-  return out;
-}
-
-std::vector<LoadedWorkload> workloads_of(const RunArguments& arguments, RunSource& source) {
-  auto workloads = source.stored ? std::move(source.stored->workloads)
-                                 : load_workloads(source.config, source.named);
-  for (LoadedWorkload& loaded : workloads) {
-    loaded.commands = arguments.own.parsed(source.config.deadline_ns);
-    // A new version of a rule takes the place of the stored one.
-    for (auto& [key, set] : loaded.stored) {
-      std::erase_if(set.plans, [&](const ReadyPlan& plan) {
-        return std::ranges::count(loaded.commands, plan.strategy, &StrategyCommand::name) > 0;
-      });
-    }
-  }
-  return workloads;
-}
-
-// This runs before any rank starts, so that a missing device gives one message, and no rank waits
-// for another.
-void check_device_of(const RunConfig& config, bool dry_run) {
-  if (!dry_run) return check_backend(config);
-  check_device_rules(config);
-  check_overrides(config);
-}
-
-// Warns at the start that a single rank ranks no strategy. The result reports that too, but only
-// after the whole run.
-void note_single_rank(const RunArguments& arguments, const RunSource& source) {
-  const RunConfig& config = source.config;
-  const bool takes_all = source.takes_all_ranks || arguments.device == "cuda";
-  if (takes_all && max_ranks(config) == 1 && !config.link) print_notes({kOneRankText});
-}
-
-void print_workload_notes(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
-  // The workloads that one config entry expands to have the same notes, which are printed once.
-  std::vector<std::string> previous;
-  for (const LoadedWorkload& workload : workloads) {
-    const std::vector<std::string> notes = notes_on(config, workload);
-    if (notes != std::exchange(previous, notes)) print_notes(notes);
-  }
-}
-
-void print_dry_run(const std::string& text, const std::string& format) {
-  fmt::print(standard_output(), "{}", format == "json" ? text : fit_to_terminal(text));
-}
-
-SessionOptions session_options(const RunArguments& arguments, const RunSource& source,
-                               const std::vector<LoadedWorkload>& workloads, const std::string& out,
-                               const std::optional<LocalLaunch>& local) {
-  SessionOptions options{local ? local->out.string() : out, arguments.format, become_rank()};
-  if (arguments.report) options.afterwards = write_report_page;
+ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
+  SessionOptions options = run.options;
+  options.local_launch = become_rank();
   options.advisor = run_advisor({.framework = arguments.framework});
-  options.resume = arguments.resume;
-  if (local) options.first_result = local->first_result;
-  options.strategy_commands = arguments.own.commands;
-  if (source.stored) {
-    options.repeats = source.stored->started;
-    options.ranks_per_host = source.stored->ranks_per_host;
-  }
-  *options.workload_sources =
-      workload_sources(source.config, source.stored ? &*source.stored : nullptr);
-  for (const auto& loaded : workloads)
-    options.model_fingerprints.push_back(model_fingerprint(loaded.workload));
-  return options;
+  if (arguments.report) options.afterwards = write_report_page;
+  const auto fingerprint = run_fingerprint("run", run.settings.config, run.settings.workloads);
+  return run_session(run.settings, run.identity,
+                     rendezvous_of(arguments.rank, run.identity, fingerprint), run.network,
+                     options);
 }
 
 ExitCode run(const RunArguments& arguments) {
-  const RankIdentity identity = identity_of(arguments.rank);
-  const auto local = local_launch();
-  const bool should_log = identity.rank == 0 && !local;
-  RunSource source = source_of(arguments);
-  RunConfig& config = source.config;
-  if (should_log) print_notes(source.notes);
-  const auto device_notes = choose_device(arguments, identity, source);
-  if (should_log) print_notes(device_notes);
-  RankArguments rank = arguments.rank;
-  if (arguments.dry_run) rank.interface.clear();  // A login node has other interfaces.
-  const NetworkOptions network = network_of(rank, config.deadline_ns, config.device);
-  config.deadline_ns = network.timeout_ns;
-  const std::string out = output_directory(arguments, source);
-
-  const bool alone = is_alone(identity);
-  const int ranks = source.stored ? stored_ranks(arguments, identity, *source.stored)
-                                  : choose_ranks(arguments, identity, config);
-  check_device_of(config, arguments.dry_run);
-  if (should_log) note_single_rank(arguments, source);
-  if (!arguments.dry_run || config.device == "cpu") {
-    const auto gpu_notes = fit_to_gpus(arguments, source);
-    if (should_log) print_notes(gpu_notes);
-  }
-  if (should_log && !source.stored) print_notes(accelerator_notes(config.compute.accelerator));
-  const auto workloads = workloads_of(arguments, source);
-  check_device_rules(config);  // Profiles may have brought compressors.
-  if (should_log && !source.stored) print_workload_notes(config, workloads);
-  if (arguments.launches > 1 && !alone && !local) {
-    throw InputError(
-        "--launches starts the ranks anew each time: leave it out under a launcher, and pool the "
-        "runs with `mergewise rank`");
-  }
-  if (arguments.dry_run) {
-    const std::string text = dry_run(config, workloads, arguments.launches, arguments.format);
-    if (should_log) print_dry_run(text, arguments.format);
-    return ExitCode::kOk;
-  }
-  note_unused_gpus(config.device, identity);
-  if (alone && (ranks > 1 || arguments.launches > 1)) {
-    prepare_output_directory(out);
-    const Launch launch = std::bind_front(launch_local_ranks, ranks);
-    if (arguments.launches == 1) return launch(out, {});
-    return run_launches(arguments.launches, out, {arguments.format, arguments.report}, launch);
-  }
-
-  const SessionOptions options = session_options(arguments, source, workloads, out, local);
-  const Rendezvous rendezvous =
-      rendezvous_of(arguments.rank, identity, run_fingerprint("run", config, workloads));
-  return run_session(config, workloads, identity, rendezvous, network, options);
+  const ResolvedRun run = resolve_run(arguments);
+  if (arguments.dry_run) return print_dry_run(arguments, run);
+  note_unused_gpus(run.settings.config.device, run.identity);
+  const bool starts_ranks = is_alone(run.identity) && (run.ranks > 1 || arguments.launches > 1);
+  return starts_ranks ? start_local_ranks(arguments, run) : run_as_rank(arguments, run);
 }
 
 }  // namespace

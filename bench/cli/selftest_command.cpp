@@ -2,9 +2,9 @@
 // `mergewise selftest` tests this installation on this host's GPUs, or else on its CPU.
 #include "bench/cli/commands.hpp"
 #include "bench/core/standard_output.hpp"
+#include "bench/measure/run/stop_signals.hpp"
 #include "bench/measure/selftest/in_child.hpp"
 #include "bench/measure/selftest/selftest.hpp"
-#include "bench/measure/session/stop_signals.hpp"
 #include "bench/result/output_checks.hpp"
 
 #include <CLI/CLI.hpp>

@@ -7,8 +7,19 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace mergewise {
 namespace {
+
+// Only max_ctas and merge have an effect on a single GPU with an emulated link.
+bool can_be_emulated(const RunConfig::Nccl& nccl) {
+  // Stored configs have the earlier default, "grouped".
+  return nccl.uneven_shards != "padded" &&
+         nccl == RunConfig::Nccl{.max_ctas = nccl.max_ctas,
+                                 .uneven_shards = nccl.uneven_shards,
+                                 .merge = nccl.merge};
+}
 
 std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
   const auto only = [](const std::string& key, const std::string& found, const char* expected,
@@ -85,12 +96,14 @@ std::vector<RuleCheck> check_gpu_rules(const RunConfig& config) {
 
 }  // namespace
 
-bool can_be_emulated(const RunConfig::Nccl& nccl) {
-  // Stored configs have the earlier default, "grouped".
-  return nccl.uneven_shards != "padded" &&
-         nccl == RunConfig::Nccl{.max_ctas = nccl.max_ctas,
-                                 .uneven_shards = nccl.uneven_shards,
-                                 .merge = nccl.merge};
+bool can_be_swept(const RunConfig& config, const RunConfig::Nccl& nccl, int ranks) {
+  return config.link ? can_be_emulated(nccl) : ranks > 1;
+}
+
+std::int64_t swept_settings(const RunConfig& config, int ranks) {
+  return 1 + std::ranges::count_if(config.nccl_sweep, [&](const auto& nccl) {
+           return can_be_swept(config, nccl, ranks);
+         });
 }
 
 std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms) {

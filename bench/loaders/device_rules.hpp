@@ -34,8 +34,10 @@ void check_device_rules(const RunConfig& config);
 /// `real_gemms`, the GPUs run the layers' GEMMs. Returns a note that describes the changes.
 [[nodiscard]] std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms);
 
-/// Returns whether the NCCL settings change only max_ctas and merge, the two that have an effect on
-/// a single GPU with an emulated link.
-[[nodiscard]] bool can_be_emulated(const RunConfig::Nccl& nccl);
+/// Returns whether a setting of `nccl_sweep` can have an effect on this many ranks, and is
+/// measured.
+[[nodiscard]] bool can_be_swept(const RunConfig& config, const RunConfig::Nccl& nccl, int ranks);
+/// Returns how many settings of NCCL are measured, with the unchanged one.
+[[nodiscard]] std::int64_t swept_settings(const RunConfig& config, int ranks);
 
 }  // namespace mergewise

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/loaders/load_workloads.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
@@ -208,7 +209,7 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, const ExplicitSett
     loaded.cases = cases_of(whole, config.strategies, compressors);
     for (const auto& [id, strategies] : config.strategies_by_compressor)
       loaded.strategies_by_compressor[id] = cases_of(whole, strategies, compressors).strategies;
-    if (config.device == "cuda") {
+    if (is_gpu(config.device)) {
       use_nccl_defaults(loaded.cases->strategies);
       for (auto& [id, strategies] : loaded.strategies_by_compressor) use_nccl_defaults(strategies);
     }
@@ -264,7 +265,7 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
     notes.push_back(fmt::format("{} of {} parameters are trained", trained, trained + frozen));
   }
   notes.insert(notes.end(), loaded.workload.assumptions.begin(), loaded.workload.assumptions.end());
-  if (loaded.workload.measured_on_cpu && !loaded.ratio && config.device != "cpu" &&
+  if (loaded.workload.measured_on_cpu && !loaded.ratio && is_gpu(config.device) &&
       config.compute.mode == "timed") {
     notes.emplace_back(
         "its layer times were measured on a CPU, so they hide more communication than a GPU's: "
@@ -366,14 +367,6 @@ LoadedWorkload workload_of_profile(Profile profile, const std::filesystem::path&
 const StoredSet* LoadedWorkload::stored_set(int ranks, const ChoiceConfig& compressor) const {
   const auto found = stored.find({ranks, label_of(compressor)});
   return found == stored.end() ? nullptr : &found->second;
-}
-
-std::size_t count_plans(const RunConfig& config, const LoadedWorkload& loaded, int ranks,
-                        const ChoiceConfig& compressor) {
-  const StoredSet* const stored = loaded.stored_set(ranks, compressor);
-  return loaded.commands.size() + (stored != nullptr
-                                       ? stored->plans.size()
-                                       : strategies_of(config, loaded, compressor).size());
 }
 
 }  // namespace mergewise

@@ -116,8 +116,4 @@ void check_budget(const RunConfig& config, const Workload& workload);
 [[nodiscard]] LoadedWorkload workload_of_profile(Profile profile,
                                                  const std::filesystem::path& file);
 
-/// Returns the number of plans in a set, with those of commands and of a repeated result.
-[[nodiscard]] std::size_t count_plans(const RunConfig& config, const LoadedWorkload& loaded,
-                                      int ranks, const ChoiceConfig& compressor);
-
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(recommend
-  SOURCES recommendation.cpp recommendation_text.cpp
-  DEPENDS mergewise::advice mergewise::loaders mergewise::result
+  SOURCES best_cases.cpp recommendation.cpp recommendation_text.cpp
+  DEPENDS mergewise::advice mergewise::loaders mergewise::result mergewise::verdict
   PRIVATE fmt::fmt)

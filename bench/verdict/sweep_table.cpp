@@ -5,10 +5,13 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/comparisons.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/verdict/places.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 
 namespace mergewise {
 namespace {
@@ -28,21 +31,28 @@ std::vector<std::string> setting_row(const CaseRecord& record, bool sends) {
   return row;
 }
 
-std::string best_total(SweptRecords records) {
-  std::erase_if(records, [](const CaseRecord* record) {
-    return !record->summary || !record->not_used.empty();
-  });
-  if (records.size() < 2) return "Too few settings were measured to name a best one.";
-  const CaseRecord* const best = *std::min_element(records.begin(), records.end(),
-                                                   [](const CaseRecord* a, const CaseRecord* b) {
-                                                     return a->summary->median < b->summary->median;
-                                                   });
-  std::vector<std::string> tied;
-  for (const CaseRecord* other : records) {
-    const bool slower = compare_cases(*other, *best).ordering == Ordering::kSlower;
-    if (other != best && !slower) tied.push_back(other->sweep);
+// The settings get their places by the rule for strategies.
+std::string best_total(const SweptRecords& records) {
+  struct Row : RankedStrategy {
+    const CaseRecord* record;
+  };
+  std::vector<Row> rows;
+  for (const CaseRecord* record : records) {
+    if (is_timed(*record) && record->not_used.empty()) rows.push_back({{record->sweep}, record});
   }
-  return fmt::format("Best total: {}{}.", best->sweep,
+  std::ranges::stable_sort(rows, {}, [](const Row& row) { return row.record->summary->median; });
+  const Standing standing = assign_places(rows, [](const Row& later, const Row& earlier) {
+    return compare_cases(*later.record, *earlier.record).ordering;
+  });
+  if (standing > Standing::kTooFewSamples)
+    return "Too few settings were measured to name a best one.";
+  if (standing == Standing::kTooFewSamples)
+    return "There are too few samples to name a best setting.";
+  std::vector<std::string> tied;
+  for (const Row& row : rows | std::views::drop(1)) {
+    if (row.leads) tied.push_back(row.label);
+  }
+  return fmt::format("Best total: {}{}.", rows[0].label,
                      tied.empty() ? "" : "; it cannot be told from " + join(tied));
 }
 

@@ -61,7 +61,7 @@ FORBIDDEN = [
     ("bench/loaders/x.cpp", '#include "bench/result/result.hpp"'),
     ("bench/simulator/x.cpp", '#include "bench/distributed/control/rank.hpp"'),
     ("bench/simulator/x.cpp", '#include "bench/cli/commands.hpp"'),
-    ("bench/papers/x.cpp", '#include "bench/measure/session/case_set.hpp"'),
+    ("bench/papers/x.cpp", '#include "bench/measure/run/case_set.hpp"'),
     ("bench/runtime/backend/x.cpp", '#include "bench/measure/session/shutdown.hpp"'),
     ("bench/runtime/backend/x.cpp", '#include "bench/strategies/registry.hpp"'),
     ("bench/measure/session/x.cpp", '#include "bench/cli/commands.hpp"'),

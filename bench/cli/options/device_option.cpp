@@ -2,6 +2,7 @@
 #include "bench/cli/options/device_option.hpp"
 
 #include "bench/cli/commands.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/launch/launcher.hpp"
 #include "bench/loaders/device_rules.hpp"
@@ -20,12 +21,12 @@ void add_device_option(CLI::App& command, std::string& device, const std::string
 }
 
 void check_link_suits_device(const std::string& device, const std::string& link) {
-  if (device != "cuda" || link.empty()) return;
+  if (!is_gpu(device) || link.empty()) return;
   throw InputError("--link does not go with --device cuda: NCCL is measured on the real link");
 }
 
 void note_unused_gpus(const std::string& device, const RankIdentity& identity) {
-  if (device != "cpu" || identity.rank != 0 || local_launch()) return;
+  if (is_gpu(device) || identity.rank != 0 || local_launch()) return;
   if (const int gpus = count_usable_gpus(); gpus > 0) {
     print_notes({fmt::format(
         "this measures CPUs with Gloo, although this host has {}: --device cuda measures GPUs",

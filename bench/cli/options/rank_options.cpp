@@ -3,6 +3,7 @@
 
 #include "bench/cli/commands.hpp"
 #include "bench/config/run_config.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/distributed/launch/default_rendezvous.hpp"
 #include "bench/distributed/launch/job.hpp"
@@ -10,7 +11,7 @@
 #include "bench/distributed/launch/slurm.hpp"
 #include "bench/distributed/net/interfaces.hpp"
 #include "bench/distributed/net/open_files.hpp"
-#include "bench/measure/session/stop_signals.hpp"
+#include "bench/measure/run/stop_signals.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -136,7 +137,7 @@ NetworkOptions network_of(const RankArguments& arguments, Nanoseconds timeout_ns
   // A training run over Gloo takes this network, so that is the one to measure.
   constexpr const char* kGlooVariable = "GLOO_SOCKET_IFNAME";
   const std::string named = environment_variable(kGlooVariable).value_or("");
-  if (device == "cpu" && network.interface.empty() && network.address.empty() && !named.empty()) {
+  if (!is_gpu(device) && network.interface.empty() && network.address.empty() && !named.empty()) {
     network.interface = named;
     network.interface_variable = kGlooVariable;
   }

@@ -2,7 +2,7 @@
 #include "bench/cli/options/report_option.hpp"
 
 #include "bench/loaders/data_directory.hpp"
-#include "bench/measure/session/stop_signals.hpp"
+#include "bench/measure/run/stop_signals.hpp"
 #include "bench/result/report_page.hpp"
 
 #include <CLI/CLI.hpp>

@@ -4,7 +4,6 @@
 
 #include "bench/cost/cluster.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
-#include "bench/measure/cluster_check/link_survey.hpp"
 #include "bench/result/result.hpp"
 #include "bench/runtime/backend/backend.hpp"
 
@@ -21,9 +20,6 @@ struct RankGroup {
   std::map<std::string, CompressorCost> compressors;  ///< calibrated costs by compressor label
   std::vector<Calibration> calibrations;              ///< one for each operation and variant
   DType grad_dtype = DType::kFloat32;                 ///< the dtype of all calibrations
-  HostList hosts{};
-  bool oversubscribed = false;  ///< Some ranks have fewer CPUs than they need.
-  LinkSurvey neighbours{};
   std::vector<std::string> places{""};  ///< by running rank; equal for the ranks of one host
 
   [[nodiscard]] Communicator* communicator() const { return connection.communicator(); }

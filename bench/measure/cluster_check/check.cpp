@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/cluster_check/check.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/measure/cluster_check/gpu_pairs.hpp"
 #include "bench/measure/cluster_check/host_checks.hpp"
@@ -60,7 +61,7 @@ void connect_all(CheckRecord& record, ControlPlane& control, Backend& backend,
 // Tests TCP connectivity. GPUs skip this, because NCCL may choose other routes.
 Connectivity try_all_paths(ControlPlane& control, const NetworkOptions& network,
                            const CheckRecord& record, const std::vector<Round>& rounds) {
-  if (record.device != "cpu") return {};
+  if (is_gpu(record.device)) return {};
   control.set_phase("trying the connections");
   RankPairs pairs = ring_pairs(control.size());
   for (const Round& round : rounds) {
@@ -85,7 +86,7 @@ void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
   };
   const HostList& hosts = record.hosts;
   const std::vector<Round> inside =
-      record.device == "cpu" ? std::vector<Round>() : pairs_inside_hosts(hosts);
+      !is_gpu(record.device) ? std::vector<Round>() : pairs_inside_hosts(hosts);
   const LinkSurvey between =
       survey(hosts, all_host_pairs(hosts.names.size()), inside.empty() ? 1 : kPartBetweenHosts);
   const LinkSurvey gpus = survey(gpu_endpoints(hosts), inside, 1);
@@ -118,7 +119,7 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     record.ranks[rank]["library"] = nullptr;
     record.ranks[rank]["rdma_devices"] = nullptr;
   }
-  if (record.device != "cpu") record.findings = host_findings(record.ranks, record.hosts);
+  if (is_gpu(record.device)) record.findings = host_findings(record.ranks, record.hosts);
   settings.on_hosts(record);
   record.findings = shared_gpus(record.ranks, record.hosts);
   add_findings(record, paths.failures);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Formats the result of `mergewise check` for the terminal.
+#include "bench/core/device_kind.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
@@ -66,7 +67,7 @@ std::vector<std::string> host_row(const CheckRecord& record, std::size_t host) {
       dash_if_empty(fact_text(first, "/environment/processor/numa_nodes")),
       memory.is_number() ? human_bytes(memory.get<Bytes>()) : "-",
       clock_text(first)};
-  if (record.device != "cpu") row.push_back(fmt::format("{} x {}", gpus.size(), gpu));
+  if (is_gpu(record.device)) row.push_back(fmt::format("{} x {}", gpus.size(), gpu));
   return row;
 }
 
@@ -107,7 +108,7 @@ std::string links_table(const CheckRecord& record) {
 }
 
 std::string transport_line(const CheckRecord& record) {
-  if (record.device == "cpu") return "";
+  if (!is_gpu(record.device)) return "";
   const std::vector<HostTransport> transports = host_transports(record.ranks, record.hosts);
   std::map<std::string, std::vector<std::string>> hosts_by_text;
   for (std::size_t host = 0; host < transports.size(); ++host) {
@@ -160,7 +161,7 @@ std::string hosts_table(const CheckRecord& record) {
   }
   std::vector<std::string> header{"host",  "ranks",      "CPU",    "interface",
                                   "cores", "NUMA nodes", "memory", "clock"};
-  if (record.device != "cpu") header.emplace_back("GPUs in use");
+  if (is_gpu(record.device)) header.emplace_back("GPUs in use");
   return fmt::format("{} on {}, Mergewise {}\n{}", count_text(record.ranks.size(), "rank"),
                      count_text(rows.size(), "host"),
                      fact_text(record.ranks.front(), "/environment/mergewise/version"),

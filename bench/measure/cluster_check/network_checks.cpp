@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/cluster_check/network_checks.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/measure/cluster_check/host_transport.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/result/text_file.hpp"
@@ -93,7 +94,7 @@ json rdma_devices(const std::filesystem::path& sys) {
 }
 
 std::vector<json> gather_transports(ControlPlane& control, Backend& backend) {
-  if (backend.device().id() == "cpu") return {};
+  if (!is_gpu(backend.device().id())) return {};
   json mine{{"rdma_devices", rdma_devices()}};
   mine["environment"]["nccl_transport"] = fact(environment_of(backend), "/nccl_transport");
   return all_gather_json(control, mine);

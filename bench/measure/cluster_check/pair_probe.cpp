@@ -2,6 +2,7 @@
 #include "bench/measure/cluster_check/pair_probe.hpp"
 
 #include "bench/core/alignment.hpp"
+#include "bench/core/device_kind.hpp"
 
 #include <algorithm>
 #include <array>
@@ -111,7 +112,7 @@ PairTimes probe_pair(Device& device, Communicator& pair, Bytes largest) {
                      largest);
   };
   times.forward_gbps = rate_from(0);
-  if (device.id() == "cpu") times.reverse_gbps = rate_from(1);
+  if (!is_gpu(device.id())) times.reverse_gbps = rate_from(1);
   return times;
 }
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(dry_run
   SOURCES dry_run.cpp
-  DEPENDS mergewise::session
+  DEPENDS mergewise::run
   PRIVATE fmt::fmt)

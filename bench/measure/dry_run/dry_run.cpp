@@ -4,12 +4,10 @@
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
-#include "bench/loaders/simulated_compressor.hpp"
-#include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/session/budget.hpp"
-#include "bench/measure/session/case_set.hpp"
-#include "bench/measure/session/memory_need.hpp"
-#include "bench/measure/session/sweep.hpp"
+#include "bench/loaders/device_rules.hpp"
+#include "bench/measure/run/budget.hpp"
+#include "bench/measure/run/memory_need.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/result/json_values.hpp"
 
 #include <fmt/format.h>
@@ -21,22 +19,18 @@
 namespace mergewise {
 namespace {
 
-// The cases of one workload, number of ranks and compressor.
-struct DryGroup {
-  const Workload* workload = nullptr;
-  int ranks = 1;
-  std::string compressor;
+struct DrySet {
+  CaseSet asked;
   std::vector<std::string> strategies{};
   std::vector<std::string> skipped{};
   std::size_t cases = 0;  // the strategies times the NCCL settings
   Bytes memory = 0;
   Nanoseconds need_ns = 0;
   Nanoseconds passes_ns = 0;
-  std::optional<RatioFit> ratio{};
 };
 
 struct DryRun {
-  std::vector<DryGroup> groups;
+  std::vector<DrySet> sets;
   std::size_t cases = 0;
   Bytes memory = 0;
   std::optional<Nanoseconds> longest_ns;
@@ -45,110 +39,76 @@ struct DryRun {
   std::optional<std::size_t> fitting_cases;
 };
 
-double assumed_gbps(const RunConfig& config) { return config.device == "cuda" ? 100 : 10; }
+double assumed_gbps(const RunSettings& settings) { return settings.on_gpus() ? 100 : 10; }
 
 // Whether a strategy can be planned depends on which costs exist, and not on their values. So
 // nominal costs can stand in for those that a run calibrates.
-CaseSet plan_without_calibrating(const RunConfig& config, const LoadedWorkload& loaded, int ranks,
-                                 const ChoiceConfig& compressor) {
-  const RunConfig::Link link = config.link.value_or(RunConfig::Link{50, assumed_gbps(config)});
-  const int costed = link.ranks > 0 ? link.ranks : ranks;
-  const auto nominal = [&](Collective collective) {
-    return CollectiveCost{
-        LinearCost{link.a_us * 1e3, bus_factor(collective, costed) * 8 / link.gbps}, {}, {}};
-  };
-  const CollectiveCosts costs{nominal(Collective::kAllReduce), nominal(Collective::kAllGather),
-                              nominal(Collective::kReduceScatter), nominal(Collective::kAllToAll)};
-  CaseSet set;
-  set.profile =
-      make_profile(loaded.workload, costed, loaded.costs.all_reduce ? loaded.costs : costs);
-  set.profile.accumulation = config.accumulation;
+PlannedSet plan_without_calibrating(const RunSettings& settings, const CaseSet& set) {
+  const auto link = settings.config.link.value_or(RunConfig::Link{50, assumed_gbps(settings)});
+  SetCosts costs = costs_of(settings, set, set.job->workload,
+                            nominal_costs(link, settings.costed_ranks(set.ranks)));
   // A `comm_ratio` that is out of reach at the nominal costs may be reached on the real network, so
   // its cases are counted.
-  if (const auto ratio = ratio_terms(set.profile).ratio(); ratio && loaded.ratio)
-    scale_layer_times(set.profile, *ratio / loaded.ratio->requested);
-  const auto pinned = loaded.profile.compressors.find(compressor.id);
-  const bool is_pinned = loaded.costs.all_reduce && pinned != loaded.profile.compressors.end();
-  const auto simulated = simulated_compressor_cost(config, loaded, ranks, compressor);
-  compress_set(set, compressor, simulated.value_or(is_pinned ? pinned->second : CompressorCost{}),
-               config.seed);
-  if (loaded.stored.empty()) plan_strategies(set, strategies_of(config, loaded, compressor));
-  if (const StoredSet* stored = loaded.stored_set(ranks, compressor)) {
-    set.profile = stored->profile;
-    add_ready_plans(set, stored->plans);
-  }
+  if (const auto ratio = ratio_terms(costs.profile).ratio();
+      ratio && set.job->ratio && !set.stored())
+    scale_layer_times(costs.profile, *ratio / set.job->ratio->requested);
   // No command is started, so one bucket stands in for its plan.
-  for (const StrategyCommand& command : loaded.commands) {
-    add_ready_plans(set, {{command.name, plan_from_ends(command.name, {set.profile.tensors.size()},
-                                                        TimeModel(set.profile).collective())}});
-  }
-  return set;
+  const auto one_bucket = [](const StrategyCommand& command, const Profile& profile) {
+    return ReadyPlan{command.name, plan_from_ends(command.name, {profile.tensors.size()},
+                                                  TimeModel(profile).collective())};
+  };
+  return plan_cases(set, std::move(costs), {.command = one_bucket});
 }
 
-DryGroup dry_group(const RunConfig& config, const LoadedWorkload& loaded, int ranks,
-                   const ChoiceConfig& compressor) {
-  DryGroup group{&loaded.workload, ranks, label_of(compressor)};
-  const CaseSet set = plan_without_calibrating(config, loaded, ranks, compressor);
-  for (const PlannedStrategy& planned : set.strategies)
-    group.strategies.push_back(planned.strategy);
-  for (const SkippedStrategy& left : set.left_out) group.skipped.push_back(left.strategy.strategy);
-  const std::int64_t settings = swept_settings(config, ranks);
-  group.cases = group.strategies.size() * static_cast<std::size_t>(settings);
-  for (const PlannedStrategy& planned : set.strategies)
-    group.need_ns +=
-        static_cast<double>(settings) * case_need(config, planned.planned.timeline.iteration_ns);
+DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
+  const RunConfig& config = settings.config;
+  const PlannedSet set = plan_without_calibrating(settings, asked);
+  const TimeModel model(set.costs.profile);
+  const std::int64_t repeats = swept_settings(config, asked.ranks);
+  DrySet dry{asked};
   Bytes bucket = 0;
-  const TimeModel model(set.profile);
-  for (const PlannedStrategy& planned : set.strategies) {
-    for (const Group& sent_bucket : planned.planned.plan.groups)
-      bucket = std::max(bucket, model.bytes(sent_bucket.begin, sent_bucket.end));
+  for (const PlannedStrategy& own : set.strategies) {
+    dry.strategies.push_back(own.strategy);
+    dry.need_ns +=
+        static_cast<double>(repeats) * case_need(config, own.planned.timeline.iteration_ns);
+    for (const Group& sent : own.planned.plan.groups)
+      bucket = std::max(bucket, model.bytes(sent.begin, sent.end));
   }
-  group.ratio = loaded.ratio;
-  group.passes_ns = model.forward() + model.ready(model.tensor_count() - 1);
+  for (const SkippedStrategy& left : set.left_out) dry.skipped.push_back(left.strategy.strategy);
+  dry.cases = dry.strategies.size() * static_cast<std::size_t>(repeats);
+  dry.passes_ns = model.forward() + model.ready(model.tensor_count() - 1);
   // With real GEMMs, the compute without communication is measured like one more case.
-  if (config.compute.mode == "gemm")
-    group.need_ns += case_need(config, config.accumulation * group.passes_ns);
-  const GradientMemory gradients = gradient_memory(config, loaded, compressor, ranks, bucket);
-  group.memory =
-      std::max(gradients.calibration, gradients.replay + layer_memory(config, loaded.workload));
-  return group;
+  if (settings.real_compute) dry.need_ns += case_need(config, config.accumulation * dry.passes_ns);
+  const GradientMemory gradients =
+      gradient_memory(settings, *asked.job, asked.compressor, asked.ranks, bucket);
+  dry.memory = std::max(gradients.calibration,
+                        gradients.replay + layer_memory(settings, asked.job->workload));
+  return dry;
 }
 
-// Calibrating takes about a tenth of a run, unless the costs are pinned.
-void fit_into_budget(const RunConfig& config, bool calibrates, DryRun& run) {
-  if (config.compute.mode == "gemm" && config.device == "cpu") return;
+DryRun work_out(const RunSettings& settings, int launches) {
+  const RunConfig& config = settings.config;
+  // Calibrating takes about a tenth of a run, unless the costs are pinned.
+  const bool calibrates = std::ranges::any_of(
+      settings.workloads, [](const auto& job) { return !job.costs.all_reduce; });
+  DryRun run;
+  Nanoseconds passes_ns = 0;
   Nanoseconds needed = 0;
   std::size_t fitting = 0;
-  for (const DryGroup& group : run.groups) {
-    needed += group.need_ns * (calibrates ? 1.1 : 1);
-    if (config.budget_ns <= 0 || needed <= config.budget_ns) fitting += group.cases;
-  }
-  run.needed_ns = needed;
-  run.fitting_cases = fitting;
-}
-
-DryRun work_out(const RunConfig& config, const std::vector<LoadedWorkload>& workloads,
-                int launches) {
-  DryRun run;
-  for (const int ranks : config.ranks) {
-    for (const LoadedWorkload& loaded : workloads) {
-      for (const auto& compressor : compressors_of(config, loaded)) {
-        if (loaded.measures(ranks, compressor))
-          run.groups.push_back(dry_group(config, loaded, ranks, compressor));
-      }
-    }
-  }
-  Nanoseconds passes_ns = 0;
-  for (const DryGroup& group : run.groups) {
-    run.cases += group.cases;
-    run.memory = std::max(run.memory, group.memory);
-    passes_ns += static_cast<double>(group.cases) * group.passes_ns;
+  for (const CaseSet& asked : list_sets(settings)) {
+    const DrySet& set = run.sets.emplace_back(dry_set(settings, asked));
+    run.cases += set.cases;
+    run.memory = std::max(run.memory, set.memory);
+    passes_ns += static_cast<double>(set.cases) * set.passes_ns;
+    needed += set.need_ns * (calibrates ? 1.1 : 1);
+    if (config.budget_ns <= 0 || needed <= config.budget_ns) fitting += set.cases;
   }
   if (config.budget_ns > 0) run.longest_ns = config.budget_ns * launches;
-  if (config.compute.mode == "timed")
+  if (!settings.real_compute)
     run.compute_ns = passes_ns * config.accumulation * config.iterations.max * launches;
-  const auto unpinned = [](const LoadedWorkload& loaded) { return !loaded.costs.all_reduce; };
-  fit_into_budget(config, std::ranges::any_of(workloads, unpinned), run);
+  if (settings.real_compute && !settings.on_gpus()) return run;
+  run.needed_ns = needed;
+  run.fitting_cases = fitting;
   return run;
 }
 
@@ -166,55 +126,57 @@ std::string longest_time_text(const DryRun& run) {
          minutes_text(*run.compute_ns);
 }
 
-std::string fitting_text(const RunConfig& config, const DryRun& run) {
+std::string fitting_text(const RunSettings& settings, const DryRun& run) {
+  const RunConfig& config = settings.config;
   if (!run.needed_ns || !run.fitting_cases)
     return "unknown, since only a run measures GEMMs on a CPU";
   const std::string text = fmt::format(
       "{} {}; all need about {}, assuming {}{}",
       run.fitting_cases == run.cases ? "all" : fmt::format("about {} of", *run.fitting_cases),
       counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(*run.needed_ns),
-      config.compute.mode == "gemm" ? "the layer times of " + config.compute.accelerator + " and "
-                                    : "",
+      settings.real_compute ? "the layer times of " + config.compute.accelerator + " and " : "",
       config.link ? "the emulated link"
-                  : fmt::format("{} Gbit/s unless the costs are pinned", assumed_gbps(config)));
+                  : fmt::format("{} Gbit/s unless the costs are pinned", assumed_gbps(settings)));
   return run.fitting_cases == run.cases ? text : text + ": raise --budget, or go on with --resume";
 }
 
-std::string dry_run_text(const RunConfig& config, const DryRun& run) {
+std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
   std::vector<std::vector<std::string>> rows;
-  for (const DryGroup& group : run.groups) {
-    std::string strategies = join(group.strategies);
-    if (!group.skipped.empty()) strategies += " (skipped: " + join(group.skipped) + ")";
-    const bool chosen = group.ratio && group.ratio->by_batch;
-    const std::string batch = chosen ? "" : fmt::format(", batch {}", group.workload->batch);
-    rows.push_back({group.workload->name + batch + requested_ratio_text(group.ratio),
-                    group.compressor, strategies, std::to_string(group.ranks),
-                    std::to_string(group.cases), human_bytes(group.memory)});
+  for (const DrySet& set : run.sets) {
+    const LoadedWorkload& job = *set.asked.job;
+    std::string strategies = join(set.strategies);
+    if (!set.skipped.empty()) strategies += " (skipped: " + join(set.skipped) + ")";
+    const bool chosen = job.ratio && job.ratio->by_batch;
+    const std::string batch = chosen ? "" : fmt::format(", batch {}", job.workload.batch);
+    rows.push_back({job.workload.name + batch + requested_ratio_text(job.ratio),
+                    label_of(set.asked.compressor), strategies, std::to_string(set.asked.ranks),
+                    std::to_string(set.cases), human_bytes(set.memory)});
   }
-  const bool gpu = config.device == "cuda";
+  const bool gpu = settings.on_gpus();
   return fmt::format(
       "Device: {}; collective library: {}\n\n{}\nCases:        {}\n"
       "Memory:       at least {} {}\nLongest time: {}\nWill fit:     {}\n"
       "The config is valid. Nothing was started{}.\n",
-      config.device, gpu ? "NCCL" : "Gloo",
+      settings.config.device, gpu ? "NCCL" : "Gloo",
       format_table({"workload", "compressor", "strategies", "ranks", "cases", "memory"}, rows, 3),
       run.cases, human_bytes(run.memory),
       gpu ? "on each rank's GPU, plus that of CUDA and NCCL" : "for each rank",
-      longest_time_text(run), fitting_text(config, run), gpu ? ", and no GPU was checked" : "");
+      longest_time_text(run), fitting_text(settings, run), gpu ? ", and no GPU was checked" : "");
 }
 
 nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
   nlohmann::json groups = nlohmann::json::array();
-  for (const DryGroup& group : run.groups) {
-    groups.push_back({{"workload", group.workload->name},
-                      {"batch", group.workload->batch},
-                      {"ranks", group.ranks},
-                      {"compressor", group.compressor},
-                      {"strategies", group.strategies},
-                      {"skipped", group.skipped},
-                      {"cases", group.cases},
-                      {"memory_bytes", group.memory}});
-    if (group.ratio) groups.back()["requested_comm_ratio"] = group.ratio->requested;
+  for (const DrySet& set : run.sets) {
+    const LoadedWorkload& job = *set.asked.job;
+    groups.push_back({{"workload", job.workload.name},
+                      {"batch", job.workload.batch},
+                      {"ranks", set.asked.ranks},
+                      {"compressor", label_of(set.asked.compressor)},
+                      {"strategies", set.strategies},
+                      {"skipped", set.skipped},
+                      {"cases", set.cases},
+                      {"memory_bytes", set.memory}});
+    if (job.ratio) groups.back()["requested_comm_ratio"] = job.ratio->requested;
   }
   return {{"schema", "mergewise/dry_run/1"},
           {"config", to_json(config)},
@@ -229,11 +191,11 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
 
 }  // namespace
 
-std::string dry_run(const RunConfig& config, const std::vector<LoadedWorkload>& workloads,
-                    int launches, const std::string& format) {
-  const DryRun run = work_out(config, workloads, launches);
-  if (format != "json") return dry_run_text(config, run);
-  return dry_run_json(config, run).dump(2, ' ', false, nlohmann::json::error_handler_t::replace) +
+std::string dry_run(const RunSettings& settings, int launches, const std::string& format) {
+  const DryRun run = work_out(settings, launches);
+  if (format != "json") return dry_run_text(settings, run);
+  return dry_run_json(settings.config, run)
+             .dump(2, ' ', false, nlohmann::json::error_handler_t::replace) +
          "\n";
 }
 

@@ -3,19 +3,16 @@
 // needs, without ranks, devices or files.
 #pragma once
 
-#include "bench/config/run_config.hpp"
-#include "bench/loaders/load_workloads.hpp"
+#include "bench/measure/run/run_settings.hpp"
 
 #include <string>
-#include <vector>
 
 namespace mergewise {
 
 /// Returns the cases, the memory of a rank, the longest time of `launches` runs, and what fits the
 /// budget. `format` is "table" or "json". Throws the error that a run would meet when it plans a
 /// strategy.
-[[nodiscard]] std::string dry_run(const RunConfig& config,
-                                  const std::vector<LoadedWorkload>& workloads, int launches,
+[[nodiscard]] std::string dry_run(const RunSettings& settings, int launches,
                                   const std::string& format);
 
 }  // namespace mergewise

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/repeat/added_strategies.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/strategies/registry.hpp"
@@ -76,7 +77,7 @@ void add_strategies(StoredRun& run, const std::vector<ChoiceConfig>& strategies,
     }
     for (LoadedWorkload& loaded : run.workloads) {
       for (auto& [key, set] : loaded.stored)
-        add_to_set(set, strategy, loaded.ratio, run.config.device == "cuda");
+        add_to_set(set, strategy, loaded.ratio, is_gpu(run.config.device));
     }
     const auto name_in = [&](std::vector<ChoiceConfig>& list) {
       if (std::ranges::count(list, strategy) == 0) list.push_back(strategy);

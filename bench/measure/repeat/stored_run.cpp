@@ -2,6 +2,7 @@
 #include "bench/measure/repeat/stored_run.hpp"
 
 #include "bench/config/choices.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
@@ -38,7 +39,7 @@ std::vector<ChoiceConfig> stored_choices(const json& list) {
 RunConfig stored_config(const json& document, const std::filesystem::path& file) {
   const json& stored = document.at("config");
   json plain = stored;
-  if (document.value("method", 1) < kMethodOfPaddingInPlace && stored.value("device", "") == "cuda")
+  if (document.value("method", 1) < kMethodOfPaddingInPlace && is_gpu(stored.value("device", "")))
     plain["nccl"].emplace("uneven_shards", "grouped");
   plain["workloads"] = json::array({{{"model", "resnet50"}, {"batch", 1}}});
   plain["strategies"] = "all";

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/selftest/in_child.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/measure/selftest/device_checks.hpp"
 #include "bench/measure/selftest/newest_nccl.hpp"
@@ -38,7 +39,7 @@ std::string describe_gpus() {
 
 std::string check_streams(Backend& backend) {
   std::string notes;
-  if (backend.device().id() != "cpu") {
+  if (is_gpu(backend.device().id())) {
     for (const Finding& finding : variable_findings(own_gpu_variables())) {
       if (finding.must_fix) throw VerificationError(finding.text + ": " + finding.remedy);
       notes += "; " + finding.text;

@@ -10,8 +10,8 @@
 #include "bench/measure/calibration/calibration_fit.hpp"
 #include "bench/measure/calibration/rank_group.hpp"
 #include "bench/measure/calibration/rank_group_calibrator.hpp"
+#include "bench/measure/run/stop_signals.hpp"
 #include "bench/measure/session/shutdown.hpp"
-#include "bench/measure/session/stop_signals.hpp"
 #include "bench/measure/terminal/device_line.hpp"
 #include "bench/measure/terminal/progress.hpp"
 #include "bench/result/result_directory.hpp"
@@ -242,7 +242,7 @@ int CalibrationSession::measure_layer_times(Workload& workload) {
   Replayer replayer(backend_.device(), *group_.communicator(), *compute, bytes, Buffers::kSlice, {},
                     make_iteration(workload, false, 1), {}, workload.grad_dtype);
   use_measured_times(workload, measure_layers(control_, &replayer, 1));
-  workload.measured_on_cpu = request_.device == "cpu";
+  workload.measured_on_cpu = !is_gpu(request_.device);
   const Nanoseconds pass = workload.forward_ns + workload.backward_ns();
   const Nanoseconds budget = request_.budget_ns * kLayersPart - 2 * pass;
   const int passes = static_cast<int>(std::clamp(budget / pass - 1, 0.0, double{kMaxPasses}));

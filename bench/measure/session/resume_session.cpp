@@ -32,11 +32,7 @@ ResumeState resume(ControlPlane& control, ResultWriter* writer) {
     if (writer != nullptr) {
       writer->resume();
       const Result result = writer->snapshot();
-      for (const CaseRecord& record : result.cases) {
-        found.finished.insert(
-            set_id(job_id(record.workload, record.batch, record.ratio_fit, record.ranks),
-                   record.compressor));
-      }
+      found.finished = sets_of(result.cases);
       std::fprintf(stderr, "resuming after %zu finished cases\n", result.cases.size());
     }
   } catch (const InputError& error) {

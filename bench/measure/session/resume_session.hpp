@@ -4,7 +4,7 @@
 #pragma once
 
 #include "bench/measure/ratio/ratio_jobs.hpp"
-#include "bench/measure/session/result_writer.hpp"
+#include "bench/measure/run/result_writer.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/runtime/backend/backend.hpp"
 

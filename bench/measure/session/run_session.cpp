@@ -4,9 +4,7 @@
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"
-#include "bench/measure/session/result_writer.hpp"
 #include "bench/measure/session/resume_session.hpp"
-#include "bench/measure/session/session.hpp"
 #include "bench/measure/session/shutdown.hpp"
 #include "bench/measure/terminal/costs_text.hpp"
 #include "bench/measure/terminal/device_line.hpp"
@@ -32,7 +30,10 @@
 namespace mergewise {
 namespace {
 
-Result base_result(const RunConfig& config, const Backend& backend) {
+// Only rank 0 calls this, so each warning is printed once.
+std::unique_ptr<ResultWriter> start_result(const RunConfig& config, const Backend& backend,
+                                           const SessionOptions& options) {
+  std::fputs(variable_warnings(config.device).c_str(), stderr);
   Result result;
   result.name = config.name;
   *result.environment = environment_of(backend);
@@ -40,27 +41,20 @@ Result base_result(const RunConfig& config, const Backend& backend) {
   result.started = utc_now();
   result.run_id = new_run_id();
   result.seed = config.seed;
-  return result;
+  return std::make_unique<ResultWriter>(options.out, std::move(result));
 }
 
-// Only rank 0 calls this, so each warning is printed once.
-std::unique_ptr<ResultWriter> start_result(const RunConfig& config, const Backend& backend,
-                                           const SessionOptions& options) {
-  std::fputs(variable_warnings(config.device).c_str(), stderr);
-  return std::make_unique<ResultWriter>(options.out, base_result(config, backend));
-}
-
-ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
-                  const std::vector<LoadedWorkload>& workloads, const SessionOptions& options) {
+ExitCode conclude(const ResultWriter& writer, const RunSettings& settings,
+                  const SessionOptions& options) {
   const Result result = writer.snapshot();
   if (options.format == "json") {
     fmt::print(standard_output(), "{}\n", to_json(result).dump(2));
   } else {
     const std::string summary = run_summary(result.cases, result.verdict);
-    const std::string details =
-        options.advisor.text(result) +
-        fit_to_terminal(placement_summary(result.cases) +
-                        costs_text(config, workloads, result, writer.file("result")));
+    const std::string details = options.advisor.text(result) +
+                                fit_to_terminal(placement_summary(result.cases) +
+                                                costs_text(settings.config, settings.workloads,
+                                                           result, writer.file("result")));
     // The many tables of several jobs scroll away, so their summary comes last.
     fmt::print("{}\n{}\n{}{}", fit_to_terminal(device_line(result)),
                run_tables(result.cases, result.verdict),
@@ -115,22 +109,25 @@ void share_table(ControlPlane& control, const ResultWriter* writer, ShutdownHand
                       options.format == "json" ? STDERR_FILENO : STDOUT_FILENO);
 }
 
+RunSettings on_these_hosts(const RunSettings& asked, const ControlPlane& control) {
+  RunConfig config = asked.config;
+  if (config.link && config.link->only_on_one_host && !control.single_host()) config.link.reset();
+  return {config, asked.workloads};
+}
+
 // Returns the sets that are finished already, or why the config cannot run on these ranks.
-ResumeState start_or_resume(RunConfig& config, ControlPlane& control, Backend& backend,
+ResumeState start_or_resume(const RunSettings& settings, ControlPlane& control, Backend& backend,
                             ResultWriter* writer, const SessionOptions& options) {
-  if (config.link && config.link->only_on_one_host && !control.single_host()) {
-    config.link.reset();
-    if (writer != nullptr) writer->set_config(to_json(config));
-  }
+  if (writer != nullptr) writer->set_config(to_json(settings.config));
   ResumeState state;
-  state.error = unsupported_topology(config, control);
+  state.error = unsupported_topology(settings, control);
   if (!options.ranks_per_host.empty()) {
     const auto layout = ranks_per_host(PlacedRanks(control, Placement::kPacked).chosen_places());
     if (layout != options.ranks_per_host)
       state.error = fmt::format(
           "cannot repeat {}: its hosts had {} ranks, but these have {}: start the ranks as they "
           "were",
-          config.source.string(), fmt::join(options.ranks_per_host, " + "),
+          settings.config.source.string(), fmt::join(options.ranks_per_host, " + "),
           fmt::join(layout, " + "));
   }
   if (!state.error.empty()) return state;
@@ -144,9 +141,10 @@ ExitCode exit_code_of(const std::vector<CaseRecord>& cases) {
   return all_fine(cases) ? ExitCode::kOk : ExitCode::kRunFailed;
 }
 
-ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& workloads,
-                     const RankIdentity& identity, const Rendezvous& rendezvous,
-                     const NetworkOptions& network, const SessionOptions& options) {
+ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
+                     const Rendezvous& rendezvous, const NetworkOptions& network,
+                     const SessionOptions& options) {
+  const RunConfig& config = asked.config;
   const auto backend = make_backend(config.device, identity, gpu_options(config));
   std::unique_ptr<ResultWriter> writer;
   ShutdownHandler shutdown(identity.rank, options.local_launch, options.out / "result.json",
@@ -159,10 +157,11 @@ ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& worklo
   auto control = ControlPlane::connect(identity, rendezvous, network,
                                        [&](const RankFailure& failure) { shutdown.fail(failure); });
   shutdown.remove_rendezvous_dir(rendezvous);
+  const RunSettings settings = on_these_hosts(asked, *control);
   const auto after_set = [&] { share_table(*control, writer.get(), shutdown, options); };
   ResumeState resumed;
   try {
-    resumed = start_or_resume(config, *control, *backend, writer.get(), options);
+    resumed = start_or_resume(settings, *control, *backend, writer.get(), options);
     if (!resumed.finished.empty()) after_set();
   } catch (const std::exception& error) {
     shutdown.fail(control->report_failure(error.what()));
@@ -174,13 +173,14 @@ ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& worklo
   std::string last_error;
   BudgetShortfall shortfall;
   try {
-    auto session = std::make_unique<Session>(config, workloads, *control, network, *backend,
-                                             writer.get(), options.shortlist);
-    const bool finished =
-        session->run(resumed.finished, after_set, earlier_fits(*control, writer.get(), options));
-    shortfall = session->shortfall();
-    session.reset();  // It must be destroyed before the control plane disconnects.
-    if (!finished) shutdown.stop_together(*control);
+    try {
+      Testbed testbed(settings, *control, network, *backend);
+      shortfall = measure_sets(testbed, writer.get(),
+                               {resumed.finished, earlier_fits(*control, writer.get(), options),
+                                options.choose, after_set});
+    } catch (const StoppedBySignal&) {
+      shutdown.stop_together(*control);
+    }
     if (writer) {
       writer->set_environment(environment_of(*backend));
       writer->complete(options.advisor, shortfall.unstarted_cases == 0);
@@ -193,11 +193,12 @@ ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& worklo
   if (!writer && !last_error.empty() && !options.local_launch) throw BackendError(last_error);
   if (!writer) return last_error.empty() ? ExitCode::kOk : ExitCode::kRunFailed;
   try {
-    const ExitCode code = options.conclude ? options.conclude(*writer)
-                                           : conclude(*writer, config, workloads, options);
+    const ExitCode code =
+        options.conclude ? options.conclude(*writer) : conclude(*writer, settings, options);
     if (std::fflush(standard_output()) == 0) {
       control.reset();
-      warn_if_incomplete(writer->snapshot(), config, shortfall, options.shortlist == 0);
+      warn_if_incomplete(writer->snapshot(), config, shortfall,
+                         !options.model_fingerprints.empty());
       if (options.afterwards && writer->saved())
         options.afterwards(writer->file("result"), options.format);
       return code;

@@ -3,13 +3,10 @@
 // and writes and prints the result on rank 0.
 #pragma once
 
-#include "bench/config/run_config.hpp"
 #include "bench/core/error.hpp"
 #include "bench/distributed/control/rank.hpp"
-#include "bench/loaders/load_workloads.hpp"
-#include "bench/measure/session/result_writer.hpp"
+#include "bench/measure/run/pipeline.hpp"
 
-#include <cstddef>
 #include <filesystem>
 #include <functional>
 #include <string>
@@ -25,8 +22,7 @@ struct SessionOptions {
   std::string format = "table";  ///< what rank 0 prints at the end
   /// mergewise started the ranks itself, so only one of them prints a failure.
   bool local_launch = false;
-  /// If not 0, only this many of the best predicted plans and the baselines are measured.
-  std::size_t shortlist = 0;
+  CaseChoice choose{};
   Conclusion conclude{};  ///< replaces the default output
   /// Rank 0 calls this last, after the other ranks have disconnected, with the result file and
   /// `format`.
@@ -49,8 +45,8 @@ struct SessionOptions {
 /// Runs all cases of the config on this rank. Rank 0 writes and prints. When a rank fails, the
 /// process ends from here with one message and exit code 3, since a collective that waits for a
 /// dead peer cannot be unwound.
-[[nodiscard]] ExitCode run_session(RunConfig config, const std::vector<LoadedWorkload>& workloads,
-                                   const RankIdentity& identity, const Rendezvous& rendezvous,
-                                   const NetworkOptions& network, const SessionOptions& options);
+[[nodiscard]] ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
+                                   const Rendezvous& rendezvous, const NetworkOptions& network,
+                                   const SessionOptions& options);
 
 }  // namespace mergewise

@@ -6,8 +6,8 @@
 #include "bench/core/error.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/distributed/control/rank.hpp"
-#include "bench/measure/session/result_writer.hpp"
-#include "bench/measure/session/stop_signals.hpp"
+#include "bench/measure/run/result_writer.hpp"
+#include "bench/measure/run/stop_signals.hpp"
 
 #include <atomic>
 #include <mutex>

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/backend/backend.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/loaders/device_rules.hpp"
 #include "bench/result/environment.hpp"
@@ -45,7 +46,7 @@ GpuOptions gpu_options(const RunConfig& config) {
 
 std::unique_ptr<Backend> make_backend(const std::string& device, const RankIdentity& identity,
                                       const GpuOptions& gpu) {
-  if (device == "cuda") return load_gpu_module().make_backend(identity, gpu);
+  if (is_gpu(device)) return load_gpu_module().make_backend(identity, gpu);
   return make_host_backend();
 }
 
@@ -56,7 +57,7 @@ nlohmann::json environment_of(const Backend& backend) {
 }
 
 void check_device(const std::string& device) {
-  if (device == "cuda") (void)load_gpu_module().devices();
+  if (is_gpu(device)) (void)load_gpu_module().devices();
 }
 
 void check_backend(const RunConfig& config) {
@@ -64,7 +65,7 @@ void check_backend(const RunConfig& config) {
   check_overrides(config);
   check_variables(config.device);
   check_device(config.device);
-  if (config.device != "cuda") return;
+  if (!is_gpu(config.device)) return;
   const GpuModule& gpus = load_gpu_module();
   if (config.compute.precision != "mixed") {
     reject_unsupported(config, "compute",
@@ -76,7 +77,7 @@ void check_backend(const RunConfig& config) {
 }
 
 std::vector<std::string> choose_precision(RunConfig& config) {
-  if (config.device != "cuda" || config.compute.mode != "gemm") return {};
+  if (!is_gpu(config.device) || config.compute.mode != "gemm") return {};
   const std::string why_not = why_no_tf32(config);
   config.compute.precision = why_not.empty() ? "tf32" : "fp32";
   if (why_not.empty())
@@ -87,7 +88,7 @@ std::vector<std::string> choose_precision(RunConfig& config) {
 std::vector<std::string> resolve_mixed_precision(RunConfig& config) {
   std::string& precision = config.compute.precision;
   if (precision != "mixed") return {};
-  if (config.device != "cuda") {
+  if (!is_gpu(config.device)) {
     precision = "fp32";
     return {"mixed precision is fp32 on CPUs"};
   }
@@ -118,7 +119,7 @@ std::vector<std::string> drop_unsupported_settings(RunConfig& config) {
 
 std::vector<std::string> compute_as_in_training(RunConfig& config, const std::string& arithmetic) {
   const bool real = config.compute.mode == "gemm";
-  if (config.device != "cuda") {
+  if (!is_gpu(config.device)) {
     if (!real || arithmetic.empty() || arithmetic == "fp32") return {};
     throw InputError(
         fmt::format("--arithmetic {}: CPUs run their GEMMs in fp32; add --device cuda, or --gpu "

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/backend/gpu_variables.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/runtime/collective/nccl_conf.hpp"
@@ -131,18 +132,18 @@ std::vector<Finding> variable_findings(const GpuVariables& variables) {
 }
 
 void check_variables(const std::string& device) {
-  if (device != "cuda") return;
+  if (!is_gpu(device)) return;
   for (const Finding& finding : variable_findings(own_gpu_variables())) {
     if (finding.must_fix) throw InputError(finding.text + ": " + finding.remedy);
   }
 }
 
 std::string variable_warnings(const std::string& device) {
-  return device == "cuda" ? warning_lines(variable_findings(own_gpu_variables())) : "";
+  return is_gpu(device) ? warning_lines(variable_findings(own_gpu_variables())) : "";
 }
 
 void check_overrides(const RunConfig& config, const GpuVariables& variables) {
-  if (config.device != "cuda") return;
+  if (!is_gpu(config.device)) return;
   for (const ListedVariable& variable : kListedVariables) {
     const auto found = variables.find(variable.name);
     if (found == variables.end() || found->second.empty()) continue;

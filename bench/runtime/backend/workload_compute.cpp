@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/backend/workload_compute.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/result/untimed.hpp"
@@ -86,7 +87,7 @@ Workload overhead_probe(DType grad_dtype) {
 
 BackgroundLoad load_for(Backend& backend, const Connection& connection) {
   if (why_untimed(connection.flags)) return background_load(LoadSize::kTiny);
-  if (backend.device().id() == "cpu") return background_load(LoadSize::kCpu);
+  if (!is_gpu(backend.device().id())) return background_load(LoadSize::kCpu);
   return gpu_background_load(backend.device(), [&backend](const BackgroundLoad& probe) {
     return backend.make_real_compute(probe.layers, probe.backward_layers);
   });

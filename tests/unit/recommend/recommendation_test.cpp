@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/recommend/recommendation.hpp"
 
-#include "bench/loaders/workload_profile.hpp"
-#include "bench/measure/session/case_set.hpp"
-#include "bench/measure/session/records.hpp"
+#include "bench/measure/run/records.hpp"
 #include "bench/measure/session/run_session.hpp"
+#include "bench/recommend/best_cases.hpp"
 #include "bench/result/comparisons.hpp"
 #include "bench/stats/random.hpp"
 #include "bench/verdict/decide.hpp"
+#include "tests/support/one_set.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -246,7 +246,7 @@ TEST(Recommendation, IsTheSameAsJson) {
 }
 
 // A start-up that only merging avoids, and four small tensors.
-CaseSet planned(Nanoseconds start_up, const std::vector<ChoiceConfig>& strategies) {
+OneSet planned(Nanoseconds start_up, const std::vector<ChoiceConfig>& strategies) {
   Workload workload;
   workload.name = "four";
   workload.forward_ns = 1e6;
@@ -255,12 +255,7 @@ CaseSet planned(Nanoseconds start_up, const std::vector<ChoiceConfig>& strategie
   }
   CollectiveCost cost;
   cost.back_to_back = CostModel(LinearCost{start_up, 0});
-  CaseSet set;
-  set.workload = "four";
-  set.ranks = 2;
-  set.profile = make_profile(workload, 2, {cost, {}, {}});
-  plan_strategies(set, strategies);
-  return set;
+  return {config_with(strategies), {workload, {cost, {}, {}}}};
 }
 
 std::vector<std::string> names_of(const std::vector<PlannedStrategy>& strategies) {
@@ -271,46 +266,46 @@ std::vector<std::string> names_of(const std::vector<PlannedStrategy>& strategies
 
 TEST(KeepBest, KeepsTheBestDistinctPlansAndSendingAlone) {
   // single, ddp and mg_wfbp make one bucket; wfbp is the worst and stays.
-  CaseSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"ddp", {}}, {"optimal", {}}});
-  keep_best(set, 1);
-  EXPECT_THAT(names_of(set.strategies), ElementsAre("wfbp", "single", "optimal"));
-  EXPECT_EQ(set.strategies.size() + set.left_out.size(), 4U);
+  OneSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"ddp", {}}, {"optimal", {}}});
+  keep_best(1, set.planned, true);
+  EXPECT_THAT(names_of(set.planned.strategies), ElementsAre("wfbp", "single", "optimal"));
+  EXPECT_EQ(set.planned.strategies.size() + set.planned.left_out.size(), 4U);
 }
 
 TEST(KeepBest, MeasuresThePlanOfRobustUnderItsName) {
-  CaseSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"optimal", {}}, {"robust", {}}});
-  keep_best(set, 1);
-  EXPECT_THAT(names_of(set.strategies), ElementsAre("wfbp", "optimal", "robust"));
+  OneSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"optimal", {}}, {"robust", {}}});
+  keep_best(1, set.planned, true);
+  EXPECT_THAT(names_of(set.planned.strategies), ElementsAre("wfbp", "optimal", "robust"));
 }
 
 TEST(KeepBest, KeepsDdpHoweverSlow) {
-  CaseSet set = planned(3e6, {{"single", {}}, {"ddp", Options({{"cap_bytes", std::int64_t{1}}})}});
-  keep_best(set, 1);
-  EXPECT_THAT(names_of(set.strategies), ElementsAre("single", "ddp"));
+  OneSet set = planned(3e6, {{"single", {}}, {"ddp", Options({{"cap_bytes", std::int64_t{1}}})}});
+  keep_best(1, set.planned, true);
+  EXPECT_THAT(names_of(set.planned.strategies), ElementsAre("single", "ddp"));
 }
 
 TEST(KeepBest, OfOnePlanTheSimplerStrategyCounts) {
-  CaseSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"ddp", {}}});
-  keep_best(set, 3);
-  EXPECT_THAT(names_of(set.strategies), ElementsAre("wfbp", "single"));
-  ASSERT_EQ(set.left_out.size(), 1U);
-  EXPECT_THAT(set.left_out[0].reason,
+  OneSet set = planned(3e6, {{"wfbp", {}}, {"single", {}}, {"ddp", {}}});
+  keep_best(3, set.planned, true);
+  EXPECT_THAT(names_of(set.planned.strategies), ElementsAre("wfbp", "single"));
+  ASSERT_EQ(set.planned.left_out.size(), 1U);
+  EXPECT_THAT(set.planned.left_out[0].reason,
               AllOf(HasSubstr("the same plan as single"), HasSubstr("predicted 8.0 ms")));
 }
 
 TEST(KeepBest, WhatIsLeftOutIsRecordedAsSkippedAndFailsNothing) {
-  CaseSet set = planned(
+  OneSet set = planned(
       3e6,
       {{"wfbp", {}}, {"single", {}}, {"xla", Options({{"threshold_count", std::int64_t{3}}})}});
-  keep_best(set, 1);
+  keep_best(1, set.planned, true);
   BenchmarkResult contest;
-  contest.cases.resize(set.strategies.size());
+  contest.cases.resize(set.planned.strategies.size());
   for (BenchmarkCaseResult& measured : contest.cases) {
     measured.verified = true;
     measured.samples_ns.assign(20, 8e6);
     measured.stopped = "max";
   }
-  const auto records = make_records(set, contest, kBlock, 1);
+  const auto records = set.records().cases(contest);
   ASSERT_EQ(records.size(), 3U);
   EXPECT_EQ(records[2].status, CaseStatus::kSkipped);
   EXPECT_THAT(records[2].reason, AllOf(HasSubstr("not among the 1 with the best predictions"),

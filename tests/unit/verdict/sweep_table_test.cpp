@@ -38,6 +38,12 @@ TEST(SweepTable, NamesTheBestOfTheSettingsThatTookEffectAndItsTies) {
   EXPECT_THAT(text, testing::HasSubstr("not used because of a test"));
 }
 
+TEST(SweepTable, NamesNoBestSettingFromTooFewSamples) {
+  std::vector<CaseRecord> records = swept_records(4);
+  for (CaseRecord& record : records) record.summary->count = 2;
+  EXPECT_THAT(ranking(records), testing::HasSubstr("too few samples to name a best setting"));
+}
+
 TEST(SweepTable, ShowsOnlyTheSlowdownOfOneGpu) {
   const std::string text = ranking(swept_records(1));
   EXPECT_THAT(text, testing::ContainsRegex("max_ctas=4 +\\+2.0 %\n"));

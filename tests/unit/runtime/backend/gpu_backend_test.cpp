@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs whole sessions through the GPU module's entry point, on mocks of CUDA, cuBLAS and NCCL.
 #include "bench/core/error.hpp"
-#include "bench/measure/session/result_writer.hpp"
-#include "bench/measure/session/session.hpp"
+#include "bench/measure/run/pipeline.hpp"
+#include "bench/measure/run/result_writer.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
 #include "tests/emulation/mocks/cublas/fake_cublas.hpp"
 #include "tests/emulation/mocks/cuda/fake_gpus.hpp"
@@ -58,11 +58,12 @@ Result run(const RunConfig& config) {
   const TemporaryDirectory directory;
   ResultWriter book(directory.path(), {});
   run_ranks(1, [&](ControlPlane& control) {
-    const std::vector<LoadedWorkload> workloads{two_layers()};
+    const RunSettings settings{config, {two_layers()}};
     const NetworkOptions network = on_loopback();
     const auto backend =
         mergewise_gpu_module()->make_backend(identity_of(0, 1), gpu_options(config));
-    EXPECT_TRUE(Session(config, workloads, control, network, *backend, &book).run());
+    Testbed testbed(settings, control, network, *backend);
+    EXPECT_EQ(measure_sets(testbed, &book).unstarted_cases, 0U);
     book.set_environment(environment_of(*backend));
   });
   return book.snapshot();

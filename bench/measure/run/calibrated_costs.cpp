@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/calibrated_costs.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/resized_workload.hpp"
+#include "bench/loaders/workload_profile.hpp"
+#include "bench/measure/run/needed_collectives.hpp"
+#include "bench/measure/run/stop_signals.hpp"
+#include "bench/runtime/backend/machines.hpp"
+#include "bench/runtime/backend/workload_compute.hpp"
+#include "bench/runtime/replay/exchange.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <numeric>
+
+namespace mergewise {
+namespace {
+
+// Scales the layer times so that they add up to `pass_ns`. They were timed in a few successive
+// passes, all of which a single disturbance can slow down. `pass_ns` is more reliable, because its
+// passes are spread over a longer time.
+void scale_to_pass(Replayer::LayerTimes& times, const Profile& profile, Nanoseconds pass_ns) {
+  Nanoseconds before = profile.forward_ns;
+  for (const ProfileTensor& tensor : profile.tensors) before += tensor.backward_ns;
+  if (before <= 0 || pass_ns <= 0) return;
+  times.forward_ns *= pass_ns / before;
+  for (Nanoseconds& time : times.forward_steps_ns) time *= pass_ns / before;
+  for (Nanoseconds& time : times.backward_ns) time *= pass_ns / before;
+}
+
+}  // namespace
+
+void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept) {
+  layer_times_.clear();
+  bucket_overheads_.clear();
+  calibrate_group();
+  const int ranks = testbed_.ranks();
+  const RatioSite site{ranks, testbed_.group().ranks, testbed_.group().costs,
+                       from_rank0(testbed_.control, int{testbed_.has_clock()}) != 0,
+                       [this](const LoadedWorkload& job) { return batch_search(job); }};
+  const auto& jobs = fitted_[ranks] = fit_ratios(settings_.workloads, site, kept);
+  for (CaseSet& set : sets) {
+    if (set.ranks == ranks && jobs.contains(set.job)) set.job = &jobs.at(set.job);
+  }
+}
+
+// One rank communicates nothing, but may compress.
+void CalibratedCosts::calibrate_group() {
+  const RunConfig& config = settings_.config;
+  RankGroup& group = testbed_.group();
+  Bytes largest = 0;
+  for (const LoadedWorkload& job : settings_.workloads) {
+    if (!job.costs.all_reduce) largest = std::max(largest, job.total_bytes());
+  }
+  if (largest == 0) return;
+  const auto collectives = needed_collectives(settings_, group, largest);
+  std::vector<ChoiceConfig> compressors = config.compressors;
+  std::erase_if(compressors, [](const ChoiceConfig& choice) { return choice.id == "none"; });
+  const Nanoseconds time = budget_.calibration_share(collectives.size() + compressors.size());
+  const auto on_ranks = [&](const std::string& what) {
+    return what + " on " + counted(group.ranks, "rank");
+  };
+  const auto no_time_for = [&](const std::string& what) {
+    return InputError(fmt::format(
+        "the budget of {:.0f} s has no time to calibrate {}, where a single message takes "
+        "longer than its share: give a larger budget or a faster link",
+        config.budget_ns / 1e9, on_ranks(what)));
+  };
+  std::unique_ptr<Compute> load;
+  if (settings_.real_compute && !collectives.empty() && group.communicator() != nullptr) {
+    const BackgroundLoad work = load_for(testbed_.backend, group.connection);
+    load = testbed_.backend.make_real_compute(work.layers, work.backward_layers);
+  }
+  for (const auto& [collective, bytes] : collectives) {
+    testbed_.announce("calibrating " + on_ranks(name_of(collective)));
+    const MeasuredCosts measured =
+        calibrator({settings_.real_compute, load.get()}).measure(collective, bytes, time);
+    if (measured.stopped) throw StoppedBySignal();
+    if (std::ranges::all_of(measured.variants, [](const auto& one) { return one.points.empty(); }))
+      throw no_time_for(name_of(collective));
+  }
+  load.reset();
+  if (config.compute.simulated_compressors) return;
+  for (const ChoiceConfig& choice : compressors) {
+    testbed_.announce("calibrating " + on_ranks(label_of(choice)));
+    if (calibrator().measure(choice, largest, time).stopped()) throw StoppedBySignal();
+    if (!group.compressors.contains(label_of(choice))) throw no_time_for(label_of(choice));
+  }
+}
+
+BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
+  ControlPlane& control = testbed_.control;
+  const BatchResizer resizer(job);
+  std::int64_t largest = largest_batch([&](std::int64_t batch) {
+    try {
+      // The margin is for what libraries allocate later.
+      testbed_.check_memory(job, resizer.at(batch + batch / 8).workload.layers, testbed_.ranks());
+      return true;
+    } catch (const std::runtime_error&) {
+      return false;
+    }
+  });
+  for (const std::string& other : control.all_gather(std::to_string(largest)))
+    largest = std::min<std::int64_t>(largest, std::stoll(other));
+  const auto backward = [this, &control, resizer](std::int64_t batch) {
+    if (std::ranges::count(control.all_gather(stop_requested() ? "stop" : ""), "stop") > 0)
+      throw StoppedBySignal();
+    const LoadedWorkload probe = resizer.at(batch);
+    testbed_.announce(fmt::format("{}: timing batch {}", probe.workload.name, batch));
+    const Replay replay = testbed_.make_replay({&probe, testbed_.ranks()});
+    if (replay.replayer) replay.replayer->set_ranges({});
+    const auto times = measure_layers(control, replay.replayer.get(), 3).backward_ns;
+    return from_rank0(control, std::accumulate(times.begin(), times.end(), 0.0));
+  };
+  return {backward, largest};
+}
+
+SetCosts CalibratedCosts::known(const CaseSet& set) {
+  Workload layers = set.job->workload;
+  if (const auto timed = layer_times_.find(set.job); timed != layer_times_.end()) {
+    use_measured_times(layers, timed->second);
+    layers.measured_on_cpu = !settings_.on_gpus();
+  }
+  const RankGroup& group = testbed_.group();
+  SetCosts costs = costs_of(settings_, set, layers, group.costs, group.compressors);
+  if (!set.job->costs.all_reduce) costs.calibrations = group.calibrations;
+  return costs;
+}
+
+SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
+  constexpr int kLayerIterations = 5;
+  const RunConfig& config = settings_.config;
+  const LoadedWorkload& job = *set.job;
+  Replayer* const replayer = replay.replayer.get();
+  const bool times_layers = settings_.real_compute && !layer_times_.contains(&job);
+  if (times_layers) {
+    if (replayer != nullptr) replayer->set_phase(range_of(config, set) + ", layer times");
+    layer_times_[&job] = measure_layers(testbed_.control, replayer, kLayerIterations);
+  }
+  SetCosts costs = known(set);
+  Profile& profile = costs.profile;
+  if (settings_.real_compute && settings_.on_gpus())
+    costs.compute =
+        gather_compute(testbed_.control, replay.compute.get(), config.compute.precision);
+  if (settings_.copies_buckets && job.stored.empty() && !job.has_copy_costs() &&
+      job.total_bytes() > 0)
+    profile.pack = profile.unpack = measure_copies(job.total_bytes());
+  if (job.costs.all_reduce ||
+      from_rank0(testbed_.control, int{testbed_.group().ranks > 1 && testbed_.has_clock()}) == 0)
+    return costs;
+  const OverlapCosts overlap = measure_overlap(set, profile, replayer);
+  profile.slowdown = overlap.slowdown;
+  profile.bucket_overhead_ns = overlap.bucket_overhead_ns;
+  if (times_layers) {
+    scale_to_pass(layer_times_[&job], profile, overlap.passes_ns / config.accumulation);
+    Profile scaled = known(set).profile;
+    profile.forward_ns = scaled.forward_ns;
+    profile.tensors = std::move(scaled.tensors);
+  }
+  return costs;
+}
+
+CostModel CalibratedCosts::measure_copies(Bytes largest) {
+  testbed_.announce("calibrating copies");
+  const MeasuredCosts measured = calibrator().measure_copies(largest, budget_.calibration_share());
+  if (measured.stopped) throw StoppedBySignal();
+  MeasuredCost table;
+  for (const CalibrationPoint& point : measured.variants.at(0).points)
+    table.points.emplace_back(point.bytes, point.ns);
+  return table;
+}
+
+OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profile,
+                                              Replayer* replayer) {
+  const std::string compressor = label_of(set.compressor);
+  if (bucket_overheads_.contains(compressor))
+    return {.bucket_overhead_ns = bucket_overheads_[compressor]};
+  testbed_.announce(fmt::format("{}, {}: calibrating the cost of overlap", set.title(),
+                                counted(testbed_.group().ranks, "rank")));
+  const bool real = settings_.real_compute;
+  profile.bucket_overhead_ns = 0;
+  Replay probe_replay;
+  if (!real) {
+    const LoadedWorkload probe{overhead_probe(profile.grad_dtype), {}};
+    profile.tensors = times_of(probe.workload).tensors;
+    profile.forward_ns = 0;
+    probe_replay =
+        testbed_.make_replay({&probe, set.ranks, set.compressor, set.spec, set.simulated_cost});
+    replayer = probe_replay.replayer.get();
+    if (replayer != nullptr) replayer->set_ranges({});
+  } else if (replayer != nullptr) {
+    replayer->set_phase(range_of(settings_.config, set) + ", cost of overlap");
+  }
+  Nanoseconds time = real ? 120e9 : 1e9;
+  if (budget_.limited()) time = std::min(time, budget_.share() / 5);
+  Lockstep ranks(testbed_.control, replayer, {.finish_by = now() + static_cast<Stamp>(time)},
+                 stop_requested);
+  const int rounds = real ? std::clamp(settings_.config.iterations.max / 2, 3, 10) : 5;
+  const OverlapCosts costs =
+      measure_overlap_costs(ranks, TimeModel(profile), real, rounds).value_or(OverlapCosts{});
+  if (ranks.interrupted()) throw StoppedBySignal();
+  if (!real) bucket_overheads_[compressor] = costs.bucket_overhead_ns;
+  return costs;
+}
+
+RankGroupCalibrator CalibratedCosts::calibrator(QuickCalibration setting) {
+  return {testbed_.group(),      testbed_.control, testbed_.backend,
+          settings_.config.seed, setting,          stop_requested};
+}
+
+}  // namespace mergewise

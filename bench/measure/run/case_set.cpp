@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/case_set.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/simulated_compressor.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/resume.hpp"
+
+#include <fmt/format.h>
+
+namespace mergewise {
+
+std::size_t CaseSet::plan_count() const {
+  return strategies.size() + job->commands.size() + (stored() ? stored()->plans.size() : 0);
+}
+
+std::string CaseSet::title() const {
+  return job->workload.name + (compressor.id == "none" ? "" : " with " + label_of(compressor)) +
+         requested_ratio_text(job->ratio);
+}
+
+std::string CaseSet::title_with_ranks() const { return title() + ", " + counted(ranks, "rank"); }
+
+std::vector<CaseSet> list_sets(const RunSettings& settings, const std::set<std::string>& finished) {
+  const RunConfig& config = settings.config;
+  std::vector<CaseSet> sets;
+  for (const int ranks : config.ranks) {
+    for (const LoadedWorkload& job : settings.workloads) {
+      const std::string id = job_id(job.workload.name, job.workload.batch, job.ratio, ranks);
+      for (const ChoiceConfig& compressor : compressors_of(config, job)) {
+        if (!job.measures(ranks, compressor) || finished.contains(set_id(id, label_of(compressor))))
+          continue;
+        sets.push_back({&job, ranks, compressor,
+                        compressor_spec(compressor.id, compressor.options, config.seed),
+                        simulated_compressor_cost(config, job, ranks, compressor)});
+        if (job.stored.empty()) sets.back().strategies = strategies_of(config, job, compressor);
+      }
+    }
+  }
+  return sets;
+}
+
+std::set<std::string> sets_of(const std::vector<CaseRecord>& records) {
+  std::set<std::string> ids;
+  for (const CaseRecord& record : records) {
+    ids.insert(set_id(job_id(record.workload, record.batch, record.ratio_fit, record.ranks),
+                      record.compressor));
+  }
+  return ids;
+}
+
+std::string range_of(const RunConfig& config, const CaseSet& set) {
+  return fmt::format("{}, batch {}{}{}", set.job->workload.name, set.job->workload.batch,
+                     requested_ratio_text(set.job->ratio),
+                     config.ranks.size() > 1 ? ", " + counted(set.ranks, "rank") : "");
+}
+
+}  // namespace mergewise

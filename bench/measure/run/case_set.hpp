@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists the case sets of a run. The cases of a set are compared with each other. They share the
+// workload, the number of ranks and the compressor, and differ in their bucketing strategy.
+#pragma once
+
+#include "bench/core/compressor_spec.hpp"
+#include "bench/measure/run/run_settings.hpp"
+#include "bench/result/result.hpp"
+
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// What is asked of a set.
+struct CaseSet {
+  /// It is not owned. Once a `comm_ratio` is fitted, it has the chosen layer times or batch.
+  const LoadedWorkload* job = nullptr;
+  int ranks = 1;
+  ChoiceConfig compressor{"none", {}};
+  CompressorSpec spec{};                           ///< with the run's seed
+  std::optional<CompressorCost> simulated_cost{};  ///< what steps wait for instead of kernels
+  std::vector<ChoiceConfig> strategies{};          ///< none if a result's plans are repeated
+
+  [[nodiscard]] const StoredSet* stored() const { return job->stored_set(ranks, compressor); }
+  /// Counts the plans of the strategies, of commands and of a repeated result.
+  [[nodiscard]] std::size_t plan_count() const;
+  /// Names the set in messages: "resnet50 with topk, comm_ratio 2".
+  [[nodiscard]] std::string title() const;
+  [[nodiscard]] std::string title_with_ranks() const;
+};
+
+/// Returns the sets in the order in which they are measured, without the `finished` ones. They
+/// point into `settings`.
+[[nodiscard]] std::vector<CaseSet> list_sets(const RunSettings& settings,
+                                             const std::set<std::string>& finished = {});
+
+/// Returns the ids of the sets that these records belong to, for list_sets().
+[[nodiscard]] std::set<std::string> sets_of(const std::vector<CaseRecord>& records);
+
+/// Returns the start of the set's names in profilers: "resnet50, batch 32".
+[[nodiscard]] std::string range_of(const RunConfig& config, const CaseSet& set);
+
+}  // namespace mergewise

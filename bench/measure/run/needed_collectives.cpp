@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/needed_collectives.hpp"
+
+#include "bench/cost/two_rounds.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/workload_profile.hpp"
+#include "bench/strategies/registry.hpp"
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+std::vector<Collective> dense_collectives(const RunConfig& config, const LoadedWorkload& job) {
+  const TimeModel model(times_of(job.workload));
+  std::vector<Collective> all;
+  for (const ChoiceConfig& choice : strategies_of(config, job, {"none", {}})) {
+    std::ranges::copy(make_strategy(choice.id)->collectives(model, choice.options),
+                      std::back_inserter(all));
+  }
+  return all;
+}
+
+}  // namespace
+
+// A rank contributes a shard of the uncompressed gradients to an all-gather, or a whole compressed
+// message, or a share of one.
+std::vector<NeededCollective> needed_collectives(const RunSettings& settings,
+                                                 const RankGroup& group, Bytes largest) {
+  if (group.ranks == 1) return {};
+  const Bytes element = size_of(settings.config.grad_dtype);
+  std::vector<NeededCollective> needed{{Collective::kAllReduce, largest}};
+  const auto need = [&](Collective collective, Bytes bytes) {
+    auto known = std::ranges::find(needed, collective, &NeededCollective::collective);
+    if (known == needed.end()) known = needed.insert(known, {collective, 0});
+    known->largest = std::max(known->largest, (bytes + element - 1) / element * element);
+  };
+  std::int64_t tensors = 0;
+  for (const LoadedWorkload& job : settings.workloads)
+    tensors = std::max(tensors, std::ssize(job.workload.tensors));
+  const auto shard = static_cast<Bytes>(
+      shard_of(static_cast<std::size_t>(largest / element), 0, group.ranks).count);
+  for (const ChoiceConfig& choice : settings.config.compressors) {
+    if (group.topology(choice).hierarchical()) continue;  // Its exchange is timed as a whole.
+    const WireFormat wire(compressor_spec(choice.id, choice.options), element);
+    const Bytes message = wire.wire_bytes(largest, tensors);
+    if (wire.spec().bits != 0) {
+      const Bytes share = share_bytes(wire, message, group.ranks);
+      need(Collective::kAllToAll, share * group.ranks);
+      need(Collective::kAllGather, share);
+    } else if (wire.collective() != Collective::kAllReduce) {
+      need(wire.collective(), message);
+    }
+    for (const LoadedWorkload& job : settings.workloads) {
+      if (!wire.dense() || job.costs.all_reduce) continue;
+      for (const Collective collective : dense_collectives(settings.config, job))
+        need(collective, collective == Collective::kAllGather ? shard * element : largest);
+    }
+  }
+  return needed;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/pipeline.hpp"
+
+#include "bench/loaders/eager_time.hpp"
+#include "bench/measure/calibration/compression_error.hpp"
+#include "bench/measure/run/benchmark_set.hpp"
+#include "bench/measure/run/calibrated_costs.hpp"
+#include "bench/measure/run/plan_sensitivity.hpp"
+#include "bench/measure/run/rank_planners.hpp"
+#include "bench/result/environment.hpp"
+#include "bench/result/resume.hpp"
+#include "bench/runtime/replay/exchange.hpp"
+
+namespace mergewise {
+namespace {
+
+// Adds what only the result needs. The other ranks wait tens of milliseconds for each case.
+void annotate(PlannedSet& set, const Testbed& testbed, const ResultWriter& writer) {
+  const LoadedWorkload& job = *set.asked.job;
+  if (auto& compute = set.costs.compute) {
+    const Result so_far = writer.snapshot();
+    check_same_convolutions(so_far, job.workload.name, job.workload.batch, *compute);
+    compute->eager_ns =
+        testbed.settings.config.accumulation *
+        eager_time(job.source, fact_text(*so_far.environment, "/gpu/name"), compute->precision);
+  }
+  if (testbed.has_clock()) find_other_plans(set, testbed.settings.config.link);
+  for (PlannedStrategy& strategy : set.strategies) {
+    strategy.error = compression_error(set.asked.spec, strategy.planned.plan,
+                                       set.costs.profile.tensors, set.costs.profile.grad_dtype);
+  }
+}
+
+void measure_set(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs, Budget& budget,
+                 ResultWriter* writer, const CaseChoice& choose) {
+  if (set.job->ratio) check_budget(testbed.settings.config, set.job->workload);
+  testbed.announce(set.title_with_ranks() + ": preparing");
+  const Replay replay = testbed.make_replay(set);
+  const SetCosts measured = costs.measure(set, replay);
+  budget.prepared();
+
+  Planners planners = planners_on_ranks(testbed, set, replay, budget);
+  if (choose) planners.search = {};
+  PlannedSet planned = plan_cases(set, measured, planners);
+  if (choose) choose(planned, testbed.has_clock());
+  if (writer) annotate(planned, testbed, *writer);
+  const std::vector<Replay> swept = testbed.add_swept_cases(planned, replay);
+
+  const SetRecords records{testbed.settings, planned, testbed.site_of(set, measured.profile)};
+  if (writer) writer->start_set(records);
+  const Samples samples =
+      benchmark_set(testbed, planned, replay, swept, budget, [&](const BenchmarkResult& so_far) {
+        if (writer) writer->update_set(records, so_far);
+      });
+  budget.finish_set(planned, samples.benchmark);
+  if (writer) writer->finish_set(records, samples);
+}
+
+// Records a set whose ratio is out of reach, or for which the budget has no time.
+void record_unmeasured(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs,
+                       ResultWriter* writer) {
+  if (!writer) return;
+  const auto not_started = [](const StrategyCommand& command, const Profile&) {
+    return ReadyPlan{command.name, {}, "the budget ran out before its command was started"};
+  };
+  const PlannedSet planned = plan_cases(set, costs.known(set), {.command = not_started});
+  const SetRecords records{testbed.settings, planned, testbed.site_of(set, planned.costs.profile)};
+  Samples nothing;
+  nothing.benchmark.cases.resize(planned.strategies.size());
+  nothing.benchmark.out_of_budget = true;
+  writer->start_set(records);
+  writer->finish_set(records, nothing);
+}
+
+}  // namespace
+
+BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
+                             const PipelineOptions& options) {
+  const RunConfig& config = testbed.settings.config;
+  std::vector<CaseSet> sets = list_sets(testbed.settings, options.finished);
+  Budget budget(config, guess_needs(config, sets));
+  CalibratedCosts costs(testbed, budget);
+  testbed.check_memory();
+  auto set = sets.begin();
+  for (; set != sets.end(); ++set) {
+    const bool new_ranks = set->ranks != testbed.ranks();
+    if (from_rank0(testbed.control, int{budget.start_set(new_ranks)}) == 0) break;
+    if (new_ranks) {
+      testbed.connect(set->ranks, budget.calibration_share());
+      costs.calibrate(sets, options.fits);
+      budget.calibrated(guess_needs(config, sets));
+    }
+    if (is_skipped(set->job->ratio)) {
+      record_unmeasured(*set, testbed, costs, writer);
+      budget.finish_set({}, {});
+    } else {
+      measure_set(*set, testbed, costs, budget, writer, options.choose);
+    }
+    options.after_set();
+  }
+  // The advice for a job must know which of its compressors are missing.
+  for (; set != sets.end() && set->job == set[-1].job && set->ranks == set[-1].ranks; ++set)
+    record_unmeasured(*set, testbed, costs, writer);
+  BudgetShortfall shortfall = budget.shortfall();
+  for (; set != sets.end(); ++set)
+    shortfall.unstarted_cases += set->plan_count() * (1 + config.nccl_sweep.size());
+  testbed.progress.end_line();
+  return shortfall;
+}
+
+}  // namespace mergewise

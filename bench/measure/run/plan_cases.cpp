@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/plan_cases.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/strategies/registry.hpp"
+
+namespace mergewise {
+namespace {
+
+void add_strategy(PlannedSet& set, const ChoiceConfig& choice, const TimeModel& model,
+                  Optima& optima, const Planners& planners) {
+  const auto strategy = make_strategy(choice.id);
+  const Options recorded = strategy->recorded(choice.options);
+  PlannedStrategy own{choice.id, {}, choice.named_options(), strategy->within_optimal(recorded)};
+  own.given_options = choice.options;
+  const auto leave_out = [&](const std::string& reason) {
+    own.planned.options = recorded;
+    own.planned.options.erase("groups");  // as for a plan file that is measured
+    set.left_out.push_back({own, reason});
+  };
+  if (const auto& ratio = set.asked.job->ratio; is_skipped(ratio)) return leave_out(ratio->skipped);
+  try {
+    own.planned =
+        planners.search && strategy->searches()
+            ? evaluate_plan(planners.search(*strategy, model, own), recorded, model, optima)
+            : plan_case(choice.id, choice.options, model, optima);
+  } catch (const UnsupportedError& reason) {
+    if (model.wire().dense() || !model.has_transfer_cost()) throw;
+    return leave_out(reason.what());
+  }
+  own.hash = hash_of(set.asked, own.planned.plan);
+  set.strategies.push_back(std::move(own));
+}
+
+void add_ready_plan(PlannedSet& set, const ReadyPlan& ready, const TimeModel& model,
+                    Optima& optima) {
+  PlannedStrategy own{ready.strategy, {}, ready.named_options, ready.within_optimal};
+  own.planned.options = ready.options;
+  if (ready.plan.groups.empty()) return set.left_out.push_back({own, ready.reason, ready.failed});
+  own.planned = evaluate_plan(ready.plan, ready.options, model, optima);
+  own.hash = hash_of(set.asked, ready.plan);
+  set.strategies.push_back(std::move(own));
+}
+
+}  // namespace
+
+std::vector<std::string> PlannedSet::labels() const {
+  std::vector<CaseRecord> named;
+  for (const PlannedStrategy& strategy : strategies) {
+    named.emplace_back().strategy = strategy.label();
+    named.back().options = strategy.planned.options;
+  }
+  return labels_of(named);
+}
+
+PlannedSet plan_cases(const CaseSet& set, SetCosts costs, const Planners& planners) {
+  PlannedSet planned{set, std::move(costs)};
+  const TimeModel model(planned.costs.profile);
+  Optima optima(model);
+  for (const ChoiceConfig& choice : set.strategies)
+    add_strategy(planned, choice, model, optima, planners);
+  auto ready = set.stored() ? set.stored()->plans : std::vector<ReadyPlan>();
+  for (const StrategyCommand& command : set.job->commands) {
+    ready.push_back(is_skipped(set.job->ratio)
+                        ? ReadyPlan{command.name, {}, set.job->ratio->skipped}
+                        : planners.command(command, planned.costs.profile));
+  }
+  for (const ReadyPlan& plan : ready) add_ready_plan(planned, plan, model, optima);
+  return planned;
+}
+
+std::uint64_t hash_of(const CaseSet& set, const MergePlan& plan) {
+  return hash(plan, set.job->tensor_bytes(),
+              WireFormat(set.spec, size_of(set.job->workload.grad_dtype)));
+}
+
+}  // namespace mergewise

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/plan_sensitivity.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/cost/fit.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/measure/calibration/rank_group.hpp"
+#include "bench/strategies/given_plan.hpp"
+#include "bench/strategies/registry.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace mergewise {
+namespace {
+
+// Returns the cost that a calibration would have given if each point had come out at `end`.
+CostModel refitted(const Calibration& calibration, Nanoseconds CalibrationPoint::*end) {
+  MeasuredPoints points;
+  for (const CalibrationPoint& point : calibration.points) {
+    points.emplace_back(point.bytes, point.*end > 0 ? point.*end : point.ns);
+  }
+  return fit_cost(points).cost;
+}
+
+Profile at_interval_end(const PlannedSet& set, Nanoseconds CalibrationPoint::*end) {
+  Profile profile = set.costs.profile;
+  const std::string compressor = label_of(set.asked.compressor);
+  for (const Calibration& calibration : set.costs.calibrations) {
+    const auto vary = [&](Collective collective, std::optional<CollectiveCost>& cost) {
+      if (!cost || calibration.collective != name_of(collective)) return;
+      if (calibration.variant != cost->planning_variant()) return;
+      cost = CollectiveCost{refitted(calibration, end), {}, {}};
+    };
+    vary(Collective::kAllReduce, profile.all_reduce);
+    vary(Collective::kAllGather, profile.all_gather);
+    vary(Collective::kReduceScatter, profile.reduce_scatter);
+    vary(Collective::kAllToAll, profile.all_to_all);
+    if (calibration.compressor == compressor) {
+      part_of(profile.compressors[set.asked.compressor.id], calibration.compressor_part) =
+          refitted(calibration, end);
+    }
+  }
+  return profile;
+}
+
+// A busy machine adds to every calibrated point, which no confidence interval shows. An idle one
+// would measure the link's own costs.
+Profile on_nominal_link(Profile profile, const RunConfig::Link& link) {
+  const CollectiveCosts nominal = nominal_costs(link, profile.ranks.value_or(1));
+  if (profile.all_reduce) profile.all_reduce = nominal.all_reduce;
+  if (profile.all_gather) profile.all_gather = nominal.all_gather;
+  if (profile.reduce_scatter) profile.reduce_scatter = nominal.reduce_scatter;
+  if (profile.all_to_all) profile.all_to_all = nominal.all_to_all;
+  return profile;
+}
+
+// Of several other plans, the one whose prediction is furthest from the strategy's own is kept.
+void keep_if_furthest(PlannedStrategy& strategy, OtherPlan other) {
+  const Nanoseconds own = strategy.planned.timeline.iteration_ns;
+  if (!strategy.other_plan ||
+      std::abs(other.predicted_ns - own) > std::abs(strategy.other_plan->predicted_ns - own)) {
+    strategy.other_plan = std::move(other);
+  }
+}
+
+void plan_again(PlannedSet& set, const Profile& varied, const char* costs) {
+  const TimeModel calibrated(set.costs.profile);
+  const TimeModel model(varied);
+  for (PlannedStrategy& strategy : set.strategies) {
+    if (!strategy.given_options || !strategy.probes.empty()) continue;
+    MergePlan plan;
+    try {
+      plan = make_strategy(strategy.strategy)->plan(model, *strategy.given_options);
+    } catch (const UnsupportedError&) {
+      continue;  // A search that reaches its limit under these costs has no plan to compare.
+    }
+    if (given_buckets(plan) == given_buckets(strategy.planned.plan)) continue;
+    keep_if_furthest(strategy, {costs, plan.ends(), predict_iteration(calibrated, plan)});
+  }
+}
+
+}  // namespace
+
+void find_other_plans(PlannedSet& set, const std::optional<RunConfig::Link>& link) {
+  if (set.costs.calibrations.empty()) return;
+  plan_again(set, at_interval_end(set, &CalibrationPoint::low_ns), "low");
+  plan_again(set, at_interval_end(set, &CalibrationPoint::high_ns), "high");
+  if (link) plan_again(set, on_nominal_link(set.costs.profile, *link), "link");
+}
+
+}  // namespace mergewise

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/rank_planners.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/plan_file.hpp"
+#include "bench/measure/run/stop_signals.hpp"
+#include "bench/runtime/timing/search_evaluator.hpp"
+#include "bench/strategies/registry.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+// A plan that could not be measured gets an infinite time.
+struct MeasuredEvaluator final : PlanEvaluator {
+  MeasuredEvaluator(PairedEvaluator& timer, MergePlan first)
+      : paired(timer), like(std::move(first)) {}
+  Nanoseconds iteration(const std::vector<std::size_t>& ends) override {
+    return paired.time(plan_from_ends(like.strategy, ends, like.groups[0].collective));
+  }
+  [[nodiscard]] double noise() const override { return paired.noise(); }
+
+  PairedEvaluator& paired;
+  MergePlan like;
+};
+
+// All searches of a set together may take a third of its time.
+EvaluatorSettings search_settings(Testbed& testbed, const CaseSet& set, const std::string& strategy,
+                                  const Budget& budget) {
+  const RunConfig& config = testbed.settings.config;
+  EvaluatorSettings settings;
+  settings.label = fmt::format("{} / {}, {}", set.title(), strategy, counted(set.ranks, "rank"));
+  settings.schedule.block = config.iterations.block;
+  settings.schedule.block_limit_ns = config.deadline_ns / 4;
+  if (budget.limited()) {
+    const auto searches = std::ranges::count_if(
+        set.strategies, [](const auto& choice) { return make_strategy(choice.id)->searches(); });
+    settings.schedule.finish_by = now() + static_cast<Stamp>(budget.share()) / (3 * searches);
+  }
+  settings.stop_requested = stop_requested;
+  settings.observe = [&testbed, &set, strategy](const Probe& probe) {
+    if (!testbed.has_clock()) return;
+    testbed.progress.show(set.title_with_ranks() + ": searching",
+                          fmt::format("{}: {} buckets {}", strategy, probe.ends.size(),
+                                      human_time(probe.iteration_ns)),
+                          0);
+  };
+  return settings;
+}
+
+ReadyPlan plan_on_rank0(ControlPlane& control, const StrategyCommand& command,
+                        const Profile& profile) {
+  std::string answer;
+  if (control.rank() == 0) {
+    constexpr Stamp kInterval = 100'000'000;
+    Stamp last = now();
+    // An empty answer tells the others to go on waiting, since the command may outlast their
+    // timeout.
+    const ReadyPlan own = plan_by_command(command, profile, [&] {
+      if (now() - last > kInterval) {
+        control.broadcast("");
+        last = now();
+      }
+      return stop_requested();
+    });
+    answer = control.broadcast(nlohmann::json{
+        {"buckets", given_buckets(own.plan).text()},
+        {"failed", own.failed},
+        {"reason", own.reason},
+        {"stopped",
+         stop_requested()}}.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  }
+  while (answer.empty()) answer = control.broadcast("");
+  const auto shared = nlohmann::json::parse(answer);
+  if (shared.at("stopped")) throw StoppedBySignal();
+  const GivenBuckets buckets = parse_given_buckets(shared.at("buckets"));
+  return ReadyPlan{command.name, buckets.plan(command.name, TimeModel(profile).collective()),
+                   shared.at("reason"), shared.at("failed")};
+}
+
+}  // namespace
+
+Planners planners_on_ranks(Testbed& testbed, const CaseSet& set, const Replay& replay,
+                           const Budget& budget) {
+  const auto search = [&](const Strategy& strategy, const TimeModel& model, PlannedStrategy& own) {
+    if (replay.replayer) {
+      replay.replayer->set_phase(fmt::format("{}, {}, {}, search",
+                                             range_of(testbed.settings.config, set), own.strategy,
+                                             label_of(set.compressor)));
+    }
+    const MergePlan single =
+        plan_from_ends(own.strategy, {model.tensor_count()}, model.collective());
+    const EvaluatorSettings settings = search_settings(testbed, set, own.strategy, budget);
+    PairedEvaluator paired(
+        testbed.control, replay.replayer.get(), single,
+        [&](const MergePlan& plan) { return hash_of(set, plan); }, settings);
+    MeasuredEvaluator evaluator(paired, single);
+    MergePlan plan = strategy.search(model, own.given_options.value(), evaluator);
+    if (paired.interrupted()) throw StoppedBySignal();
+    own.probes = paired.probes();
+    own.cut_short = paired.out_of_budget();
+    own.failure = paired.failure();
+    return plan;
+  };
+  const auto command = [&](const StrategyCommand& given, const Profile& profile) {
+    testbed.announce(fmt::format("{}: running the command of {}", set.title(), given.name));
+    ReadyPlan own = plan_on_rank0(testbed.control, given, profile);
+    if (own.failed && testbed.control.rank() == 0) {
+      testbed.progress.end_line();
+      fmt::print(stderr, "mergewise: {}: {}\n", set.title_with_ranks(), own.reason);
+    }
+    return own;
+  };
+  Planners planners{{}, command};
+  if (testbed.settings.config.search == "replay") planners.search = search;
+  return planners;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,330 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/records.hpp"
+
+#include "bench/core/median.hpp"
+#include "bench/core/text.hpp"
+#include "bench/cost/two_rounds.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/measure/calibration/calibration_fit.hpp"
+#include "bench/measure/cluster_check/stragglers.hpp"
+#include "bench/result/untimed.hpp"
+#include "bench/stats/comparison.hpp"
+#include "bench/stats/drift.hpp"
+#include "kernels/compress/host_compressor.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+
+namespace mergewise {
+namespace {
+
+constexpr std::size_t kFewSamples = 10;
+// If collectives that end later than the emulated link allows cost more than this share of the
+// step, the machine's speed was measured instead of the link's.
+constexpr double kMachineBound = 0.05;
+// A host that needs this share of the step to enqueue it cannot stay ahead of the GPU, because
+// launches are spread unevenly over a step.
+constexpr double kHostBound = 0.8;
+// The modeled layer times are often off by a quarter, so a smaller factor says nothing.
+constexpr double kEagerFactor = 1.5;
+
+void set_status(CaseRecord& record, const BenchmarkCaseResult& measured,
+                const BenchmarkResult& benchmark) {
+  record.verified = measured.verified;
+  if (!measured.failure.empty()) {
+    record.status = CaseStatus::kFailed;
+    record.reason = measured.failure;
+  } else if (measured.verified && !measured.samples_ns.empty() && !measured.stopped.empty() &&
+             !benchmark.interrupted) {
+    record.status = CaseStatus::kOk;
+  } else {
+    record.status = CaseStatus::kPartial;
+    record.reason = benchmark.interrupted     ? "stopped by a signal"
+                    : benchmark.out_of_budget ? "the budget ran out before it was measured"
+                                              : "still being measured";
+  }
+}
+
+// Returns how much longer compute takes when it overlaps with communication. This needs real GEMMs,
+// and both times must be launched in the same way, but spans are never recorded with CUDA graphs.
+std::optional<Nanoseconds> compute_slowdown(const RunSettings& settings, const CaseRecord& record) {
+  if (!settings.real_compute || settings.config.graphs) return std::nullopt;
+  if (!record.breakdown || !record.compute_alone_ns) return std::nullopt;
+  for (const auto& [label, time] : record.breakdown->labels_ns) {
+    if (label == "compute") return time - *record.compute_alone_ns;
+  }
+  return std::nullopt;
+}
+
+// Returns the time that a step lost to collectives which ended later than the emulated link allows.
+// It cannot exceed the cost of all communication.
+std::optional<Nanoseconds> overrun_cost(const CaseRecord& record,
+                                        const BenchmarkCaseResult& measured) {
+  if (!record.summary || measured.overruns_ns.empty()) return std::nullopt;
+  return std::min(median(measured.overruns_ns),
+                  std::max(record.summary->median - record.compute_alone_ns.value_or(0), 0.0));
+}
+
+void set_flags(CaseRecord& record, bool cut_short) {
+  if (std::ranges::count(record.flags, kVirtualClockFlag) > 0) record.verified = false;
+  if (!record.clocks.throttled_by().empty()) record.flags.emplace_back("throttled");
+  if (cut_short) record.flags.emplace_back("search_cut_short");
+  if (record.other_plan) {
+    const auto [shorter, longer] =
+        std::minmax(*record.predicted_ns, record.other_plan->predicted_ns);
+    if (longer >= shorter * (1 + kMinDifference)) record.flags.emplace_back("plan_sensitive");
+  }
+  if (drifts(split_rounds(record.samples_ns, record.block, record.rounds)))
+    record.flags.emplace_back("drift");
+  if (record.compute && record.compute_alone_ns && !why_untimed(record.flags) &&
+      *record.compute_alone_ns * kEagerFactor < record.compute->eager_ns) {
+    record.flags.emplace_back(kFasterThanEagerFlag);
+  }
+  if (!record.summary) return;
+  if (record.summary->count < kFewSamples) record.flags.emplace_back("few_samples");
+  if (record.enqueue_ns > kHostBound * record.summary->median)
+    record.flags.emplace_back(kHostBoundFlag);
+  if (record.link && record.link->overrun_ns > kMachineBound * record.summary->median) {
+    record.flags.emplace_back("machine_bound");
+  }
+}
+
+// With H senders of G ranks each, a rank sends H - 1 of the message's G H shares in each round. The
+// other ranks of its host each get a slice of its gradient, and later its H reduced shares.
+void count_two_rounds(CompressionRecord& record, const Topology& topology, int ranks) {
+  const auto each = static_cast<double>(topology.ranks_each());
+  const double senders = ranks / each;
+  record.copies = (2 * (senders - 1) + (each - 1) * senders) / (each * senders);
+  if (!topology.hierarchical()) return;
+  record.uncompressed_sent_bytes = (each - 1) / each * static_cast<double>(record.dense_bytes);
+  record.host_copies = 2 * (senders - 1) / senders;
+}
+
+// Returns nothing for uncompressed gradients.
+std::optional<CompressionRecord> compression_of(const SetRecords& of,
+                                                const PlannedStrategy& strategy) {
+  const CaseSet& set = of.set.asked;
+  const Profile& profile = of.set.costs.profile;
+  if (set.compressor.id == "none") return std::nullopt;
+  const TimeModel model(profile);
+  const CompressorCost& cost = profile.compressors.at(set.compressor.id);
+  CompressionRecord record;
+  record.id = set.compressor.id;
+  record.simulated = set.simulated_cost.has_value();
+  record.options = stored_options(record.id, set.compressor.options);
+  record.dense_bytes = model.bytes(0, model.tensor_count());
+  const bool in_rounds = set.spec.bits != 0;
+  const int ranks = of.settings.costed_ranks(set.ranks);
+  const std::size_t kept =
+      in_rounds ? 0 : make_host_compressor(set.spec)->state_floats() * sizeof(float);
+  record.memory_bytes =
+      static_cast<Bytes>(kept) * (record.dense_bytes / size_of(profile.grad_dtype));
+  for (const Group& group : strategy.planned.plan.groups) {
+    const Bytes dense = model.bytes(group.begin, group.end);
+    const Bytes message = model.wire_bytes(group.begin, group.end);
+    record.planned_bytes += in_rounds ? ranks * share_bytes(model.wire(), message, ranks) : message;
+    record.planned_compress_ns += cost.compress(dense);
+    record.planned_decompress_ns += cost.decompress(dense);
+  }
+  record.copies = bus_factor(model.collective(), ranks);
+  record.dense_copies = bus_factor(Collective::kAllReduce, ranks);
+  if (in_rounds) count_two_rounds(record, of.site.topology, ranks);
+  record.error = strategy.error;
+  return record;
+}
+
+// The totals are those of all ranks. The kernels of int8 and int4 count no NaNs or infinities.
+void count(CompressionRecord& record, const CaseSet& set, const MessageTotals& totals) {
+  if (set.spec.bits == 0 && !set.simulated_cost) {
+    record.nans = totals.nans;
+    record.infinities = totals.infinities;
+  }
+  if (totals.iterations == 0) return;
+  record.message_bytes = static_cast<double>(totals.bytes) / static_cast<double>(totals.iterations);
+}
+
+bool sweeps(const PlannedSet& set) {
+  return (!set.strategies.empty() && set.strategies.back().swept) ||
+         (!set.left_out.empty() && set.left_out.back().strategy.swept);
+}
+
+// Costs were calibrated with the unchanged setting, and predict nothing about another.
+void set_swept(CaseRecord& record, const SweptCase& swept) {
+  record.sweep = swept.changes;
+  record.communicator = swept.communicator;
+  record.not_used = swept.not_used;
+  record.predicted = {};
+  record.predicted_ns.reset();
+  record.optimal_ns.reset();
+  record.bound_ns.reset();
+  record.probes.clear();
+  record.other_plan.reset();
+}
+
+// Returns a record with the fields that are known before anything is measured.
+CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy) {
+  const CaseSet& set = of.set.asked;
+  CaseRecord record;
+  record.workload = set.job->workload.name;
+  record.batch = set.job->workload.batch;
+  record.ratio_fit = set.job->ratio;
+  record.grad_dtype = of.set.costs.profile.grad_dtype;
+  record.times = of.set.costs.times;
+  record.times_from = of.set.costs.times_from;
+  record.strategy = strategy.strategy;
+  record.options = strategy.planned.options;
+  record.named_options = strategy.named_options;
+  record.compressor = label_of(set.compressor);
+  record.compression = compression_of(of, strategy);
+  if (set.spec.bits != 0) record.topology = of.site.topology.name();
+  record.ranks = set.ranks;
+  record.hosts = of.site.hosts;
+  record.compute = of.set.costs.compute;
+  record.communicator = of.site.communicator;
+  record.within_optimal = strategy.within_optimal;
+  record.flags = of.site.flags;
+  record.set_plan(strategy.planned.plan);
+  record.plan_hash = fmt::format("{:016x}", strategy.hash);
+  record.profile = of.profile_key();
+  record.predicted = strategy.planned.timeline;
+  record.predicted_ns = strategy.planned.timeline.iteration_ns;
+  record.optimal_ns = strategy.planned.optimal_ns;
+  record.bound_ns = strategy.planned.bound_ns;
+  record.probes = strategy.probes;
+  record.other_plan = strategy.other_plan;
+  record.not_used = of.site.not_used;
+  if (sweeps(of.set)) record.sweep = kUnswept;
+  if (strategy.swept) set_swept(record, *strategy.swept);
+  return record;
+}
+
+CaseRecord skipped_record(const SetRecords& of, const SkippedStrategy& left_out) {
+  CaseRecord record = planned_record(of, left_out.strategy);
+  if (record.plan.groups.empty()) {  // A strategy that rejects the compressor has no plan.
+    record.plan_hash.clear();
+    record.predicted_ns.reset();
+    record.compression.reset();
+  }
+  record.status = left_out.failed ? CaseStatus::kFailed : CaseStatus::kSkipped;
+  record.reason = left_out.reason;
+  return record;
+}
+
+CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkResult& benchmark,
+                       const GpuClocks& clocks) {
+  const RunConfig& config = of.settings.config;
+  const PlannedStrategy& strategy = of.set.strategies[index];
+  const BenchmarkCaseResult& measured = benchmark.cases[index];
+  CaseRecord record = planned_record(of, strategy);
+  set_status(record, measured, benchmark);
+  record.warmup_ns = measured.warmup_ns;
+  record.samples_ns = measured.samples_ns;
+  record.rounds = measured.rounds;
+  record.stopped = measured.stopped;
+  record.block = static_cast<std::size_t>(config.iterations.block);
+  if (!measured.samples_ns.empty())
+    record.summary = summarize(measured.samples_ns, record.block, config.seed);
+  if (!benchmark.compute_alone_ns.empty()) {
+    record.compute_alone_ns = median(benchmark.compute_alone_ns);
+  }
+  if (record.compression && measured.messages)
+    count(*record.compression, of.set.asked, *measured.messages);
+  record.breakdown = measured.breakdown;
+  // Cases with the same plan share one recording.
+  const auto& stamps = measured.stamps.empty() && measured.breakdown
+                           ? benchmark.cases[measured.same_plan_as.value_or(index)].stamps
+                           : measured.stamps;
+  if (!stamps.empty() && !sends_nothing(record.flags))
+    record.collectives_ns = collectives_time(stamps);
+  record.launches = measured.launches;
+  record.enqueue_ns = measured.enqueue_ns;
+  record.account = measured.account;
+  if (!of.settings.real_compute && record.account) record.account->tax_ns.reset();
+  record.tax_ns = compute_slowdown(of.settings, record);
+  if (config.link) {
+    record.link = LinkRecord{
+        config.link->a_us,         config.link->gbps,     of.settings.costed_ranks(record.ranks),
+        measured.link.collectives, measured.link.overran, overrun_cost(record, measured)};
+  }
+  std::copy_if(measured.spans.begin(), measured.spans.end(), std::back_inserter(record.spans),
+               [](const MeasuredSpan& span) { return span.rank == 0; });
+  record.clocks = clocks;
+  set_flags(record, strategy.cut_short);
+  return record;
+}
+
+// A rank counts as a straggler by its arrivals in all cases of the set. They were recorded at
+// different times, so a single disturbance does not decide.
+void add_slow_hosts(std::vector<CaseRecord>& records, const Site& site,
+                    const BenchmarkResult& benchmark) {
+  for (CaseRecord& record : records) record.findings = site.neighbours.findings;
+  if (why_untimed(site.flags) || records.empty()) return;
+  std::vector<const std::vector<RankStamps>*> stamps;
+  for (const BenchmarkCaseResult& measured : benchmark.cases) stamps.push_back(&measured.stamps);
+  const bool oversubscribed = std::ranges::count(site.flags, "oversubscribed") > 0;
+  std::vector<Finding> findings = find_stragglers(stamps, site.host_list, oversubscribed);
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    const std::size_t recorded =
+        stamps[i]->empty() ? benchmark.cases[i].same_plan_as.value_or(i) : i;
+    records[i].arrivals = arrivals_of(*stamps[recorded]);
+    records[i].neighbours = site.neighbours.links;
+    records[i].findings.insert(records[i].findings.end(), findings.begin(), findings.end());
+  }
+}
+
+}  // namespace
+
+std::string SetRecords::profile_key() const {
+  const LoadedWorkload& job = *set.asked.job;
+  std::string key = fmt::format("{}/batch {}/{} ranks", job.workload.name, job.workload.batch,
+                                settings.costed_ranks(set.asked.ranks));
+  if (job.ratio) key += fmt::format("/ratio {}", job.ratio->requested);
+  return set.asked.compressor.id == "none" ? key : key + "/" + label_of(set.asked.compressor);
+}
+
+std::vector<CaseRecord> SetRecords::cases(const BenchmarkResult& benchmark,
+                                          const std::vector<GpuClocks>& clocks) const {
+  std::vector<CaseRecord> records;
+  for (std::size_t i = 0; i < set.strategies.size(); ++i)
+    records.push_back(make_record(*this, i, benchmark, clocks.empty() ? GpuClocks() : clocks[i]));
+  add_slow_hosts(records, site, benchmark);
+  for (const SkippedStrategy& left_out : set.left_out)
+    records.push_back(skipped_record(*this, left_out));
+  if (is_skipped(set.asked.job->ratio) || why_untimed(site.flags) || sends_nothing(site.flags))
+    return records;
+  const std::optional<double> ratio = ratio_terms(set.costs.profile).ratio();
+  for (CaseRecord& record : records) record.comm_ratio = ratio;
+  return records;
+}
+
+std::vector<TraceCase> SetRecords::traces(const BenchmarkResult& benchmark) const {
+  const Workload& workload = set.asked.job->workload;
+  const auto namesakes = std::ranges::count_if(
+      settings.workloads, [&](const auto& other) { return other.workload.name == workload.name; });
+  const std::string batch = namesakes > 1 ? fmt::format(", batch {}", workload.batch) : "";
+  const auto untimed = why_untimed(site.flags);
+  const std::vector<std::string> labels = set.labels();
+  std::vector<TraceCase> traces;
+  for (std::size_t i = 0; i < labels.size(); ++i) {
+    if (benchmark.cases[i].spans.empty()) continue;
+    traces.push_back({fmt::format("{} {}{}, {}{}", set.asked.title(), labels[i], batch,
+                                  counted(set.asked.ranks, "rank"), untimed ? ": " + *untimed : ""),
+                      benchmark.cases[i].spans, set.strategies[i].planned.timeline});
+  }
+  return traces;
+}
+
+std::vector<std::string> SetRecords::order(const BenchmarkResult& benchmark) const {
+  std::vector<std::string> order;
+  for (const std::size_t i : benchmark.order) {
+    const PlannedStrategy& strategy = set.strategies[i];
+    order.push_back(fmt::format("{}/{}/{}/{}", set.asked.job->workload.name, strategy.strategy,
+                                label_of(set.asked.compressor), set.asked.ranks));
+    if (sweeps(set)) order.back() += "/" + (strategy.swept ? strategy.swept->changes : kUnswept);
+  }
+  return order;
+}
+
+}  // namespace mergewise

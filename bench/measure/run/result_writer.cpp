@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/result_writer.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/diagnose/case_diagnosis.hpp"
+#include "bench/distributed/net/host_name.hpp"
+#include "bench/result/resume.hpp"
+#include "bench/result/untimed.hpp"
+#include "bench/verdict/conclusion_json.hpp"
+#include "bench/verdict/decide.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <utility>
+
+namespace mergewise {
+
+ResultWriter::ResultWriter(std::filesystem::path directory, Result base)
+    : directory_(std::move(directory)), result_(std::move(base)) {}
+
+void ResultWriter::write() {
+  if (abandoned_) return;  // The replay may continue for a moment, and would add its set twice.
+  const std::size_t finished = result_.cases.size();
+  result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
+  if (failure_.empty()) failing_since_ = now();
+  failure_.clear();
+  current_ = false;
+  std::optional<StrategyVerdict> finished_verdict;
+  try {
+    if (!partial_.empty()) {
+      finished_verdict = std::exchange(result_.verdict, decide_verdict(result_.cases));
+    } else if (!has_verdict_) {
+      result_.verdict = decide_verdict(result_.cases);
+      has_verdict_ = true;
+    }
+    directory_.save(result_);
+    current_ = directory_.saved();
+    if (current_ && advisor_.save_files) advice_files_ = advisor_.save_files(result_, directory_);
+    if (current_ && trace_ != file("trace")) {
+      write_file(file("trace"), to_chrome_trace(traces_, *earlier_events_).dump());
+      trace_ = file("trace");
+    }
+  } catch (const std::exception& error) {
+    failure_ = error.what();
+  }
+  result_.cases.resize(finished);
+  if (finished_verdict) result_.verdict = std::move(*finished_verdict);
+}
+
+void ResultWriter::conclude() {
+  result_.verdict = decide_verdict(result_.cases);
+  has_verdict_ = true;
+  *result_.conclusion = conclusion_json(result_.cases, result_.verdict);
+}
+
+std::string ResultWriter::saved_files_message() const {
+  if (current_ && has_measurements(result_.cases))
+    return "what was measured is in " + file("result").string();
+  if (failure_.empty()) return "nothing was measured";
+  return directory_.saved() ? "only an earlier state is in " + file("result").string()
+                            : "no result was saved";
+}
+
+std::string ResultWriter::last_error() const {
+  const std::scoped_lock lock(mutex_);
+  return failure_.empty()
+             ? ""
+             : "rank 0 on " + host_name() + ": " + failure_ + "; " + saved_files_message();
+}
+
+void ResultWriter::check_saved() const {
+  if (const std::string text = last_error(); !text.empty()) throw BackendError(text);
+}
+
+std::string ResultWriter::files_text() const {
+  const std::scoped_lock lock(mutex_);
+  std::string text = advice_files_;
+  if (!directory_.older().empty()) text += "Older:  " + directory_.older().string() + "\n";
+  if (current_) text += "Result: " + file("result").string() + "\n";
+  if (!trace_.empty())
+    text += "Trace:  " + trace_.string() + " (open it in https://ui.perfetto.dev)\n";
+  return text;
+}
+
+void ResultWriter::start_set(const SetRecords& set) {
+  const std::scoped_lock lock(mutex_);
+  result_.profiles.insert_or_assign(set.profile_key(), set.set.costs.profile);
+  for (const Calibration& calibration : set.set.costs.calibrations)
+    result_.calibrations.emplace_back(calibration).profile = set.profile_key();
+}
+
+void ResultWriter::update_set(const SetRecords& set, const BenchmarkResult& so_far) {
+  std::vector<CaseRecord> cases = set.cases(so_far);
+  const std::scoped_lock lock(mutex_);
+  partial_ = std::move(cases);
+  // The cases are saved as partial. If the process were killed now, --resume would otherwise take
+  // their set for finished.
+  for (CaseRecord& record : partial_) {
+    if (record.status != CaseStatus::kOk) continue;
+    record.status = CaseStatus::kPartial;
+    record.reason = "still being measured";
+  }
+  if (const Stamp begin = now(); begin >= next_write_ && has_measurements(partial_)) {
+    write();
+    next_write_ = begin + 20 * (now() - begin);
+  }
+  const Nanoseconds timeout = set.settings.config.deadline_ns;
+  if (!failure_.empty() && static_cast<double>(now() - failing_since_) >= timeout)
+    throw BackendError("its disk has taken no result for " + human_time(timeout));
+}
+
+void ResultWriter::resume() {
+  const std::scoped_lock lock(mutex_);
+  const std::filesystem::path directory = file("result").parent_path();
+  if (std::filesystem::exists(directory / "result.json"))
+    resume_from(result_, directory / "result.json");
+  if (result_.cases.empty()) return;
+  conclude();
+  *earlier_events_ = read_chrome_events(directory / "trace.json");
+  write();
+}
+
+void ResultWriter::set_config(nlohmann::json config) {
+  const std::lock_guard lock(mutex_);
+  *result_.config = std::move(config);
+}
+
+void ResultWriter::set_setup(nlohmann::json setup) {
+  const std::scoped_lock lock(mutex_);
+  *result_.setup = std::move(setup);
+}
+
+void ResultWriter::set_environment(nlohmann::json environment) {
+  const std::scoped_lock lock(mutex_);
+  *result_.environment = std::move(environment);
+}
+
+void ResultWriter::finish_set(const SetRecords& set, const Samples& samples) {
+  std::vector<CaseRecord> cases = set.cases(samples.benchmark, samples.clocks);
+  const std::scoped_lock lock(mutex_);
+  std::ranges::move(cases, std::back_inserter(result_.cases));
+  std::ranges::move(set.traces(samples.benchmark), std::back_inserter(traces_));
+  std::ranges::move(set.order(samples.benchmark), std::back_inserter(result_.order));
+  diagnose_cases(std::span(result_.cases).last(cases.size()), result_.profiles, false);
+  conclude();
+  partial_.clear();
+  trace_.clear();
+  next_write_ = 0;
+  write();
+}
+
+void ResultWriter::complete(const Advisor& advisor, bool all_started) {
+  const std::scoped_lock lock(mutex_);
+  result_.complete = all_started && count_partial(result_.cases) == 0;
+  // Only now can every set be compared with those of all other compressors.
+  diagnose_cases(result_.cases, result_.profiles, false);
+  advisor_ = advisor;
+  result_.advice = advisor.advise(result_);
+  write();
+}
+
+std::string ResultWriter::abandon(const std::string& reason) {
+  std::unique_lock lock(mutex_, std::chrono::seconds(5));
+  if (!lock.owns_lock())
+    return "the latest samples could not be saved, since the disk does not answer";
+  for (CaseRecord& record : partial_) {
+    if (record.status == CaseStatus::kFailed || record.status == CaseStatus::kSkipped) continue;
+    record.status = CaseStatus::kPartial;
+    record.reason = reason;
+  }
+  result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
+  if (!partial_.empty()) has_verdict_ = false;
+  partial_.clear();
+  write();
+  abandoned_ = true;
+  return (failure_.empty() ? "" : failure_ + "; ") + saved_files_message();
+}
+
+Result ResultWriter::snapshot() const {
+  const std::scoped_lock lock(mutex_);
+  return result_;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// Collects a run's result and keeps it on disk. Finished cases are written at once, and the cases
+// in progress can be saved at any moment.
+#pragma once
+
+#include "bench/measure/run/advisor.hpp"
+#include "bench/measure/run/records.hpp"
+#include "bench/result/result_directory.hpp"
+
+#include <filesystem>
+#include <mutex>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// Only rank 0 has a writer. It is thread-safe, because the control plane's thread may call
+/// abandon() while the main thread adds cases. A failed write does not throw, but check_saved()
+/// reports it.
+class ResultWriter {
+ public:
+  /// Creates the directory. Throws InputError if it is not writable.
+  ResultWriter(std::filesystem::path directory, Result base);
+
+  /// Loads the finished case sets and the trace of an earlier run, if the directory has a
+  /// result.json. Throws InputError if that run cannot be resumed.
+  void resume();
+  void set_setup(nlohmann::json setup);
+  void set_config(nlohmann::json config);
+  /// Replaces the environment record with a more complete one.
+  void set_environment(nlohmann::json environment);
+  /// Adds the set's profile and calibrations.
+  void start_set(const SetRecords& set);
+  /// Replaces the records of the set in progress. They are saved in case this process is killed,
+  /// but saving takes at most 5 % of the run time. Throws BackendError if all writes have failed
+  /// for the run's timeout.
+  void update_set(const SetRecords& set, const BenchmarkResult& so_far);
+  /// Adds the finished set, discards the partial records, and writes the files.
+  void finish_set(const SetRecords& set, const Samples& samples);
+  /// Writes the final result. It is marked complete if all case sets were started, unless the
+  /// budget cut a case short.
+  void complete(const Advisor& advisor, bool all_started);
+  /// Ends the run early and saves the partial cases with `reason`. Returns a clause that tells what
+  /// was saved and where. Waits at most five seconds for another thread's write.
+  [[nodiscard]] std::string abandon(const std::string& reason);
+  /// Throws BackendError if the latest write failed.
+  void check_saved() const;
+  /// Returns the message that check_saved() would throw, or "".
+  [[nodiscard]] std::string last_error() const;
+
+  [[nodiscard]] Result snapshot() const;
+  /// Returns a line such as "Result: FILE" for each file that was written.
+  [[nodiscard]] std::string files_text() const;
+  /// Returns whether the result file was written at least once.
+  [[nodiscard]] bool saved() const { return directory_.saved(); }
+  /// Returns the path of STEM.json, or of STEM-TIME-PID.json if another run uses the directory.
+  [[nodiscard]] std::filesystem::path file(const std::string& stem) const {
+    return directory_.file(stem);
+  }
+
+ private:
+  void write();
+  // Decides the verdict and the conclusion on the finished cases.
+  void conclude();
+  [[nodiscard]] std::string saved_files_message() const;
+
+  ResultDirectory directory_;
+  Advisor advisor_{};  // empty until the result is complete
+  std::string advice_files_;
+  std::string failure_;          // the error of the latest write, or ""
+  bool current_ = false;         // The latest write saved the result file.
+  std::filesystem::path trace_;  // the trace file if it is up to date, else empty
+  Stamp failing_since_ = 0;
+  bool abandoned_ = false;
+  bool has_verdict_ = false;  // The result's verdict covers all of its cases.
+  Stamp next_write_ = 0;      // the earliest time to save partial records again
+  mutable std::timed_mutex mutex_;
+  Result result_;
+  std::vector<CaseRecord> partial_;
+  std::vector<TraceCase> traces_;
+  JsonMember earlier_events_;  // the trace events of the resumed run
+};
+
+}  // namespace mergewise

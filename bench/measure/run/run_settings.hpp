@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// Holds what a run measures, after its flags and its config have been resolved.
+#pragma once
+
+#include "bench/core/device_kind.hpp"
+#include "bench/distributed/control/placement.hpp"
+#include "bench/loaders/load_workloads.hpp"
+
+#include <vector>
+
+namespace mergewise {
+
+/// It is the same on all ranks. Give only the first two members, from which the others follow.
+struct RunSettings {
+  const RunConfig config;
+  const std::vector<LoadedWorkload> workloads{};
+  const DeviceKind device = device_kind(config.device);
+  const bool real_compute = config.compute.mode == "gemm";
+  const bool copies_buckets = config.buffers == "copy";
+  const Placement placement =
+      config.placement == "packed" ? Placement::kPacked : Placement::kSpread;
+
+  [[nodiscard]] bool on_gpus() const { return device == DeviceKind::kCuda; }
+  /// Returns the number of ranks that costs describe. One GPU may emulate several.
+  [[nodiscard]] int costed_ranks(int running) const {
+    return config.link && config.link->ranks > 0 ? config.link->ranks : running;
+  }
+};
+
+}  // namespace mergewise

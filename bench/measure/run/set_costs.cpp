@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/set_costs.hpp"
+
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/workload_profile.hpp"
+
+#include <utility>
+
+namespace mergewise {
+
+SetCosts costs_of(const RunSettings& settings, const CaseSet& set, const Workload& layers,
+                  const CollectiveCosts& collectives,
+                  const std::map<std::string, CompressorCost>& compressors) {
+  const LoadedWorkload& job = *set.job;
+  const bool own = job.costs.all_reduce.has_value();
+  Profile profile =
+      make_profile(layers, settings.costed_ranks(set.ranks), own ? job.costs : collectives);
+  profile.accumulation = settings.config.accumulation;
+  profile.pack = job.profile.pack;
+  profile.unpack = job.profile.unpack;
+  profile.update = job.profile.update;
+  // A profile's slowdown is left out, because nothing slows down simulated compute.
+  profile.bucket_overhead_ns = job.profile.bucket_overhead_ns;
+  const StoredSet* const stored = set.stored();
+  if (stored != nullptr) {
+    Profile timed_now = std::exchange(profile, stored->profile);
+    profile.forward_ns = timed_now.forward_ns;
+    profile.tensors = std::move(timed_now.tensors);
+  }
+  if (const std::string& id = set.compressor.id; id != "none") {
+    const auto& known = own ? (stored ? stored->profile : job.profile).compressors : compressors;
+    const auto found = known.find(own ? id : label_of(set.compressor));
+    set_compressor(profile, id, set.compressor.options);
+    profile.compressors[id] =
+        set.simulated_cost.value_or(found != known.end() ? found->second : CompressorCost{});
+  }
+  return {std::move(profile), name_of(layers.times), layers.times_from};
+}
+
+CollectiveCosts nominal_costs(const RunConfig::Link& link, int ranks) {
+  const auto cost = [&](Collective collective) {
+    return CollectiveCost{
+        LinearCost{link.a_us * 1e3, bus_factor(collective, ranks) * 8 / link.gbps}, {}, {}};
+  };
+  return {cost(Collective::kAllReduce), cost(Collective::kAllGather),
+          cost(Collective::kReduceScatter), cost(Collective::kAllToAll)};
+}
+
+}  // namespace mergewise

@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/testbed.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/device_rules.hpp"
+#include "bench/loaders/resized_workload.hpp"
+#include "bench/measure/cluster_check/cpu_need.hpp"
+#include "bench/measure/cluster_check/rank_facts.hpp"
+#include "bench/measure/run/memory_need.hpp"
+#include "bench/measure/run/stop_signals.hpp"
+#include "bench/result/cpu_info.hpp"
+#include "bench/result/environment.hpp"
+#include "bench/result/untimed.hpp"
+#include "bench/runtime/backend/workload_compute.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+namespace mergewise {
+namespace {
+
+std::string not_used_in(const CaseSet& set, const RunConfig::Nccl& nccl,
+                        const Communicator& communicator) {
+  if (!nccl.register_buffers || set.compressor.id == "none") return communicator.not_used();
+  return "register_buffers not used because compressed messages lie in buffers of their own";
+}
+
+}  // namespace
+
+Testbed::Testbed(const RunSettings& run, ControlPlane& all, NetworkOptions network, Backend& own)
+    : settings(run),
+      control(all, run.placement),
+      backend(own),
+      progress(all.rank() == 0),
+      network_(std::move(network)) {
+  network_.all_pairs = any_in_two_rounds(run.config.compressors);
+}
+
+void Testbed::check_memory() {
+  for (const int ranks : settings.config.ranks) {
+    control.choose(ranks);
+    for (const LoadedWorkload& job : settings.workloads) {
+      try {
+        if (!settings.real_compute) {
+          check_memory(job, {}, ranks);
+        } else if (job.ratio && job.stored.empty()) {
+          check_memory(job, BatchResizer(job).at(1).workload.layers, ranks);
+        } else {
+          check_memory(job, job.workload.layers, ranks);
+        }
+      } catch (const BackendError& error) {
+        throw BackendError(fmt::format("workload '{}': {}", job.workload.name, error.what()));
+      }
+    }
+  }
+  control.barrier();
+}
+
+void Testbed::check_memory(const LoadedWorkload& job, const std::vector<LayerWork>& layers,
+                           int ranks) {
+  for (const ChoiceConfig& compressor : compressors_of(settings.config, job)) {
+    if (control.rank() >= ranks || !job.measures(ranks, compressor)) continue;
+    const GradientMemory memory = gradient_memory(settings, job, compressor, ranks);
+    backend.check_memory(layers, memory.replay, control.chosen_on_this_machine());
+    backend.check_memory({}, memory.calibration, control.chosen_on_this_machine());
+  }
+}
+
+void Testbed::connect(int ranks, Nanoseconds time_ns) {
+  const RunConfig& config = settings.config;
+  control.choose(ranks);
+  announce(fmt::format("connecting {}", counted(ranks, "rank")));
+  std::optional<LinkModel> link;
+  if (config.link) link = LinkModel{config.link->a_us, config.link->gbps};
+  const auto connection = [&](const RunConfig::Nccl& nccl) {
+    backend.set_nccl_options(nccl);
+    return backend.connect(control, ranks, network_, link, settings.costed_ranks(ranks));
+  };
+  sweep_.clear();
+  RankGroup& group = groups_.emplace_back();
+  group.ranks = settings.costed_ranks(ranks);
+  group.grad_dtype = config.grad_dtype;
+  group.places = control.chosen_places();
+  group.connection = connection(gpu_options(config).nccl);
+  site_ = {control.chosen_hosts(), list_hosts(control, ranks), group.connection.flags};
+  if (link) site_.flags.emplace_back("link_emulated");
+  // An emulated link always has one host, and its own flag says that no network was measured.
+  if (!link && ranks > 1 && control.chosen_share_a_host()) site_.flags.emplace_back("one_host");
+  if (group.ranks == 1) site_.flags.emplace_back(kOneRankFlag);
+  if (oversubscribed(ranks)) site_.flags.emplace_back("oversubscribed");
+  site_.neighbours = survey_neighbours(control, backend, network_, site_.host_list,
+                                       group.connection, time_ns, stop_requested);
+  for (const RunConfig::Nccl& nccl : config.nccl_sweep)
+    sweep_.push_back(can_be_swept(config, nccl, ranks) ? connection(nccl) : Connection{});
+}
+
+bool Testbed::oversubscribed(int ranks) {
+  const auto all =
+      all_gather_json(control, {control.machine(), cpu_affinity(), usable_cpu_count()});
+  std::vector<RankCpus> cpus;
+  for (std::size_t rank = 0; rank < static_cast<std::size_t>(ranks); ++rank)
+    cpus.push_back({all[rank][0], site_.host_list.name_of_rank(rank), all[rank][1], all[rank][2]});
+  const int threads = settings.real_compute ? backend.compute_threads() : 0;
+  return !cpu_shortages(cpus, cpus_per_rank(settings.on_gpus(), threads)).empty();
+}
+
+bool Testbed::has_clock() const { return !why_untimed(site_.flags); }
+
+Site Testbed::site_of(const CaseSet& set, const Profile& profile) {
+  Site site = site_;
+  site.topology = group().topology(set.compressor);
+  if (const Communicator* const communicator = group().communicator()) {
+    site.communicator = communicator->description();
+    site.not_used = not_used_in(set, gpu_options(settings.config).nccl, *communicator);
+  }
+  // Given costs may have been calibrated with a flat exchange where these hosts need a hierarchical
+  // one, or the reverse.
+  const bool has_rounds =
+      set.compressor.id != "none" && profile.compressors.at(set.compressor.id).rounds;
+  if (set.job->costs.all_reduce && site.topology.hierarchical() != has_rounds) {
+    if (!site.not_used.empty()) site.not_used += "; ";
+    site.not_used +=
+        has_rounds
+            ? "flat costs not used because the profile has 'rounds', as for a hierarchical exchange"
+            : "hierarchical costs not used because the profile has only flat ones";
+  }
+  return site;
+}
+
+Replay Testbed::make_replay(const CaseSet& set) {
+  if (group().communicator() == nullptr) return {};
+  return replay_over(set, make_compute(backend, set.job->workload, !settings.real_compute),
+                     group().connection, gpu_options(settings.config).nccl);
+}
+
+Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute,
+                            const Connection& connection, const RunConfig::Nccl& nccl) {
+  Replay replay{.compute = std::move(compute), .link = connection.link.get()};
+  std::optional<SimulatedKernels> kernels;
+  if (set.simulated_cost)
+    kernels = SimulatedKernels{*set.simulated_cost, backend.make_simulated_compute({}, {})};
+  if (set.spec.bits != 0) {
+    replay.block_compressor = backend.make_block_compressor(set.spec);
+  } else if (set.compressor.id != "none") {
+    replay.stream_compressor = backend.make_compressor(set.spec);
+  }
+  const LoadedWorkload& job = *set.job;
+  const Buffers in_place = nccl.merge == "group_call" ? Buffers::kApart : Buffers::kSlice;
+  replay.replayer = std::make_unique<Replayer>(
+      backend.device(), *connection.communicator(), *replay.compute, job.tensor_bytes(),
+      settings.copies_buckets ? Buffers::kCopy : in_place, backend.make_bucket_hook(control),
+      make_iteration(job.workload, !settings.real_compute, settings.config.accumulation),
+      Compression{replay.stream_compressor.get(), job.vectors(), replay.block_compressor.get(),
+                  group().topology(set.compressor), std::move(kernels)},
+      job.workload.grad_dtype);
+  replay.replayer->set_ranges(Ranges(range_level(settings.config.nvtx), control.rank()));
+  return replay;
+}
+
+std::vector<Replay> Testbed::add_swept_cases(PlannedSet& set, const Replay& replay) {
+  const RunConfig& config = settings.config;
+  const char* const reason = config.link
+                                 ? "not used because NCCL sends nothing over an emulated link"
+                                 : "not used because one rank sends nothing: add a 'link'";
+  const std::vector<PlannedStrategy> unswept = set.strategies;
+  std::vector<Replay> replays(sweep_.size());
+  for (std::size_t i = 0; i < sweep_.size(); ++i) {
+    const RunConfig::Nccl& nccl = config.nccl_sweep[i];
+    SweptCase swept{i, changes_of(nccl, gpu_options(config).nccl)};
+    if (const Communicator* const communicator = sweep_[i].communicator()) {
+      replays[i] = replay_over(set.asked, replay.compute, sweep_[i], nccl);
+      swept.communicator = communicator->description();
+      swept.not_used = not_used_in(set.asked, nccl, *communicator);
+    }
+    for (PlannedStrategy strategy : unswept) {
+      strategy.swept = swept;
+      if (can_be_swept(config, nccl, ranks())) {
+        set.strategies.push_back(std::move(strategy));
+      } else {
+        set.left_out.push_back({std::move(strategy), reason});
+      }
+    }
+  }
+  return replays;
+}
+
+void Testbed::announce(const std::string& phase) {
+  control.set_phase(phase);
+  progress.show(phase, "", 0);
+}
+
+std::string unsupported_topology(const RunSettings& settings, ControlPlane& control) {
+  const RunConfig& config = settings.config;
+  if (!any_in_two_rounds(config.compressors)) return "";
+  PlacedRanks placed(control, settings.placement);
+  for (const int ranks : config.ranks) {
+    placed.choose(ranks);
+    std::string why = unsupported_topology(config.compressors, placed.chosen_places());
+    if (!why.empty()) return why;
+    for (const ChoiceConfig& choice : config.compressors) {
+      if (config.compute.simulated_compressors &&
+          choose_topology(compressor_spec(choice.id, choice.options), placed.chosen_places())
+              .hierarchical())
+        return fmt::format(
+            "the hierarchical exchange of '{}' has no simulated kernels: give it the option "
+            "`topology: flat`",
+            choice.id);
+    }
+  }
+  return "";
+}
+
+}  // namespace mergewise

@@ -1,6 +1,0 @@
-# SPDX-License-Identifier: Apache-2.0
-mergewise_test(unit_session
-  SOURCES budget_test.cpp compressed_set_test.cpp
-          ratio_test.cpp records_test.cpp verdict_test.cpp workload_compute_test.cpp
-  DEPENDS mergewise::advice mergewise::session
-  LABELS unit)
