@@ -25,6 +25,7 @@ mergewise_library(cli
     python_commands.cpp
     options/job_flags.cpp options/job_options.cpp
     options/rank_options.cpp
+    options/ratio_option.cpp
     rank_command.cpp
     recommend_command.cpp
     options/report_option.cpp

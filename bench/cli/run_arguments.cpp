@@ -5,6 +5,7 @@
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/ratio_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/core/text.hpp"
@@ -58,10 +59,11 @@ std::vector<std::string> built_in_strategies(const RunArguments& arguments) {
 RunSource from_result(const RunArguments& arguments, const std::filesystem::path& file) {
   StoredRun stored = load_stored_run(file);
   if (!arguments.compressors.empty() || !arguments.link.empty() || arguments.model.grad_dtype ||
+      !arguments.ratios.empty() ||
       (!arguments.device.empty() && arguments.device != stored.config.device)) {
     throw InputError(
         fmt::format("{} is repeated as it was measured: leave out --compressor, "
-                    "--link, --device and --grad-dtype, or run its config",
+                    "--comm-ratio, --link, --device and --grad-dtype, or run its config",
                     file.string()));
   }
   add_strategies(stored, strategies_named(built_in_strategies(arguments), vocabulary()),
@@ -130,6 +132,7 @@ RunSource source_of(const RunArguments& arguments) {
   drop_replaced_strategies(config.strategies, arguments.own.parsed());
   for (auto& [compressor, strategies] : config.strategies_by_compressor)
     drop_replaced_strategies(strategies, arguments.own.parsed());
+  use_ratios(config.workloads, arguments.ratios);
   if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
   if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
   if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;
@@ -281,6 +284,7 @@ SessionOptions session_options(const RunArguments& arguments, const RunSource& s
                                const std::string& out) {
   const auto local = local_launch();
   SessionOptions options{local ? local->out.string() : out, arguments.format};
+  options.remedy_for_skipped = remedy_for_skipped;
   options.resume = arguments.resume;
   if (local) options.first_result = local->first_result;
   options.strategy_commands = arguments.own.commands;

@@ -6,6 +6,7 @@
 #include "bench/cli/options/rank_options.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/measure/session/run_session.hpp"
+#include "bench/settings/framework.hpp"
 
 namespace mergewise {
 
@@ -19,6 +20,7 @@ struct RunArguments {
   ModelOptions model;
   std::vector<std::string> strategies;
   StrategyCommandOptions own;
+  std::vector<double> ratios;
   std::string link;
   std::string device;
   std::string nvtx;

@@ -6,9 +6,11 @@
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/cli/run_advisor.hpp"
 #include "bench/cli/run_arguments.hpp"
+#include "bench/config/config_readers.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
@@ -79,6 +81,7 @@ void add_run_command(CLI::App& app, Action& action) {
                    "result.json")
       ->delimiter(',');
   add_strategy_command_options(*command, arguments->own);
+  add_ratio_option(*command, arguments->ratios);
   add_link_option(*command, arguments->link);
   add_device_option(*command, arguments->device,
                     "Device to use instead of the config's; cuda (or gpu) moves a config for CPUs "

@@ -4,6 +4,7 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/job_options.hpp"
+#include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/config/config_keys.hpp"
@@ -32,6 +33,7 @@ struct SimulateArguments {
   std::string config;
   JobFlags flags;
   std::vector<std::string> compressors;
+  std::vector<double> ratios;
   std::string out;
   std::string format = "table";
   std::optional<Framework> framework;
@@ -66,6 +68,7 @@ SimulateConfig chosen_config(const SimulateArguments& arguments) {
 
 ExitCode run_simulation(const SimulateArguments& arguments) {
   SimulateConfig config = chosen_config(arguments);
+  use_ratios(config.workloads, arguments.ratios);
   drop_replaced_strategies(config.strategies, arguments.own.parsed());
   if (!arguments.compressors.empty()) {
     config.compressors = parse_compressors(arguments.compressors);
@@ -99,11 +102,11 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
       fmt::print("Result: {} (simulated)\n", directory.file("result").string());
   }
   if (!failure.empty()) throw BackendError(failure);
-  const bool any =
-      std::any_of(result.cases.begin(), result.cases.end(), [](const CaseRecord& record) {
-        return record.status == CaseStatus::kOk || is_skipped(record.ratio_fit);
-      });
-  if (!any) {
+  if (all_jobs_skipped(result.cases)) {
+    throw BackendError(all_skipped_text(result, directory.saved() ? "" : directory.file("result"),
+                                        remedy_for_skipped(result.cases)));
+  }
+  if (std::ranges::count(result.cases, CaseStatus::kOk, &CaseRecord::status) == 0) {
     throw UnsupportedError(fmt::format("{}: no case could be simulated: {}",
                                        arguments.config.empty() ? config.name : arguments.config,
                                        result.cases.front().reason));
@@ -133,6 +136,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
   command->add_flag("--all", arguments->all,
                     "Also print the table of all strategies, as CONFIG and --strategy do");
   add_strategy_command_options(*command, arguments->own);
+  add_ratio_option(*command, arguments->ratios);
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);

@@ -323,7 +323,8 @@ std::size_t entry_of_workload(const Node& workloads, std::size_t index) {
   for (std::size_t entry = 0, made = 0;; ++entry) {
     const Node& node = workloads.as_list().at(entry);
     made += batches_in(node).size() * ratios_in(node).size();
-    if (index < made) return entry;
+    // The command line may have replaced the ratios by more.
+    if (index < made || entry + 1 == workloads.as_list().size()) return entry;
   }
 }
 

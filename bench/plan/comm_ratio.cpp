@@ -17,6 +17,17 @@ std::string out_of_reach(double requested, const std::string& why) {
   return fmt::format("comm_ratio {} is out of reach, because {}", requested, why);
 }
 
+double round_down(double value, int digits) {
+  const double unit = std::pow(10, std::floor(std::log10(value)) + 1 - digits);
+  return std::floor(value / unit) * unit;
+}
+
+// The next calibration of the same network may be faster, so a proposal leaves a margin.
+double safe_ratio(const RatioTerms& terms) {
+  if (!terms.ratio()) return 0;
+  return round_down(0.7 * terms.all_reduce_ns / terms.shortest_backward_ns, 1);
+}
+
 // The message rounds the largest reachable ratio down, so that a config may ask for it.
 std::string why_too_fast(double requested, const RatioTerms& terms, Nanoseconds backward_ns) {
   if (terms.all_reduce_ns <= 0)
@@ -24,11 +35,10 @@ std::string why_too_fast(double requested, const RatioTerms& terms, Nanoseconds 
   if (terms.backward_ns <= 0) return out_of_reach(requested, "the backward pass takes no time");
   if (terms.all_reduce_ns / requested >= terms.shortest_backward_ns * (1 - 1e-9)) return "";
   const double highest = terms.all_reduce_ns / std::max(backward_ns, terms.shortest_backward_ns);
-  const double digit = std::pow(10, std::floor(std::log10(highest)) - 1);
   return out_of_reach(
       requested,
       fmt::format("it leaves under {} us for each tensor: this network allows at most {:.2g}",
-                  kLeastTensorNs / 1e3, std::floor(highest / digit) * digit));
+                  kLeastTensorNs / 1e3, round_down(highest, 2)));
 }
 
 }  // namespace
@@ -49,6 +59,7 @@ RatioTerms ratio_terms(Profile profile) {
 RatioFit fit_layer_times(double requested, const RatioTerms& terms) {
   RatioFit fit{.requested = requested, .skipped = why_too_fast(requested, terms, 0)};
   if (fit.skipped.empty()) fit.time_scale = terms.all_reduce_ns / requested / terms.backward_ns;
+  if (!fit.skipped.empty()) fit.reachable = safe_ratio(terms);
   return fit;
 }
 
@@ -61,6 +72,8 @@ RatioFit fit_of_batch(double requested, const RatioTerms& terms, std::int64_t ba
     fit.skipped = out_of_reach(
         requested, fmt::format("the nearest batch that fits, {}, gives {:.3g}", batch, reached));
   }
+  if (!fit.skipped.empty() && reached > 0)
+    fit.reachable = std::min(round_down(reached, 2), safe_ratio(terms));
   return fit;
 }
 

@@ -29,6 +29,7 @@ struct RatioFit {
   bool by_batch = false;  ///< Real GEMMs get another batch, and simulated layers other times.
   double time_scale = 1;  ///< the factor of the simulated layer times
   std::string skipped{};  ///< why the job is not measured, or ""
+  double reachable = 0;   ///< a ratio that a skipped job can have, or 0; results do not store it
 };
 
 [[nodiscard]] inline std::optional<double> requested_ratio(const std::optional<RatioFit>& fit) {

@@ -63,6 +63,18 @@ bool has_measurements(const std::vector<CaseRecord>& cases) {
   });
 }
 
+bool all_jobs_skipped(const std::vector<CaseRecord>& cases) {
+  return !cases.empty() && std::ranges::all_of(cases, is_skipped, &CaseRecord::ratio_fit);
+}
+
+std::string all_skipped_text(const Result& result, const fs::path& older,
+                             const std::string& remedy) {
+  const CaseRecord& first = result.cases.at(0);
+  return fmt::format("{}: every job was skipped{} ({}: {}); {}", result.name,
+                     older.empty() ? "" : ", and " + older.string() + " is still an older result",
+                     first.workload, first.ratio_fit.value().skipped, remedy);
+}
+
 std::ptrdiff_t count_partial(const std::vector<CaseRecord>& cases) {
   return std::count_if(cases.begin(), cases.end(), [](const CaseRecord& record) {
     return record.status == CaseStatus::kPartial;

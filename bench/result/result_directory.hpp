@@ -57,6 +57,13 @@ void remove_backups(std::vector<std::filesystem::path>& backups);
 /// Returns whether any case has samples, or has ended as ok or failed.
 [[nodiscard]] bool has_measurements(const std::vector<CaseRecord>& cases);
 
+/// Returns whether there are cases, and all belong to jobs whose ratio is out of reach.
+[[nodiscard]] bool all_jobs_skipped(const std::vector<CaseRecord>& cases);
+
+/// Returns the message for such a result. `older` is a result that stays in its place, or empty.
+[[nodiscard]] std::string all_skipped_text(const Result& result, const std::filesystem::path& older,
+                                           const std::string& remedy);
+
 /// Returns how many cases were stopped early.
 [[nodiscard]] std::ptrdiff_t count_partial(const std::vector<CaseRecord>& cases);
 

@@ -82,6 +82,9 @@ nlohmann::json trust_json(std::span<const CaseRecord> cases) {
   nlohmann::json trust = level_and_causes(timed_cases(cases));
   trust["text"] = distrust_text(cases);
   if (!trust["causes"].empty()) trust["remedy"] = distrust_remedy(timed_cases(cases));
+  if (std::ranges::all_of(cases,
+                          [](const auto& one) { return one.status == CaseStatus::kSkipped; }))
+    return {{"level", "distrusted"}, {"causes", {"no_samples"}}, {"text", "No case was measured."}};
   return trust;
 }
 

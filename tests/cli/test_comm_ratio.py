@@ -2,6 +2,7 @@
 """A workload's `comm_ratio` sets its layer times or its batch."""
 
 import json
+import shlex
 from pathlib import Path
 
 import pytest
@@ -65,9 +66,29 @@ def test_a_resumed_job_keeps_its_times_for_the_other_compressors(program, with_r
     assert jobs[0]["backward_ns"] == jobs[1]["backward_ns"] == workloads(first)[0]["backward_ns"]
 
 
-def test_a_run_of_only_unreachable_ratios_does_not_fail(program, with_ratio):
-    result = program.json("run", with_ratio(1000, ranks=[1, 2], budget="60s"), "--json")
-    assert result["complete"] and [case["status"] for case in result["cases"]] == ["skipped"] * 2
+def proposal_of(done):
+    assert done.returncode == 3 and "every job was skipped" in done.stderr, done.stderr
+    return shlex.split(" ".join(done.stderr.split()).split("`")[-2])[1:]
+
+
+@pytest.mark.parametrize("ranks", [[1], [1, 2]])
+def test_a_run_of_only_unreachable_ratios_fails_and_names_a_command_that_works(program, with_ratio, ranks):
+    config = with_ratio(1000 if 2 in ranks else 1, ranks=ranks)
+    assert program.json("run", config, "--dry-run", "--json")["cases"] == 0
+    command = proposal_of(program.run("run", config, "--resume"))
+    assert result_of(Path("out/small"))["trust"]["level"] == "distrusted"
+    assert program.json(*command, "--json")["cases"][-1]["status"] == "ok"
+
+
+@pytest.mark.parametrize("simulated", [False, True])
+def test_an_older_result_is_kept_but_not_shown_as_the_new_one(program, with_ratio, simulated):
+    command = simulation([{"model": "resnet50", "comm_ratio": 1}]) if simulated else ("run", with_ratio(1))
+    assert program.run(*command, "-o", "out", "--no-report").returncode == 0
+    older = Path("out/result.json").read_bytes()
+    done = program.run(*command, "-o", "out", "--comm-ratio", "900,1000")
+    assert "Result:" not in done.stdout and "Report:" not in done.stdout and "an older result" in done.stderr
+    assert Path("out/result.json").read_bytes() == older
+    assert [case["status"] for case in program.json(*proposal_of(done), "--json")["cases"]] == ["ok"]
 
 
 def test_real_gemms_get_a_batch_that_later_runs_keep(program, make_config):
@@ -95,7 +116,7 @@ def test_a_simulation_has_the_ratio_on_every_network(program):
 def test_the_ratio_that_a_skip_names_can_be_had(program):
     def case_at(ratio):
         command = simulation([{"model": "densenet121", "comm_ratio": ratio}], clusters=["h100_nvlink"])
-        return program.json(*command, "--json")["cases"][0]
+        return json.loads(program.run(*command, "--json").stdout)["cases"][0]
 
     highest = float(case_at(2)["reason"].split()[-1])
     assert (case_at(highest)["status"], case_at(1.11 * highest)["status"]) == ("ok", "skipped")

@@ -27,6 +27,7 @@ struct DrySet {
   Bytes memory = 0;
   Nanoseconds need_ns = 0;
   Nanoseconds passes_ns = 0;
+  std::string out_of_reach{};  // why the whole job is skipped
 };
 
 struct DryRun {
@@ -42,16 +43,21 @@ struct DryRun {
 double assumed_gbps(const RunSettings& settings) { return settings.on_gpus() ? 100 : 10; }
 
 // Whether a strategy can be planned depends on which costs exist, and not on their values. So
-// nominal costs can stand in for those that a run calibrates.
-PlannedSet plan_without_calibrating(const RunSettings& settings, const CaseSet& set) {
-  const auto link = settings.config.link.value_or(RunConfig::Link{50, assumed_gbps(settings)});
-  SetCosts costs = costs_of(settings, set, set.job->workload,
-                            nominal_costs(link, settings.costed_ranks(set.ranks)));
-  // A `comm_ratio` that is out of reach at the nominal costs may be reached on the real network, so
-  // its cases are counted.
-  if (const auto ratio = ratio_terms(costs.profile).ratio();
-      ratio && set.job->ratio && !set.stored())
-    scale_layer_times(costs.profile, *ratio / set.job->ratio->requested);
+// nominal costs can stand in for those that a run calibrates. `job` becomes the job of the result.
+PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, LoadedWorkload& job) {
+  const auto& given = settings.config.link;
+  const auto link = given.value_or(RunConfig::Link{50, assumed_gbps(settings)});
+  set.job = &job;
+  const int ranks = settings.costed_ranks(set.ranks);
+  SetCosts costs = costs_of(settings, set, job.workload,
+                            ranks > 1 ? nominal_costs(link, ranks) : CollectiveCosts());
+  if (job.ratio && !set.stored()) {
+    const RatioTerms terms = ratio_terms(costs.profile);
+    // A real network may be slower than the assumed one, and then reach the ratio.
+    if (given || job.costs.all_reduce || ranks == 1)
+      job.ratio->skipped = fit_layer_times(job.ratio->requested, terms).skipped;
+    if (terms.ratio()) scale_layer_times(costs.profile, *terms.ratio() / job.ratio->requested);
+  }
   // No command is started, so one bucket stands in for its plan.
   const auto one_bucket = [](const StrategyCommand& command, const Profile& profile) {
     return ReadyPlan{command.name, plan_from_ends(command.name, {profile.tensors.size()},
@@ -62,7 +68,8 @@ PlannedSet plan_without_calibrating(const RunSettings& settings, const CaseSet& 
 
 DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   const RunConfig& config = settings.config;
-  const PlannedSet set = plan_without_calibrating(settings, asked);
+  LoadedWorkload job = *asked.job;
+  const PlannedSet set = plan_without_calibrating(settings, asked, job);
   const TimeModel model(set.costs.profile);
   const std::int64_t repeats = swept_settings(config, asked.ranks);
   DrySet dry{asked};
@@ -75,6 +82,10 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
       bucket = std::max(bucket, model.bytes(sent.begin, sent.end));
   }
   for (const SkippedStrategy& left : set.left_out) dry.skipped.push_back(left.strategy.strategy);
+  if (is_skipped(job.ratio)) {
+    dry.out_of_reach = job.ratio->skipped;
+    return dry;
+  }
   dry.cases = dry.strategies.size() * static_cast<std::size_t>(repeats);
   dry.passes_ns = model.forward() + model.ready(model.tensor_count() - 1);
   // With real GEMMs, the compute without communication is measured like one more case.
@@ -142,10 +153,18 @@ std::string fitting_text(const RunSettings& settings, const DryRun& run) {
 
 std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
   std::vector<std::vector<std::string>> rows;
+  std::string skipped;
   for (const DrySet& set : run.sets) {
     const LoadedWorkload& job = *set.asked.job;
     std::string strategies = join(set.strategies);
-    if (!set.skipped.empty()) strategies += " (skipped: " + join(set.skipped) + ")";
+    if (!set.out_of_reach.empty()) {
+      strategies = "(skipped)";
+      const std::string line = fmt::format("Skipped:      {}, {}: {}\n", job.workload.name,
+                                           counted(set.asked.ranks, "rank"), set.out_of_reach);
+      if (!skipped.ends_with(line)) skipped += line;
+    } else if (!set.skipped.empty()) {
+      strategies += " (skipped: " + join(set.skipped) + ")";
+    }
     const bool chosen = job.ratio && job.ratio->by_batch;
     const std::string batch = chosen ? "" : fmt::format(", batch {}", job.workload.batch);
     rows.push_back({job.workload.name + batch + requested_ratio_text(job.ratio),
@@ -154,14 +173,16 @@ std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
   }
   const bool gpu = settings.on_gpus();
   return fmt::format(
-      "Device: {}; collective library: {}\n\n{}\nCases:        {}\n"
+      "Device: {}; collective library: {}\n\n{}\n{}Cases:        {}\n"
       "Memory:       at least {} {}\nLongest time: {}\nWill fit:     {}\n"
-      "The config is valid. Nothing was started{}.\n",
+      "{} Nothing was started{}.\n",
       settings.config.device, gpu ? "NCCL" : "Gloo",
       format_table({"workload", "compressor", "strategies", "ranks", "cases", "memory"}, rows, 3),
-      run.cases, human_bytes(run.memory),
+      skipped, run.cases, human_bytes(run.memory),
       gpu ? "on each rank's GPU, plus that of CUDA and NCCL" : "for each rank",
-      longest_time_text(run), fitting_text(settings, run), gpu ? ", and no GPU was checked" : "");
+      longest_time_text(run), fitting_text(settings, run),
+      run.cases > 0 ? "The config is valid." : "A run would measure nothing, and fail.",
+      gpu ? ", and no GPU was checked" : "");
 }
 
 nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
@@ -176,6 +197,7 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
                       {"skipped", set.skipped},
                       {"cases", set.cases},
                       {"memory_bytes", set.memory}});
+    if (!set.out_of_reach.empty()) groups.back()["reason"] = set.out_of_reach;
     if (job.ratio) groups.back()["requested_comm_ratio"] = job.ratio->requested;
   }
   return {{"schema", "mergewise/dry_run/1"},

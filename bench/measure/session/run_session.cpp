@@ -62,11 +62,11 @@ ExitCode conclude(const ResultWriter& writer, const RunSettings& settings,
                writer.files_text());
   }
   writer.check_saved();
-  const bool skipped =
-      std::all_of(result.cases.begin(), result.cases.end(), [](const CaseRecord& record) {
-        return record.status == CaseStatus::kSkipped && !is_skipped(record.ratio_fit);
-      });
-  if (skipped && result.complete) {
+  if (result.complete && all_jobs_skipped(result.cases)) {
+    throw BackendError(all_skipped_text(result, writer.saved() ? "" : writer.file("result"),
+                                        options.remedy_for_skipped(result.cases)));
+  }
+  if (result.complete && all_fine(result.cases) && !has_measurements(result.cases)) {
     throw UnsupportedError(
         fmt::format("{}: no case could be measured: {}", result.name, result.cases.front().reason));
   }

@@ -32,6 +32,8 @@ struct SessionOptions {
   /// be resumed.
   std::vector<std::string> model_fingerprints{};
   Advisor advisor{};
+  /// Says what to do if every job was skipped.
+  std::function<std::string(const std::vector<CaseRecord>&)> remedy_for_skipped{};
   std::vector<std::string> strategy_commands{};  ///< as they were typed, only for the record
   std::string repeats{};                 ///< when the run began whose plans are repeated, or ""
   std::vector<int> ranks_per_host{};     ///< what that run had, if it is known

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/cli/options/ratio_option.hpp"
+
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+#include "bench/distributed/launch/launcher.hpp"
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+namespace mergewise {
+namespace {
+
+// A resumed run would keep the skipped jobs.
+std::string own_command_with(const std::string& flag, const std::string& value) {
+  const std::vector<std::string> words = own_command_line();
+  std::string command = "mergewise";
+  for (std::size_t i = 1; i < words.size(); ++i) {
+    if (words[i] == flag) {
+      ++i;
+    } else if (!words[i].starts_with(flag + "=") && words[i] != "--resume") {
+      command += " " + shell_word(words[i]);
+    }
+  }
+  return fmt::format("try `{} {} {}`", command, flag, value);
+}
+
+}  // namespace
+
+void add_ratio_option(CLI::App& command, std::vector<double>& ratios) {
+  command
+      .add_option("--comm-ratio", ratios,
+                  "Ratios of one all-reduce to the backward pass; each model gets one job for each "
+                  "(docs/methodology.md)")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->check(CLI::Range(1e-3, 1e3));
+}
+
+void use_ratios(std::vector<WorkloadConfig>& workloads, const std::vector<double>& ratios) {
+  if (ratios.empty()) return;
+  if (std::set(ratios.begin(), ratios.end()).size() < ratios.size())
+    throw InputError("--comm-ratio: a ratio is given twice, expected once");
+  std::vector<WorkloadConfig> models;
+  for (WorkloadConfig job : std::exchange(workloads, {})) {
+    WorkloadConfig model = job;
+    model.batch = 0;
+    model.comm_ratio.reset();
+    if (std::ranges::count(models, model) > 0) continue;
+    models.push_back(model);
+    for (const double ratio : ratios) workloads.emplace_back(job).comm_ratio = ratio;
+  }
+}
+
+std::string remedy_for_skipped(const std::vector<CaseRecord>& cases) {
+  std::set<double> reachable;
+  for (const CaseRecord& record : cases) {
+    if (record.ratio_fit && record.ratio_fit->reachable >= 1e-3)
+      reachable.insert(std::min(record.ratio_fit->reachable, 1e3));
+  }
+  if (!reachable.empty())
+    return own_command_with("--comm-ratio", fmt::format("{:g}", *reachable.begin()));
+  if (std::ranges::all_of(cases, [](const CaseRecord& record) { return record.ranks == 1; }))
+    return own_command_with("--ranks", "2");
+  return "leave `comm_ratio` out of the config, or measure a model as it is with `mergewise run "
+         "--model resnet50 --batch 32`";
+}
+
+}  // namespace mergewise

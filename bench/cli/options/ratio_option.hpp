@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// Defines the option `--comm-ratio`, and the command that a user is offered if no ratio of a config
+// is within reach.
+#pragma once
+
+#include "bench/config/run_config.hpp"
+#include "bench/result/result.hpp"
+
+#include <string>
+#include <vector>
+
+namespace CLI {
+class App;
+}
+
+namespace mergewise {
+
+void add_ratio_option(CLI::App& command, std::vector<double>& ratios);
+
+/// Gives each distinct model one job for each ratio. Without ratios, nothing changes. Throws
+/// InputError for a repeated ratio.
+void use_ratios(std::vector<WorkloadConfig>& workloads, const std::vector<double>& ratios);
+
+/// Returns a clause that says how to get a job in place of these skipped ones. It has this
+/// process's command line with another ratio, or with a second rank.
+[[nodiscard]] std::string remedy_for_skipped(const std::vector<CaseRecord>& cases);
+
+}  // namespace mergewise
