@@ -6,6 +6,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/measure/run/stop_signals.hpp"
 #include "bench/runtime/backend/machines.hpp"
+#include "bench/verdict/baseline.hpp"
 
 #include <fmt/format.h>
 
@@ -48,6 +49,11 @@ BenchmarkSettings settings_of(const RunSettings& run, const PlannedSet& set, con
       std::min(settings.stopping.min_iterations, config.iterations.max);
   settings.seed = config.seed;
   if (budget.limited()) {
+    const auto baseline = std::ranges::find_if(set.strategies, [](const PlannedStrategy& own) {
+      return own.strategy == kDdpBaseline && has_default_caps(own.planned.options);
+    });
+    if (baseline != set.strategies.end())
+      settings.baseline = static_cast<std::size_t>(baseline - set.strategies.begin());
     const Nanoseconds share = budget.share();
     settings.schedule.finish_by = now() + static_cast<Stamp>(budget.left());
     settings.spare_ns = std::max(budget.left() - share, 0.0);

@@ -50,8 +50,10 @@ class PlanBenchmark {
   BenchmarkResult run() {
     compare_hashes();
     prepare();
-    for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) verify(i);
-    if (!ranks_.interrupted() && ranks_.remaining() > 0) measure_compute_alone();
+    for (const std::size_t i : verification_order()) {
+      if (!ranks_.interrupted()) verify(i);
+    }
+    if (!ranks_.interrupted() && ranks_.remaining() > 2 * baseline_time()) measure_compute_alone();
     for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) warm_up(i);
     measure();
     for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) {
@@ -77,6 +79,23 @@ class PlanBenchmark {
   [[nodiscard]] int block_for(std::size_t i) const { return ranks_.block_of(estimates_[i]); }
 
   [[nodiscard]] Nanoseconds block_time(std::size_t i) const { return estimates_[i] * block_for(i); }
+
+  // Returns the time that is kept for the baseline's first block, until it has one.
+  [[nodiscard]] Nanoseconds baseline_time() const {
+    const auto i = settings_.baseline;
+    return i && result_.cases[*i].samples_ns.empty() ? block_time(*i) : 0;
+  }
+
+  // The baseline comes first, after the case whose verification it shares.
+  [[nodiscard]] std::vector<std::size_t> verification_order() const {
+    std::vector<std::size_t> order(cases_.size());
+    std::iota(order.begin(), order.end(), std::size_t{0});
+    if (const auto first = settings_.baseline) {
+      std::ranges::stable_partition(
+          order, [&](std::size_t i) { return i == *first || i == cases_[*first].same_plan_as; });
+    }
+    return order;
+  }
 
   // So that comparing launches takes no more than two blocks.
   [[nodiscard]] int half_block(std::size_t i) const { return (block_for(i) + 1) / 2; }
@@ -175,7 +194,7 @@ class PlanBenchmark {
     const Stamp begin = now();
     turn_to(i, "verifying", "verification");
     const std::string& before = cases_[i].failure;
-    if (before.empty() && ranks_.remaining() <= 0) return end_for_budget(i);
+    if (before.empty() && ranks_.remaining() <= 2 * baseline_time()) return end_for_budget(i);
     // A wrong plan is verified again, since the error names the strategy. Each case has its own
     // graph.
     const BenchmarkCaseResult* const twin = twin_of(i);
@@ -255,6 +274,9 @@ class PlanBenchmark {
       std::vector<std::size_t> turns = active;
       if (settings_.real_compute) turns.push_back(kComputeAlone);
       shuffle(turns, random_);
+      if (baseline_time() > 0 && ranks_.remaining() < reserve())
+        std::ranges::stable_partition(turns,
+                                      [&](std::size_t i) { return i == settings_.baseline; });
       for (const std::size_t i : turns) {
         if (ranks_.interrupted()) break;
         if (i == kComputeAlone) {

@@ -45,6 +45,8 @@ struct BenchmarkSettings {
   Nanoseconds spare_ns = 0;
   WarmupRule warmup;
   StoppingRule stopping;
+  /// The case that the others are compared with. It goes first if the budget is short.
+  std::optional<std::size_t> baseline;
   std::uint64_t seed = 1;
   std::function<bool()> stop_requested;     ///< a signal arrived on this rank
   std::function<LinkCounts()> link_counts;  ///< of this rank's emulated link; empty without one

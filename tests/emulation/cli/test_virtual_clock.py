@@ -125,3 +125,12 @@ def test_compare_does_not_mix_virtual_and_real_times(machine):
     output = machine.call(sys.executable, "-m", "mergewise_track", "compare", "real.json", "virtual.json", status=3,
                           PYTHONPATH=str(ROOT / "reports"))
     assert "not comparable" in output and "virtual" in output
+
+
+@pytest.mark.parametrize("budget", ["3s", "5s", "8s"])
+def test_a_short_budget_reaches_the_baseline_before_any_other_strategy(machine, budget):
+    strategies = ["wfbp", "single", "mg_wfbp", "optimal", "robust", "priority", "ddp"]
+    machine.run(workloads=[{"model": "resnet50", "batch": 128}], strategies=strategies, budget=budget, ranks=[1],
+                link={"a_us": 20, "gbps": 10, "ranks": 8}, iterations={"block": 2, "max": 10}, status=3,
+                PTX_CLOCK="h100")
+    assert machine.result()["order"][0] == "resnet50/ddp/none/1"
