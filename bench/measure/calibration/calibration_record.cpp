@@ -234,10 +234,10 @@ std::string calibration_verdict(const CalibrationRecord& record) {
     return "not usable for bucketing: a single rank communicates nothing; start more with --ranks";
   const Calibration* calibration = primary_calibration(record);
   if (calibration == nullptr) return "not usable: no collective was measured; raise --budget";
-  std::vector<std::string> caveats = caveats_of(*calibration, record);
   if (calibration->collective != "all_reduce")
-    caveats.emplace_back(
-        "most strategies need all_reduce: add it to --collectives, or raise --budget");
+    return "not usable for plans, which need all_reduce: add it to --collectives, or raise "
+           "--budget";
+  std::vector<std::string> caveats = caveats_of(*calibration, record);
   for (const Finding& finding : record.neighbours.findings) {
     if (finding.must_fix) caveats.push_back(finding.text);
   }

@@ -67,9 +67,7 @@ void Calibrator::try_sizes() {
     if (std::none_of(trials_.begin(), trials_.end(), is_active)) return;
     const Bytes bytes = settings_.sizes[i];
     observe(bytes, settings_.variants.front(), -1);
-    // This warm-up opens lazy connections and touches the memory.
-    const Nanoseconds first = measure(bytes, CostVariant::kBackToBack, 1);
-    warm_ = true;
+    const Nanoseconds first = warm_up(i);
     for (std::size_t variant = 0; variant < trials_.size() && !stopped_; ++variant) {
       if (!is_active(trials_[variant])) continue;
       // Where the first size alone takes the whole budget, not every variant is tried.
@@ -80,6 +78,24 @@ void Calibrator::try_sizes() {
       }
     }
   }
+}
+
+// Touches the memory, and returns the time of one operation. NCCL opens its connections inside the
+// first call of each kind and algorithm, which can take many seconds. So a call that is long, and
+// far longer than the previous size suggests, is not charged to the budget and is repeated.
+Nanoseconds Calibrator::warm_up(std::size_t size) {
+  const Bytes bytes = settings_.sizes[size];
+  const Nanoseconds expected = size == 0 ? 0
+                                         : last_wall_ * static_cast<double>(bytes) /
+                                               static_cast<double>(settings_.sizes[size - 1]);
+  Nanoseconds time = measure(bytes, CostVariant::kBackToBack, 1);
+  if (!stopped_ && budget_ > 0 && last_wall_ > std::max(budget_ / 20, 4 * expected)) {
+    started_ += static_cast<Stamp>(last_wall_);
+    out_of_time_ = false;
+    time = measure(bytes, CostVariant::kBackToBack, 1);
+  }
+  warm_ = true;
+  return time;
 }
 
 // Drops this size and all larger ones from each variant that has no time for it. The time is

@@ -55,6 +55,7 @@ class Calibrator {
   };
 
   void try_sizes();
+  [[nodiscard]] Nanoseconds warm_up(std::size_t size);
   void leave_out_from(std::size_t size);
   [[nodiscard]] std::vector<Bytes> sizes_from(std::size_t size) const;
   void try_size(std::size_t variant, Bytes bytes, Nanoseconds estimate);

@@ -309,6 +309,30 @@ TEST(Calibrate, AFirstSizeLongerThanTheBudgetIsTriedUnderOneConditionAtMost) {
   EXPECT_THAT(costs.variants[1].left_out, ElementsAre(1 << 20, 1 << 21));
 }
 
+// Its first all-reduce of at least this many elements opens a connection.
+class ConnectsLazily : public EmulatedRanks {
+ public:
+  explicit ConnectsLazily(std::size_t from) : EmulatedRanks(2, nullptr, {}), from_(from) {}
+  void all_reduce(std::byte*, std::size_t count, DType, Stream&) override {
+    if (count >= from_ && !std::exchange(connected_, true)) sleep_until(now() + 1'100'000'000);
+  }
+
+ private:
+  std::size_t from_;
+  bool connected_ = false;
+};
+
+TEST(Calibrate, ConnectingInsideACallDoesNotUseUpTheBudget) {
+  for (const std::size_t from : {0, 1024}) {
+    CalibrationSettings settings = quick({1024, 4096, 16384});
+    settings.budget_ns = 1e9;
+    ConnectsLazily communicator(from);
+    const MeasuredCosts costs = calibrate_collective(
+        *alone(), make_host_device().get(), &communicator, Collective::kAllReduce, settings);
+    EXPECT_THAT(sizes_of(costs.variants[0]), ElementsAre(1024, 4096, 16384)) << from;
+  }
+}
+
 // The control plane of a rank that hears from rank 0 what all go by.
 class ToldByRank0 : public ControlPlane {
  public:

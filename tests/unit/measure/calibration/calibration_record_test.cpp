@@ -93,6 +93,8 @@ TEST(CalibrationRecord, TheVerdictSaysUsableOrWhatToDo) {
   EXPECT_THAT(calibration_verdict(record), HasSubstr("raise --budget"));
   for (CalibrationPoint& point : record.calibrations[0].points) point.high_ns *= 2;
   EXPECT_THAT(calibration_verdict(record), HasSubstr("quiet hosts"));
+  for (Calibration& calibration : record.calibrations) calibration.collective = "all_gather";
+  EXPECT_THAT(calibration_verdict(record), HasSubstr("not usable for plans"));
   record.calibrations.clear();
   EXPECT_THAT(calibration_verdict(record), HasSubstr("not usable"));
 }
