@@ -3,13 +3,15 @@
 
 #include "bench/loaders/eager_time.hpp"
 #include "bench/measure/calibration/compression_error.hpp"
+#include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/run/benchmark_set.hpp"
 #include "bench/measure/run/calibrated_costs.hpp"
 #include "bench/measure/run/plan_sensitivity.hpp"
 #include "bench/measure/run/rank_planners.hpp"
-#include "bench/result/environment.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/runtime/replay/exchange.hpp"
+
+#include <nlohmann/json.hpp>
 
 namespace mergewise {
 namespace {
@@ -31,6 +33,12 @@ void annotate(PlannedSet& set, const Testbed& testbed, const ResultWriter& write
   }
 }
 
+// NCCL chooses its transport and algorithms while it runs, and the run may end at any moment.
+void keep_environment(const Testbed& testbed, ResultWriter* writer) {
+  if (writer && testbed.settings.on_gpus())
+    writer->set_environment(environment_of(testbed.backend));
+}
+
 void measure_set(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs, Budget& budget,
                  ResultWriter* writer, const CaseChoice& choose) {
   if (set.job->ratio) check_budget(testbed.settings.config, set.job->workload);
@@ -47,12 +55,14 @@ void measure_set(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs, B
   const std::vector<Replay> swept = testbed.add_swept_cases(planned, replay);
 
   const SetRecords records{testbed.settings, planned, testbed.site_of(set, measured.profile)};
+  keep_environment(testbed, writer);
   if (writer) writer->start_set(records);
   const Samples samples =
       benchmark_set(testbed, planned, replay, swept, budget, [&](const BenchmarkResult& so_far) {
         if (writer) writer->update_set(records, so_far);
       });
   budget.finish_set(planned, samples.benchmark);
+  keep_environment(testbed, writer);
   if (writer) writer->finish_set(records, samples);
 }
 

@@ -179,6 +179,7 @@ ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
                                {resumed.finished, earlier_fits(*control, writer.get(), options),
                                 options.choose, after_set});
     } catch (const StoppedBySignal&) {
+      if (writer) writer->set_environment(environment_of(*backend));
       shutdown.stop_together(*control);
     }
     if (writer) {

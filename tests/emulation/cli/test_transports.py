@@ -2,7 +2,10 @@
 """`check` and `run` judge each host by what NCCL logged there, and keep what it prints out of their JSON."""
 
 import json
+import os
+import signal
 import subprocess
+from pathlib import Path
 
 import pytest
 from needs import skip_or_fail
@@ -69,6 +72,21 @@ def test_a_run_records_the_finding_and_the_settings_of_libfabric(machine):
     environment = json.loads(output)["environment"]
     assert "GPUDirect RDMA on n0, but not on n1" in output and environment["nccl_transport"]["provider"] == "efa"
     assert settings.items() <= environment["settings"].items()
+
+
+def test_a_run_that_fails_keeps_the_transport_of_its_finished_cases(machine):
+    (machine.directory / "log").write_text(DIRECT)
+    job = json.loads(machine.config().read_text())["workloads"][0]
+    slow = {"schema": "mergewise/model/1", "name": "slow", "forward_ms": 1,
+            "tensors": [{"name": "w", "bytes": 4096, "backward_ms": 4000}]}
+    (machine.directory / "slow.json").write_text(json.dumps(slow))
+    config = machine.config(ranks=[2], workloads=[job, {"file": "slow.json"}])
+    with machine.start(machine.program, "run", config, "--out", ".", PTX_NCCL_LOG="log") as process:
+        next(line for line in process.stderr if line.startswith("slow"))
+        os.kill(int(Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split()[1]), signal.SIGKILL)
+        process.communicate(timeout=120)
+    result = machine.result()
+    assert not result["complete"] and result["environment"]["nccl_transport"]["network"] == "IB"
 
 
 @pytest.mark.parametrize("command", ["check", "run", "calibrate"])
