@@ -26,7 +26,8 @@ done
 
 if [ "$describe" = yes ]; then
   say "where they are missing, apt installs a C++ compiler, CMake, ccache, Gloo, OpenBLAS and small libraries. That needs root"
-  say "or sudo; docs/install.md has a way without. pip installs matplotlib, SciPy${extra:+, pytest} and a few others into .venv."
+  say "or sudo; docs/install.md has a way without. pip installs matplotlib, SciPy${extra:+, pytest} and a few others into .venv,"
+  say "and NVIDIA's NVTX headers into build/nvtx."
   if [ "$tests" = yes ]; then
     say "these tests also need clang, Slurm, Open MPI, Chromium and the distribution's PyTorch from apt, and a current"
     say "PyTorch with Transformers, Diffusers, timm and Lightning in .venv-torch (about 2 GB). pip also installs MkDocs into .venv."
@@ -180,6 +181,20 @@ install_cuda_torch() {
   echo "$directory" >"$directory/stamp"
 }
 
+# Without these headers a build has no ranges for Nsight Systems, but works. So a failure here is only reported.
+install_nvtx() {
+  if [ -e build/nvtx/nvidia/cu13/include/nvtx3/nvToolsExt.h ]; then return; fi
+  say "installing NVIDIA's NVTX headers into build/nvtx"
+  local environment
+  environment=$(mktemp -d)
+  if ! { /usr/bin/python3 -m venv "$environment" &&
+         "$environment/bin/python" -m pip --quiet --disable-pip-version-check install --upgrade --no-deps \
+           --target build/nvtx 'nvidia-nvtx>=13,<14'; }; then
+    say "pip could not install nvidia-nvtx, so a build without a CUDA toolkit has no NVTX ranges" >&2
+  fi
+  rm -rf "$environment"
+}
+
 has_browser() {
   local name
   for name in .venv/bin/chromium chromium google-chrome; do
@@ -207,6 +222,7 @@ if command -v apt-get >/dev/null; then
 else
   say "no apt-get here; expected to be installed by hand, under their Debian names: ${packages[*]}"
 fi
+install_nvtx
 if [ "$packages_only" = yes ]; then exit; fi
 # An environment that has more than was asked for keeps it.
 if [ -e '.venv/reports[test].stamp' ]; then

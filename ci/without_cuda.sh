@@ -28,8 +28,9 @@ unset CUDACXX CUDA_HOME CUDA_PATH CUDAToolkit_ROOT
 
 # A toolkit in another place, such as among the system's headers, would make this an ordinary build.
 source ci/support/compiler.sh
-cmake --preset release "${options[@]}" >/dev/null || die "configuring without the toolkit failed"
-found=$(sed -nE 's/^MERGEWISE_(NVCC|NCCL|(CUDA|NCCL|CUPTI)_HEADERS|NVTX_INCLUDE):[A-Z]+=\//\//p' build/release/CMakeCache.txt)
+# NVTX is left out too, as in a plain CMake build.
+cmake --preset release "${options[@]}" -DMERGEWISE_NVTX_INCLUDE=OFF >/dev/null || die "configuring without the toolkit failed"
+found=$(sed -nE 's/^MERGEWISE_(NVCC|NCCL|(CUDA|NCCL|CUPTI)_HEADERS):[A-Z]+=\//\//p' build/release/CMakeCache.txt)
 if [ -n "$found" ]; then
   rm build/release/CMakeCache.txt
   die "the build still finds ${found//$'\n'/, }: run this where CUDA is installed only in /usr/local/cuda"

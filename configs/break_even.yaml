@@ -3,6 +3,7 @@
 #   mergewise simulate break_even
 # The result is compact: times only, no plans. docs/reference/simulation.md explains the keys.
 name: break_even
+description: Maps the fastest strategy over bandwidths and numbers of ranks, for six models.
 
 # Batch sizes per rank that a V100 with 16 GB trains in fp32.
 workloads:

@@ -6,20 +6,22 @@
 #   mergewise run cluster                                                   the GPUs of this host
 # docs/clusters.md has the whole path from login to report.
 name: cluster
+description: Take it to see what buckets and compression gain on your GPUs and your network, in 20 minutes.
 
-# At these batches an H100 needs twice as long for a step as its host needs to enqueue it. They fit a GPU of 16 GiB.
 workloads:
+  # For these jobs, the run chooses the batch at which sending the uncompressed gradients takes 1.5 backward passes. It skips
+  # a job for which the network is too fast. They come first, so that a slow GPU's budget reaches jobs whose strategies differ.
+  - {model: resnet50, comm_ratio: 1.5}
+  - {model: inception_v3, comm_ratio: 1.5}
+  - {model: densenet121, comm_ratio: 1.5}
+  - {model: bert_base, comm_ratio: 1.5, sequence_length: 128}
+  # At these batches an H100 needs twice as long for a step as its host needs to enqueue it. They fit a GPU of 16 GiB.
+  # On a fast network, they hide nearly all communication.
   - {model: resnet50, batch: 256}
   - {model: inception_v3, batch: 448}
   - {model: densenet121, batch: 384}
   - {model: bert_base, batch: 288, sequence_length: 128}
   - {model: gpt2, batch: 56, sequence_length: 512}
-  # On a fast network, those jobs hide nearly all communication. For these, the run chooses the batch at which sending takes
-  # 1.5 backward passes. It skips a job for which the network is too fast.
-  - {model: resnet50, comm_ratio: 1.5}
-  - {model: inception_v3, comm_ratio: 1.5}
-  - {model: densenet121, comm_ratio: 1.5}
-  - {model: bert_base, comm_ratio: 1.5, sequence_length: 128}
 
 strategies: [wfbp, single, ddp, tuned, mg_wfbp, mergecomp, optimal, robust, priority]
 compressors: [none, int8, topk]

@@ -3,6 +3,7 @@
 #   mergewise run compressors
 # docs/compressors.md explains what each sends, its options, and the report's columns.
 name: compressors
+description: Measures every compressor, layer-wise and bucketed, on a slow emulated link.
 workloads:
   - {model: resnet50, batch: 64}
 strategies: [wfbp, single, ddp, mergecomp, optimal]

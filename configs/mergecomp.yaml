@@ -3,6 +3,7 @@
 # Against layer-wise compression (wfbp), its authors measured 3.07 times with DGC, 2.04 with EF-SignSGD and 1.05 with top-k.
 # papers/mergecomp.yaml has the inputs and their source.
 name: mergecomp
+description: Measures the job of MergeComp's paper.
 
 # All times are stretched by a factor of 3, so that two cores can keep up with the link. That leaves the speed-ups as they are.
 # The compressors cost what the authors' PyTorch code does, with the time of an operation fitted to their ResNet-101.

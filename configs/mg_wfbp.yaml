@@ -2,6 +2,7 @@
 # MG-WFBP's own job: GoogLeNet on 8 nodes with one K80 each and 10 GbE, in about a minute.
 # Its authors measured 1.20 times the throughput of wfbp, and 1.36 times that of one bucket (github.com/hclhkbu/B-Caffe).
 name: mg_wfbp
+description: Measures the job of MG-WFBP's paper.
 
 # The modeled layers are scaled to the published throughput of one node. papers/mg_wfbp.yaml has the inputs.
 workloads:

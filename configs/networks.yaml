@@ -3,6 +3,7 @@
 # embedding (bert_base). The emulated link is the same as in quickstart.yaml, which explains the keys.
 #   mergewise run networks
 name: networks
+description: Measures three models with small, huge and equal tensors.
 
 # Batch sizes per rank that a V100 with 16 GB trains in fp32.
 workloads:

@@ -2,6 +2,7 @@
 # OMGS-SGD's own job: ResNet-50 with top-k on 16 GPUs and 1 Gbit/s Ethernet, in about a minute.
 # It is published as 1.31 times as fast as one bucket. papers/omgs.yaml has the inputs and their source.
 name: omgs
+description: Measures the job of OMGS-SGD's paper.
 
 # The modeled layers are scaled to the published passes, and the cost of top-k to its published time for one bucket.
 workloads:

@@ -2,6 +2,7 @@
 # Measures the cost of overlap: more NCCL thread blocks (CTAs) shorten the transfer but slow down the backward pass.
 # docs/reference/config.md explains how to read the result.
 name: overlap_tax
+description: Measures how NCCL's thread blocks slow down overlapped compute.
 workloads:
   - {model: bert_base, batch: 32}
 strategies: [ddp]

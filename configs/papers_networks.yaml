@@ -4,6 +4,7 @@
 # Results are written after each model.
 #   mergewise run papers_networks
 name: papers_networks
+description: Measures BERT and the papers' models for ImageNet on emulated Ethernet.
 
 # Batch sizes per rank that a V100 with 16 GB trains in fp32.
 workloads:

@@ -3,6 +3,7 @@
 #   mergewise simulate simulate
 # docs/reference/simulation.md explains what is computed, and every key.
 name: simulate
+description: Predicts two models on clusters of growing size.
 
 # As in a run config: {model, batch}, {file: MODEL.yaml} or {profile: FILE}. A model is simulated on each accelerator.
 workloads:

@@ -1,18 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-# The standard ranking: twelve strategies on four models, where sending takes half, one and two backward passes.
-#   mergewise run standard                        two local ranks over an emulated link, in about 35 minutes
+# The standard ranking: twelve strategies on four models, where sending takes one and two backward passes.
+#   mergewise run standard                        two local ranks over an emulated link
 #   srun -K -N4 mergewise run standard            several hosts over their real network
 #   mergewise run standard --device cuda          all GPUs, over NCCL
 name: standard
+description: Take it to rank the merging strategies of the papers and frameworks, on any CPUs or GPUs.
 
-# The layers are simulated. Their times are a V100's, multiplied so that the calibrated link gives each ratio.
-# The run therefore takes longer on a slower network. On a very fast one, the higher ratios are skipped.
+# At lower ratios, nearly every strategy hides everything, and they tie.
 workloads:
-  - {model: resnet50, batch: 64, comm_ratio: [0.5, 1, 2]}
-  - {model: inception_v3, batch: 64, comm_ratio: [0.5, 1, 2]}
-  - {model: densenet121, batch: 64, comm_ratio: [0.5, 1, 2]}
-  - {model: bert_base, batch: 64, comm_ratio: [0.5, 1, 2]}
+  - {model: resnet50, batch: 64, comm_ratio: [1, 2]}
+  - {model: inception_v3, batch: 64, comm_ratio: [1, 2]}
+  - {model: densenet121, batch: 64, comm_ratio: [1, 2]}
+  - {model: bert_base, batch: 64, comm_ratio: [1, 2]}
+# On a slow network, the layers get longer until they give the ratio. A network that would need a shorter backward pass
+# than this is slowed instead.
+min_backward: 100ms
+min_latency: 500us
+
+# CPUs wait for a V100's layer times, which are scaled to the ratio. GPUs run the layers' real GEMMs and convolutions,
+# as they do in the config `cluster`.
 compute: {mode: timed, accelerator: v100}
+compute_on_gpus: {mode: gemm, precision: mixed, priority: equal, accelerator: h100}
 
 # Each rival enters with the size or the cycle that the calibrated performance model finds best for the job.
 strategies:

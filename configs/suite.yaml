@@ -5,6 +5,7 @@
 #   mergewise simulate suite             predicts three clusters
 # docs/clusters.md explains the choices.
 name: suite
+description: Measures or predicts every strategy on four models, also with int8 and top-k.
 
 workloads:
   - {model: resnet50, batch: 64}

@@ -134,6 +134,17 @@ void print_entries(const std::vector<Entry>& all, const std::string& format) {
   fmt::print("{}", format_table({"kind", "id", heading}, rows, 3));
 }
 
+void print_configs() {
+  std::vector<std::vector<std::string>> main;
+  std::vector<std::vector<std::string>> others;
+  for (const ShippedConfig& config : shipped_configs())
+    (config.is_main ? main : others).push_back({config.id, config.command, config.summary});
+  fmt::print("{}\n{}\nTo change one, copy {}/ID.yaml\n",
+             format_table({"config", "command", "when to take it"}, main, 3),
+             format_table({"other config", "command", "description"}, others, 3),
+             configs_directory().string());
+}
+
 ExitCode list(const std::string& kind, const std::string& gpu, const std::string& format) {
   std::vector<Entry> found = entries(kind == "gpus" || !gpu.empty() ? "accelerators" : kind);
   if (!gpu.empty()) {
@@ -142,9 +153,11 @@ ExitCode list(const std::string& kind, const std::string& gpu, const std::string
     for (Entry& entry : found)
       entry.more.update({{"variant", match.variant}, {"pcie", match.pcie}});
   }
-  print_entries(found, format);
-  if (kind == "configs" && format != "json")
-    fmt::print("\nTo change one, copy {}/ID.yaml\n", configs_directory().string());
+  if (kind == "configs" && gpu.empty() && format != "json") {
+    print_configs();
+  } else {
+    print_entries(found, format);
+  }
   return ExitCode::kOk;
 }
 

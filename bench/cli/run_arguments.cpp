@@ -86,7 +86,7 @@ RunSource from_file(const RunArguments& arguments) {
                    {root.find("compressors").has_value(), false,
                     root.find("grad_dtype").has_value(), names_all_strategies(root)},
                    names_all_ranks(root),
-                   compute.has_value(),
+                   compute || root.find("compute_on_gpus"),
                    compute && compute->find("precision")};
   std::ranges::move(ignored_key_notes(ConfigReader::kRun, root), std::back_inserter(source.notes));
   if (const auto link = parse_link(arguments.link)) {
@@ -179,6 +179,22 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
       std::none_of(config.workloads.begin(), config.workloads.end(),
                    [](const WorkloadConfig& workload) { return workload.model.empty(); });
   return {move_to_gpus(config, gpus, real_gemms)};
+}
+
+// Applies `compute_on_gpus`. The result then stores only the compute that was used.
+std::vector<std::string> choose_compute(RunSource& source) {
+  RunConfig& config = source.config;
+  const auto own = std::exchange(config.compute_on_gpus, std::nullopt);
+  if (!own || !is_gpu(config.device)) return {};
+  const bool has_layers = std::ranges::all_of(config.workloads, [](const WorkloadConfig& job) {
+    return job.profile.empty() &&
+           (job.file.empty() || !load_user_model(job.file).workload.layers.empty());
+  });
+  if (own->mode == "gemm" && !has_layers)
+    return {"the layers are simulated on the GPUs, because a workload has no shapes of its layers"};
+  config.compute = *own;
+  source.names_precision = true;
+  return {};
 }
 
 // Adapts what the config leaves open to this host's GPUs and NCCL, and returns the notes about it.
@@ -311,6 +327,7 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
   RunConfig& config = source.config;
   note(source.notes);
   note(choose_device(arguments, identity, source));
+  note(choose_compute(source));
   RankArguments rank = arguments.rank;
   if (arguments.dry_run) rank.interface.clear();  // A login node has other interfaces.
   const NetworkOptions network = network_of(rank, config.deadline_ns, config.device);

@@ -95,7 +95,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
     const bool all = arguments.all || !simulation.commands.empty() || !arguments.config.empty() ||
-                     !arguments.flags.strategies.empty();
+                     !arguments.flags.strategies.empty() || !arguments.ratios.empty();
     fmt::print("{}{}", simulation_text(result, all), caps_line);
     if (!directory.older().empty()) fmt::print("Older:  {}\n", directory.older().string());
     if (directory.saved())

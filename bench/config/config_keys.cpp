@@ -20,23 +20,15 @@ using Keys = std::vector<std::string>;
 constexpr std::int64_t kMaxImplicitRunRanks = 8;
 
 const Keys& own_keys(ConfigReader reader) {
-  static const Keys kOfRun{"device",
-                           "collective",
-                           "compute",
-                           "link",
-                           "nccl",
-                           "buffers",
-                           "iterations",
-                           "search",
-                           "budget",
-                           "seed",
-                           "deadline",
-                           "nvtx",
-                           "graphs",
-                           "activity",
-                           "nccl_sweep",
-                           "placement",
-                           "strategies_by_compressor"};
+  static const Keys kOfRun{"device",    "collective",
+                           "compute",   "compute_on_gpus",
+                           "link",      "nccl",
+                           "buffers",   "iterations",
+                           "search",    "budget",
+                           "seed",      "deadline",
+                           "nvtx",      "graphs",
+                           "activity",  "nccl_sweep",
+                           "placement", "strategies_by_compressor"};
   static const Keys kOfSimulate{
       "accelerators", "clusters",      "simulated_ranks", "bandwidths_gbps", "compressor_costs",
       "pack",         "unpack",        "update",          "hardware",        "memory",
@@ -46,7 +38,9 @@ const Keys& own_keys(ConfigReader reader) {
 
 const std::map<std::string, Keys>& maps_of_a_run() {
   static const std::map<std::string, Keys> kMaps{
-      {"compute", {"mode", "accelerator", "precision", "priority", "convolutions", "compressors"}},
+      {"compute",
+       {"mode", "accelerator", "precision", "priority", "convolutions", "compressors",
+        "compressor_costs"}},
       {"link", {"a_us", "gbps", "ranks", "only_on_one_host"}},
       {"nccl",
        {"min_ctas", "max_ctas", "cta_policy", "register_buffers", "uneven_shards", "merge"}},
@@ -98,7 +92,8 @@ std::vector<std::string> keys_only_for(ConfigReader reader, const Node& root) {
 
 void check_config_keys(ConfigReader reader, const Node& root) {
   if (!serves(reader, root)) reject_other_kind(root, command_of(reader));
-  Keys all{"name", "workloads", "strategies", "compressors", "ranks", "accumulation", "grad_dtype"};
+  Keys all{"name",         "description", "workloads",    "strategies",  "compressors", "ranks",
+           "accumulation", "grad_dtype",  "min_backward", "min_latency", "ratio_of"};
   for (const ConfigReader owner : {reader, other_than(reader)}) {
     all.insert(all.end(), own_keys(owner).begin(), own_keys(owner).end());
   }

@@ -108,4 +108,8 @@ template <typename Value, typename Json>
   return list;
 }
 
+/// Read and write the top-level keys `min_backward`, `min_latency` and `ratio_of`.
+[[nodiscard]] RatioRule read_ratio_rule(const Node& root);
+void add_ratio_rule(nlohmann::json& config, const RatioRule& rule);
+
 }  // namespace mergewise::detail

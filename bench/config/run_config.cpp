@@ -50,6 +50,11 @@ RunConfig::Compute read_compute(const Node& node, const std::filesystem::path& d
       compressors->fail(
           "simulated compressors need simulated layers: set `mode: timed`, or leave this key out");
   }
+  if (auto costs = node.find("compressor_costs")) {
+    if (!compute.simulated_compressors)
+      costs->fail("only simulated compressors take costs: add `compressors: simulated`");
+    if (vocabulary.compressor_costs) compute.compressor_costs = vocabulary.compressor_costs(*costs);
+  }
   return compute;
 }
 
@@ -144,6 +149,9 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
     config.collective = one_of(*node, "collective", vocabulary.collectives);
   }
   if (auto node = root.find("compute")) config.compute = read_compute(*node, directory, vocabulary);
+  if (auto node = root.find("compute_on_gpus"))
+    config.compute_on_gpus = read_compute(*node, directory, vocabulary);
+  config.ratio_rule = detail::read_ratio_rule(root);
   if (auto node = root.find("link")) config.link = read_link(*node);
   if (auto node = root.find("nccl")) config.nccl = settled(*node, read_nccl(*node));
   if (auto node = root.find("nccl_sweep")) {
@@ -206,6 +214,28 @@ void reject_too_many_cases(const Node& root, const RunConfig& config) {
 }
 
 }  // namespace
+
+RatioRule detail::read_ratio_rule(const Node& root) {
+  // A bare number would count as seconds, which nobody means here.
+  const auto short_time = [](const Node& node, Nanoseconds longest, const char* example) {
+    const Nanoseconds time = duration(node);
+    if (time > longest)
+      node.fail(fmt::format("'{}' is {}, expected at most {}: add a unit, as in {}",
+                            excerpt(node.text()), human_time(time), human_time(longest), example));
+    return time;
+  };
+  RatioRule rule;
+  if (auto node = root.find("min_backward"))
+    rule.min_backward_ns = short_time(*node, 30e9, "100ms");
+  if (auto node = root.find("min_latency")) {
+    if (rule.min_backward_ns == 0)
+      node->fail("only a slowed link gets this latency: add `min_backward`, or leave it out");
+    rule.min_latency_ns = short_time(*node, 0.5e9, "500us");
+  }
+  if (auto node = root.find("ratio_of"))
+    rule.of_compressed = one_of(*node, "ratio_of", {"uncompressed", "compressed"}) == "compressed";
+  return rule;
+}
 
 bool names_all_strategies(const Node& root) {
   const Node node = root.at("strategies");

@@ -57,6 +57,8 @@ struct ConfigVocabulary {
   /// An optional callback that turns another name of a GPU into its id, and returns other text as
   /// is.
   std::function<std::string(const std::string&)> accelerator_id{};
+  /// An optional callback that validates a map of compressors' costs, and returns it as JSON.
+  std::function<std::string(const Node&)> compressor_costs{};
 };
 
 inline constexpr std::int64_t kMaxLoraRank = 4096;
@@ -79,6 +81,16 @@ struct WorkloadConfig {
   /// its backward pass. An entry with a list of values is read as one workload for each.
   std::optional<double> comm_ratio{};
   friend bool operator==(const WorkloadConfig&, const WorkloadConfig&) = default;
+};
+
+/// Specifies how the jobs of a config reach their `comm_ratio`.
+struct RatioRule {
+  /// A backward pass is never made shorter than this. The link is slowed instead. 0 slows no link.
+  Nanoseconds min_backward_ns = 0;
+  Nanoseconds min_latency_ns = 0;  ///< A collective on a slowed link takes at least this long.
+  /// Whether a ratio counts the compressor's message, and not the uncompressed gradients.
+  bool of_compressed = false;
+  friend bool operator==(const RatioRule&, const RatioRule&) = default;
 };
 
 /// A validated run config. Keys that the file omits have the defaults below.
@@ -112,6 +124,8 @@ struct RunConfig {
     /// Whether timed steps wait for the compressors' costs, instead of running their kernels. A
     /// config writes `compressors: simulated`. It needs the mode "timed".
     bool simulated_compressors = false;
+    /// The costs of simulated compressors by their id, as JSON in the form of a profile, or "".
+    std::string compressor_costs{};
     friend bool operator==(const Compute&, const Compute&) = default;
   } compute;
   /// An emulated link, which delays each collective until the time that it would take on a
@@ -184,6 +198,8 @@ struct RunConfig {
   bool activity = false;  ///< Whether CUPTI records the GPUs' activity, to measure the overlap.
 
   std::filesystem::path source;  ///< The config file's path.
+  RatioRule ratio_rule{};
+  std::optional<Compute> compute_on_gpus{};  ///< It replaces `compute` if the run uses GPUs.
 
   friend bool operator==(const RunConfig&, const RunConfig&) = default;
 };

@@ -33,11 +33,34 @@ json choice_json(const ChoiceConfig& choice) {
   return {{choice.id, options}};
 }
 
+void add_ratio_rule(json& config, const RatioRule& rule) {
+  if (rule.min_backward_ns > 0)
+    config["min_backward"] = fmt::format("{}ms", rule.min_backward_ns / 1e6);
+  if (rule.min_latency_ns > 0)
+    config["min_latency"] = fmt::format("{}us", rule.min_latency_ns / 1e3);
+  if (rule.of_compressed) config["ratio_of"] = "compressed";
+}
+
 }  // namespace detail
 
 namespace {
 
 std::string duration_text(Nanoseconds duration) { return fmt::format("{}ms", duration / 1e6); }
+
+// Later defaults are omitted, because older results lack the keys and --resume compares the
+// configs.
+json compute_json(const RunConfig::Compute& compute) {
+  json object = {{"mode", compute.mode},
+                 {"accelerator", compute.accelerator},
+                 {"precision", compute.precision},
+                 {"priority", compute.priority}};
+  if (compute.simulated_compressors) object["compressors"] = "simulated";
+  if (compute.convolutions != RunConfig::Compute().convolutions)
+    object["convolutions"] = compute.convolutions;
+  if (!compute.compressor_costs.empty())
+    object["compressor_costs"] = json::parse(compute.compressor_costs);
+  return object;
+}
 
 json link_json(const RunConfig::Link& link) {
   json object = {{"a_us", link.a_us}, {"gbps", link.gbps}};
@@ -80,11 +103,7 @@ json to_json(const RunConfig& config) {
       {"placement", config.placement},
       {"device", config.device},
       {"collective", config.collective},
-      {"compute",
-       {{"mode", config.compute.mode},
-        {"accelerator", config.compute.accelerator},
-        {"precision", config.compute.precision},
-        {"priority", config.compute.priority}}},
+      {"compute", compute_json(config.compute)},
       {"accumulation", config.accumulation},
       {"grad_dtype", name_of(config.grad_dtype)},
       {"buffers", config.buffers},
@@ -101,10 +120,8 @@ json to_json(const RunConfig& config) {
   // These defaults are omitted, because older results lack the keys and --resume compares the
   // configs.
   if (config.search != RunConfig().search) object["search"] = config.search;
-  if (config.compute.simulated_compressors) object["compute"]["compressors"] = "simulated";
-  if (config.compute.convolutions != RunConfig().compute.convolutions) {
-    object["compute"]["convolutions"] = config.compute.convolutions;
-  }
+  if (config.compute_on_gpus) object["compute_on_gpus"] = compute_json(*config.compute_on_gpus);
+  detail::add_ratio_rule(object, config.ratio_rule);
   for (const auto& [id, strategies] : config.strategies_by_compressor) {
     object["strategies_by_compressor"][id] = detail::json_list(strategies, detail::choice_json);
   }

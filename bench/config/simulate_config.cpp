@@ -155,6 +155,7 @@ SimulateConfig simulate_config_from(const Node& root, const std::filesystem::pat
   }
   if (const auto node = root.find("memory")) config.memory = read_memory_config(*node);
   read_costs(root, vocabulary, config);
+  config.ratio_rule = detail::read_ratio_rule(root);
   if (const auto node = root.find("checkpointing")) config.checkpointing = node->as_bool();
   if (const auto node = root.find("parallelism")) {
     config.names_parallelism = true;
@@ -206,6 +207,7 @@ nlohmann::json to_json(const SimulateConfig& config) {
   if (config.checkpointing) object["checkpointing"] = true;
   if (config.names_parallelism || config.parallelism == DataParallelism::kFsdp)
     object["parallelism"] = config.parallelism == DataParallelism::kDdp ? "ddp" : "fsdp";
+  detail::add_ratio_rule(object, config.ratio_rule);
   if (config.accumulation) object["accumulation"] = *config.accumulation;
   return object;
 }

@@ -106,6 +106,7 @@ struct SimulateConfig {
   /// The flags that were given, if flags and not a file describe the job. The members above then
   /// have defaults in place of the other flags.
   std::optional<std::set<JobInput>> flags{};
+  RatioRule ratio_rule{};
 
   /// Returns whether the profiles' own collective costs are used.
   [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }

@@ -108,6 +108,23 @@ void check_distinct(const RunConfig& config, const std::vector<LoadedWorkload>& 
   }
 }
 
+// A ratio that counts the compressed message makes each compressor a job of its own.
+std::vector<LoadedWorkload> one_for_each_compressor(const std::vector<LoadedWorkload>& workloads) {
+  std::vector<LoadedWorkload> jobs;
+  for (const LoadedWorkload& loaded : workloads) {
+    if (!loaded.ratio) {
+      jobs.push_back(loaded);
+      continue;
+    }
+    for (const ChoiceConfig& compressor : loaded.cases.value().compressors) {
+      LoadedWorkload& job = jobs.emplace_back(loaded);
+      job.cases.value().compressors = {compressor};
+      job.ratio.value().compressor = label_of(compressor);
+    }
+  }
+  return jobs;
+}
+
 // Collectives are calibrated once for all workloads, and what they cost depends on the type.
 DType common_dtype(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
   const Workload& first = workloads.front().workload;
@@ -227,7 +244,7 @@ std::vector<LoadedWorkload> load_workloads(RunConfig& config, const ExplicitSett
   std::erase_if(config.strategies_by_compressor, [&](const auto& pair) {
     return std::ranges::count(config.compressors, pair.first, &ChoiceConfig::id) == 0;
   });
-  return workloads;
+  return config.ratio_rule.of_compressed ? one_for_each_compressor(workloads) : workloads;
 }
 
 const std::vector<ChoiceConfig>& compressors_of(const RunConfig& config,

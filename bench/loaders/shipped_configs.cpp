@@ -10,30 +10,23 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <fstream>
+#include <array>
 
 namespace mergewise {
-namespace {
-
-std::string first_clause(const std::filesystem::path& config) {
-  std::ifstream stream(config);
-  std::string comment;
-  for (std::string line; std::getline(stream, line) && line.starts_with("# ");) {
-    if (!line.starts_with("# SPDX")) comment += line.substr(2) + " ";
-  }
-  return comment.substr(0, std::min(comment.find(": "), comment.find(", ")));
-}
-
-}  // namespace
-
 std::vector<ShippedConfig> shipped_configs() {
+  constexpr std::array kMain{"demo",    "standard", "standard_compressed",
+                             "cluster", "ci",       "quickstart"};
+  std::vector<std::string> ids = yaml_ids(configs_directory(), "config");
+  const auto place = [&](const std::string& id) { return std::ranges::find(kMain, id); };
+  std::ranges::stable_sort(ids, {}, place);
   std::vector<ShippedConfig> configs;
-  for (const std::string& id : yaml_ids(configs_directory(), "config")) {
-    const auto file = configs_directory() / (id + ".yaml");
-    const Node root = parse_file(file, kConfigLimits);
+  for (const std::string& id : ids) {
+    const Node root = parse_file(configs_directory() / (id + ".yaml"), kConfigLimits);
     const bool runs = !keys_only_for(ConfigReader::kRun, root).empty();
     const char* simulated = runs ? "run, simulate" : "simulate";
-    configs.push_back({id, root.find("clusters") ? simulated : "run", first_clause(file)});
+    const auto description = root.find("description");
+    configs.push_back({id, root.find("clusters") ? simulated : "run",
+                       description ? description->as_string() : "", place(id) != kMain.end()});
   }
   return configs;
 }

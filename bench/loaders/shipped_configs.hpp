@@ -10,11 +10,13 @@ namespace mergewise {
 
 struct ShippedConfig {
   std::string id;
-  std::string command;  ///< the commands that accept it: run, simulate or both
-  std::string summary;  ///< the first clause of its comment
+  std::string command;   ///< the commands that accept it: run, simulate or both
+  std::string summary;   ///< its `description`
+  bool is_main = false;  ///< It is one of the few that most users need.
 };
 
-/// Returns the built-in configs sorted by id. Throws InputError if their directory is missing.
+/// Returns the built-in configs with the main ones first. Throws InputError if their directory is
+/// missing.
 [[nodiscard]] std::vector<ShippedConfig> shipped_configs();
 
 struct FoundConfig {

@@ -8,9 +8,9 @@
 
 namespace mergewise {
 
-/// Returns the costs in the workload's profile or stored result, or else those that are modeled for
-/// the config's accelerator. Returns nothing if real kernels are timed, or if nothing is
-/// compressed.
+/// Returns the costs in the config, in the workload's profile or in its stored result, or else
+/// those that are modeled for the config's accelerator. Returns nothing if real kernels are timed,
+/// or if nothing is compressed.
 [[nodiscard]] std::optional<CompressorCost> simulated_compressor_cost(
     const RunConfig& config, const LoadedWorkload& loaded, int ranks,
     const ChoiceConfig& compressor);

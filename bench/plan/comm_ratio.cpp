@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/plan/comm_ratio.hpp"
 
+#include "bench/cost/slowed_costs.hpp"
 #include "bench/plan/time_model.hpp"
 
 #include <fmt/format.h>
@@ -48,25 +49,64 @@ std::optional<double> RatioTerms::ratio() const {
   return all_reduce_ns / backward_ns;
 }
 
-RatioTerms ratio_terms(Profile profile) {
-  set_compressor(profile, "none", {});
+RatioTerms ratio_terms(Profile profile, bool of_compressed) {
+  if (!of_compressed) set_compressor(profile, "none", {});
   const TimeModel model(profile);
   const std::size_t count = model.tensor_count();
+  const auto& cost =
+      model.collective() == Collective::kAllGather ? profile.all_gather : profile.all_reduce;
   return {model.transfer(0, count), model.ready(count - 1),
-          kLeastTensorNs * static_cast<double>(count)};
+          kLeastTensorNs * static_cast<double>(count),
+          cost ? cost->planning()(1) + profile.bucket_latency_ns : 0};
 }
 
-RatioFit fit_layer_times(double requested, const RatioTerms& terms) {
-  RatioFit fit{.requested = requested, .skipped = why_too_fast(requested, terms, 0)};
-  if (fit.skipped.empty()) fit.time_scale = terms.all_reduce_ns / requested / terms.backward_ns;
+bool needs_slower_link(const RatioFit& asked, const RatioTerms& terms, const RatioRule& rule) {
+  return rule.min_backward_ns > 0 && terms.ratio() &&
+         terms.all_reduce_ns / asked.requested <
+             std::max(rule.min_backward_ns, terms.shortest_backward_ns);
+}
+
+std::optional<SlowedLink> slow_link(const RatioFit& asked, const Profile& profile,
+                                    Nanoseconds backward_ns, const RatioRule& rule,
+                                    int ranks_per_host) {
+  const RatioTerms terms = ratio_terms(profile, asked.of_compressed());
+  const Nanoseconds missing = asked.requested * backward_ns - terms.all_reduce_ns;
+  // A message may take several collectives, and a ring sends a multiple of its bytes.
+  const auto added_by = [&](const LinkWaits& waits) {
+    Profile slower = profile;
+    slow_down(slower, waits, ranks_per_host);
+    return ratio_terms(slower, asked.of_compressed()).all_reduce_ns - terms.all_reduce_ns;
+  };
+  const double collectives = std::round(added_by({1, 0}));
+  const double sent_bytes = added_by({0, 1});
+  if (missing <= 0 || collectives <= 0 || sent_bytes <= 0) return std::nullopt;
+  LinkWaits waits;
+  waits.latency_ns = std::clamp(rule.min_latency_ns - terms.latency_ns, 0.0, missing / collectives);
+  waits.ns_per_byte = std::max(missing - collectives * waits.latency_ns, 0.0) / sent_bytes;
+  return SlowedLink{waits, 1 + missing / terms.all_reduce_ns};
+}
+
+RatioFit fit_layer_times(RatioFit fit, const RatioTerms& terms) {
+  fit.skipped = why_too_fast(fit.requested, terms, 0);
+  if (fit.skipped.empty()) fit.time_scale = terms.all_reduce_ns / fit.requested / terms.backward_ns;
   if (!fit.skipped.empty()) fit.reachable = safe_ratio(terms);
   return fit;
 }
 
-RatioFit fit_of_batch(double requested, const RatioTerms& terms, std::int64_t batch) {
-  RatioFit fit{.requested = requested,
-               .by_batch = true,
-               .skipped = why_too_fast(requested, terms, terms.backward_ns)};
+RatioFit fit_simulated_layers(RatioFit fit, const Profile& profile, const RatioRule& rule,
+                              int ranks_per_host) {
+  const RatioTerms terms = ratio_terms(profile, fit.of_compressed());
+  const Nanoseconds backward = std::max(rule.min_backward_ns, terms.shortest_backward_ns);
+  if (needs_slower_link(fit, terms, rule))
+    fit.slowed = slow_link(fit, profile, backward, rule, ranks_per_host);
+  if (!fit.slowed) return fit_layer_times(std::move(fit), terms);
+  fit.time_scale = backward / terms.backward_ns;
+  return fit;
+}
+
+RatioFit fit_of_batch(RatioFit fit, const RatioTerms& terms, std::int64_t batch) {
+  const double requested = fit.requested;
+  fit.skipped = why_too_fast(requested, terms, terms.backward_ns);
   const double reached = terms.ratio().value_or(0);
   if (fit.skipped.empty() && std::max(reached / requested, requested / reached) >= 2) {
     fit.skipped = out_of_reach(

@@ -29,6 +29,8 @@ std::vector<std::string> labels_of(std::span<const CaseRecord> set) {
 std::string workload_label(const CaseRecord& record) {
   std::string label = record.workload + ", batch " + std::to_string(record.batch) +
                       requested_ratio_text(record.ratio_fit);
+  if (record.ratio_fit && record.ratio_fit->of_compressed())
+    label += " of " + record.ratio_fit->compressor;
   if (record.grad_dtype == DType::kFloat32) return label;
   return label + ", " + name_of(record.grad_dtype) + " gradients";
 }
@@ -58,8 +60,15 @@ std::string requested_ratio_text(const std::optional<RatioFit>& fit) {
 
 std::string actual_ratio_text(const CaseRecord& record) {
   if (!record.comm_ratio) return "";
-  const double ratio = *record.comm_ratio;
-  return "; ratio " + (ratio < 0.1 ? fmt::format("{:.2g}", ratio) : fixed(ratio, 2));
+  const auto short_number = [](double value, int digits) {
+    return value < 0.1 ? fmt::format("{:.2g}", value) : fixed(value, value < 100 ? digits : 0);
+  };
+  std::string text = "; ratio " + short_number(*record.comm_ratio, 2);
+  const RatioFit fit = record.ratio_fit.value_or(RatioFit{});
+  if (fit.slowed)
+    text += fmt::format(", link slowed {} times", short_number(fit.slowed->factor, 2));
+  if (fit.time_scale != 1) text += ", layer times scaled by " + short_number(fit.time_scale, 2);
+  return text;
 }
 
 std::string needs_remark(PlanNeeds needs) {

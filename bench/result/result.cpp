@@ -163,6 +163,12 @@ json workload_json(const CaseRecord& record, const Profile* profile) {
   if (const auto& fit = record.ratio_fit) {
     out["requested_comm_ratio"] = fit->requested;
     if (!fit->by_batch) out["time_scale"] = fit->time_scale;
+    if (fit->of_compressed()) out["ratio_of"] = fit->compressor;
+    if (const auto& link = fit->slowed) {
+      out["slowed_link"] = {{"factor", link->factor},
+                            {"latency_ns", link->waits.latency_ns},
+                            {"ns_per_byte", link->waits.ns_per_byte}};
+    }
     if (!fit->skipped.empty()) out["skipped"] = fit->skipped;
   }
   if (profile == nullptr) return out;
@@ -214,6 +220,8 @@ void add_times(json& out, const CaseRecord& record) {
   out["prediction_error"] = number(predicted / median - 1);
   out["compute_alone_ns"] = number(alone);
   out["communication_cost_ns"] = number(median - alone);
+  if (record.collective_latency_ns)
+    out["collective_latency_ns"] = number(*record.collective_latency_ns);
   if (record.collectives_ns) out["collectives_ns"] = number(*record.collectives_ns);
   if (record.enqueue_ns) out["enqueue_ns"] = number(*record.enqueue_ns);
   out["tax_ns"] = number(record.tax_ns.value_or(kUnknown));

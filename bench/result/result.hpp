@@ -220,13 +220,18 @@ struct CaseRecord {
   /// The sum of a step's collectives, without the time that a rank waits for another.
   std::optional<Nanoseconds> collectives_ns{};
 
-  std::optional<double> comm_ratio{};   ///< what the job had, by its profile
-  std::optional<RatioFit> ratio_fit{};  ///< only if the config asks for a ratio
+  std::optional<double> comm_ratio{};                  ///< what the job had, by its profile
+  std::optional<Nanoseconds> collective_latency_ns{};  ///< by its profile, with any waits
+  std::optional<RatioFit> ratio_fit{};                 ///< only if the config asks for a ratio
 
   /// Returns what tells the workloads of one result apart.
-  using WorkloadKey = std::tuple<std::string, std::int64_t, std::optional<double>>;
+  using WorkloadKey = std::tuple<std::string, std::int64_t, std::optional<double>, std::string>;
   [[nodiscard]] WorkloadKey workload_key() const {
-    return {workload, batch, requested_ratio(ratio_fit)};
+    return {workload, batch, requested_ratio(ratio_fit), counted_compressor(ratio_fit)};
+  }
+  void set_ratio(const RatioTerms& terms) {
+    comm_ratio = terms.ratio();
+    if (comm_ratio) collective_latency_ns = terms.latency_ns;
   }
 
   /// Sets `plan` and what follows from it, which stays when a compact result drops the plan.

@@ -175,8 +175,15 @@ json read_result_document(const std::filesystem::path& file) {
 
 std::optional<RatioFit> ratio_fit_from(const json& workload) {
   if (!workload.contains("requested_comm_ratio")) return std::nullopt;
-  return RatioFit{workload["requested_comm_ratio"], !workload.contains("time_scale"),
-                  workload.value("time_scale", 1.0), workload.value("skipped", "")};
+  RatioFit fit{workload["requested_comm_ratio"], !workload.contains("time_scale"),
+               workload.value("time_scale", 1.0), workload.value("skipped", "")};
+  fit.compressor = workload.value("ratio_of", "");
+  if (const auto link = workload.find("slowed_link"); link != workload.end()) {
+    fit.slowed = {{link->at("latency_ns"), link->at("ns_per_byte")}, link->at("factor")};
+    if (std::min(fit.slowed->waits.latency_ns, fit.slowed->waits.ns_per_byte) < 0)
+      throw InputError("a wait of its `slowed_link` is negative");
+  }
+  return fit;
 }
 
 CaseRecord case_from_json(const json& document) {
@@ -185,6 +192,8 @@ CaseRecord case_from_json(const json& document) {
   record.workload = workload.at("name");
   record.batch = workload.at("batch");
   if (workload.contains("comm_ratio")) record.comm_ratio = optional_number(workload, "comm_ratio");
+  if (document.contains("collective_latency_ns"))
+    record.collective_latency_ns = optional_number(document, "collective_latency_ns");
   record.ratio_fit = ratio_fit_from(workload);
   for (const DType dtype : {DType::kBfloat16, DType::kFloat16}) {
     if (workload.value("grad_dtype", "") == name_of(dtype)) record.grad_dtype = dtype;

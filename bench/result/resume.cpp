@@ -185,8 +185,9 @@ std::string set_id(const std::string& job, const std::string& compressor) {
 
 std::string job_id(const std::string& workload, std::int64_t batch,
                    const std::optional<RatioFit>& ratio, int ranks) {
-  return fmt::format("{}/{}/{}/{}", ratio && ratio->by_batch ? 0 : batch,
-                     requested_ratio(ratio).value_or(0), ranks, workload);
+  return fmt::format("{}/{}/{}/{}/{}", counted_compressor(ratio),
+                     ratio && ratio->by_batch ? 0 : batch, requested_ratio(ratio).value_or(0),
+                     ranks, workload);
 }
 
 std::vector<int> ranks_per_host(const std::vector<std::string>& hosts) {

@@ -31,6 +31,7 @@ json ranked_strategy_json(const RankedStrategy& row) {
   return {{"label", row.label},
           {"place", row.place},
           {"leads", row.leads},
+          {"noisy", row.noisy},
           {"needs", name_of(row.needs)},
           {"for_ddp", row.needs == PlanNeeds::kDdp},
           {"change", step_change_json(row.change)}};
@@ -73,6 +74,8 @@ json scores_json(const Scores& scores) {
   for (const ScoredStrategy& row : scores.rows) {
     rows.push_back(ranked_strategy_json(row));
     rows.back()["cases"] = row.cases;
+    rows.back()["hidden"] = or_null(row.hidden);
+    rows.back()["compression_ns"] = or_null(row.compression_ns);
   }
   return {{"compressor", scores.compressor},
           {"comm_ratio", or_null(scores.comm_ratio)},
@@ -81,6 +84,7 @@ json scores_json(const Scores& scores) {
           {"left_out_strategies", scores.left_out_strategies},
           {"outcome", name_of(scores.standing)},
           {"bound_change", or_null(scores.bound_change)},
+          {"latency_ns", or_null(scores.latency_ns)},
           {"rows", std::move(rows)}};
 }
 

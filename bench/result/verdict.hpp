@@ -54,6 +54,7 @@ struct RankedStrategy {
   std::string label;      ///< the id, with the options that tell it from others of that id
   std::size_t place = 1;  ///< Strategies that cannot be told apart share it.
   bool leads = false;     ///< It is not measurably slower than the fastest.
+  bool noisy = false;  ///< It leads only because its comparison with the fastest is inconclusive.
   PlanNeeds needs = PlanNeeds::kDdp;  ///< the most that any of its plans needs
   /// Against DDP's default with the same compressor. That baseline itself has none.
   std::optional<StepChange> change{};
@@ -91,6 +92,10 @@ struct JobRanking {
 /// A strategy's `change` is here the geometric mean over the jobs.
 struct ScoredStrategy : RankedStrategy {
   std::vector<std::size_t> cases{};  ///< one for each of the score's rankings
+  /// The means over these cases: the share of the communication that compute hides, and the time
+  /// that compression and decompression take of the compute stream.
+  std::optional<double> hidden{};
+  std::optional<Nanoseconds> compression_ns{};
 };
 
 /// The strategies of one compressor over several jobs.
@@ -102,6 +107,8 @@ struct Scores {
   std::vector<std::string> left_out_strategies{};  ///< the labels of those without any time
   Standing standing = Standing::kUnranked;
   std::optional<double> bound_change{};
+  /// The least and the greatest latency of a collective in its jobs.
+  std::optional<std::pair<Nanoseconds, Nanoseconds>> latency_ns{};
   std::vector<ScoredStrategy> rows{};  ///< The best comes first.
 };
 

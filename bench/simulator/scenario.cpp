@@ -2,6 +2,7 @@
 #include "bench/simulator/scenario.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/cost/slowed_costs.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/simulator/sharded_case.hpp"
@@ -76,6 +77,17 @@ void add_overlap_costs(Profile& profile, const Scenario& scenario) {
   if (!sends) profile.bucket_copy_ns_per_byte = 0;
 }
 
+int ranks_per_node(const Scenario& scenario) {
+  if (scenario.network == nullptr) return 1;
+  return std::min(scenario.ranks, scenario.network->cluster.gpus_per_node);
+}
+
+Profile with_waits(Profile profile, const Scenario& scenario) {
+  if (const auto& fit = scenario.workload->ratio; fit && fit->slowed)
+    slow_down(profile, fit->slowed->waits, ranks_per_node(scenario));
+  return profile;
+}
+
 }  // namespace
 
 const KernelDevice* gpu_of(const Scenario& scenario) {
@@ -120,7 +132,7 @@ Profile profile_of(const Scenario& scenario, std::set<int> meshes) {
         "kernels alone: name one GPU to model them on, such as `accelerators: [a100]`",
         profile.name, profile.compressor));
   }
-  if (scenario.network == nullptr) return profile;
+  if (scenario.network == nullptr) return with_waits(std::move(profile), scenario);
   place_on_cluster(profile, scenario.network->cluster, scenario.ranks);
   profile.param_dtype = profile.param_dtype.value_or(profile.grad_dtype);
   for (const ChoiceConfig& strategy : *scenario.strategies) {
@@ -133,16 +145,20 @@ Profile profile_of(const Scenario& scenario, std::set<int> meshes) {
   }
   add_overlap_costs(profile, scenario);
   profile.optimizer_ns = optimizer_time(scenario);
-  return profile;
+  return with_waits(std::move(profile), scenario);
 }
 
-SimulatedWorkload at_requested_ratio(Scenario scenario) {
+SimulatedWorkload at_requested_ratio(Scenario scenario, const RatioRule& rule) {
   const ChoiceConfig uncompressed{"none", {}};
-  scenario.compressor = &uncompressed;
   SimulatedWorkload scaled = *scenario.workload;
   RatioFit& fit = scaled.ratio.value();
+  if (rule.of_compressed) {
+    fit.compressor = label_of(*scenario.compressor);
+  } else {
+    scenario.compressor = &uncompressed;
+  }
   try {
-    fit = fit_layer_times(fit.requested, ratio_terms(profile_of(scenario)));
+    fit = fit_simulated_layers(fit, profile_of(scenario), rule, ranks_per_node(scenario));
   } catch (const InputError&) {
     return scaled;  // Its cases are skipped with this error, when they ask for their profile.
   }

@@ -32,8 +32,9 @@ struct Scenario {
 /// strategies. Throws InputError if the cluster has no costs for these ranks.
 [[nodiscard]] Profile profile_of(const Scenario& scenario, std::set<int> meshes = {});
 
-/// Returns the scenario's workload with the layer times that give the ratio which it asks for.
-[[nodiscard]] SimulatedWorkload at_requested_ratio(Scenario scenario);
+/// Returns the scenario's workload with the layer times and waits that give the ratio which it asks
+/// for.
+[[nodiscard]] SimulatedWorkload at_requested_ratio(Scenario scenario, const RatioRule& rule);
 
 /// Returns a case of the scenario. Its status is `skipped` until it has been planned.
 [[nodiscard]] CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy);

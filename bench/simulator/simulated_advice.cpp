@@ -290,6 +290,7 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   question.training = job.training;
   // Layer times that were scaled to a ratio match no batch size, so there is no throughput.
   if (!first.ratio_fit) question.samples_per_step = samples_per_step(first, question.training);
+  question.artificial = first.ratio_fit && first.ratio_fit->is_artificial();
   question.sequence_length = scenario.workload->sequence_length;
   question.compute_ns = question.candidates[0].compute_ns;
   question.sends = scenario.ranks > 1;

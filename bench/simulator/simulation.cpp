@@ -59,13 +59,14 @@ std::vector<Scenario> scenarios_of(const Simulation& simulation,
 using JobKey = std::tuple<const SimulatedWorkload*, const SimulatedNetwork*, int>;
 
 // Points the scenarios that ask for a ratio to workloads that have it. The result owns these.
-std::map<JobKey, SimulatedWorkload> scale_to_ratios(std::vector<Scenario>& scenarios) {
-  std::map<JobKey, SimulatedWorkload> scaled;
+auto scale_to_ratios(std::vector<Scenario>& scenarios, const RatioRule& rule) {
+  std::map<std::pair<JobKey, const ChoiceConfig*>, SimulatedWorkload> scaled;
   for (Scenario& scenario : scenarios) {
     if (!scenario.workload->ratio) continue;
     const auto [job, is_new] =
-        scaled.try_emplace({scenario.workload, scenario.network, scenario.ranks});
-    if (is_new) job->second = at_requested_ratio(scenario);
+        scaled.try_emplace({{scenario.workload, scenario.network, scenario.ranks},
+                            rule.of_compressed ? scenario.compressor : nullptr});
+    if (is_new) job->second = at_requested_ratio(scenario, rule);
     scenario.workload = &job->second;
   }
   return scaled;
@@ -314,12 +315,13 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
   } catch (const InputError& reason) {
     return skip_all(reason.what());
   }
-  const std::optional<double> ratio = ratio_terms(profile).ratio();
+  const RatioTerms terms =
+      ratio_terms(profile, !counted_compressor(scenario.workload->ratio).empty());
   const TimeModel model(profile);
   Optima optima(model);
   for (std::size_t i = 0; i < simulated.records.size(); ++i) {
     CaseRecord& record = simulated.records[i];
-    record.comm_ratio = ratio;
+    record.set_ratio(terms);
     if (i < strategies.size()) {
       plan(record, strategies[i].options, scenario, model, optima, compact);
     } else {
@@ -418,7 +420,7 @@ Result simulate(const Simulation& simulation, int threads) {
     }
   }
   std::vector<Scenario> scenarios = scenarios_of(simulation, cases);
-  const auto scaled_workloads = scale_to_ratios(scenarios);
+  const auto scaled_workloads = scale_to_ratios(scenarios, simulation.ratio_rule);
   const bool compact =
       !keeps_all(scenarios, simulation.strategies.size() + simulation.commands.size());
   CommandRunner runner;

@@ -139,6 +139,7 @@ struct Simulation {
   /// Their cases follow those of `strategies`. They run one at a time, and none again after its
   /// timeout.
   std::vector<StrategyCommand> commands{};
+  RatioRule ratio_rule{};
 };
 
 /// Loads everything that the config names, and fits it to the measured steps. Throws an InputError

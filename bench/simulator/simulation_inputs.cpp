@@ -429,6 +429,7 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
   check_compressors(config, simulation);
   simulation.tries_compressors = config.own_compressors;
   simulation.ranks = config.ranks;
+  simulation.ratio_rule = config.ratio_rule;
   simulation.compressors = config.compressors;
   simulation.strategies = config.strategies;
   const bool named = !config.own_compressors || (config.root && config.root->find("compressors"));

@@ -27,6 +27,7 @@ template <typename Row, typename Compare>
       first_of_place = i;
     rows[i].place = first_of_place + 1;
     rows[i].leads = against_fastest != Ordering::kSlower;
+    rows[i].noisy = against_fastest == Ordering::kInconclusive;
     if (!rows[i].leads) continue;
     Standing own = against_fastest == Ordering::kInconclusive ? Standing::kNoisy : Standing::kTie;
     if (against_fastest == Ordering::kTooFewSamples) own = Standing::kTooFewSamples;

@@ -18,9 +18,9 @@ namespace mergewise {
 namespace {
 
 // These keys of a config decide what a case measures. The others only say how long it is measured.
-constexpr const char* kMeasuredKeys[] = {"accumulation", "buffers", "collective",
-                                         "compute",      "device",  "graphs",
-                                         "link",         "nccl",    "placement"};
+constexpr const char* kMeasuredKeys[] = {"accumulation", "buffers",      "collective",  "compute",
+                                         "device",       "graphs",       "link",        "nccl",
+                                         "placement",    "min_backward", "min_latency", "ratio_of"};
 
 struct StoredLaunch {
   std::filesystem::path file;

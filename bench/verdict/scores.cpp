@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <map>
 #include <set>
 
@@ -78,6 +79,33 @@ std::optional<double> mean_bound_change(std::span<const JobRanking> rankings,
   return std::expm1(mean(logs));
 }
 
+std::optional<double> hidden_share(const CaseRecord& record) {
+  if (const auto& parts = record.breakdown; parts && parts->busy_ns > 0)
+    return parts->hidden_ns / parts->busy_ns;
+  if (record.summary || record.predicted.comm_busy_ns <= 0) return std::nullopt;
+  return std::max(0.0, 1 - record.predicted.exposed_ns / record.predicted.comm_busy_ns);
+}
+
+// A timeline counts compression and decompression as packing.
+std::optional<Nanoseconds> compression_time(const CaseRecord& record) {
+  if (record.compressor == "none" || !record.breakdown) return record.compression_ns;
+  for (const auto& [label, time] : record.breakdown->labels_ns) {
+    if (label == "pack") return time;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::pair<Nanoseconds, Nanoseconds>> latencies(const StepEvidence& evidence,
+                                                             const CaseList& cases) {
+  std::vector<Nanoseconds> all;
+  for (const std::size_t i : cases) {
+    const auto own = evidence.mean_of({i}, std::mem_fn(&CaseRecord::collective_latency_ns));
+    if (!own) return std::nullopt;
+    all.push_back(*own);
+  }
+  return std::pair(std::ranges::min(all), std::ranges::max(all));
+}
+
 std::optional<Scores> scores_over(const StepEvidence& evidence,
                                   std::span<const JobRanking> rankings,
                                   std::span<const std::size_t> candidates) {
@@ -89,7 +117,10 @@ std::optional<Scores> scores_over(const StepEvidence& evidence,
   for (const std::size_t k : scores.rankings) baselines.push_back(rankings[k].baseline.value());
   for (ScoredStrategy& row : scores.rows) {
     if (row.cases != baselines) row.change = evidence.mean_change(row.cases, baselines);
+    row.hidden = evidence.mean_of(row.cases, hidden_share);
+    row.compression_ns = evidence.mean_of(row.cases, compression_time);
   }
+  scores.latency_ns = latencies(evidence, baselines);
   std::ranges::stable_sort(scores.rows, {}, [](const ScoredStrategy& row) {
     return row.change ? row.change->value : 0;
   });
@@ -109,10 +140,13 @@ std::vector<Scores> score_strategies(const StepEvidence& evidence,
   std::vector<std::size_t> all;
   std::map<double, std::vector<std::size_t>> by_ratio;
   for (std::size_t k = 0; k < rankings.size(); ++k) {
-    if (rankings[k].compressor != compressor) continue;
+    const CaseRecord& first = evidence.cases()[rankings[k].cases[0]];
+    // All strategies tie on one rank, which sends nothing.
+    const bool alone =
+        evidence.basis() == VerdictBasis::kPredicted && first.ranks == 1 && !first.comm_ratio;
+    if (rankings[k].compressor != compressor || alone) continue;
     all.push_back(k);
-    if (const auto ratio = requested_ratio(evidence.cases()[rankings[k].cases[0]].ratio_fit))
-      by_ratio[*ratio].push_back(k);
+    if (const auto ratio = requested_ratio(first.ratio_fit)) by_ratio[*ratio].push_back(k);
   }
   std::vector<Scores> found;
   if (all.size() < 2) return found;

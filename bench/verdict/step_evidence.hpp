@@ -67,6 +67,20 @@ class StepEvidence {
   /// interval covers the noise of these jobs, and not the choice of the jobs.
   [[nodiscard]] StepChange mean_change(const CaseList& of, const CaseList& over) const;
 
+  /// Returns the mean of a figure over these cases in all launches, unless one of them lacks it.
+  template <typename Figure>
+  [[nodiscard]] std::optional<double> mean_of(const CaseList& list, const Figure& figure) const {
+    double sum = 0;
+    for (const auto launch : launches_) {
+      for (const std::size_t i : list) {
+        const std::optional<double> value = figure(launch[i]);
+        if (!value) return std::nullopt;
+        sum += *value;
+      }
+    }
+    return sum / static_cast<double>(launches() * list.size());
+  }
+
   /// Splits the gain of one case over another. It needs the timelines of both.
   [[nodiscard]] std::optional<GainParts> gain_parts(std::size_t of, std::size_t over) const;
 

@@ -91,8 +91,9 @@ std::string short_step(Nanoseconds step) {
 std::string job_cell(const JobRanking& ranking, const std::string& label, bool as_changes) {
   const auto row = std::ranges::find(ranking.rows, label, &RankedCase::label);
   if (row == ranking.rows.end()) return "-";
-  const std::string star = row->leads && ranking.standing < Standing::kTooFewSamples ? "*" : "";
-  return star + (as_changes && row->change ? signed_percent(row->change->value)
+  std::string mark = row->leads && ranking.standing < Standing::kTooFewSamples ? "*" : "";
+  if (row->noisy && !mark.empty()) mark = "?";
+  return mark + (as_changes && row->change ? signed_percent(row->change->value)
                                            : short_step(row->step_ns));
 }
 
@@ -166,6 +167,22 @@ std::vector<const Scores*> shown_scores(const StrategyVerdict& verdict, const Sc
   return shown;
 }
 
+// Returns "4 jobs", or "3 of 4 jobs" if the score lacks some.
+std::string job_count_text(const Scores& scores) {
+  const auto all = std::ssize(scores.rankings) + std::ssize(scores.left_out_rankings);
+  return (scores.left_out_rankings.empty() ? "" : fmt::format("{} of ", scores.rankings.size())) +
+         counted(all, "job");
+}
+
+std::string scores_heading(const Scores& scores) {
+  std::string text = fmt::format("{}: the score is the geometric mean of {} against DDP's default",
+                                 compressor_phrase(scores.compressor), job_count_text(scores));
+  if (!scores.latency_ns) return text;
+  const std::string least = human_time(scores.latency_ns->first);
+  const std::string greatest = human_time(scores.latency_ns->second);
+  return text + ", at a latency of " + least + (least == greatest ? "" : " to " + greatest);
+}
+
 }  // namespace
 
 std::string strategies_by_jobs(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
@@ -193,9 +210,12 @@ std::string strategies_by_jobs(std::span<const CaseRecord> cases, const Strategy
       column.cells.push_back(job_cell(*ranking, label, as_changes));
     column.width = std::ranges::max(column.cells, {}, &std::string::size).size() + 1;
   }
+  const bool has_noisy = std::ranges::any_of(
+      rankings, [](const JobRanking* job) { return job->standing == Standing::kNoisy; });
   return wrapped_line(compressor_phrase(compressor) +
                       (as_changes ? ": % against DDP's default (in ms)" : ": steps in ms") +
-                      (labels.size() > 1 ? "; * not measurably slower than the best" : "")) +
+                      (labels.size() > 1 ? "; * the best, or tied with it" : "") +
+                      (has_noisy ? "; ? too noisy to place" : "")) +
          wrapped_columns(names, std::move(columns));
 }
 
@@ -207,13 +227,20 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
   const bool predicted = verdict.basis == VerdictBasis::kPredicted;
   std::vector<std::string> header{"strategy", predicted ? "score" : "score [95 %]"};
   for (const Scores* scores : std::span(shown).subspan(1))
-    header.push_back(fmt::format("ratio {}", scores->comm_ratio.value_or(0)));
+    header.push_back(
+        fmt::format("ratio {} ({})", scores->comm_ratio.value_or(0), job_count_text(*scores)));
+  const bool hides =
+      std::ranges::any_of(overall->rows, [](const auto& row) { return row.hidden.has_value(); });
+  const bool compresses = hides && compressor != "none";
+  if (hides) header.emplace_back("hidden");
+  if (compresses) header.emplace_back("compression");
   header.emplace_back("remarks");
   std::vector<std::vector<std::string>> rows;
   if (overall->bound_change) {
     std::vector<std::string>& row = rows.emplace_back(1, "the bound");
     for (const Scores* scores : shown)
       row.push_back(scores->bound_change ? change_text(*scores->bound_change) : "-");
+    row.resize(header.size() - 1);
     row.emplace_back(predicted ? "" : "predicted");
   }
   for (const ScoredStrategy& strategy : overall->rows) {
@@ -222,16 +249,21 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
       const auto own = std::ranges::find(scores->rows, strategy.label, &ScoredStrategy::label);
       row.push_back(own == scores->rows.end() ? "-" : score_cell(own->change, scores == overall));
     }
+    if (hides) row.push_back(strategy.hidden ? percent_text(*strategy.hidden, 0) : "-");
+    if (compresses)
+      row.push_back(strategy.compression_ns ? human_time(*strategy.compression_ns) : "-");
     std::vector<std::string> remarks{needs_remark(strategy.needs)};
     if (!cases[strategy.cases.front()].tuned.values().empty()) remarks.emplace_back("tuned");
     std::erase(remarks, "");
     row.push_back(join(remarks));
   }
-  return wrapped_line(fmt::format("{}: the score is the geometric mean of {} against DDP's default",
-                                  compressor_phrase(compressor),
-                                  counted(std::ssize(overall->rankings), "job"))) +
+  return wrapped_line(scores_heading(*overall)) +
          format_table(header, rows, 1, LastColumn::kRemarks) +
-         left_out_text(cases, verdict, *overall);
+         left_out_text(cases, verdict, *overall) +
+         (verdict.basis == VerdictBasis::kMeasured
+              ? wrapped_line("The intervals leave out the variation between launches, which "
+                             "--launches adds.")
+              : "");
 }
 
 }  // namespace mergewise

@@ -11,8 +11,8 @@ from mergewise_report.lists import listed
 from mergewise_report.metrics import Row, Section
 from mergewise_report.ranking_view import shade_of
 from mergewise_report.results import Result
-from mergewise_report.units import DASH, NBSP, change_range, change_text, duration
-from mergewise_report.verdict import Change, Needs, Score
+from mergewise_report.units import DASH, NBSP, change_range, change_text, duration, plural
+from mergewise_report.verdict import Change, Needs, Score, ScoredStrategy
 
 MAX_JOBS = 100  # Of more jobs, the table has only the scores.
 
@@ -52,6 +52,10 @@ class Matrix:
         entries = ("gain2", "faster"), ("loss2", "slower"), ("caution", "undecided: too noisy")
         return [entry for entry in entries if entry[0][:4] in shades]
 
+    @property
+    def has_unsure(self) -> bool:
+        return any(cell.is_unsure for line in self.lines for cell in (*line.scores, *line.cells))
+
 
 def matrices(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -> list[Matrix]:
     """`links` has the id on the page for the number of a job."""
@@ -71,6 +75,7 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
                 for label, row in sorted(rows.items(), key=lambda item: item[1].case.index)}
     overall = {row.label: row for score in scores if score.comm_ratio is None for row in score.rows}
     places = [row.place for row in overall.values()]
+    figures = [name for name in ("hidden", "compression") if any(_figure(row, name).tip for row in overall.values())]
     lines = []
     for label in {**overall, **examples}:
         place = overall[label].place if label in overall else None
@@ -78,18 +83,45 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
         lines.append(Line(
             examples[label].name, "" if place is None else f"{'=' * (places.count(place) > 1)}{place}",
             ", ".join(filter(None, ("tuned" * bool(examples[label].case.tuned), needs.remark))),
-            [_score(score, label) for score in scores],
+            [*(_score(score, label) for score in scores), *(_figure(overall.get(label), name) for name in figures)],
             [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)]))
     if any(section.ranking.bound_change is not None for _, section in own):
-        lines.append(Line("bound (predicted)", "", "", [Cell(_number(score.bound_change)) for score in scores],
+        lines.append(Line("bound (predicted)", "", "",
+                          [*(Cell(_number(score.bound_change)) for score in scores), *(Cell("") for _ in figures)],
                           [Cell(_number(section.ranking.bound_change)) for _, section in shown], is_bound=True))
     based = next((section.ranking for _, section in own if section.ranking.baseline is not None), None)
     return Matrix(
         words.scope(compressor), headlines.baseline_name(result, based) if based else "",
-        ["all jobs" if score.comm_ratio is None else f"ratio {score.comm_ratio:g}" for score in scores],
+        [*map(_heading, scores), *figures],
         [(name, len(list(same))) for name, same in groupby(job.name for job, _ in shown)],
         [(job.detail, links.get(section.ranking.job, "")) for job, section in shown],
-        lines if scores or shown else [], _left_out(result, scores, jobs))
+        lines if scores or shown else [], [*_conditions(result, scores, figures), *_left_out(result, scores, jobs)])
+
+
+def _heading(score: Score) -> str:
+    count = plural(len(score.rankings) + len(score.left_out_rankings), "job").replace(" ", NBSP)
+    count = f"{len(score.rankings)}{NBSP}of {count}" if score.left_out_rankings else count
+    if score.comm_ratio is None:
+        return count if score.left_out_rankings else "all jobs"
+    return f"ratio{NBSP}{score.comm_ratio:g} ({count})"
+
+
+def _figure(row: ScoredStrategy | None, name: str) -> Cell:
+    if row and name == "hidden" and row.hidden is not None:
+        return Cell(f"{100 * row.hidden:.0f}{NBSP}%", tip="the mean share of the communication that compute hides")
+    if row and name == "compression" and row.compression_ns is not None:
+        return Cell(duration(row.compression_ns), tip="the mean time of compression and decompression in a step")
+    return Cell()
+
+
+def _conditions(result: Result, scores: Sequence[Score], figures: Sequence[str]) -> list[str]:
+    latency = " to ".join(dict.fromkeys(duration(time, 2) for score in scores[:1] for time in score.latency_ns))
+    notes = {"“Hidden” is the mean share of the communication that runs under compute.": "hidden" in figures,
+             "Slow compression hides much too, so its mean time stands next to it.": "compression" in figures,
+             f"A collective has a latency of {latency}.": latency,
+             "The intervals of one launch leave out the variation between launches.":
+                 scores and result.verdict.basis == "measured"}
+    return [note for note, applies in notes.items() if applies]
 
 
 def _number(change: float | None) -> str:
@@ -106,8 +138,8 @@ def _score(score: Score, label: str) -> Cell:
     row = next((row for row in score.rows if row.label == label), None)
     if row is None:
         return Cell()
-    leads = row.leads and score.outcome not in ("too_few_samples", "alone")
-    return _changed(row.change, leads) if row.change else Cell("0", leads=leads)
+    leads = row.leads and not row.noisy and score.outcome not in ("too_few_samples", "alone")
+    return _changed(row.change, leads, row.noisy) if row.change else Cell("0", leads=leads, is_unsure=row.noisy)
 
 
 def _cell(section: Section, row: Row | None) -> Cell:
@@ -115,11 +147,12 @@ def _cell(section: Section, row: Row | None) -> Cell:
         return Cell()
     if not row.case.fits:
         return Cell("too large")
-    leads = row.entry.leads and section.ranking.outcome not in ("too_few_samples", "alone")
+    leads = row.entry.leads and not row.entry.noisy and section.ranking.outcome not in ("too_few_samples", "alone")
+    is_unsure = bool(row.case.distrust) or row.entry.noisy
     if row.change:
-        return _changed(row.change, leads, bool(row.case.distrust), duration(row.step_ns, 4))
+        return _changed(row.change, leads, is_unsure, duration(row.step_ns, 4))
     # The unit may wrap, so that long steps do not push the table off the screen.
-    return Cell(duration(row.step_ns).replace(NBSP, " "), "", leads, bool(row.case.distrust))
+    return Cell(duration(row.step_ns).replace(NBSP, " "), "", leads, is_unsure)
 
 
 def _left_out(result: Result, scores: Sequence[Score], jobs: Sequence[Job]) -> list[str]:

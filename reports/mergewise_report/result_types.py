@@ -22,6 +22,13 @@ _DDP_DEFAULTS: dict[str, tuple[object, ...]] = {
 
 
 @dataclass(frozen=True)
+class SlowedLink:
+    factor: float  # The message that the ratio counts takes so many times as long.
+    latency_ns: float
+    ns_per_byte: float
+
+
+@dataclass(frozen=True)
 class Workload:
     name: str
     batch: int | None
@@ -35,10 +42,20 @@ class Workload:
     comm_ratio: float | None = None  # The job had this ratio of one all-reduce to its backward pass.
     requested_comm_ratio: float | None = None
     time_scale: float | None = None  # The simulated layer times were multiplied by it, to reach that ratio.
+    ratio_of: str = ""  # The ratio counts the message of this compressor, which thus has a job of its own.
+    slowed_link: SlowedLink | None = None
 
     @property
     def title(self) -> str:
-        return self.name + (f" at ratio {self.requested_comm_ratio:g}" if self.requested_comm_ratio else "")
+        return self.name + (f" at ratio {self.requested_comm_ratio:g}" if self.requested_comm_ratio else "") + (
+            f" of {self.ratio_of}" if self.ratio_of else "")
+
+    @property
+    def adaptations(self) -> str:
+        """Says what was changed to reach the ratio, or is ""."""
+        link = f"link slowed {self.slowed_link.factor:,.2f} times" if self.slowed_link else ""
+        layers = f"layer times scaled by {self.time_scale:.2g}" if self.time_scale not in (None, 1) else ""
+        return ", ".join(filter(None, (link, layers)))
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,7 @@ from mergewise_report.result_types import (
     Point as Point,
     Probe as Probe,
     Result as Result,
+    SlowedLink as SlowedLink,
     Summary as Summary,
     Workload as Workload,
 )
@@ -207,7 +208,15 @@ def _workload(node):
         comm_ratio=node.get("comm_ratio").number(),
         requested_comm_ratio=node.get("requested_comm_ratio").number(),
         time_scale=node.get("time_scale").number(),
+        ratio_of=node.get("ratio_of").text(),
+        slowed_link=_slowed_link(node.get("slowed_link")),
     )
+
+
+def _slowed_link(node: Node) -> SlowedLink | None:
+    if node.is_null():
+        return None
+    return SlowedLink(*(node[key].number() or 0 for key in ("factor", "latency_ns", "ns_per_byte")))
 
 
 def _wholes(node):

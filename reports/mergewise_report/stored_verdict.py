@@ -89,6 +89,7 @@ def _row(node: Node, with_row: set[int], cases: Sequence[Case]) -> RankedCase:
         job_change=_change(node.get("job_change")),
         causes=tuple(GainCause(_choice(item["cause"], CAUSES), _number(item["saved_ns"]))
                      for item in node["causes"].items()),
+        noisy=node.get("noisy").flag(),
     )
 
 
@@ -105,6 +106,7 @@ def _score(node: Node, rankings: Sequence[Ranking], cases: Sequence[Case]) -> Sc
         outcome=_choice(node["outcome"], OUTCOMES),
         bound_change=node["bound_change"].number(),
         rows=tuple(_scored(item, with_row, cases) for item in node["rows"].items()),
+        latency_ns=tuple(map(_number, node.get("latency_ns").items())),
     )
 
 
@@ -120,6 +122,9 @@ def _scored(node: Node, with_row: Sequence[set[int]], all_cases: Sequence[Case])
         leads=node["leads"].flag(),
         needs=_needs(node, (all_cases[index] for index in own)),
         change=_change(node["change"]),
+        noisy=node.get("noisy").flag(),
+        hidden=node.get("hidden").number(),
+        compression_ns=node.get("compression_ns").number(),
     )
 
 

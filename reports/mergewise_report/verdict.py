@@ -63,6 +63,7 @@ class RankedCase:
     change: Change | None  # against Ranking.baseline
     job_change: Change | None = None  # against Ranking.job_baseline, if that is another case
     causes: tuple[GainCause, ...] = ()  # of a measurable gain over Ranking.baseline, the largest first
+    noisy: bool = False  # It leads only because its comparison with the fastest is inconclusive.
 
     @property
     def plan(self) -> int:
@@ -97,6 +98,9 @@ class ScoredStrategy:
     leads: bool
     needs: Needs
     change: Change | None  # It is None for the baseline.
+    noisy: bool = False
+    hidden: float | None = None  # This and the next are means over the cases.
+    compression_ns: float | None = None
 
 
 @dataclass(frozen=True)
@@ -111,6 +115,7 @@ class Score:
     outcome: str
     bound_change: float | None
     rows: tuple[ScoredStrategy, ...]  # The best comes first.
+    latency_ns: tuple[float, ...] = ()  # It has the least and the greatest of the jobs, if they are known.
 
 
 @dataclass(frozen=True)

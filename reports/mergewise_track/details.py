@@ -39,6 +39,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     buckets: dict[str, int] = {}  # The number of buckets of each plan, by the plan's id.
     earlier_name: str = ""  # The name that the case had with `earlier_batch`.
     problem: problems.Kind | None = None  # Only an entry of a history that has no value for the case has it.
+    waits: str = ""  # The waits of a slowed link, in words.
 
 
 NO_DETAILS = Details()
@@ -86,4 +87,5 @@ def pooled(runs: Sequence[Details]) -> Details:
                    ratio_batch=max(run.ratio_batch for run in runs), scaled=any(run.scaled for run in runs),
                    collectives={key: median(values) for key, values in by_key(run.collectives for run in runs).items()},
                    runs=run_ids(runs), buckets=buckets_by_plan(runs),
-                   earlier_name=max(run.earlier_name for run in runs))
+                   earlier_name=max(run.earlier_name for run in runs),
+                   waits=" and ".join(sorted({run.waits for run in runs} - {""})))

@@ -36,6 +36,9 @@ def ratio_change(old: Details, new: Details) -> Change | None:
     remedy = "check the link, and repeat one result with `mergewise run result.json`"
     if old.ratio_batch != new.ratio_batch:
         return Change(f"its batch went from {old.ratio_batch} to {new.ratio_batch}", remedy=remedy)
+    if old.waits != new.waits:
+        return Change(f"the waits of its slowed link went from {old.waits or 'none'} to {new.waits or 'none'}",
+                      remedy=remedy)
     before, after = _passes_ns(old), _passes_ns(new)
     if (old.scaled or new.scaled) and max(before, after) > _MAX_RESCALING * min(before, after):
         return Change(f"its scaled layer times went from {value_text(before, 'ns')} to {value_text(after, 'ns')}",

@@ -3,6 +3,7 @@
 
 import os
 import re
+import re
 import shutil
 from pathlib import Path
 from typing import NoReturn
@@ -37,13 +38,14 @@ def need_gpu_module(module: Path) -> None:
 
 
 def need_nvtx_recorder(program: Path) -> Path:
-    """Skips where there is no CUDA toolkit, which ci/setup.sh does not install. With one, missing ranges are a loss."""
+    """ci/setup.sh installs the headers, so only a build that was told to leave the ranges out may lack them."""
     recorder = program.parent / "nvtx_recorder.so"
     if recorder.exists():
         return recorder
-    if shutil.which("nvcc"):
-        skip_or_fail(f"nvcc is on PATH, but there is no {recorder}: install the toolkit's NVTX headers, and build again")
-    pytest.skip("this build has no NVTX ranges: install the CUDA toolkit's headers")
+    cache = program.parent.parent / "CMakeCache.txt"
+    if not (cache.is_file() and re.search(r"(?m)^MERGEWISE_NVTX_INCLUDE:\w+=OFF$", cache.read_text())):
+        skip_or_fail(f"there is no {recorder}: run ci/setup.sh, and build again")
+    pytest.skip("this build leaves the NVTX ranges out")
 
 
 def reference_or_skip(*files: str) -> Path:

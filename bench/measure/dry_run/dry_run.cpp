@@ -52,11 +52,14 @@ PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, Lo
   SetCosts costs = costs_of(settings, set, job.workload,
                             ranks > 1 ? nominal_costs(link, ranks) : CollectiveCosts());
   if (job.ratio && !set.stored()) {
-    const RatioTerms terms = ratio_terms(costs.profile);
+    const RatioFit fit =
+        fit_simulated_layers(*job.ratio, costs.profile, settings.config.ratio_rule);
     // A real network may be slower than the assumed one, and then reach the ratio.
-    if (given || job.costs.all_reduce || ranks == 1)
-      job.ratio->skipped = fit_layer_times(job.ratio->requested, terms).skipped;
-    if (terms.ratio()) scale_layer_times(costs.profile, *terms.ratio() / job.ratio->requested);
+    if (given || job.costs.all_reduce || ranks == 1) job.ratio->skipped = fit.skipped;
+    job.ratio->slowed = fit.slowed;
+    add_waits(costs.profile, set);
+    if (const auto ratio = ratio_terms(costs.profile, fit.of_compressed()).ratio())
+      scale_layer_times(costs.profile, *ratio / fit.requested);
   }
   // No command is started, so one bucket stands in for its plan.
   const auto one_bucket = [](const StrategyCommand& command, const Profile& profile) {

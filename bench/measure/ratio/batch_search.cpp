@@ -52,4 +52,11 @@ std::pair<std::int64_t, Nanoseconds> BatchSearch::nearest(Nanoseconds target_ns)
   return best();
 }
 
+std::pair<std::int64_t, Nanoseconds> BatchSearch::reaching(Nanoseconds least_ns) {
+  for (std::int64_t batch = 1;; batch *= 2) {
+    if (!times_.contains(batch)) times_[batch] = std::max(backward_(batch), 1.0);
+    if (times_[batch] >= least_ns || 2 * batch > largest_) return {batch, times_[batch]};
+  }
+}
+
 }  // namespace mergewise

@@ -26,6 +26,10 @@ class BatchSearch {
   /// may stop within 3 % of the target. It grows the batch by at most a factor of four at a time.
   [[nodiscard]] std::pair<std::int64_t, Nanoseconds> nearest(Nanoseconds target_ns);
 
+  /// Returns the smallest power of two that takes at least this long, or else the largest that
+  /// fits, with its time.
+  [[nodiscard]] std::pair<std::int64_t, Nanoseconds> reaching(Nanoseconds least_ns);
+
  private:
   [[nodiscard]] std::int64_t next_batch(Nanoseconds target_ns) const;
 

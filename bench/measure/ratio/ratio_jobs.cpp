@@ -2,7 +2,6 @@
 #include "bench/measure/ratio/ratio_jobs.hpp"
 
 #include "bench/loaders/resized_workload.hpp"
-#include "bench/loaders/workload_profile.hpp"
 #include "bench/result/result_reader.hpp"
 #include "bench/result/resume.hpp"
 
@@ -25,17 +24,48 @@ struct FittedJob {
 
 void skip_repeated_batches(std::vector<FittedJob>& jobs) {
   std::ranges::stable_sort(jobs, {}, &FittedJob::miss);
-  std::map<std::pair<std::string, std::int64_t>, double> ratio_of_batch;
+  std::map<std::tuple<std::string, std::string, std::int64_t>, double> ratio_of_batch;
   for (FittedJob& job : jobs) {
     auto& [batch, fit] = job.chosen;
-    if (!fit.by_batch || !fit.skipped.empty()) continue;
-    const auto [first, is_new] =
-        ratio_of_batch.try_emplace({job.given->workload.name, batch}, fit.requested);
+    if (!fit.by_batch || fit.slowed || !fit.skipped.empty()) continue;
+    const auto [first, is_new] = ratio_of_batch.try_emplace(
+        {job.given->workload.name, fit.compressor, batch}, fit.requested);
     if (is_new) continue;
     fit.skipped =
         fmt::format("comm_ratio {} leads to batch {}, which is measured for comm_ratio {}",
                     fit.requested, batch, first->second);
   }
+}
+
+void fit_timed_layers(FittedJob& job, const RatioTerms& terms, const RatioSite& site) {
+  RatioFit& fit = job.chosen.fit;
+  fit = needs_slower_link(fit, terms, site.rule)
+            ? fit_simulated_layers(fit, site.profile(*job.given, true), site.rule,
+                                   site.ranks_per_host(*job.given))
+            : fit_layer_times(fit, terms);
+}
+
+void fit_batch(FittedJob& job, RatioTerms terms, const RatioSite& site, BatchSearch& search) {
+  auto& [batch, fit] = job.chosen;
+  const auto slows_link = [&] {
+    if (fit.requested * job.backward_ns > terms.all_reduce_ns) {
+      fit.slowed = slow_link(fit, site.profile(*job.given, true), job.backward_ns, site.rule,
+                             site.ranks_per_host(*job.given));
+    }
+    return fit.slowed.has_value();
+  };
+  if (needs_slower_link(fit, terms, site.rule)) {
+    std::tie(batch, job.backward_ns) = search.reaching(site.rule.min_backward_ns);
+    if (slows_link()) return;
+  }
+  const Nanoseconds target =
+      std::max(terms.all_reduce_ns / fit.requested, terms.shortest_backward_ns);
+  std::tie(batch, job.backward_ns) = search.nearest(target);
+  terms.backward_ns = job.backward_ns;
+  job.miss = std::abs(std::log(job.backward_ns / target));
+  const RatioFit nearest = fit_of_batch(fit, terms, batch);
+  // Even one sample may take longer than the ratio allows.
+  if (nearest.skipped.empty() || site.rule.min_backward_ns == 0 || !slows_link()) fit = nearest;
 }
 
 LoadedWorkload workload_of_job(const FittedJob& job) {
@@ -82,22 +112,17 @@ std::map<const LoadedWorkload*, LoadedWorkload> fit_ratios(
     if (!loaded.ratio || !loaded.stored.empty()) continue;
     const Workload& workload = loaded.workload;
     FittedJob& job = jobs.emplace_back(FittedJob{&loaded, {1, *loaded.ratio}});
-    auto& [batch, fit] = job.chosen;
-    RatioTerms terms = ratio_terms(make_profile(
-        workload, site.costed_ranks, loaded.costs.all_reduce ? loaded.costs : site.costs));
-    if (const auto known = kept.find(job_id(workload.name, workload.batch, fit, site.ranks));
+    const RatioFit& asked = *loaded.ratio;
+    const RatioTerms terms = ratio_terms(site.profile(loaded, false), asked.of_compressed());
+    if (const auto known = kept.find(job_id(workload.name, workload.batch, asked, site.ranks));
         known != kept.end()) {
-      job = {&loaded, known->second, terms.all_reduce_ns / fit.requested, -1};
-    } else if (site.has_clock && !fit.by_batch) {
-      fit = fit_layer_times(fit.requested, terms);
+      const double slower = known->second.fit.slowed.value_or(SlowedLink{}).factor;
+      job = {&loaded, known->second, slower * terms.all_reduce_ns / asked.requested, -1};
+    } else if (site.has_clock && !asked.by_batch) {
+      fit_timed_layers(job, terms, site);
     } else if (site.has_clock) {
       if (!searches.contains(workload.name)) searches.emplace(workload.name, site.search(loaded));
-      const Nanoseconds target =
-          std::max(terms.all_reduce_ns / fit.requested, terms.shortest_backward_ns);
-      std::tie(batch, job.backward_ns) = searches.at(workload.name).nearest(target);
-      terms.backward_ns = job.backward_ns;
-      fit = fit_of_batch(fit.requested, terms, batch);
-      job.miss = std::abs(std::log(job.backward_ns / target));
+      fit_batch(job, terms, site, searches.at(workload.name));
     }
   }
   skip_repeated_batches(jobs);

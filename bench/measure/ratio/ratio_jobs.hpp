@@ -29,17 +29,23 @@ using KeptFits = std::map<std::string, KeptFit>;  ///< by job_id()
 /// The ranks that a job runs on.
 struct RatioSite {
   int ranks = 1;
-  int costed_ranks = 1;  ///< It is larger if one GPU emulates several.
-  CollectiveCosts costs;
-  bool has_clock =
-      true;  ///< Without one, simulated layers keep their times, and GEMMs get batch 1.
+  /// Returns a job's profile with its first compressor. With `to_slow`, it has the costs to which a
+  /// slowed link adds its waits.
+  std::function<Profile(const LoadedWorkload&, bool to_slow)> profile;
+  /// Without a clock, simulated layers keep their times, and GEMMs get batch 1.
+  bool has_clock = true;
   /// Returns a search over the batches of a workload. The workload outlives it.
   std::function<BatchSearch(const LoadedWorkload&)> search{};
+  RatioRule rule{};
+  /// Returns how many ranks of a host exchange a job's compressed gradients as one.
+  std::function<int(const LoadedWorkload&)> ranks_per_host = [](const LoadedWorkload&) {
+    return 1;
+  };
 };
 
 /// Returns the job of each workload that asks for a ratio, by the workload's address. Those of a
 /// repeated result are left out, because they have their ratio. Of the ratios of a model that lead
-/// to one batch, all but the nearest are skipped.
+/// to one batch on an unslowed link, all but the nearest are skipped.
 [[nodiscard]] std::map<const LoadedWorkload*, LoadedWorkload> fit_ratios(
     const std::vector<LoadedWorkload>& workloads, const RatioSite& site, const KeptFits& kept);
 

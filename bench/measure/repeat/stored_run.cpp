@@ -93,12 +93,14 @@ LoadedWorkload stored_workload(const json& described, const Profile& profile,
 }
 
 // Returns each workload's index in the config. A run measures them in that order. One with a ratio
-// appears again for each number of ranks, with other layer times.
+// appears again for each number of ranks, and for each compressor whose message it counts.
 std::vector<std::size_t> config_entries(const std::vector<LoadedWorkload>& workloads) {
   std::map<std::string, std::size_t> known;
   std::vector<std::size_t> entries;
   for (const LoadedWorkload& loaded : workloads) {
-    const std::string id = job_id(loaded.workload.name, loaded.workload.batch, loaded.ratio, 0);
+    std::optional<RatioFit> ratio = loaded.ratio;
+    if (ratio) ratio->compressor.clear();
+    const std::string id = job_id(loaded.workload.name, loaded.workload.batch, ratio, 0);
     entries.push_back(known.try_emplace(id, known.size()).first->second);
   }
   return entries;
@@ -114,6 +116,7 @@ void add_stored_case(json& stored, const json& profiles, StoredRun& run) {
   auto loaded = std::ranges::find_if(run.workloads, [&](const LoadedWorkload& known) {
     return known.workload.name == record.workload && known.workload.batch == record.batch &&
            requested_ratio(known.ratio) == requested_ratio(record.ratio_fit) &&
+           counted_compressor(known.ratio) == counted_compressor(record.ratio_fit) &&
            (!known.ratio || known.stored.begin()->first.first == record.ranks);
   });
   if (loaded == run.workloads.end())

@@ -38,7 +38,9 @@ std::vector<Nanoseconds> guess_needs(const RunConfig& config, const std::vector<
   for (const CaseSet& set : sets) {
     const Workload& workload = set.job->workload;
     Nanoseconds step = config.accumulation * (workload.forward_ns + workload.backward_ns());
-    if (config.link && set.compressor.id == "none") {
+    if (set.waits()) {
+      step += set.job->ratio.value().requested * workload.backward_ns() / 2;
+    } else if (config.link && set.compressor.id == "none") {
       const Nanoseconds transfer = LinkModel{config.link->a_us, config.link->gbps}.all_reduce(
           set.job->total_bytes(), std::max(set.ranks, config.link->ranks));
       step += std::max(transfer / 2, transfer - workload.backward_ns());

@@ -39,9 +39,18 @@ void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept
   bucket_overheads_.clear();
   calibrate_group();
   const int ranks = testbed_.ranks();
-  const RatioSite site{ranks, testbed_.group().ranks, testbed_.group().costs,
-                       from_rank0(testbed_.control, int{testbed_.has_clock()}) != 0,
-                       [this](const LoadedWorkload& job) { return batch_search(job); }};
+  const auto first_set = [&](const LoadedWorkload& job) {
+    return set_of(settings_.config, job, ranks, compressors_of(settings_.config, job).front());
+  };
+  const RatioSite site{
+      ranks,
+      [&](const LoadedWorkload& job, bool to_slow) {
+        return before_waits(first_set(job), to_slow).profile;
+      },
+      from_rank0(testbed_.control, int{testbed_.has_clock()}) != 0,
+      [this](const LoadedWorkload& job) { return batch_search(job); },
+      settings_.config.ratio_rule,
+      [&](const LoadedWorkload& job) { return testbed_.ranks_per_sender(first_set(job)); }};
   const auto& jobs = fitted_[ranks] = fit_ratios(settings_.workloads, site, kept);
   for (CaseSet& set : sets) {
     if (set.ranks == ranks && jobs.contains(set.job)) set.job = &jobs.at(set.job);
@@ -119,15 +128,31 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
   return {backward, largest};
 }
 
-SetCosts CalibratedCosts::known(const CaseSet& set) {
+// An emulated link takes the longer of its own time and the machine's. Where the machine set the
+// calibrated costs, a lower rate adds to the nominal ones instead.
+SetCosts CalibratedCosts::before_waits(const CaseSet& set, bool to_slow) {
   Workload layers = set.job->workload;
   if (const auto timed = layer_times_.find(set.job); timed != layer_times_.end()) {
     use_measured_times(layers, timed->second);
     layers.measured_on_cpu = !settings_.on_gpus();
   }
   const RankGroup& group = testbed_.group();
-  SetCosts costs = costs_of(settings_, set, layers, group.costs, group.compressors);
+  CollectiveCosts collectives = group.costs;
+  if (const auto& link = settings_.config.link; link && to_slow && collectives.all_reduce) {
+    const CollectiveCosts nominal = nominal_costs(*link, group.ranks);
+    const Bytes bytes = set.job->total_bytes();
+    if (collectives.all_reduce->planning()(bytes) >
+        1.05 * nominal.all_reduce.value().planning()(bytes))
+      collectives = nominal;
+  }
+  SetCosts costs = costs_of(settings_, set, layers, collectives, group.compressors);
   if (!set.job->costs.all_reduce) costs.calibrations = group.calibrations;
+  return costs;
+}
+
+SetCosts CalibratedCosts::known(const CaseSet& set) {
+  SetCosts costs = before_waits(set, set.waits().has_value());
+  add_waits(costs.profile, set, testbed_.ranks_per_sender(set));
   return costs;
 }
 
@@ -185,7 +210,8 @@ OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profil
   profile.bucket_overhead_ns = 0;
   Replay probe_replay;
   if (!real) {
-    const LoadedWorkload probe{overhead_probe(profile.grad_dtype), {}};
+    const LoadedWorkload probe{
+        .workload = overhead_probe(profile.grad_dtype), .costs = {}, .ratio = set.job->ratio};
     profile.tensors = times_of(probe.workload).tensors;
     profile.forward_ns = 0;
     probe_replay =

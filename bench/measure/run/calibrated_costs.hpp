@@ -26,6 +26,7 @@ class CalibratedCosts {
 
  private:
   void calibrate_group();
+  [[nodiscard]] SetCosts before_waits(const CaseSet& set, bool to_slow);
   [[nodiscard]] BatchSearch batch_search(const LoadedWorkload& job);
   [[nodiscard]] CostModel measure_copies(Bytes largest);
   [[nodiscard]] OverlapCosts measure_overlap(const CaseSet& set, Profile profile,

@@ -22,6 +22,15 @@ std::string CaseSet::title() const {
 
 std::string CaseSet::title_with_ranks() const { return title() + ", " + counted(ranks, "rank"); }
 
+CaseSet set_of(const RunConfig& config, const LoadedWorkload& job, int ranks,
+               const ChoiceConfig& compressor) {
+  CaseSet set{&job, ranks, compressor,
+              compressor_spec(compressor.id, compressor.options, config.seed),
+              simulated_compressor_cost(config, job, ranks, compressor)};
+  if (job.stored.empty()) set.strategies = strategies_of(config, job, compressor);
+  return set;
+}
+
 std::vector<CaseSet> list_sets(const RunSettings& settings, const std::set<std::string>& finished) {
   const RunConfig& config = settings.config;
   std::vector<CaseSet> sets;
@@ -29,12 +38,8 @@ std::vector<CaseSet> list_sets(const RunSettings& settings, const std::set<std::
     for (const LoadedWorkload& job : settings.workloads) {
       const std::string id = job_id(job.workload.name, job.workload.batch, job.ratio, ranks);
       for (const ChoiceConfig& compressor : compressors_of(config, job)) {
-        if (!job.measures(ranks, compressor) || finished.contains(set_id(id, label_of(compressor))))
-          continue;
-        sets.push_back({&job, ranks, compressor,
-                        compressor_spec(compressor.id, compressor.options, config.seed),
-                        simulated_compressor_cost(config, job, ranks, compressor)});
-        if (job.stored.empty()) sets.back().strategies = strategies_of(config, job, compressor);
+        if (job.measures(ranks, compressor) && !finished.contains(set_id(id, label_of(compressor))))
+          sets.push_back(set_of(config, job, ranks, compressor));
       }
     }
   }

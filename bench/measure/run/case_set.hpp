@@ -25,12 +25,19 @@ struct CaseSet {
   std::vector<ChoiceConfig> strategies{};          ///< none if a result's plans are repeated
 
   [[nodiscard]] const StoredSet* stored() const { return job->stored_set(ranks, compressor); }
+  [[nodiscard]] std::optional<LinkWaits> waits() const {
+    return job->ratio && job->ratio->slowed ? std::optional(job->ratio->slowed->waits)
+                                            : std::nullopt;
+  }
   /// Counts the plans of the strategies, of commands and of a repeated result.
   [[nodiscard]] std::size_t plan_count() const;
   /// Names the set in messages: "resnet50 with topk, comm_ratio 2".
   [[nodiscard]] std::string title() const;
   [[nodiscard]] std::string title_with_ranks() const;
 };
+
+[[nodiscard]] CaseSet set_of(const RunConfig& config, const LoadedWorkload& job, int ranks,
+                             const ChoiceConfig& compressor);
 
 /// Returns the sets in the order in which they are measured, without the `finished` ones. They
 /// point into `settings`.

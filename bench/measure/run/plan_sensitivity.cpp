@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/cost/fit.hpp"
+#include "bench/cost/slowed_costs.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/measure/calibration/rank_group.hpp"
 #include "bench/strategies/given_plan.hpp"
@@ -25,18 +26,21 @@ CostModel refitted(const Calibration& calibration, Nanoseconds CalibrationPoint:
 
 Profile at_interval_end(const PlannedSet& set, Nanoseconds CalibrationPoint::*end) {
   Profile profile = set.costs.profile;
+  const LinkWaits waits = set.asked.waits().value_or(LinkWaits{});
   const std::string compressor = label_of(set.asked.compressor);
   for (const Calibration& calibration : set.costs.calibrations) {
     const auto vary = [&](Collective collective, std::optional<CollectiveCost>& cost) {
       if (!cost || calibration.collective != name_of(collective)) return;
       if (calibration.variant != cost->planning_variant()) return;
-      cost = CollectiveCost{refitted(calibration, end), {}, {}};
+      cost = CollectiveCost{
+          slowed(refitted(calibration, end), collective, profile.ranks.value_or(1), waits), {}, {}};
     };
     vary(Collective::kAllReduce, profile.all_reduce);
     vary(Collective::kAllGather, profile.all_gather);
     vary(Collective::kReduceScatter, profile.reduce_scatter);
     vary(Collective::kAllToAll, profile.all_to_all);
-    if (calibration.compressor == compressor) {
+    if (calibration.compressor == compressor &&
+        !(set.asked.waits() && calibration.compressor_part == "rounds")) {
       part_of(profile.compressors[set.asked.compressor.id], calibration.compressor_part) =
           refitted(calibration, end);
     }
@@ -83,7 +87,8 @@ void plan_again(PlannedSet& set, const Profile& varied, const char* costs) {
 }  // namespace
 
 void find_other_plans(PlannedSet& set, const std::optional<RunConfig::Link>& link) {
-  if (set.costs.calibrations.empty()) return;
+  // A slowed emulated link has a rate that we chose.
+  if (set.costs.calibrations.empty() || (link && set.asked.waits())) return;
   plan_again(set, at_interval_end(set, &CalibrationPoint::low_ns), "low");
   plan_again(set, at_interval_end(set, &CalibrationPoint::high_ns), "high");
   if (link) plan_again(set, on_nominal_link(set.costs.profile, *link), "link");

@@ -244,9 +244,14 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
   if (!of.settings.real_compute && record.account) record.account->tax_ns.reset();
   record.tax_ns = compute_slowdown(of.settings, record);
   if (config.link) {
-    record.link = LinkRecord{
-        config.link->a_us,         config.link->gbps,     of.settings.costed_ranks(record.ranks),
-        measured.link.collectives, measured.link.overran, overrun_cost(record, measured)};
+    LinkModel link{config.link->a_us, config.link->gbps};
+    if (const auto waits = of.set.asked.waits()) link = link.slowed(*waits);
+    record.link = LinkRecord{link.a_us,
+                             link.gbps,
+                             of.settings.costed_ranks(record.ranks),
+                             measured.link.collectives,
+                             measured.link.overran,
+                             overrun_cost(record, measured)};
   }
   std::copy_if(measured.spans.begin(), measured.spans.end(), std::back_inserter(record.spans),
                [](const MeasuredSpan& span) { return span.rank == 0; });
@@ -294,8 +299,9 @@ std::vector<CaseRecord> SetRecords::cases(const BenchmarkResult& benchmark,
     records.push_back(skipped_record(*this, left_out));
   if (is_skipped(set.asked.job->ratio) || why_untimed(site.flags) || sends_nothing(site.flags))
     return records;
-  const std::optional<double> ratio = ratio_terms(set.costs.profile).ratio();
-  for (CaseRecord& record : records) record.comm_ratio = ratio;
+  const auto& fit = set.asked.job->ratio;
+  const RatioTerms terms = ratio_terms(set.costs.profile, fit && fit->of_compressed());
+  for (CaseRecord& record : records) record.set_ratio(terms);
   return records;
 }
 

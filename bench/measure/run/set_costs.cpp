@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/run/set_costs.hpp"
 
+#include "bench/cost/slowed_costs.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/workload_profile.hpp"
 
@@ -35,6 +36,10 @@ SetCosts costs_of(const RunSettings& settings, const CaseSet& set, const Workloa
         set.simulated_cost.value_or(found != known.end() ? found->second : CompressorCost{});
   }
   return {std::move(profile), name_of(layers.times), layers.times_from};
+}
+
+void add_waits(Profile& profile, const CaseSet& set, int ranks_per_host) {
+  if (set.waits() && !set.stored()) slow_down(profile, *set.waits(), ranks_per_host);
 }
 
 CollectiveCosts nominal_costs(const RunConfig::Link& link, int ranks) {

@@ -24,6 +24,9 @@ struct SetCosts {
                                 const Workload& layers, const CollectiveCosts& collectives,
                                 const std::map<std::string, CompressorCost>& compressors = {});
 
+/// Adds the waits of the set's slowed link, if it has one. A repeated result's costs have them.
+void add_waits(Profile& profile, const CaseSet& set, int ranks_per_host = 1);
+
 /// Returns the costs of a ring over a link that has exactly this latency and rate.
 [[nodiscard]] CollectiveCosts nominal_costs(const RunConfig::Link& link, int ranks);
 

@@ -138,6 +138,12 @@ Replay Testbed::make_replay(const CaseSet& set) {
 Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute,
                             const Connection& connection, const RunConfig::Nccl& nccl) {
   Replay replay{.compute = std::move(compute), .link = connection.link.get()};
+  if (connection.link) {
+    connection.link->slow_down(set.waits().value_or(LinkWaits{}));
+  } else if (set.waits()) {
+    backend.set_nccl_options(nccl);
+    replay.slowed = backend.slow_down(*connection.network, *set.waits());
+  }
   std::optional<SimulatedKernels> kernels;
   if (set.simulated_cost)
     kernels = SimulatedKernels{*set.simulated_cost, backend.make_simulated_compute({}, {})};
@@ -149,8 +155,9 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
   const LoadedWorkload& job = *set.job;
   const Buffers in_place = nccl.merge == "group_call" ? Buffers::kApart : Buffers::kSlice;
   replay.replayer = std::make_unique<Replayer>(
-      backend.device(), *connection.communicator(), *replay.compute, job.tensor_bytes(),
-      settings.copies_buckets ? Buffers::kCopy : in_place, backend.make_bucket_hook(control),
+      backend.device(), replay.slowed ? *replay.slowed : *connection.communicator(),
+      *replay.compute, job.tensor_bytes(), settings.copies_buckets ? Buffers::kCopy : in_place,
+      backend.make_bucket_hook(control),
       make_iteration(job.workload, !settings.real_compute, settings.config.accumulation),
       Compression{replay.stream_compressor.get(), job.vectors(), replay.block_compressor.get(),
                   group().topology(set.compressor), std::move(kernels)},

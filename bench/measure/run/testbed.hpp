@@ -14,6 +14,7 @@ namespace mergewise {
 /// A replayer and what it runs. All members are null on ranks that take no part.
 struct Replay {
   std::shared_ptr<Compute> compute;
+  std::unique_ptr<Communicator> slowed{};  ///< wraps the real network, if the job slows it
   std::unique_ptr<StreamCompressor> stream_compressor{};  ///< also null without compression
   std::unique_ptr<BlockCompressor> block_compressor{};    ///< takes its place for int8 and int4
   std::unique_ptr<Replayer> replayer{};
@@ -39,9 +40,14 @@ class Testbed {
   [[nodiscard]] RankGroup& group() { return groups_.back(); }
   /// Returns whether times on these ranks say anything about performance.
   [[nodiscard]] bool has_clock() const;
+  /// Returns how many ranks of a host sum their gradients before the set's compressor sends them.
+  [[nodiscard]] int ranks_per_sender(const CaseSet& set) {
+    return static_cast<int>(group().topology(set.compressor).ranks_each());
+  }
   /// Returns where the cases of a set run.
   [[nodiscard]] Site site_of(const CaseSet& set, const Profile& profile);
 
+  /// An emulated link gets the set's rate, also for the replays that exist already.
   [[nodiscard]] Replay make_replay(const CaseSet& set);
   /// Adds a copy of each planned strategy for each setting of `nccl_sweep`. Returns a replay for
   /// each setting, which shares the compute of `replay`.

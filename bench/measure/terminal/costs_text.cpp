@@ -82,12 +82,10 @@ std::string costs_text(const RunConfig& config, const std::vector<LoadedWorkload
     return fmt::format("Costs:  those of {}, as are the plans\n", config.source.string()) +
            other_kernels_text(config, result);
   std::string pinned;
-  for (std::size_t i = 0; i < workloads.size(); ++i) {
-    const bool repeats = i > 0 && config.workloads[i].profile == config.workloads[i - 1].profile;
-    if (workloads[i].costs.all_reduce && !repeats) {
-      pinned +=
-          fmt::format("Costs:  pinned by the profile {}\n", config.workloads[i].profile.string());
-    }
+  std::set<std::filesystem::path> named;
+  for (const LoadedWorkload& job : workloads) {
+    if (job.costs.all_reduce && named.insert(job.source.profile).second)
+      pinned += fmt::format("Costs:  pinned by the profile {}\n", job.source.profile.string());
   }
   if (!pinned.empty()) pinned += other_kernels_text(config, result);
   const std::string calibrated = calibrated_text(result);

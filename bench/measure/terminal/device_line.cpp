@@ -19,6 +19,8 @@ std::string gpu_library(const nlohmann::json& environment, bool emulates_link) {
   return version.empty() ? "NCCL" : "NCCL " + version;
 }
 
+bool is_slowed(const CaseRecord& record) { return record.ratio_fit && record.ratio_fit->slowed; }
+
 std::string link_phrase(const std::vector<CaseRecord>& cases) {
   const auto all_have = [&](std::initializer_list<const char*> flags) {
     return std::ranges::all_of(cases, [&](const CaseRecord& record) {
@@ -26,12 +28,17 @@ std::string link_phrase(const std::vector<CaseRecord>& cases) {
     });
   };
   if (all_have({kOneRankFlag})) return "none, since one rank sends nothing";
+  const auto slowed = std::ranges::count_if(cases, is_slowed);
+  std::string remark = slowed == 0 ? "" : ", and slowed";
+  if (slowed > 0 && slowed < std::ssize(cases)) remark += " in some jobs";
   for (const CaseRecord& record : cases) {
-    if (!record.link) continue;
-    return fmt::format("emulated ({:.6g} Gbit/s, {} of latency)", record.link->gbps,
-                       human_time(record.link->a_us * 1e3));
+    if (!record.link || is_slowed(record)) continue;
+    return fmt::format("emulated ({:.6g} Gbit/s, {} of latency){}", record.link->gbps,
+                       human_time(record.link->a_us * 1e3), remark);
   }
-  return all_have({kOneRankFlag, "one_host"}) ? "real, within one host" : "real, between hosts";
+  if (all_have({kOneRankFlag, "link_emulated"})) return "emulated" + remark;
+  return (all_have({kOneRankFlag, "one_host"}) ? "real, within one host" : "real, between hosts") +
+         remark;
 }
 
 std::string conditions_line(const Result& result) {

@@ -67,6 +67,9 @@ class Backend {
                                            const NetworkOptions& network,
                                            const std::optional<LinkModel>& link,
                                            int link_ranks) = 0;
+  /// Returns a communicator whose stream waits after each collective of `inner`.
+  [[nodiscard]] virtual std::unique_ptr<Communicator> slow_down(Communicator& inner,
+                                                                const LinkWaits& waits) = 0;
   /// Sets NCCL's options for later connections. It does nothing on a backend without NCCL.
   virtual void set_nccl_options(const RunConfig::Nccl& /*nccl*/) {}
   /// Returns a hook that tells the control plane which bucket is in flight, so that failure

@@ -13,6 +13,7 @@
 #include "bench/runtime/backend/nvml.hpp"
 #include "bench/runtime/backend/optional_libraries.hpp"
 #include "bench/runtime/backend/vendor_libraries.hpp"
+#include "bench/runtime/collective/cuda_link/gpu_wait.hpp"
 #include "bench/runtime/collective/cuda_link/single_gpu_emulated_link.hpp"
 #include "bench/runtime/collective/nccl/nccl_choices.hpp"
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
@@ -149,8 +150,7 @@ class GpuBackend final : public Backend {
     if (link) {
       MERGEWISE_CHECK(ranks == 1, "an emulated link was to join several GPUs");
       if (control.rank() == 0) {
-        const int blocks = nccl_.max_ctas > 0 ? nccl_.max_ctas : kLinkBlocks;
-        connection.link = make_single_gpu_link(*device_, link_ranks, *link, blocks);
+        connection.link = make_single_gpu_link(*device_, link_ranks, *link, link_blocks());
       }
       connection.gbps = link->gbps;
       return connection;
@@ -168,6 +168,10 @@ class GpuBackend final : public Backend {
       connection.flags.emplace_back(kSharedGpuFlag);
     }
     return connection;
+  }
+  [[nodiscard]] std::unique_ptr<Communicator> slow_down(Communicator& inner,
+                                                        const LinkWaits& waits) override {
+    return make_slowed_link(inner, waits, gpu_wait(*device_, link_blocks()));
   }
   void set_nccl_options(const RunConfig::Nccl& nccl) override { nccl_ = nccl_options(nccl); }
   // There is no hook, because it would be measured with the stream's work. NCCL's errors name the
@@ -213,6 +217,10 @@ class GpuBackend final : public Backend {
   }
 
  private:
+  [[nodiscard]] int link_blocks() const {
+    return nccl_.max_ctas > 0 ? nccl_.max_ctas : kLinkBlocks;
+  }
+
   std::unique_ptr<CudaDevice> device_;
   const GemmPrecision precision_;
   const std::unique_ptr<Cudnn> cudnn_;  // null if convolutions run as GEMMs

@@ -7,6 +7,7 @@
 #include "bench/runtime/backend/connectivity_check.hpp"
 #include "bench/runtime/backend/link_speed.hpp"
 #include "bench/runtime/collective/gloo/gloo_communicator.hpp"
+#include "bench/runtime/collective/slowed_link.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "kernels/compute/gemm_compute.hpp"
 
@@ -38,6 +39,10 @@ class HostBackend final : public Backend {
       connection.gbps = link->gbps;
     }
     return connection;
+  }
+  [[nodiscard]] std::unique_ptr<Communicator> slow_down(Communicator& inner,
+                                                        const LinkWaits& waits) override {
+    return make_slowed_link(inner, waits, host_wait());
   }
   [[nodiscard]] Replayer::BucketHook make_bucket_hook(ControlPlane& control) override {
     return [plane = &control](Stream& stream, std::int64_t bucket) {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(collective
-  SOURCES emulated_link.cpp half_sum.cpp arrival_table.cpp gloo/gloo_communicator.cpp gloo/gloo_ring.cpp
+  SOURCES emulated_link.cpp slowed_link.cpp half_sum.cpp arrival_table.cpp gloo/gloo_communicator.cpp gloo/gloo_ring.cpp
           gloo/tcp_context.cpp nccl_conf.cpp
   DEPENDS mergewise::control mergewise::device
   PRIVATE fmt::fmt Threads::Threads mergewise_gloo)
@@ -14,6 +14,6 @@ if(MERGEWISE_NCCL)
     VENDOR ${MERGEWISE_NCCL})
 endif()
 mergewise_cuda_library(collective_cuda_link
-  SOURCES cuda_link/occupy.cu cuda_link/single_gpu_emulated_link.cpp
+  SOURCES cuda_link/gpu_wait.cpp cuda_link/occupy.cu cuda_link/single_gpu_emulated_link.cpp
   DEPENDS mergewise::collective mergewise::device_cuda
   PRIVATE fmt::fmt)

@@ -24,12 +24,12 @@ Nanoseconds link_time(const LinkModel& link, Bytes bytes, double passes, int ran
 class HostEmulatedLink : public EmulatedLink {
  public:
   HostEmulatedLink(Communicator& inner, ControlPlane& control, const LinkModel& link)
-      : inner_(inner), link_(link), arrivals_(control, inner.size()) {}
+      : inner_(inner), nominal_(link), link_(link), arrivals_(control, inner.size()) {}
 
   [[nodiscard]] std::string id() const override { return inner_.id(); }
   [[nodiscard]] std::string description() const override {
     return fmt::format("{}, held to an emulated link of {} us and {} Gbit/s", inner_.description(),
-                       link_.a_us, link_.gbps);
+                       nominal_.a_us, nominal_.gbps);
   }
   [[nodiscard]] std::string library() const override { return inner_.library(); }
   [[nodiscard]] int rank() const override { return inner_.rank(); }
@@ -84,6 +84,7 @@ class HostEmulatedLink : public EmulatedLink {
     as_host(stream).enqueue([this, sequence, modeled] { hold(sequence, modeled); });
   }
 
+  void slow_down(const LinkWaits& waits) override { link_ = nominal_.slowed(waits); }
   [[nodiscard]] LinkCounts counts() const override {
     return {collectives_.load(std::memory_order_relaxed), overran_.load(std::memory_order_relaxed),
             overrun_ns_.load(), backlog_ns_.load()};
@@ -126,7 +127,8 @@ class HostEmulatedLink : public EmulatedLink {
   }
 
   Communicator& inner_;
-  const LinkModel link_;
+  const LinkModel nominal_;
+  LinkModel link_;
   detail::ArrivalTable arrivals_;
   std::int64_t next_ = 0;
   std::atomic<std::int64_t> collectives_{0};

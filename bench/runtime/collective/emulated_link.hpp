@@ -3,6 +3,7 @@
 // then waits until the modeled time has passed.
 #pragma once
 
+#include "bench/core/link_waits.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/runtime/collective/communicator.hpp"
 
@@ -17,6 +18,9 @@ namespace mergewise {
 struct LinkModel {
   double a_us = 0;
   double gbps = 0;
+  [[nodiscard]] LinkModel slowed(const LinkWaits& waits) const {
+    return {a_us + waits.latency_ns / 1e3, gbps / (1 + waits.ns_per_byte * gbps / 8)};
+  }
   /// Returns a + 2 (P-1)/P 8 M / gbps for M bytes.
   [[nodiscard]] Nanoseconds all_reduce(Bytes bytes, int ranks) const;
   /// Returns a + (P-1)/P 8 M / gbps for M bytes in all shards together.
@@ -44,6 +48,8 @@ struct LinkCounts {
 class EmulatedLink : public Communicator {
  public:
   [[nodiscard]] virtual LinkCounts counts() const = 0;
+  /// Adds these waits to the link's own times, in place of earlier ones. The streams must be idle.
+  virtual void slow_down(const LinkWaits& waits) = 0;
 };
 /// Wraps `inner`. All ranks of the control plane must call it. Those that are not in the
 /// communicator pass null and get null. Throws UnsupportedError unless all ranks run on this host,

@@ -38,6 +38,8 @@ struct Question {
   std::string untried{};
   double samples_per_step = 0;       ///< of all ranks; 0 if the batch is unknown
   std::int64_t sequence_length = 0;  ///< 0 unless it is a language model's
+  /// Its link was slowed or its layer times were scaled, so its advice is stored but not shown.
+  bool artificial = false;
 };
 
 enum class AdviceOutcome {

@@ -19,6 +19,10 @@ namespace {
 constexpr std::array kOutcomeIds{"keep",      "buckets",   "compress", "shard",
                                  "too_large", "undecided", "unknown",  "ddp"};
 
+constexpr const char* kNobodysTraining =
+    "There is no advice, because a job with a slowed link or scaled layer times is nobody's "
+    "training.";
+
 // Explains each switch of FSDP that the table has.
 nlohmann::json terms_json(const SettingAdvice& advice) {
   nlohmann::json terms = nlohmann::json::array();
@@ -88,9 +92,17 @@ nlohmann::json setting_json(const SettingAdvice& advice) {
                      {"code", advice.code}};
   if (advice.choice.advised && question.sends && !question.training.named_framework)
     out["notes"].push_back(kFrameworkHint);
+  if (question.artificial) {
+    out.update({{"artificial", true},
+                {"headline", kNobodysTraining},
+                {"notes", nlohmann::json::array()},
+                {"action", ""},
+                {"code", ""}});
+  }
   const bool shards = std::ranges::any_of(question.candidates, &Candidate::shards);
   if (!advice.job->is_null()) out["job"] = *advice.job;
-  if (const FsdpSettingsTable& table = advice.fsdp_settings; !table.rows.empty())
+  if (const FsdpSettingsTable& table = advice.fsdp_settings;
+      !table.rows.empty() && !question.artificial)
     out["fsdp_settings"] = {
         {"header", table.header}, {"rows", table.rows}, {"warnings", table.warnings}};
   if (shards) out["terms"] = terms_json(advice);
@@ -179,8 +191,16 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
 }  // namespace
 
 nlohmann::json advice_json(std::span<const SettingAdvice> settings) {
-  nlohmann::json out{{"headline", overall_headline(settings)},
-                     {"settings", nlohmann::json::array()}};
+  const auto is_real = [](const SettingAdvice& advice) { return !advice.question.artificial; };
+  std::string headline = kNobodysTraining;
+  if (std::ranges::all_of(settings, is_real)) {
+    headline = overall_headline(settings);
+  } else if (std::ranges::any_of(settings, is_real)) {
+    std::vector<SettingAdvice> real;
+    std::ranges::copy_if(settings, std::back_inserter(real), is_real);
+    headline = overall_headline(real);
+  }
+  nlohmann::json out{{"headline", headline}, {"settings", nlohmann::json::array()}};
   for (const SettingAdvice& job_advice : settings)
     out["settings"].push_back(setting_json(job_advice));
   return out;

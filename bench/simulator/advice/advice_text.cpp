@@ -28,6 +28,14 @@ std::string paragraph(std::vector<std::string> sentences) {
   return join(wrap_words(join(sentences, " "), output_columns(), output_columns()), "\n") + "\n";
 }
 
+json shown_settings(const json& advice) {
+  json shown = json::array();
+  for (const json& setting : advice.at("settings")) {
+    if (!setting.contains("artificial")) shown.push_back(setting);
+  }
+  return shown;
+}
+
 // Returns the candidate whose index is under `key`, or null.
 const json* candidate_at(const json& setting, const char* key) {
   const json& index = setting.at(key);
@@ -116,7 +124,9 @@ std::string settings_table(const json& settings, AdviceLength length) {
 
 std::string advice_text(const json& advice, AdviceLength length) {
   if (advice.is_null()) return "";
-  const json& settings = advice.at("settings");
+  const json settings = shown_settings(advice);
+  if (settings.empty() && !advice.at("settings").empty())
+    return paragraph({advice.at("headline").get<std::string>()}) + "\n";
   if (settings.size() == 1) return setting_text(settings[0], length);
   std::string text;
   if (settings.empty() || (length == AdviceLength::kFull && settings.size() <= kMaxFullSettings)) {
@@ -147,7 +157,7 @@ std::string advice_text(const json& advice, AdviceLength length) {
 std::string write_caps_file(const json& advice, const std::filesystem::path& file) {
   if (advice.is_null()) return "";
   json lists = json::array();
-  for (const json& setting : advice.at("settings")) {
+  for (const json& setting : shown_settings(advice)) {
     const auto add = [&](const json* candidate) {
       if (candidate == nullptr || candidate->at("bucket_cap_mb_list").size() <= kMaxPastedCaps)
         return;

@@ -57,6 +57,7 @@ std::vector<Question> questions_of(std::span<const CaseRecord> cases) {
     const auto [entry, is_new] = known.try_emplace({title, cases[i].gbps}, questions.size());
     if (is_new) questions.push_back({title});
     questions[entry->second].cases.push_back(i);
+    questions[entry->second].artificial = cases[i].ratio_fit && cases[i].ratio_fit->is_artificial();
   }
   return questions;
 }

@@ -30,11 +30,12 @@ _CHANGE_COLUMNS = ("change_fraction", "change_low_fraction", "change_high_fracti
 _VERDICT_COLUMNS = (
     "job", "launches", "place", "leads", "for_ddp", "same_plan_as", "step_ns", "step_low_ns", "step_high_ns",
     "baseline_case", *_CHANGE_COLUMNS, "job_baseline_case", *(f"job_{column}" for column in _CHANGE_COLUMNS),
-    *(f"saved_by_{cause}_ns" for cause in CAUSES), "needs", "tuned",
+    *(f"saved_by_{cause}_ns" for cause in CAUSES), "needs", "tuned", "link_slowed_by", "time_scale",
 )
 _SCORE_COLUMNS = (
     "file", "run", "simulated", "launches", "compressor", "requested_comm_ratio", "strategy", "label", "place", "leads",
     "for_ddp", *_CHANGE_COLUMNS, "bound_change_fraction", "jobs", "left_out_jobs", "left_out_strategies", "needs",
+    "hidden_fraction", "compression_ns",
 )
 # A spreadsheet takes these for a formula, a number or a date.
 _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
@@ -79,7 +80,8 @@ def scores(results: Sequence[Result]) -> str:
          "bound_change_fraction": score.bound_change, "jobs": len(score.rankings),
          "left_out_jobs": len(score.left_out_rankings), "left_out_strategies": ", ".join(score.left_out_strategies),
          **_take(result.cases[row.cases[0]], "strategy", "label"), **_take(row, "place", "leads"), **_needs(row.needs),
-         **_change(row.change, row.change is None)}
+         **_change(row.change, row.change is None), "hidden_fraction": row.hidden,
+         "compression_ns": row.compression_ns}
         for result in results for score in result.verdict.scores for row in score.rows))
 
 
@@ -132,6 +134,8 @@ def _facts(case: Case) -> Row:
     ranks = (case.link.ranks if case.link else None) or case.ranks
     return {
         "groups": len(case.plan.groups) if case.plan else None,
+        "link_slowed_by": case.workload.slowed_link and case.workload.slowed_link.factor,
+        "time_scale": case.workload.time_scale,
         "gradient_bytes": case.workload.bytes,
         "grad_dtype": case.workload.grad_dtype,
         "dense_sent_bytes": all_reduce_bytes(case.workload.bytes, ranks) if ranks and case.workload.bytes else None,

@@ -19,6 +19,7 @@ class Config(Struct):
     strategies_by_compressor: dict[str, list[str | dict[str, dict[str, Any]]]] = {}
     compute: dict[str, Any] = {}
     nccl: dict[str, Any] = {}
+    link: dict[str, Any] = {}
     buffers: str | None = None
     accumulation: int | None = None
     grad_dtype: str = USUAL_DTYPE
@@ -37,6 +38,7 @@ def _fields(case: Case, config: Config, named: Mapping[str, object]) -> Fields:
     return nonempty_fields({**named, "file": case.options.get("file"), "strategy": case.strategy,
                   "workload": case.workload.name, "ranks": case.ranks,
                   **({"comm_ratio": f"{ratio:g}"} if ratio else {"batch": case.workload.batch}),
+                  "ratio_of": "compressed" if case.workload.ratio_of else None,
                   **dtype_field(config.grad_dtype if dtype == USUAL_DTYPE else dtype),
                   "compressor": None if case.compressor == "none" else case.compressor, "sweep": case.sweep,
                   "accelerator": case.accelerator, "cluster": case.cluster, "gbps": case.gbps and f"{case.gbps:g}"})

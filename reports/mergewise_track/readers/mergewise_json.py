@@ -2,6 +2,7 @@
 """Converts the results of `mergewise run` and the records of `mergewise calibrate` to measurements."""
 
 import hashlib
+from dataclasses import replace
 from statistics import median
 from typing import Any
 
@@ -188,6 +189,7 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
     if beside_compute and result.environment.get("gpu") and case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority"):
         planner = max(planner, _gpu_load(result.method))
     sent = f"{plan_id(plan)}, {workload.bytes} B, {case.compressor}, {case.ranks} ranks" if plan else ""
+    link = workload.slowed_link
     return Details(
         runs={result.run_id: value or 0} if result.run_id else {},
         collectives=amounts({sent: case.collectives_ns}) if sent else {},
@@ -196,6 +198,7 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
         earlier_batch=earlier_batch,
         earlier_name=_name_with_batch(fields, earlier_batch) if earlier_batch else "",
         ratio_batch=(workload.batch or 0) if workload.requested_comm_ratio else 0,
+        waits=f"{link.latency_ns / 1e3:.6g} us + {link.ns_per_byte:.6g} ns/B" if link else "",
         scaled=workload.time_scale is not None,
         plans={plan_id(plan): 1} if plan else {},
         buckets={plan_id(plan): len(plan.groups)} if plan else {},
@@ -213,12 +216,15 @@ def measurements(result: Result) -> list[Measurement]:
         raise ValueError("this is a simulation, expected a measurement: give it to `mergewise compare --exact`")
     config, environment = msgspec.convert(result.config, Config), msgspec.convert(result.environment, Environment)
     profiles, found = msgspec.convert(result.profiles, dict[str, Profile]), []
-    settings = nonempty_fields({**config.compute, "buffers": config.buffers, "accumulation": config.accumulation})
+    settings = nonempty_fields({**config.compute, "compressor_costs": None, "buffers": config.buffers, "accumulation": config.accumulation})
     software = {communicator: _software(environment, communicator) | settings
                 for communicator in {case.communicator for case in result.cases}}
     for case, (fields, earlier) in zip(result.cases, fields_of(result.cases, config), strict=True):
         value, problem = _measured(case)
-        machine = _machine(environment, case.ranks, case.link, case.communicator)
+        # The waits of a slowed link belong to the job, and the machine has the link of the config.
+        link = case.link and replace(case.link, **{key: config.link[key] for key in ("a_us", "gbps")
+                                                   if case.workload.slowed_link and key in config.link})
+        machine = _machine(environment, case.ranks, link, case.communicator)
         machine |= _arithmetic(case, config, environment)
         if config.compute.get("compressors") == "simulated" and case.compressor != "none":
             machine["compressors"] = "simulated"

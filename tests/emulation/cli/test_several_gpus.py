@@ -144,3 +144,16 @@ def test_the_pairs_of_the_config_cluster_run_with_a_tiny_model(machine):
         ("priority", "none"), *product(set(config["strategies"]) - {"priority"}, ("none", "int8")),
         *((strategy, "topk") for strategy in ("ddp", "mg_wfbp", "omgs", "mergecomp"))}
     assert machine.result()["conclusion"] == []
+
+
+def test_a_slowed_link_keeps_the_sums_of_a_repeated_run(machine):
+    job = json.loads(machine.config().read_text())["workloads"][0] | {"comm_ratio": 1}
+    machine.run(ranks=[2], workloads=[job], strategies=["ddp", "dear"], compressors=["none", "topk"],
+                min_backward="1ms")
+    stored = machine.result()
+    for case in stored["cases"]:  # Emulated GPUs have no clock to fit the waits with.
+        case["workload"]["slowed_link"] = {"factor": 2, "latency_ns": 1000, "ns_per_byte": 1}
+    (machine.directory / "stored.json").write_text(json.dumps(stored))
+    machine.call(machine.program, "run", "stored.json", "--out", ".", PTX_CALLS=".")
+    assert machine.verified() == {("ddp", "none"), ("dear", "none"), ("ddp", "topk")}
+    assert any("occupy" in name for _, name in machine.calls(0))

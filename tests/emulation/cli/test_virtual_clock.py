@@ -88,10 +88,20 @@ def test_cluster_fits_its_budget_on_an_h100(machine):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("gpu", ["h100", "t4"])
-def test_standard_runs_on_one_gpu(machine, gpu):
-    _, cases = run_shipped(machine, "standard", gpu, "--device", "cuda")
-    check_link_and_ratios(machine, cases, machine.result()["config"]["link"])
+@pytest.mark.parametrize("name", ["standard", "standard_compressed"])
+@pytest.mark.parametrize(("gpu", "link"), [
+    ("h100", {"a_us": 25, "gbps": 3700, "ranks": 8}), ("h100", {"a_us": 50, "gbps": 1500, "ranks": 32}),
+    ("t4", {"a_us": 20, "gbps": 32, "ranks": 2})])
+def test_the_standard_rankings_measure_all_their_jobs_on_any_gpu(machine, name, gpu, link):
+    config = machine.directory / "standard.yaml"
+    shipped = re.sub(r"(?m)^link: .*", f"link: {json.dumps(link)}", (ROOT / f"configs/{name}.yaml").read_text())
+    config.write_text(shipped.replace("ranks: all", "ranks: [1]\ndevice: cuda\ncollective: nccl"))
+    _, cases = run_shipped(machine, config, gpu, "--budget", "15m")
+    assert len(cases) == len(machine.result()["cases"]) and machine.result()["config"]["compute"]["mode"] == "gemm"
+    for case in cases:
+        job = case["workload"]
+        assert job["comm_ratio"] == pytest.approx(job["requested_comm_ratio"], rel=0.05)
+        assert "host_bound" not in case["flags"] or case["strategy"] == "wfbp" or case["compressor"] != "none"
 
 
 @pytest.mark.parametrize(("gpu", "batch", "host_factor", "is_due"), [

@@ -16,6 +16,7 @@ class SingleGpuLink : public EmulatedLink {
   SingleGpuLink(CudaDevice& device, int ranks, const LinkModel& link, int blocks)
       : device_(device),
         ranks_(ranks),
+        nominal_(link),
         link_(link),
         blocks_(blocks),
         counts_(device.allocate(sizeof(OccupationCounts))),
@@ -26,7 +27,7 @@ class SingleGpuLink : public EmulatedLink {
     return fmt::format(
         "one GPU that is kept busy as by a ring of {} on an emulated link of {} us and {} Gbit/s, "
         "by {} thread blocks",
-        ranks_, link_.a_us, link_.gbps, blocks_);
+        ranks_, nominal_.a_us, nominal_.gbps, blocks_);
   }
   [[nodiscard]] int rank() const override { return 0; }
   [[nodiscard]] int size() const override { return 1; }
@@ -73,6 +74,7 @@ class SingleGpuLink : public EmulatedLink {
   void group_begin() override { grouping_ = true; }
   void group_end() override { grouping_ = started_ = false; }
 
+  void slow_down(const LinkWaits& waits) override { link_ = nominal_.slowed(waits); }
   [[nodiscard]] LinkCounts counts() const override {
     OccupationCounts counts;
     device_.download(counts_->data(), reinterpret_cast<std::byte*>(&counts), sizeof counts);
@@ -106,7 +108,8 @@ class SingleGpuLink : public EmulatedLink {
 
   CudaDevice& device_;
   const int ranks_;
-  const LinkModel link_;
+  const LinkModel nominal_;
+  LinkModel link_;
   const int blocks_;
   std::unique_ptr<Buffer> counts_;
   const std::size_t shared_bytes_;

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/cost/slowed_costs.hpp"
+#include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/ratio/ratio_jobs.hpp"
 #include "bench/result/resume.hpp"
 
@@ -43,8 +45,10 @@ TEST(RatioJobs, GetTheirBatchesOrSayWhatCanBeHad) {
   std::vector<LoadedWorkload> workloads;
   for (const double ratio : {0.01, 0.5, 1.9, 1.4, 3.5, 100.0})
     workloads.emplace_back(load_workload(config, "v100")).ratio = RatioFit{ratio, true};
-  RatioSite site{2, 2, {}};
-  site.costs.all_reduce.emplace().isolated = LinearCost{15e6, 0};
+  RatioSite site{
+      2, [](const LoadedWorkload& job, bool) {
+        return make_profile(job.workload, 2, {CollectiveCost{LinearCost{15e6, 0}, {}, {}}, {}, {}});
+      }};
   site.search = [](const LoadedWorkload&) {
     return BatchSearch([](std::int64_t batch) { return 10e6 * static_cast<double>(batch); }, 10);
   };
@@ -60,6 +64,31 @@ TEST(RatioJobs, GetTheirBatchesOrSayWhatCanBeHad) {
   const RatioFit earlier{0.5, true};
   const KeptFits kept{{job_id("resnet18", 4, earlier, 2), {4, earlier}}};
   EXPECT_EQ(fit_ratios(workloads, site, kept).at(&workloads[1]).workload.batch, 4);
+
+  site.rule.min_backward_ns = 35e6;
+  const auto slowed = fit_ratios(workloads, site, {});
+  for (std::size_t i = 1; i < workloads.size(); ++i) {
+    const LoadedWorkload& job = slowed.at(&workloads[i]);
+    EXPECT_EQ(job.workload.batch, 4) << "the smallest power of two that takes 35 ms";
+    EXPECT_EQ(job.ratio.value().skipped, "");
+    EXPECT_DOUBLE_EQ(15e6 * job.ratio->slowed.value().factor, 40e6 * job.ratio->requested);
+  }
+  EXPECT_FALSE(slowed.at(workloads.data()).ratio.value().slowed) << "this link is slow enough";
+  site.rule.min_backward_ns = 1e9;
+  EXPECT_EQ(fit_ratios(workloads, site, {}).at(&workloads[1]).workload.batch, 8);
+}
+
+TEST(SlowedCosts, AddTheWaitsToEveryFormAtEverySize) {
+  const std::vector<CostModel> forms{LinearCost{10, 1}, BestOfCost{{{10, 3}, {500, 1}}},
+                                     MeasuredCost{{{64, 90}}},
+                                     MeasuredCost{{{64, 90}, {256, 80}, {1024, 700}}}};
+  for (const CostModel& cost : forms) {
+    const CostModel slower = slowed(cost, Collective::kAllGather, 4, {1000, 2});
+    for (const Bytes bytes : {1, 30, 64, 200, 900, 1 << 20})
+      EXPECT_NEAR(slower(bytes), cost(bytes) + 1000 + 6 * static_cast<double>(bytes), 1e-3)
+          << bytes;
+    EXPECT_EQ(slower(0), 0);
+  }
 }
 
 }  // namespace

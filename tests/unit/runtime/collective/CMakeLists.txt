@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_test(unit_collective
-  SOURCES emulated_link_test.cpp half_sum_test.cpp tcp_context_test.cpp
-  DEPENDS mergewise::collective fmt::fmt mergewise_gloo
+  SOURCES emulated_link_test.cpp half_sum_test.cpp slowed_link_test.cpp tcp_context_test.cpp
+  DEPENDS mergewise::collective mergewise::replay fmt::fmt mergewise_gloo
   LABELS unit
   TIMEOUT 120)
 

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""With `min_backward`, a link that is too fast for a ratio is slowed, and the layers keep that length."""
+
+import json
+from pathlib import Path
+
+import pytest
+from processes import result_of
+
+TENSORS = [(400_000, 0.5), (4000, 0.2), (400_000, 1.0)]
+SLOWED = {"min_backward": "40ms", "min_latency": "5ms", "strategies": ["ddp", "single"],
+          "iterations": {"block": 1, "max": 3}}
+COMPRESSED = {"ratio_of": "compressed", "compressors": [{"topk": {"density": 0.01}}, "int8"]}
+
+
+@pytest.fixture(autouse=True)
+def in_its_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def config(make_config):
+    def make(ratio=1, **keys):
+        jobs = [{"file": "small.model.yaml", "comm_ratio": ratio}]
+        return make_config(tensors=TENSORS, workloads=jobs, **SLOWED | keys)
+
+    return make
+
+
+def waits(result):
+    return {(case["compressor"], json.dumps(case["workload"]["slowed_link"])) for case in result["cases"]}
+
+
+@pytest.mark.sanitized
+def test_a_real_link_is_slowed_to_the_ratio_and_nobody_is_advised(program, config):
+    done = program.run("run", config([1, 2]), MERGEWISE_REPORT="on")
+    assert done.returncode == 0, done.stderr
+    assert "link slowed" in done.stdout and "layer times scaled by" in done.stdout
+    assert "DistributedDataParallel(" not in done.stdout and "variation between launches" in done.stdout
+    result = result_of(Path("out/small"))
+    for case in result["cases"]:
+        job = case["workload"]
+        assert job["backward_ns"] == pytest.approx(40e6)
+        assert job["comm_ratio"] == pytest.approx(job["requested_comm_ratio"])
+        assert case["collective_latency_ns"] >= 4.99e6
+        # A wait is a lower bound, however busy the machine is.
+        assert max(case["samples_ns"]) > 40e6 + 800_000 * job["slowed_link"]["ns_per_byte"]
+    assert all(advice["artificial"] and advice["code"] == "" for advice in result["advice"]["settings"])
+    page = Path("out/small/report.html").read_text()
+    assert "link slowed" in page and "DistributedDataParallel(" not in page
+
+
+def test_an_emulated_link_gets_a_lower_rate_unless_it_is_slow_enough(program, config):
+    cases = program.json("run", config([0.5, 4], link={"a_us": 5000, "gbps": 0.1}), "--json")["cases"]
+    untouched, slowed = cases[0], cases[-1]
+    assert "slowed_link" not in untouched["workload"] and untouched["link"]["gbps"] == 0.1
+    assert untouched["workload"]["backward_ns"] > 100e6
+    assert slowed["link"]["gbps"] < 0.1 and slowed["workload"]["backward_ns"] == pytest.approx(40e6)
+
+
+def test_later_runs_keep_the_waits_of_each_compressor(program, config):
+    file = config(**COMPRESSED)
+    assert program.run("run", file, "--launches", 2).returncode == 0
+    first, second = (result_of(Path("out/small", name)) for name in ("launch-1", "launch-2"))
+    repeated = program.json("run", "out/small/launch-1", "-o", "repeated", "--json")
+    assert len(waits(first)) == 2 and waits(first) == waits(second) == waits(repeated)
+    assert repeated["profiles"] == first["profiles"]
+    rankings = first["verdict"]["rankings"]
+    assert [ranking["job"] for ranking in rankings] == [0, 1], "no output compares the two compressors"
+    assert "not comparable" not in program.run("compare", "out/small/launch-1", "repeated").stdout
+    assert program.run("run", file, "-o", "anew").returncode == 0
+    assert "waits of its slowed link" in " ".join(program.run("compare", "out/small/launch-1", "anew").stdout.split())
+
+
+@pytest.mark.parametrize("keys", [{}, COMPRESSED])
+def test_a_simulation_follows_the_same_rule(program, keys):
+    Path("job.yaml").write_text(json.dumps({
+        "name": "job", "workloads": [{"model": "resnet50", "comm_ratio": [0.25, 2]}], "strategies": ["ddp", "single"],
+        "clusters": ["h100_nvlink"], "ranks": [8, 32], "min_backward": "100ms", "min_latency": "500us", **keys}))
+    for case in program.json("simulate", "job.yaml", "--json")["cases"]:
+        job = case["workload"]
+        assert job["backward_ns"] == pytest.approx(100e6) and job["slowed_link"]["factor"] > 1
+        assert case["collective_latency_ns"] == pytest.approx(500e3, rel=1e-3)
+        if case["strategy"] == "single":
+            assert case["predicted_parts"]["busy_ns"] == pytest.approx(job["requested_comm_ratio"] * 100e6)
+
+
+def test_a_dry_run_counts_the_jobs_that_a_slowed_link_reaches(program, config):
+    link = {"a_us": 1, "gbps": 1000}
+    assert program.json("run", config(link=link), "--dry-run", "--json")["cases"] == 2
+
+
+def test_a_config_gives_the_costs_of_a_simulated_compressor(program, config):
+    cost = {"model": "linear", "a_ns": 1e6, "b_ns_per_byte": 0}
+    compute = {"compressors": "simulated", "compressor_costs": {"topk": {"compress": cost, "decompress": cost}}}
+    result = program.json("run", config([1, 2], compressors=["topk"], compute=compute), "--json")
+    assert result["cases"][-1]["compression"]["planned_compress_ns"] == 1e6
+    assert all(row["compression_ns"] > 0 and row["hidden"] >= 0 for row in result["verdict"]["scores"][0]["rows"])
+
+
+@pytest.mark.parametrize(("keys", "cause"), [
+    ({"min_backward": 100}, "add a unit"), ({"min_latency": 500}, "add a unit"), ({"ratio_of": "sent"}, "compressed"),
+    ({"compute": {"compressor_costs": {}}}, "compressors: simulated"), ({"compute_on_gpus": {"mod": "gemm"}}, "mode")])
+def test_a_mistyped_key_is_refused_with_its_cause(program, config, keys, cause):
+    done = program.run("run", config(**keys), "--dry-run")
+    assert done.returncode == 2 and cause in " ".join(done.stderr.split())
+
+
+def test_one_rank_is_no_part_of_a_simulated_score(program):
+    def score(ranks):
+        flags = ("--model", "resnet50", "--batch", 32, "--cluster", "ethernet_10g", "--strategy", "ddp,single")
+        return program.json("simulate", *flags, "--ranks", ranks, "--json")["verdict"]["scores"][0]["rows"][1]["change"]
+
+    assert score("1,8,16") == score("8,16")
