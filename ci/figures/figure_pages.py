@@ -4,13 +4,15 @@
 import json
 import re
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from statistics import median
 
 import cluster_tables
 import demo_files
-import four_models
 import paper_jobs
+import ratio_curves
+import real_gemms
 import real_training
 import simulated_parts
 import standard_scores
@@ -19,7 +21,7 @@ from markdown_text import table, wrapped
 from mergewise_report import units
 from tutorial_page import steps_of, with_outputs
 
-MEASURING_STEPS = ("demo", "standard", "four_models", "tutorial", "compressors", "examples", "ddp", "step_times",
+MEASURING_STEPS = ("demo", "standard", "real_gemms", "tutorial", "compressors", "examples", "ddp", "step_times",
                    "time_to_loss", "predictions", "real_training", "papers")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
@@ -47,8 +49,9 @@ def write(out: Path, root: Path) -> None:
     if "examples" in records:
         readme["compare"] = cluster_tables.comparison(records["examples"])
     if record := records.get("standard"):
-        readme["standard"] = f"{standard_scores.scores(record)}\n\n{_machine(record)}"
-        pages[standard_scores.PICTURE] = record["picture"]
+        readme["standard"] = f"{standard_scores.dense(record)} {_machine(record)}"
+        readme["standard compressed"] = standard_scores.compressed(record)
+        pages[ratio_curves.PICTURE] = ratio_curves.svg(record)
     if "papers" in records:
         readme["papers"] = paper_jobs.headline(records["papers"])
     if "demo" in records:
@@ -69,8 +72,10 @@ def write(out: Path, root: Path) -> None:
 def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
     """Each part of docs/results.md is made from the record of one step, so none mixes machines."""
     return {
-        "standard": ("standard", standard_scores.every_job),
-        "four models": ("four_models", four_models.with_errors),
+        "standard": ("standard", partial(standard_scores.every_job, "standard")),
+        "standard compressed": ("standard", partial(standard_scores.every_job, "standard_compressed")),
+        "latencies": ("standard", standard_scores.by_latency),
+        "real GEMMs": ("real_gemms", real_gemms.steps),
         "papers": ("papers", paper_jobs.all_speed_ups),
         "real training": ("real_training", real_training.kept_gains),
         "compressors": ("compressors", lambda record: _compressors(record["compressors"])),

@@ -11,11 +11,11 @@ from pathlib import Path
 import cluster_runs
 import figure_pages
 import figure_runs
-import four_models
 import paper_jobs
 import picture
+import real_gemms
 import real_training
-import standard_scores
+import standard_runs
 from tutorial_page import ROOT, StepFailed
 
 STEPS = (*figure_pages.MEASURING_STEPS, "write", "picture")
@@ -25,7 +25,6 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="ci/figures.sh", description=__doc__)
     parser.add_argument("steps", nargs="*", metavar="STEP", help=f"{', '.join(STEPS)} (default: all)")
     parser.add_argument("--demo", type=Path, metavar="DIR", help="reuse the result of the demo there")
-    parser.add_argument("--standard", type=Path, metavar="DIR", help="reuse the launches of `standard` there")
     parser.add_argument("--busy", action="store_true", help="measure next to other work, and label the figures so")
     parser.add_argument("--no-build", action="store_true", help="measure with build/release as it is")
     options = parser.parse_args()
@@ -38,8 +37,8 @@ def main() -> int:
     out = ROOT / "out/figures"
     measurements: dict[str, Callable[[figure_runs.Json], None]] = {
         "demo": partial(figure_runs.demo, options.demo),
-        "standard": partial(standard_scores.measure, out, options.standard),
-        "four_models": partial(four_models.measure, out),
+        "standard": partial(standard_runs.measure, out),
+        "real_gemms": partial(real_gemms.measure, out),
         "papers": partial(paper_jobs.measure, out),
         "real_training": partial(real_training.measure, out),
         "tutorial": figure_runs.tutorial,

@@ -1,74 +1,125 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures `standard` between two emulated hosts, and lays out the verdict on its launches."""
+"""Lays out the verdicts on the launches of the two standard configs, for the README and for the results."""
 
-import json
-import shutil
-from pathlib import Path
+from collections.abc import Sequence
 from statistics import median
 
-import ratio_curves
-from cluster_runs import on_hosts
-from figure_runs import DISTURBED, PROGRAM, Json, RunRejected, output_of
+from figure_runs import Json
 from markdown_text import table, wrapped
 from mergewise_report import units
 
-LAUNCHES = 3
-RATE = "4gbit"
-PICTURE = "docs/images/standard.svg"
-
-
-def measure(out: Path, existing: Path | None, record: Json) -> None:
-    """`existing` is a directory whose launches are taken instead of new ones."""
-    directory = existing or out / "standard"
-    if not existing:
-        shutil.rmtree(directory, ignore_errors=True)
-        for launch in range(1, LAUNCHES + 1):
-            on_hosts("ci/cluster.sh", 2, RATE, "--", PROGRAM, "run", "standard", "--interface", "eth0", "--no-report",
-                     "--out", directory / f"launch-{launch}")
-    pooled = json.loads(output_of(PROGRAM, "rank", directory.resolve(), "--json", "--no-report"))
-    cases = [case for name in pooled["results"] for case in json.loads((directory / name).read_text())["cases"]]
-    if pooled["launches"] < LAUNCHES or any(case["status"] != "ok" or case["link"] for case in cases):
-        raise RunRejected(f"{directory} needs {LAUNCHES} whole launches of `standard` on a real link: run them again")
-    record["verdict"] = pooled["verdict"]
-    record["jobs"] = [[case["workload"], case["requested_comm_ratio"]]
-                      for case in (pooled["cases"][ranking["cases"][0]] for ranking in pooled["verdict"]["rankings"])]
-    record["errors"] = [abs(case["prediction_error"]) for case in cases]
-    record["disturbed"] = sum(bool(DISTURBED.intersection(case["flags"])) for case in cases)
-    record["picture"] = ratio_curves.svg(directory)
+BASELINE = "DDP's default"
+COMPRESSORS = {"topk": "top-k", "dgc": "DGC"}
+# These plans are beyond DDP. The others run in DDP, with the buckets that `mergewise plan` exports.
+RUNTIMES = {"horovod": "Horovod", "megatron": "Megatron", "dear": "DeAR's code; no clipping",
+            "priority": "our example; no clipping", "deferred_gather": "only the replay"}
 
 
 def _signed(fraction: float) -> str:
     return f"{round(100 * fraction, 1) + 0.0:+.1f}"
 
 
-def _score(change: Json | None, with_interval: bool) -> str:
-    if change is None:
+def _change(row: Json, with_interval: bool = False) -> str:
+    if (change := row["change"]) is None:
         return "baseline"
-    return f"{_signed(change['value'])} %" + f" ({_signed(change['low'])} to {_signed(change['high'])})" * with_interval
+    return f"{_signed(change['value'])} %" + (
+        f" ({_signed(change['low'])} to {_signed(change['high'])})" if with_interval else "")
 
 
-def scores(record: Json, with_intervals: bool = False) -> str:
-    overall, *by_ratio = record["verdict"]["scores"]
-    columns = [*by_ratio, overall]
-    rows = [["the bound, predicted", *(f"{_signed(score['bound_change'])} %" for score in columns), ""]]
-    for strategy in overall["rows"]:
-        changes = (row["change"] for score in columns for row in score["rows"] if row["label"] == strategy["label"])
-        rows.append([f"`{strategy['label']}`" if strategy["change"] else "DDP's default",
-                     *(_score(change, with_intervals) for change in changes), "yes" if strategy["for_ddp"] else "no"])
-    return table(["against DDP's default", *(f"ratio {score['comm_ratio']:g}" for score in by_ratio),
-                  f"all {len(overall['rankings'])} jobs", "DDP can follow it"], rows)
+def _name(row: Json) -> str:
+    return f"`{row['label']}`" if row["change"] else BASELINE
 
 
-def every_job(record: Json) -> str:
-    labels = [row["label"] for row in record["verdict"]["scores"][0]["rows"] if row["change"]]
+def _compressor(part: Json) -> str:
+    """Returns the short name of the compressor of a score or a ranking, or "" without one."""
+    return next((name for key, name in COMPRESSORS.items() if part["compressor"].startswith(key)), "")
+
+
+def by_ratio(pooled: Json) -> list[Json]:
+    return [score for score in pooled["verdict"]["scores"] if score["comm_ratio"] is not None]
+
+
+def _head(score: Json) -> str:
+    return ", ".join(filter(None, [_compressor(score), f"ratio {score['comm_ratio']:g}"]))
+
+
+def _strategies(scores: Sequence[Json]) -> list[list[Json]]:
+    """Returns each strategy's row of every score. The strategy with the best sum of changes comes first."""
+    rows = [[next(row for row in score["rows"] if row["label"] == first["label"]) for score in scores]
+            for first in scores[0]["rows"]]
+    return sorted(rows, key=lambda own: sum(row["change"]["value"] for row in own if row["change"]))
+
+
+def _bound(scores: Sequence[Json]) -> list[str]:
+    return ["the bound, predicted", *(f"{_signed(score['bound_change'])} %" for score in scores)]
+
+
+def _slowed(pooled: Json) -> str:
+    jobs: dict[str, list[str]] = {}
+    for job, ranking in zip(pooled["jobs"], pooled["verdict"]["rankings"], strict=True):
+        if job["slowed"]:
+            where = f"a ratio of {job['ratio']:g}" + (f" with {name}" if (name := _compressor(ranking)) else "")
+            some = f" (in {job['slowed']} of {pooled['launches']} launches)" * (job["slowed"] < pooled["launches"])
+            jobs.setdefault(f"`{job['model']}`", []).append(where + some)
+    if all(job["slowed"] == pooled["launches"] for job in pooled["jobs"]):
+        return "The link of every job was slowed."
+    named = "; ".join(f"{model} at {' and '.join(ratios)}" for model, ratios in jobs.items())
+    return f"The link was slowed for {named}." if named else "No link was slowed."
+
+
+def dense(record: Json) -> str:
+    scores = by_ratio(record["standard"])
+    rows = [[_name(own[0]), *map(_change, own), ", ".join(f"{100 * row['hidden']:.0f} %" for row in own),
+             "DDP" if own[0]["for_ddp"] else RUNTIMES[own[0]["label"]]] for own in _strategies(scores)]
+    return table(["against DDP's default", *map(_head, scores), "hidden at each ratio", "what runs it today"],
+                 [[*_bound(scores), "", ""], *rows]) + "\n\n" + wrapped(_slowed(record["standard"]))
+
+
+def compressed(record: Json) -> str:
+    scores = by_ratio(record["standard_compressed"])
+    return table(["against DDP's buckets", *map(_head, scores)],
+                 ([_name(own[0]), *map(_change, own)] for own in _strategies(scores))
+                 ) + "\n\n" + wrapped(_slowed(record["standard_compressed"]))
+
+
+def _with_intervals(scores: Sequence[Json]) -> str:
+    def cell(row: Json) -> str:
+        spent = "" if row["compression_ns"] is None else f", {row['compression_ns'] / 1e6:.0f} ms"
+        return f"{_change(row, with_interval=True)}; {100 * row['hidden']:.0f} %{spent}"
+
+    first = "score; hidden" + ", compression" * bool(_compressor(scores[0]))
+    return table([first, *map(_head, scores)], ([_name(own[0]), *map(cell, own)] for own in _strategies(scores)))
+
+
+def _jobs(pooled: Json) -> str:
+    labels = [own[0]["label"] for own in _strategies(by_ratio(pooled)) if own[0]["change"]]
     rows = []
-    for (model, ratio), ranking in zip(record["jobs"], record["verdict"]["rankings"], strict=True):
+    for job, ranking in zip(pooled["jobs"], pooled["verdict"]["rankings"], strict=True):
         own = {row["label"]: row for row in ranking["rows"]}
         baseline = next(row for row in ranking["rows"] if row["case"] == ranking["baseline"])
-        rows.append([f"`{model}`, {ratio:g}", f"{baseline['step_ns'] / 1e6:.0f} ms", _signed(ranking["bound_change"]),
-                     *(_signed(own[label]["change"]["value"]) + "*" * own[label]["leads"] for label in labels)])
-    jobs = table(["model, ratio", "DDP's default", "the bound", *(f"`{label}`" for label in labels)], rows)
-    errors = record["errors"]
-    return "\n\n".join([scores(record, with_intervals=True), jobs.replace("*", r"\*"), wrapped(
-        f"The median error of the predictions is {units.percent(median(errors))}, and the largest is "
-        f"{units.percent(max(errors))}. `run` distrusted {record['disturbed']} of the {len(errors)} cases.")])
+        marks = {label: "?" if row["noisy"] else r"\*" * row["leads"] for label, row in own.items()}
+        rows.append([", ".join(filter(None, [f"`{job['model']}`", _compressor(ranking), f"{job['ratio']:g}"])),
+                     f"{baseline['step_ns'] / 1e6:.0f} ms",
+                     *(_signed(own[label]["change"]["value"]) + marks[label] for label in labels)])
+    first = "model, " + "compressor, " * bool(_compressor(pooled["verdict"]["rankings"][0])) + "ratio"
+    return table([first, BASELINE, *(f"`{label}`" for label in labels)], rows)
+
+
+def every_job(config: str, record: Json) -> str:
+    pooled = record[config]
+    errors, scores = pooled["errors"], by_ratio(pooled)
+    latencies = [latency for score in scores for latency in score["latency_ns"]]
+    return "\n\n".join([_with_intervals(scores), _jobs(pooled), wrapped(
+        f"{_slowed(pooled)} The smallest collective took {min(latencies) / 1e3:.0f} to {max(latencies) / 1e3:.0f}"
+        f"{units.NBSP}µs. A launch took up to {max(pooled['seconds']) / 60:.0f} minutes. The median error of the "
+        f"predictions is {units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. `run` "
+        f"distrusted {pooled['disturbed']} of the {len(errors)} cases.")])
+
+
+def by_latency(record: Json) -> str:
+    columns = {f"{_head(score)}, {latency} µs": score
+               for latency, scores in record["predicted"]["by_latency"].items() for score in scores}
+    heads = sorted(columns, key=lambda head: columns[head]["comm_ratio"])
+    return table(["predicted score", *heads], ([_name(own[0]), *map(_change, own)]
+                                               for own in _strategies([columns[head] for head in heads])
+                                               if own[0]["change"]))

@@ -84,9 +84,8 @@ def test_under_a_launcher_only_rank_0_prints_and_nobody_waits(program, make_conf
 def test_cluster_has_five_models_on_all_gpus_within_minutes(program):
     found = dry(program, "cluster", "--ranks", 16)
     assert [group["workload"].split()[0] for group in found["groups"] if group["compressor"] == "int8"] == [
-        "resnet50", "inception_v3", "densenet121", "bert_base", "gpt2", "resnet50", "inception_v3", "densenet121",
-        "bert_base"]
-    assert [group.get("requested_comm_ratio") for group in found["groups"]] == [None] * 15 + [1.5] * 12
+        *["resnet50", "inception_v3", "densenet121", "bert_base"] * 2, "gpt2"]
+    assert [group.get("requested_comm_ratio") for group in found["groups"]] == [1.5] * 12 + [None] * 15
     assert found["config"]["compute"].items() >= {"precision": "mixed", "priority": "equal"}.items()
     on_cpus = dry(program, "cluster", "--device", "cpu", "--compressor", "none")
     assert on_cpus["config"]["compute"]["precision"] == "fp32"

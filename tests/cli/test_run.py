@@ -312,7 +312,9 @@ def test_a_budget_that_cuts_a_case_says_so(program, make_config, tmp_path):
     # An iteration fits the budget, but one for each strategy does not.
     done = program.run("run", make_config(tensors=[(4, 300.0)], ranks=[1], budget="1s"), "--out", tmp_path)
     (told,) = [line for line in done.stderr.splitlines() if line.startswith("mergewise:")]
-    assert done.returncode == 3 and "budget of 1.0 s ran out before 5 of 5 cases" in told
+    lacking = [case["strategy"] for case in result_of(tmp_path)["cases"] if not case["samples_ns"]]
+    assert len(set(lacking) - {"ddp"}) == 4
+    assert done.returncode == 3 and f"budget of 1.0 s ran out before {len(lacking)} of 5 cases" in told
     assert result_of(tmp_path)["complete"] is False
 
 

@@ -53,10 +53,20 @@ std::pair<std::int64_t, Nanoseconds> BatchSearch::nearest(Nanoseconds target_ns)
 }
 
 std::pair<std::int64_t, Nanoseconds> BatchSearch::reaching(Nanoseconds least_ns) {
-  for (std::int64_t batch = 1;; batch *= 2) {
+  const auto time_of = [&](std::int64_t batch) {
     if (!times_.contains(batch)) times_[batch] = std::max(backward_(batch), 1.0);
-    if (times_[batch] >= least_ns || 2 * batch > largest_) return {batch, times_[batch]};
+    return times_[batch];
+  };
+  // Twice the batch takes at most twice as long, so the powers of two in between need no timing.
+  std::int64_t batch = 1;
+  while (time_of(batch) < least_ns && 2 * batch <= largest_) {
+    for (Nanoseconds most_ns = time_of(batch); most_ns < least_ns && 2 * batch <= largest_;
+         most_ns *= 2)
+      batch *= 2;
   }
+  // A pass that no longer fits a cache can grow faster than its batch.
+  while (batch > 1 && time_of(batch) >= 2 * least_ns && time_of(batch / 2) >= least_ns) batch /= 2;
+  return {batch, time_of(batch)};
 }
 
 }  // namespace mergewise

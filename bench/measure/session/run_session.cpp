@@ -135,6 +135,19 @@ ResumeState start_or_resume(const RunSettings& settings, ControlPlane& control, 
   return options.resume ? resume(control, writer) : state;
 }
 
+// Returns nothing if standard output cannot be written.
+std::optional<ExitCode> print_conclusion(ResultWriter& writer, const RunSettings& settings,
+                                         const SessionOptions& options) {
+  try {
+    const ExitCode code =
+        options.conclude ? options.conclude(writer) : conclude(writer, settings, options);
+    if (std::fflush(standard_output()) == 0) return code;
+  } catch (const std::system_error&) {
+    if (std::ferror(standard_output()) == 0) throw;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 ExitCode exit_code_of(const std::vector<CaseRecord>& cases) {
@@ -193,19 +206,12 @@ ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
   }
   if (!writer && !last_error.empty() && !options.local_launch) throw BackendError(last_error);
   if (!writer) return last_error.empty() ? ExitCode::kOk : ExitCode::kRunFailed;
-  try {
-    const ExitCode code =
-        options.conclude ? options.conclude(*writer) : conclude(*writer, settings, options);
-    if (std::fflush(standard_output()) == 0) {
-      control.reset();
-      warn_if_incomplete(writer->snapshot(), config, shortfall,
-                         !options.model_fingerprints.empty());
-      if (options.afterwards && writer->saved())
-        options.afterwards(writer->file("result"), options.format);
-      return code;
-    }
-  } catch (const std::system_error&) {
-    if (std::ferror(standard_output()) == 0) throw;
+  if (const auto code = print_conclusion(*writer, settings, options)) {
+    control.reset();
+    warn_if_incomplete(writer->snapshot(), config, shortfall, !options.model_fingerprints.empty());
+    if (options.afterwards && writer->saved())
+      options.afterwards(writer->file("result"), options.format);
+    return *code;
   }
   shutdown.fail({.message = "cannot write to standard output"});
 }

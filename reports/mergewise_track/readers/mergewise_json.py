@@ -216,7 +216,8 @@ def measurements(result: Result) -> list[Measurement]:
         raise ValueError("this is a simulation, expected a measurement: give it to `mergewise compare --exact`")
     config, environment = msgspec.convert(result.config, Config), msgspec.convert(result.environment, Environment)
     profiles, found = msgspec.convert(result.profiles, dict[str, Profile]), []
-    settings = nonempty_fields({**config.compute, "compressor_costs": None, "buffers": config.buffers, "accumulation": config.accumulation})
+    settings = nonempty_fields({**config.compute, "compressor_costs": None, "buffers": config.buffers,
+                                "accumulation": config.accumulation})
     software = {communicator: _software(environment, communicator) | settings
                 for communicator in {case.communicator for case in result.cases}}
     for case, (fields, earlier) in zip(result.cases, fields_of(result.cases, config), strict=True):

@@ -33,6 +33,24 @@ TEST(BatchSearch, FindsTheNearestBatchWithFewMeasurements) {
   }
 }
 
+TEST(BatchSearch, ReachesALengthWithoutTimingEveryPowerOfTwo) {
+  int measured = 0;
+  const auto reached = [&](double floor_ns, double exponent, double least_ns) {
+    measured = 0;
+    const auto time = [&](std::int64_t batch) {
+      ++measured;
+      return std::max(floor_ns, std::pow(static_cast<double>(batch), exponent));
+    };
+    return BatchSearch(time, 3000).reaching(least_ns).first;
+  };
+  EXPECT_EQ(reached(0, 1, 1), 1);
+  EXPECT_EQ(reached(0, 1, 512), 512);
+  EXPECT_EQ(reached(0, 1, 1e6), 2048);
+  EXPECT_EQ(reached(0, 2, 100), 16);
+  EXPECT_EQ(reached(40, 1, 500), 512);
+  EXPECT_LE(measured, 4);
+}
+
 TEST(BatchSearch, KnowsTheLargestBatchThatFits) {
   for (const std::int64_t limit : {1, 2, 37, 64, 1 << 20})
     EXPECT_EQ(largest_batch([&](std::int64_t batch) { return batch <= limit; }), limit);
