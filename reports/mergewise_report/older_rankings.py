@@ -52,14 +52,15 @@ def _ranking(number: int, cases: list[Case], baseline: Case | None, job_baseline
     if ordered and any(case.status == "partial" and case.summary is None for case in cases):
         outcome = "too_few_samples"
     labels, rows = labels_of(cases), []
-    for (case, first), (place, leads) in zip(ordered, places, strict=True):
+    for (case, first), (place, leads, noisy) in zip(ordered, places, strict=True):
         change = judge.change(case, baseline) if baseline and baseline is not case else None
         low_ns, high_ns = judge.interval(case) or (None, None)
         rows.append(RankedCase(
             case.index, labels[case.index], place, leads, None if case is first else first.index,
             case.needs, judge.step(case), low_ns, high_ns, change,
             judge.change(case, job_baseline) if job_baseline and job_baseline is not baseline else None,
-            _causes(case, baseline, change, judge) if baseline and change and change.verdict == "faster" else ()))
+            _causes(case, baseline, change, judge) if baseline and change and change.verdict == "faster" else (),
+            noisy))
     return Ranking(number, cases[0].compressor, tuple(case.index for case in cases), outcome,
                    baseline.index if baseline else None, job_baseline.index if job_baseline else None,
                    next(filter(None, (_bound(case, judge) for case, _ in ordered)), None),

@@ -10,19 +10,19 @@ from mergewise_report.result_types import Case
 from mergewise_report.verdict import Ranking, Score, ScoredStrategy
 
 
-def placed(count: int, ordering: Callable[[int, int], str]) -> tuple[str, list[tuple[int, bool]]]:
-    """Returns the outcome of sorted rows, and each row's place and whether it leads.
+def placed(count: int, ordering: Callable[[int, int], str]) -> tuple[str, list[tuple[int, bool, bool]]]:
+    """Returns the outcome of sorted rows, and for each row its place, whether it leads, and whether only by noise.
 
     `ordering(later, earlier)` compares two rows. A row that does not differ from the first of a place shares it.
     """
     if not count:
         return "unranked", []
-    places, first, leading = [(1, True)], 0, set()
+    places, first, leading = [(1, True, False)], 0, set()
     for index in range(1, count):
         against_fastest = ordering(index, 0)
         if (ordering(index, first) if first else against_fastest) not in ("no_difference", "inconclusive"):
             first = index
-        places.append((first + 1, against_fastest != "slower"))
+        places.append((first + 1, against_fastest != "slower", against_fastest == "inconclusive"))
         leading |= {against_fastest} - {"slower"}
     doubts = [doubt for doubt in ("too_few_samples", "inconclusive") if doubt in leading]
     return doubts[0] if doubts else "tie" if leading else "winner" if count > 1 else "alone", places
@@ -70,5 +70,5 @@ def _score(rankings: dict[int, Ranking], ratio: float | None, judge: Judge) -> S
         tuple(label for label in named if label not in own), outcome,
         None if None in bounds else math.expm1(fmean(math.log(max(1 + (bound or 0), 1e-300)) for bound in bounds)),
         tuple(ScoredStrategy(label, tuple(case.index for case in own[label]), place, leads,
-                             max(usable[index][label].needs for index in covered), changes.get(label))
-              for label, (place, leads) in zip(labels, places, strict=True)))
+                             max(usable[index][label].needs for index in covered), changes.get(label), noisy)
+              for label, (place, leads, noisy) in zip(labels, places, strict=True)))

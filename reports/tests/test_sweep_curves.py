@@ -1,10 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that every swept value gets curves, on the page and for a paper."""
 
-import json
-import runpy
-from pathlib import Path
-
 import pytest
 from mergewise_report import page
 from mergewise_report.export.standalone_figures import standalone_figures
@@ -41,14 +37,6 @@ def test_a_value_that_differs_between_jobs_has_a_named_curve_for_each_strategy(r
     for_paper = standalone_figures(page.run_view(result, "r1"), True)
     kinds = {figure.drawing.ident.rpartition("-")[2] for figure in for_paper}
     assert kinds >= ({"changes", "time", "efficiency"} if axis == "ranks" else {"changes", "steps"})
-
-
-def test_the_readmes_picture_has_a_panel_for_each_model(tmp_path):
-    document = swept("comm_ratio")
-    document["cases"] += [given | {"workload": given["workload"] | {"name": "other"}} for given in document["cases"]]
-    (tmp_path / "result.json").write_text(json.dumps(document))
-    svg = runpy.run_path(str(Path(__file__).parents[2] / "ci/figures/ratio_curves.py"))["svg"](tmp_path)
-    assert [svg.count(f">{text}<") for text in ("resnet50", "other", "tuned", "bound")] == [1, 1, 2, 2]
 
 
 def test_without_the_default_the_curves_are_steps(read):

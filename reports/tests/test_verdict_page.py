@@ -95,6 +95,7 @@ def test_several_jobs_have_one_table_that_is_sorted_by_the_score(read):
         ("omgs", ["−40.0", "−20.0", "−55.0", "–"]), ("DDP's default", ["0", "100 ms", "120 ms", "100 ms"])]
     assert [cell.shade for cell in matrix.lines[0].cells] == ["gain2", "gain3", ""]
     assert [plain(note).partition(", where")[0].partition(", for")[0] for note in matrix.notes] == [
+        "The intervals of one launch leave out the variation between launches.",
         "The score leaves out resnet50, 8 ranks", "The score leaves out xla"]
 
 

@@ -100,7 +100,8 @@ def refusal(program: Program, folder: Path) -> Refusal:
 
 def test_the_page_has_exactly_the_keys_of_the_reader(refusal: Refusal) -> None:
     known = valid_names(refusal(config_with("no_such_key", 1)))
-    for parent in sorted(known - {"strategies_by_compressor"}):  # Its keys are the ids of the compressors.
+    # The keys of the first map are the ids of the compressors, and those of the second are the keys of `compute`.
+    for parent in sorted(known - {"strategies_by_compressor", "compute_on_gpus"}):
         known |= {f"{parent}.{name}" for name in valid_names(refusal(config_with(f"{parent}.no_such_key", 1)))}
     ignored = re.findall(r"`(\w+)`", rows_of(CONFIG_PAGE, "read by")["simulate"]["keys"])
     assert set(KEYS) == known - set(ignored) and set(ignored) < known
@@ -140,7 +141,7 @@ def test_the_defaults_are_those_of_a_run(program: Program, folder: Path) -> None
     defaults = {key: row["default"] for key, row in KEYS.items() if row["default"].startswith("`")}
     assert {key: value for key, value in defaults.items() if not key.startswith("nccl.")} == {
         "search": "`replay`", "compute.convolutions": "`cudnn`", "compute.compressors": "`real`",
-        "link.only_on_one_host": "`false`", **found}  # A result omits these four defaults.
+        "link.only_on_one_host": "`false`", "ratio_of": "`uncompressed`", **found}  # A result omits these defaults.
 
 
 def test_the_defaults_of_nccl_change_nothing(refusal: Refusal) -> None:
@@ -164,7 +165,7 @@ def test_the_examples_pass_every_check(program: Program, refusal: Refusal) -> No
     for key, row in KEYS.items():
         example = example_of(row)
         assert all(f"{name}: " in example for name in key.split(".")), f"the example of {key} does not show it"
-        on_cpu = refusal(REQUIRED[""], example)
+        on_cpu = refusal(REQUIRED[""] | ({"min_backward": "100ms"} if key == "min_latency" else {}), example)
         if key in GPU_KEYS:
             assert "'device: cpu'" in on_cpu, key
             assert refusal(on_gpu, example) == only_the_gpu_is_missing, key

@@ -26,6 +26,7 @@ def check_agreement(file: Path, *skipped: str) -> None:
     file.write_text(json.dumps(document))
     derived = result_or_launches(read(file)).verdict
     assert any(len(ranking.rows) > 1 for ranking in stored.rankings)
+    skipped += ("hidden", "compression_ns", "latency_ns")  # These stand beside a score, and rank nothing.
     assert comparable(asdict(derived), skipped, False) == comparable(asdict(stored), skipped, True)
 
 

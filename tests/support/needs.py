@@ -3,8 +3,6 @@
 
 import os
 import re
-import re
-import shutil
 from pathlib import Path
 from typing import NoReturn
 

@@ -62,7 +62,7 @@ INSTANTIATE_TEST_SUITE_P(
         Wrong{"UnknownKey",
               with("itertions: {}"),
               "4:1",
-              {"unknown key 'itertions', did you mean 'iterations'?", "Valid: name, workloads"}},
+              {"unknown key 'itertions', did you mean 'iterations'?", "Valid: name, description"}},
         Wrong{"UnknownKeyOfAWorkload",
               workloads("[{model: vgg16, bach: 1}]"),
               "2:28",

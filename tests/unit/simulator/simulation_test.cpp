@@ -70,7 +70,7 @@ Simulation simulation(std::vector<std::string> strategies = {"wfbp", "single", "
 // 70 bandwidths more: beyond what is kept in full.
 Simulation large() {
   Simulation large = simulation();
-  for (int i = 1; i <= 80; ++i) {
+  for (int i = 1; i <= 90; ++i) {
     large.networks.push_back({with_bandwidth(links(), i + 0.5), i + 0.5});
   }
   return large;

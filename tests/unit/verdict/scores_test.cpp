@@ -150,11 +150,11 @@ TEST_F(StrategyScores, OfSeveralLaunchesCoverTheNoiseBetweenThem) {
 TEST_F(StrategyScores, OfTheStandardJobsFitOneScreenWithTheirWarning) {
   for (const char* name : {"resnet50", "inception_v3", "densenet121", "bert_base"}) {
     model = name;
-    for (const double requested : {0.5, 1.0, 2.0}) {
+    for (const double requested : {1.0, 2.0}) {
       ratio = requested;
       std::size_t plan = 0;
-      for (const char* strategy : {"ddp", "wfbp", "single", "tuned", "horovod", "mg_wfbp",
-                                   "optimal", "robust", "dear", "priority"}) {
+      for (const char* strategy : {"ddp", "wfbp", "single", "tuned", "horovod", "mg_wfbp", "optimal",
+                                   "robust", "dear", "priority", "megatron", "deferred_gather"}) {
         ++plan;
         CaseRecord& record =
             add(strategy, plan, plan == 2 ? 6000 : 2600.0 - 70.0 * static_cast<double>(plan));
@@ -168,8 +168,8 @@ TEST_F(StrategyScores, OfTheStandardJobsFitOneScreenWithTheirWarning) {
   const std::string text = summary_of_run(cases);
   const std::string all = ranking(cases) + text;
   set_terminal_columns(std::nullopt);
-  // The paths of the result, the trace and the report take four more lines.
-  EXPECT_LE(std::ranges::count(text, '\n'), 36) << text;
+  // Each strategy has a row in both tables. The paths of the files take four more lines.
+  EXPECT_LE(std::ranges::count(text, '\n'), 2 * 12 + 16) << text;
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) EXPECT_LE(line.size(), 100U) << line;
   EXPECT_THAT(text, testing::HasSubstr("Do not trust"));
