@@ -3,9 +3,11 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/rank_options.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/distributed/launch/launcher.hpp"
 #include "bench/measure/session/check_session.hpp"
 #include "bench/runtime/backend/backend.hpp"
+#include "bench/runtime/backend/gpu_module.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -27,7 +29,9 @@ ExitCode check_here(CheckArguments arguments) {
   const NetworkOptions network =
       network_of(arguments.rank, NetworkOptions{}.timeout_ns, arguments.request.device);
   note_unused_gpus(arguments.request.device, identity);
-  const int ranks = arguments.rank.ranks.value_or(1);
+  const bool takes_gpus = is_alone(identity) && is_gpu(arguments.request.device);
+  const int ranks = arguments.rank.ranks.value_or(
+      takes_gpus ? static_cast<int>(load_gpu_module().devices().size()) : 1);
   if (is_alone(identity) && ranks > 1) return launch_local_ranks(ranks);
   const bool local = become_rank();
   // The version is left out, since the check itself reports mismatched versions.
@@ -49,7 +53,8 @@ void add_check_command(CLI::App& app, Action& action) {
   command->add_option("--budget", arguments->budget, "Time limit, e.g. 60s or 10m")
       ->capture_default_str();
   add_format_option(*command, arguments->request.format);
-  add_rank_options(*command, arguments->rank, "Start this many local ranks (default: 1)");
+  add_rank_options(*command, arguments->rank,
+                   "Start this many local ranks (default: one for each GPU, or 1 on CPUs)");
   command->callback(
       [&action, arguments] { action = [arguments] { return check_here(*arguments); }; });
 }

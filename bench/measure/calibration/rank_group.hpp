@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/cost/cluster.hpp"
+#include "bench/cost/wire.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/result/result.hpp"
 #include "bench/runtime/backend/backend.hpp"
@@ -20,9 +21,25 @@ struct RankGroup {
   std::map<std::string, CompressorCost> compressors;  ///< calibrated costs by compressor label
   std::vector<Calibration> calibrations;              ///< one for each operation and variant
   DType grad_dtype = DType::kFloat32;                 ///< the dtype of all calibrations
-  std::vector<std::string> places{""};  ///< by running rank; equal for the ranks of one host
+  std::vector<std::string> places{""};        ///< by running rank; equal for the ranks of one host
+  std::map<Collective, std::string> refused;  ///< why the library cannot run a collective
 
   [[nodiscard]] Communicator* communicator() const { return connection.communicator(); }
+  /// Returns why one of the collectives cannot run, or "".
+  [[nodiscard]] std::string refusal(const std::vector<Collective>& collectives) const {
+    for (const Collective collective : collectives) {
+      if (refused.contains(collective)) return refused.at(collective);
+    }
+    return "";
+  }
+  /// Returns why the compressor's messages cannot be sent, or "".
+  [[nodiscard]] std::string refusal(const ChoiceConfig& compressor) const {
+    const WireFormat wire(compressor_spec(compressor.id, compressor.options), size_of(grad_dtype));
+    if (wire.spec().bits == 0) return refusal(std::vector{wire.collective()});
+    return refusal(std::vector{Collective::kAllGather, topology(compressor).hierarchical()
+                                                           ? Collective::kReduceScatter
+                                                           : Collective::kAllToAll});
+  }
   /// Returns how the compressor's exchange runs on these ranks. Throws like choose_topology().
   [[nodiscard]] Topology topology(const ChoiceConfig& compressor) const {
     return choose_topology(compressor_spec(compressor.id, compressor.options), places);

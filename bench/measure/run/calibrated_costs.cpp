@@ -68,7 +68,9 @@ void CalibratedCosts::calibrate_group() {
   if (largest == 0) return;
   const auto collectives = needed_collectives(settings_, group, largest);
   std::vector<ChoiceConfig> compressors = config.compressors;
-  std::erase_if(compressors, [](const ChoiceConfig& choice) { return choice.id == "none"; });
+  std::erase_if(compressors, [&](const ChoiceConfig& choice) {
+    return choice.id == "none" || !group.refusal(choice).empty();
+  });
   const Nanoseconds time = budget_.calibration_share(collectives.size() + compressors.size());
   const auto on_ranks = [&](const std::string& what) {
     return what + " on " + counted(group.ranks, "rank");

@@ -31,6 +31,7 @@ std::vector<NeededCollective> needed_collectives(const RunSettings& settings,
   const Bytes element = size_of(settings.config.grad_dtype);
   std::vector<NeededCollective> needed{{Collective::kAllReduce, largest}};
   const auto need = [&](Collective collective, Bytes bytes) {
+    if (group.refused.contains(collective)) return;
     auto known = std::ranges::find(needed, collective, &NeededCollective::collective);
     if (known == needed.end()) known = needed.insert(known, {collective, 0});
     known->largest = std::max(known->largest, (bytes + element - 1) / element * element);

@@ -39,6 +39,13 @@ void keep_environment(const Testbed& testbed, ResultWriter* writer) {
     writer->set_environment(environment_of(testbed.backend));
 }
 
+// A compressor that cannot send rules out every plan of its set.
+auto refusal_for(const CaseSet& set, const RankGroup& group) {
+  return [&group, of_set = group.refusal(set.compressor)](const std::vector<Collective>& needed) {
+    return of_set.empty() ? group.refusal(needed) : of_set;
+  };
+}
+
 void measure_set(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs, Budget& budget,
                  ResultWriter* writer, const CaseChoice& choose) {
   if (set.job->ratio) check_budget(testbed.settings.config, set.job->workload);
@@ -48,6 +55,7 @@ void measure_set(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs, B
   budget.prepared();
 
   Planners planners = planners_on_ranks(testbed, set, replay, budget);
+  planners.refusal = refusal_for(set, testbed.group());
   if (choose) planners.search = {};
   PlannedSet planned = plan_cases(set, measured, planners);
   if (choose) choose(planned, testbed.has_clock());
@@ -66,14 +74,17 @@ void measure_set(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs, B
   if (writer) writer->finish_set(records, samples);
 }
 
-// Records a set whose ratio is out of reach, or for which the budget has no time.
+// Records a set whose ratio is out of reach, whose compressor cannot send, or for which the budget
+// has no time.
 void record_unmeasured(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs,
                        ResultWriter* writer) {
   if (!writer) return;
   const auto not_started = [](const StrategyCommand& command, const Profile&) {
     return ReadyPlan{command.name, {}, "the budget ran out before its command was started"};
   };
-  const PlannedSet planned = plan_cases(set, costs.known(set), {.command = not_started});
+  const PlannedSet planned =
+      plan_cases(set, costs.known(set),
+                 {.command = not_started, .refusal = refusal_for(set, testbed.group())});
   const SetRecords records{testbed.settings, planned, testbed.site_of(set, planned.costs.profile)};
   Samples nothing;
   nothing.benchmark.cases.resize(planned.strategies.size());
@@ -100,7 +111,7 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
       costs.calibrate(sets, options.fits);
       budget.calibrated(guess_needs(config, sets));
     }
-    if (is_skipped(set->job->ratio)) {
+    if (is_skipped(set->job->ratio) || !testbed.group().refusal(set->compressor).empty()) {
       record_unmeasured(*set, testbed, costs, writer);
       budget.finish_set({}, {});
     } else {

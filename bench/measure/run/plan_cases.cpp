@@ -8,6 +8,10 @@
 namespace mergewise {
 namespace {
 
+std::string refusal(const Planners& planners, const std::vector<Collective>& collectives) {
+  return planners.refusal ? planners.refusal(collectives) : "";
+}
+
 void add_strategy(PlannedSet& set, const ChoiceConfig& choice, const TimeModel& model,
                   Optima& optima, const Planners& planners) {
   const auto strategy = make_strategy(choice.id);
@@ -21,6 +25,9 @@ void add_strategy(PlannedSet& set, const ChoiceConfig& choice, const TimeModel& 
   };
   if (const auto& ratio = set.asked.job->ratio; is_skipped(ratio)) return leave_out(ratio->skipped);
   try {
+    if (const std::string why = refusal(planners, strategy->collectives(model, choice.options));
+        !why.empty())
+      return leave_out(why);
     own.planned =
         planners.search && strategy->searches()
             ? evaluate_plan(planners.search(*strategy, model, own), recorded, model, optima)
@@ -33,11 +40,15 @@ void add_strategy(PlannedSet& set, const ChoiceConfig& choice, const TimeModel& 
   set.strategies.push_back(std::move(own));
 }
 
-void add_ready_plan(PlannedSet& set, const ReadyPlan& ready, const TimeModel& model,
-                    Optima& optima) {
+void add_ready_plan(PlannedSet& set, const ReadyPlan& ready, const TimeModel& model, Optima& optima,
+                    const Planners& planners) {
   PlannedStrategy own{ready.strategy, {}, ready.named_options, ready.within_optimal};
   own.planned.options = ready.options;
   if (ready.plan.groups.empty()) return set.left_out.push_back({own, ready.reason, ready.failed});
+  std::vector<Collective> collectives = model.transfer_collectives();
+  for (const Group& group : ready.plan.groups) collectives.push_back(group.collective);
+  if (const std::string why = refusal(planners, collectives); !why.empty())
+    return set.left_out.push_back({own, why});
   own.planned = evaluate_plan(ready.plan, ready.options, model, optima);
   own.hash = hash_of(set.asked, ready.plan);
   set.strategies.push_back(std::move(own));
@@ -66,7 +77,7 @@ PlannedSet plan_cases(const CaseSet& set, SetCosts costs, const Planners& planne
                         ? ReadyPlan{command.name, {}, set.job->ratio->skipped}
                         : planners.command(command, planned.costs.profile));
   }
-  for (const ReadyPlan& plan : ready) add_ready_plan(planned, plan, model, optima);
+  for (const ReadyPlan& plan : ready) add_ready_plan(planned, plan, model, optima, planners);
   return planned;
 }
 

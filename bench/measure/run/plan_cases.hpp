@@ -69,11 +69,13 @@ struct Planners {
   /// and `failure`. If this is empty, such a strategy asks the model.
   std::function<MergePlan(const Strategy&, const TimeModel&, PlannedStrategy&)> search{};
   std::function<ReadyPlan(const StrategyCommand&, const Profile&)> command{};
+  /// Returns why a plan with these collectives cannot run, or "". If this is empty, all can.
+  std::function<std::string(const std::vector<Collective>&)> refusal{};
 };
 
 /// Plans the set's strategies, and adds the plans of a repeated result and of commands. It leaves
-/// out the strategies that cannot send the compressor's messages, and all of a job whose ratio is
-/// out of reach.
+/// out the strategies that cannot send the compressor's messages or need a refused collective, and
+/// all of a job whose ratio is out of reach.
 [[nodiscard]] PlannedSet plan_cases(const CaseSet& set, SetCosts costs,
                                     const Planners& planners = {});
 

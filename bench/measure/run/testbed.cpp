@@ -27,6 +27,17 @@ std::string not_used_in(const CaseSet& set, const RunConfig::Nccl& nccl,
   return "register_buffers not used because compressed messages lie in buffers of their own";
 }
 
+// Ranks that take no part plan the same cases, so all get the answer of rank 0.
+std::map<Collective, std::string> refused_collectives(ControlPlane& control,
+                                                      Communicator* communicator) {
+  const RefusedHalves own = communicator ? communicator->refused_halves() : RefusedHalves{};
+  std::map<Collective, std::string> refused{
+      {Collective::kReduceScatter, control.broadcast(own.reduce_scatter)},
+      {Collective::kAllGather, control.broadcast(own.all_gather)}};
+  std::erase_if(refused, [](const auto& entry) { return entry.second.empty(); });
+  return refused;
+}
+
 }  // namespace
 
 Testbed::Testbed(const RunSettings& run, ControlPlane& all, NetworkOptions network, Backend& own)
@@ -84,6 +95,7 @@ void Testbed::connect(int ranks, Nanoseconds time_ns) {
   group.grad_dtype = config.grad_dtype;
   group.places = control.chosen_places();
   group.connection = connection(gpu_options(config).nccl);
+  if (settings.on_gpus()) group.refused = refused_collectives(control, group.communicator());
   site_ = {control.chosen_hosts(), list_hosts(control, ranks), group.connection.flags};
   if (link) site_.flags.emplace_back("link_emulated");
   // An emulated link always has one host, and its own flag says that no network was measured.

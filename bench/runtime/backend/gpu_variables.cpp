@@ -23,6 +23,7 @@ enum class VariableEffect {
   kSetsMaxCtas,
   kRaisesChannels,  // after NCCL has applied the limits of the CTAs
   kLowersChannels,
+  kSetsCtas,  // of the kernels on symmetric memory
   kSetsCtaPolicy,
   kForbidsTf32  // if it is 0
 };
@@ -34,7 +35,7 @@ struct ListedVariable {
   long limit = 0;
 };
 
-constexpr std::array<ListedVariable, 12> kListedVariables{{
+constexpr std::array<ListedVariable, 14> kListedVariables{{
     {"CUDA_LAUNCH_BLOCKING", VariableEffect::kVoids,
      "makes the host wait for every kernel, so nothing overlaps"},
     {"CUDA_DEVICE_MAX_CONNECTIONS", VariableEffect::kDisturbs,
@@ -46,6 +47,8 @@ constexpr std::array<ListedVariable, 12> kListedVariables{{
     {"NCCL_MAX_CTAS", VariableEffect::kSetsMaxCtas},
     {"NCCL_MIN_NCHANNELS", VariableEffect::kRaisesChannels},
     {"NCCL_MIN_NRINGS", VariableEffect::kRaisesChannels},
+    {"NCCL_MIN_P2P_NCHANNELS", VariableEffect::kRaisesChannels},
+    {"NCCL_SYM_CTAS", VariableEffect::kSetsCtas},
     {"NCCL_MAX_NCHANNELS", VariableEffect::kLowersChannels},
     {"NCCL_MAX_NRINGS", VariableEffect::kLowersChannels},
     {"NCCL_CTA_POLICY", VariableEffect::kSetsCtaPolicy},
@@ -74,8 +77,9 @@ const char* overridden_key(VariableEffect effect, const std::string& value,
     return nccl.cta_policy == "default" || agrees ? nullptr : "nccl.cta_policy";
   }
   if (!number || *number <= 0) return nullptr;
-  const bool raises = effect == kSetsMinCtas || effect == kSetsMaxCtas || effect == kRaisesChannels;
-  const bool lowers = effect == kSetsMinCtas || effect == kSetsMaxCtas || effect == kLowersChannels;
+  const bool sets = effect == kSetsMinCtas || effect == kSetsMaxCtas || effect == kSetsCtas;
+  const bool raises = sets || effect == kRaisesChannels;
+  const bool lowers = sets || effect == kLowersChannels;
   if (nccl.max_ctas > 0 &&
       (effect == kSetsMaxCtas ? *number != nccl.max_ctas : raises && *number > nccl.max_ctas))
     return "nccl.max_ctas";

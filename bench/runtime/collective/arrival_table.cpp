@@ -63,7 +63,7 @@ ArrivalTable::ArrivalTable(ControlPlane& control, int ranks)
   if (slots_ != nullptr) munmap(slots_, bytes_);
   throw BackendError(
       fmt::format("an emulated link needs memory that all ranks of this host share, but {}; do "
-                  "they see the same /dev/shm, and is there room in it?",
+                  "they see the same /dev/shm, and is there room in it (a container's --shm-size)?",
                   problem));
 }
 

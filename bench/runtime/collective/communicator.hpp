@@ -47,6 +47,12 @@ struct PeerBytes {
   Shard received;
 };
 
+/// Says why the library cannot run a collective. A reason is empty if it can.
+struct RefusedHalves {
+  std::string reduce_scatter{};
+  std::string all_gather{};
+};
+
 /// All ranks make the same calls in the same order. Calls return at once; the work runs on the
 /// stream, in its order. A collective ends on no rank before all ranks have entered it, also where
 /// their shards are empty.
@@ -78,6 +84,9 @@ class Communicator {
   /// Returns "KEY not used because ..." if a requested option has had no effect so far, otherwise
   /// "".
   [[nodiscard]] virtual std::string not_used() const { return ""; }
+  /// Finds out which collectives the user's settings of the library rule out. It may try them, so
+  /// all ranks must call it together, while no collective is running. Throws BackendError.
+  [[nodiscard]] virtual RefusedHalves refused_halves() { return {}; }
 
   /// Sums `count` elements over all ranks in place, with bit-identical results on all ranks. 16-bit
   /// values are added pairwise as in a ring, each sum in fp32 and rounded to nearest even. With

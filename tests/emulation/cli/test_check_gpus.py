@@ -35,6 +35,12 @@ def test_every_pair_of_hosts_is_connected_by_nccl_and_no_rate_is_shown(machine):
     assert all(any("ncclAllGather" in name for _, name in machine.calls(rank)) for rank in range(3))
 
 
+def test_without_a_launcher_every_gpu_of_the_host_is_checked(machine):
+    command = (machine.program, "check", "--device", "cuda")
+    assert "rank 2" in machine.call(*command, status=3, PTX_GPUS="3", PTX_TROUBLE="wrong_sums@2")
+    machine.call(*command, "--ranks", 2, PTX_GPUS="3", PTX_TROUBLE="wrong_sums@2")
+
+
 def test_ranks_on_one_gpu_need_mending(machine):
     output = machine.call(machine.program, "check", "--device", "cuda", "--ranks", 2, status=3, PTX_GPUS="1")
     assert "1 x Fake GPU" in output and "Fix: ranks 0-1 on " in output

@@ -24,7 +24,8 @@ def test_a_variable_that_a_training_may_have_gets_a_warning(machine):
 
 @pytest.mark.parametrize(("nccl", "setting", "key"), [
     ({"max_ctas": 4}, "NCCL_MIN_NCHANNELS=32", "max_ctas"), ({"max_ctas": 4}, "NCCL_MAX_CTAS=2", "max_ctas"),
-    ({"min_ctas": 8}, "NCCL_MAX_NRINGS=4", "min_ctas"),
+    ({"min_ctas": 8}, "NCCL_MAX_NRINGS=4", "min_ctas"), ({"max_ctas": 4}, "NCCL_MIN_P2P_NCHANNELS=8", "max_ctas"),
+    ({"max_ctas": 4}, "NCCL_SYM_CTAS=16", "max_ctas"), ({"min_ctas": 8}, "NCCL_SYM_CTAS=4", "min_ctas"),
     ({"register_buffers": True, "cta_policy": "zero"}, "NCCL_CTA_POLICY=0", "cta_policy"),
     ({"max_ctas": 4}, "NCCL_MIN_NCHANNELS=4", None), ({"max_ctas": 4}, "NCCL_MAX_CTAS=4", None),
     ({"max_ctas": 4}, "#NCCL_MAX_CTAS=8", None), ({}, "NCCL_MIN_NCHANNELS=32", None)])
@@ -32,6 +33,15 @@ def test_a_setting_that_nccl_conf_contradicts_is_rejected(machine, nccl, setting
     (machine.directory / "nccl.conf").write_text(setting + "\r\n")
     output = machine.run("--dry-run", ranks=[2], nccl=nccl, status=2 if key else 0, NCCL_CONF_FILE="nccl.conf")
     assert (f"{setting.partition('=')[0]} would override 'nccl.{key}'" in output) == bool(key)
+
+
+def test_the_strategies_that_an_algorithm_leaves_keep_their_scores(machine):
+    model = machine.directory / "model.json"
+    model.write_text(json.dumps({"schema": "mergewise/model/1", "name": "two", "forward_ns": 1e5, "tensors": [
+        {"name": name, "bytes": 400, "backward_ns": 1e5} for name in "ab"]}))
+    machine.run(ranks=[2, 3], workloads=[{"file": str(model)}], strategies=["ddp", "wfbp", "dear"], NCCL_ALGO="Tree")
+    assert machine.verified() == {("ddp", "none"), ("wfbp", "none")}
+    assert all("NCCL_ALGO=Tree" in case["reason"] for case in machine.result()["cases"] if case["strategy"] == "dear")
 
 
 def test_tf32_is_rejected_where_a_variable_turns_it_off(machine):

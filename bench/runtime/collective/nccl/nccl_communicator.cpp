@@ -2,14 +2,17 @@
 #include "bench/runtime/collective/nccl/nccl_communicator.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/runtime/collective/nccl/nccl_algorithms.hpp"
 #include "bench/runtime/collective/nccl/nccl_type.hpp"
 #include "bench/runtime/collective/nccl/nccl_watchdog.hpp"
 #include "bench/runtime/collective/nccl/registered_buffer.hpp"
 #include "bench/runtime/collective/nccl/uneven_shards.hpp"
+#include "bench/runtime/collective/nccl_conf.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <bit>
 #include <cstdlib>
 #include <cstring>
 #include <map>
@@ -64,6 +67,16 @@ bool check_shared_gpus(const std::vector<std::string>& uuids) {
         fmt::join(ranks, ", "), uuid));
   }
   return false;
+}
+
+// The variable overrides a communicator's config. Every launch would then start a thread.
+void check_blocking() {
+  const std::string value = nccl_setting("NCCL_COMM_BLOCKING").value_or("");
+  char* end = nullptr;
+  if (std::strtol(value.c_str(), &end, 0) != 0 || end == value.c_str()) return;
+  throw UnsupportedError(
+      "NCCL_COMM_BLOCKING=0 makes NCCL launch each collective from a new thread, which would "
+      "distort the measurement: unset it, in nccl.conf too");
 }
 
 ncclUniqueId share_id(ControlPlane& control, const std::string& scope) {
@@ -126,6 +139,9 @@ class NcclCommunicator : public Communicator {
   }
   [[nodiscard]] bool shares_gpu() const override { return shares_gpu_; }
   [[nodiscard]] std::string not_used() const override { return not_used_; }
+  [[nodiscard]] RefusedHalves refused_halves() override {
+    return halves_without_algorithm(comm_, device_, ranks_, options_.uneven_shards);
+  }
 
   void all_reduce(std::byte* data, std::size_t count, DType dtype, Stream& stream) override {
     if (count == 0) return;
@@ -200,7 +216,12 @@ class NcclCommunicator : public Communicator {
 std::string NcclCommunicator::description() const {
   std::string text = nccl_name();
   if (options_.min_ctas > 0) text += fmt::format(", at least {} CTAs", options_.min_ctas);
-  if (options_.max_ctas > 0) text += fmt::format(", at most {} CTAs", options_.max_ctas);
+  if (const auto most = static_cast<unsigned>(options_.max_ctas); std::has_single_bit(most)) {
+    text += fmt::format(", at most {} CTAs", most);
+  } else if (most > 0) {
+    // NCCL rounds the channels of sends and receives up to a power of two.
+    text += fmt::format(", at most {} CTAs ({} outside all-to-alls)", std::bit_ceil(most), most);
+  }
   if (options_.cta_policy == CtaPolicy::kEfficiency) text += ", as few CTAs as are efficient";
   if (options_.cta_policy == CtaPolicy::kZero) text += ", no CTAs where copy engines do";
   if (options_.register_buffers) {
@@ -345,6 +366,7 @@ std::unique_ptr<Communicator> make_nccl_communicator(ControlPlane& control, int 
                                  ranks, control.size()));
   }
   if (control.rank() >= ranks) return nullptr;
+  check_blocking();
   const std::string scope = control.numbered(fmt::format("nccl/{}", ranks));
   NcclOptions own = options;
   own.timed_out = control.timeout_flag();

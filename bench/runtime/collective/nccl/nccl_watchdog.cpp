@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <future>
 #include <utility>
 
@@ -26,9 +27,20 @@ bool is_captured(Stream& stream) {
          status != cudaStreamCaptureStatusNone;
 }
 
+// NCCL reports a full /dev/shm as a system error, and has freed its own files by then. A container
+// has 64 MiB there unless it was given more.
+std::string shared_memory_hint(ncclResult_t result) {
+  constexpr std::uintmax_t kEnough = 1 << 30;
+  std::error_code unknown;
+  const std::uintmax_t left = std::filesystem::space("/dev/shm", unknown).available;
+  if (result != ncclSystemError || unknown || left >= kEnough) return "";
+  return fmt::format("/dev/shm has only {} free, so start a container with --shm-size=1g; ",
+                     human_bytes(static_cast<Bytes>(left)));
+}
+
 std::string reason_of(ncclResult_t result) {
-  return fmt::format("{} ({}); with NCCL_DEBUG=WARN it says more", ncclGetErrorString(result),
-                     ncclGetLastError(nullptr));
+  return fmt::format("{} ({}); {}with NCCL_DEBUG=WARN it says more", ncclGetErrorString(result),
+                     ncclGetLastError(nullptr), shared_memory_hint(result));
 }
 
 }  // namespace
