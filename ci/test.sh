@@ -240,6 +240,18 @@ cuda12_part() {
   MERGEWISE_EMULATED_BUILD=$PWD/build/cuda12 python_tests cuda12 "${not_nightly[@]}" \
     tests/emulation/cli/test_{older_gpus,one_gpu,setup}.py
 }
+# These are the oldest and the newest NCCL that we support.
+nccl_versions_part() {
+  local wheel directory
+  built nccl_versions ci/build.sh release mergewise emulated || return
+  for wheel in nvidia-nccl-cu12==2.19.3 nvidia-nccl-cu13==2.32.7; do
+    directory=$PWD/build/nccl-${wheel#*==}
+    if ! [ -e "$directory/nvidia/nccl/lib/libnccl.so.2" ]; then
+      built nccl_versions .venv/bin/python -m pip install -q --no-deps --target "$directory" "$wheel" || return
+    fi
+    MERGEWISE_NCCL_DIRECTORY=$directory/nvidia/nccl/lib python_tests nccl_versions tests/emulation/cli/test_real_nccl.py
+  done
+}
 # selftest PART: runs the self-test of the preset with that name.
 selftest() {
   if counted "$1" "build/$1/bin/mergewise" selftest; then
@@ -293,7 +305,7 @@ quick_part() {
 
 extended=(slow gpu integration asan tsan headers)
 nightly=(commands kernels training models sequences cuda_torch newest_torch asan_cli asan_diagnose asan_rates asan_long
-         cuda12 oldest newest arm no_cuda portable_wheel)
+         cuda12 nccl_versions oldest newest arm no_cuda portable_wheel)
 if [ "${1:-}" = changed ]; then
   selection=$(python3 ci/changed.py "${@:2}") || exit
   if [ -z "$selection" ]; then

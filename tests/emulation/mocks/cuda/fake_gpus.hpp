@@ -110,6 +110,8 @@ struct Job {
 /// it runs at each launch of the graph.
 cudaError_t enqueue(Call call, cudaStream_t stream, const Job& job);
 cudaError_t enqueue(Call call, cudaStream_t stream, const std::function<cudaError_t()>& work);
+/// Whether the address lies in memory that CUDA allocated.
+[[nodiscard]] bool is_allocated(const void* address);
 /// Whether enqueue() returns before the work has run.
 [[nodiscard]] bool is_asynchronous();
 /// Records a call that uses no stream, and returns the error if the call must fail.

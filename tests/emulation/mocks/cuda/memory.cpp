@@ -180,3 +180,11 @@ cudaError_t cudaMemset(void* pointer, int value, std::size_t bytes) {
 cudaError_t cudaMemsetAsync(void* pointer, int value, std::size_t bytes, cudaStream_t stream) {
   return fill("cudaMemsetAsync", pointer, value, bytes, stream);
 }
+
+bool mergewise::fake_cuda::is_allocated(const void* address) {
+  const std::lock_guard lock(state().mutex);
+  const auto next = state().memory.upper_bound(const_cast<void*>(address));
+  if (next == state().memory.begin()) return false;
+  const auto& [begin, piece] = *std::prev(next);
+  return address < static_cast<const void*>(static_cast<const char*>(begin) + piece.bytes);
+}

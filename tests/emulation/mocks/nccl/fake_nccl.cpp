@@ -3,6 +3,7 @@
 
 #include "bench/runtime/collective/nccl/nccl_compat.hpp"
 #include "tests/emulation/mocks/cuda/fake_gpus.hpp"
+#include "tests/emulation/mocks/nccl/arguments.hpp"
 #include "tests/emulation/mocks/nccl/process_ranks.hpp"
 #include "tests/emulation/mocks/nccl/request.hpp"
 
@@ -217,7 +218,17 @@ bool is_aligned(const Request& request) {
 }
 
 ncclResult_t collective(const char* function, const char* root, ncclComm_t comm,
-                        cudaStream_t stream, const Request& request) {
+                        cudaStream_t stream, const Request& request,
+                        ncclRedOp_t operation = ncclSum) {
+  const ncclResult_t checked =
+      comm == nullptr
+          ? ncclInvalidArgument
+          : check_request(request, operation, static_cast<int>(comm->clique->requests.size()),
+                          state().version);
+  if (checked != ncclSuccess) {
+    if (group().depth > 0) group().result = checked;
+    return checked;
+  }
   std::string name =
       fmt::format("{} of {} {}", function, request.count, type_of(request.type).name);
   if (*root != '\0') name += fmt::format(" {} {}", root, request.root);
@@ -274,8 +285,9 @@ ncclResult_t leave(const char* name, ncclComm_t comm) {
 }  // namespace
 
 ncclResult_t ncclGetVersion(int* version) {
+  if (version == nullptr) return ncclInvalidArgument;
   *version = state().version;
-  return ncclSuccess;  // The real one fails only for a null pointer.
+  return ncclSuccess;
 }
 const char* ncclGetErrorString(ncclResult_t result) {
   return result == ncclRemoteError ? "remote process exited" : "unhandled cuda error";
@@ -298,8 +310,8 @@ ncclResult_t ncclCommInitRankConfig(ncclComm_t* comm, int ranks, ncclUniqueId id
                                     ncclConfig_t* given) {
   const auto* const config = reinterpret_cast<const mergewise::NcclConfig*>(given);
   *comm = nullptr;
-  if (config->min_ctas > config->max_ctas)
-    return ncclInvalidArgument;  // as NCCL, also if undefined
+  if (const ncclResult_t checked = check_connection(*config, ranks, rank); checked != ncclSuccess)
+    return checked;
   const auto set = [](int value) { return value == NCCL_CONFIG_UNDEF_INT ? 0 : value; };
   const ncclResult_t result =
       result_of(note({.name = fmt::format("ncclCommInitRankConfig with {} to {} CTAs by policy {}",
@@ -326,6 +338,7 @@ ncclResult_t ncclCommInitRankConfig(ncclComm_t* comm, int ranks, ncclUniqueId id
 }
 
 ncclResult_t ncclCommDestroy(ncclComm_t comm) {
+  if (comm == nullptr) return ncclSuccess;
   {
     std::unique_lock lock(state().mutex);
     state().changed.wait(lock, [] { return !has(Trouble::Kind::kSlowClosing); });
@@ -333,6 +346,7 @@ ncclResult_t ncclCommDestroy(ncclComm_t comm) {
   return leave("ncclCommDestroy", comm);
 }
 ncclResult_t ncclCommAbort(ncclComm_t comm) {
+  if (comm == nullptr) return ncclSuccess;
   {
     std::unique_lock lock(state().mutex);
     state().changed.wait(lock, [] { return !has(Trouble::Kind::kHangingAborts); });
@@ -345,6 +359,7 @@ ncclResult_t ncclCommAbort(ncclComm_t comm) {
   return leave("ncclCommAbort", comm);
 }
 ncclResult_t ncclCommGetAsyncError(ncclComm_t comm, ncclResult_t* error) {
+  if (comm == nullptr) return ncclInvalidArgument;
   const std::lock_guard lock(state().mutex);
   const bool lost = state().communicators.contains(comm) && comm->progress->lost_peer;
   *error = lost || has(Trouble::Kind::kLostPeer) ? ncclRemoteError : ncclSuccess;
@@ -386,6 +401,7 @@ ncclResult_t ncclGroupStart() {
   return result;
 }
 ncclResult_t ncclGroupEnd() {
+  if (group().depth == 0) return ncclInvalidUsage;
   if (--group().depth > 0) return ncclSuccess;
   Group ended = std::exchange(group(), {});
   if (ended.result != ncclSuccess) return ended.result;
@@ -394,15 +410,16 @@ ncclResult_t ncclGroupEnd() {
 }
 
 ncclResult_t ncclAllReduce(const void* send, void* receive, std::size_t count, ncclDataType_t type,
-                           ncclRedOp_t /*sum*/, ncclComm_t comm, cudaStream_t stream) {
+                           ncclRedOp_t operation, ncclComm_t comm, cudaStream_t stream) {
   return collective("ncclAllReduce", "", comm, stream,
-                    {Function::kAllReduce, count, type, 0, bytes(send), bytes(receive)});
+                    {Function::kAllReduce, count, type, 0, bytes(send), bytes(receive)}, operation);
 }
 ncclResult_t ncclReduceScatter(const void* send, void* receive, std::size_t count,
-                               ncclDataType_t type, ncclRedOp_t /*sum*/, ncclComm_t comm,
+                               ncclDataType_t type, ncclRedOp_t operation, ncclComm_t comm,
                                cudaStream_t stream) {
   return collective("ncclReduceScatter", "", comm, stream,
-                    {Function::kReduceScatter, count, type, 0, bytes(send), bytes(receive)});
+                    {Function::kReduceScatter, count, type, 0, bytes(send), bytes(receive)},
+                    operation);
 }
 ncclResult_t ncclAllGather(const void* send, void* receive, std::size_t count, ncclDataType_t type,
                            ncclComm_t comm, cudaStream_t stream) {
@@ -410,9 +427,9 @@ ncclResult_t ncclAllGather(const void* send, void* receive, std::size_t count, n
                     {Function::kAllGather, count, type, 0, bytes(send), bytes(receive)});
 }
 ncclResult_t ncclReduce(const void* send, void* receive, std::size_t count, ncclDataType_t type,
-                        ncclRedOp_t /*sum*/, int root, ncclComm_t comm, cudaStream_t stream) {
+                        ncclRedOp_t operation, int root, ncclComm_t comm, cudaStream_t stream) {
   return collective("ncclReduce", "to", comm, stream,
-                    {Function::kReduce, count, type, root, bytes(send), bytes(receive)});
+                    {Function::kReduce, count, type, root, bytes(send), bytes(receive)}, operation);
 }
 ncclResult_t ncclBroadcast(const void* send, void* receive, std::size_t count, ncclDataType_t type,
                            int root, ncclComm_t comm, cudaStream_t stream) {
@@ -424,15 +441,17 @@ ncclResult_t ncclBroadcast(const void* send, void* receive, std::size_t count, n
 // could wait for ever there.
 ncclResult_t ncclSend(const void* send, std::size_t count, ncclDataType_t type, int peer,
                       ncclComm_t comm, cudaStream_t stream) {
-  if (group().depth == 0 || type != ncclUint8) return ncclInvalidUsage;
-  return collective("ncclSend", "to", comm, stream,
-                    {Function::kSend, count, type, peer, bytes(send), nullptr});
+  if (group().depth == 0) return ncclInvalidUsage;
+  return collective(
+      "ncclSend", "to", comm, stream,
+      {Function::kSend, count * type_of(type).size, ncclUint8, peer, bytes(send), nullptr});
 }
 ncclResult_t ncclRecv(void* receive, std::size_t count, ncclDataType_t type, int peer,
                       ncclComm_t comm, cudaStream_t stream) {
-  if (group().depth == 0 || type != ncclUint8) return ncclInvalidUsage;
-  return collective("ncclRecv", "from", comm, stream,
-                    {Function::kReceive, count, type, peer, nullptr, bytes(receive)});
+  if (group().depth == 0) return ncclInvalidUsage;
+  return collective(
+      "ncclRecv", "from", comm, stream,
+      {Function::kReceive, count * type_of(type).size, ncclUint8, peer, nullptr, bytes(receive)});
 }
 
 namespace mergewise::fake_nccl {

@@ -1,0 +1,234 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the unchanged binary against the real NCCL, on the hollow GPUs of tests/emulation/hollow."""
+
+import json
+import os
+import platform
+import re
+import resource
+import subprocess
+
+import pytest
+from needs import BUILD, skip_or_fail
+from processes import kill_a_rank, lines_until
+from strategy_ids import REPLAYABLE
+
+HOLLOW = BUILD / "hollow"
+MODULE = BUILD / "lib/mergewise_gpu.so"
+# It names a directory with another libnccl.so.2 than the installed one.
+OTHER_NCCL = {"LD_LIBRARY_PATH": directory} if (directory := os.environ.get("MERGEWISE_NCCL_DIRECTORY")) else {}
+LOCAL_ONLY = {"NCCL_SOCKET_IFNAME": "lo", "NCCL_IB_DISABLE": "1", "NCCL_RAS_ENABLE": "0", "NCCL_NET_PLUGIN": "none"}
+COST = {"model": "linear", "a_ns": 20e3, "b_ns_per_byte": 0.01}
+HALVES = {"dear", "deferred_gather", "megatron"}
+STRATEGIES = [*sorted(REPLAYABLE - {"megatron"}), {"megatron": {"distributed_optimizer": True, "bucket_size": 300000}}]
+
+
+@pytest.fixture(scope="module")
+def version():
+    """The version of the NCCL under test, such as (2, 28, 9)."""
+    if platform.machine() != "x86_64":
+        pytest.skip("the hollow GPUs rewrite x86-64 code")
+    if not MODULE.exists():
+        pytest.skip("the program was built without nvcc or NCCL")
+    loaded = subprocess.run(["ldd", MODULE], env=os.environ | OTHER_NCCL, capture_output=True, text=True, check=True)
+    library = re.search(r"libnccl\.so\.2 => (\S+)", loaded.stdout)[1]
+    assert library.startswith(OTHER_NCCL.get("LD_LIBRARY_PATH", ""))
+    for file in (library, MODULE):
+        if ".symtab" not in subprocess.run(["readelf", "-S", file], capture_output=True, text=True, check=True).stdout:
+            pytest.skip(f"the hollow GPUs need the symbols of {file}, which is stripped")
+    # NCCL keeps a file open for each piece of a GPU's memory.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    script = f"import ctypes as c; v = c.c_int(); c.CDLL({library!r}).ncclGetVersion(c.byref(v)); print(v.value)"
+    code = int(subprocess.run(["python3", "-c", script], capture_output=True, text=True, check=True).stdout)
+    return code // 10000, code // 100 % 100, code % 100
+
+
+class HollowMachine:
+    """Runs the real binary in the directory of an emulated machine, whose result it then has."""
+
+    def __init__(self, machine):
+        self.machine, self.directory = machine, machine.directory
+        machine.program = BUILD / "bin/mergewise"
+        # Three of these sizes are no multiple of any number of ranks.
+        tensors = [{"name": f"layer{index}.weight", "bytes": size, "backward_ns": 2e5, "forward_ns": 3e5}
+                   for index, size in enumerate([4004, 32 << 20, 1200004, 52, 2 << 20])]
+        model = {"name": "small", "forward_ns": 1.5e6, "tensors": tensors}
+        (self.directory / "model.json").write_text(json.dumps({"schema": "mergewise/model/1", **model}))
+        (self.directory / "profile.json").write_text(json.dumps({
+            "schema": "mergewise/profile/1", **model,
+            **dict.fromkeys(("all_reduce", "all_gather", "all_to_all", "reduce_scatter"), COST),
+            "compressors": {name: {"compress": COST, "decompress": COST} for name in ("int8", "topk")}}))
+
+    def variables(self, gpus, nvswitch=False):
+        link = '<nvlink target="0000:f0:00.0" count="18" tclass="0x068000"/>' * nvswitch
+        cards = "".join(
+            f'<pci busid="0000:{16 + gpu:02x}:00.0" class="0x030200" link_speed="16.0 GT/s PCIe" link_width="16">'
+            f'<gpu dev="{gpu}" sm="{90 if nvswitch else 89}">{link}</gpu></pci>' for gpu in range(gpus))
+        (self.directory / "topology.xml").write_text(
+            '<system version="1"><cpu numaid="0" arch="x86_64" vendor="GenuineIntel" familyid="6" modelid="143">'
+            f"{cards}</cpu></system>")
+        return LOCAL_ONLY | OTHER_NCCL | {
+            "LD_PRELOAD": str(HOLLOW / "libnvidia-ml.so.1"), "NCCL_TOPO_FILE": "topology.xml",
+            "NCCL_CHECK_POINTERS": "1", "HOLLOW_GPUS": str(gpus), "HOLLOW_NVSWITCH": str(int(nvswitch)),
+            "HOLLOW_CALLS": "."}
+
+    def run(self, *arguments, gpus=2, nvswitch=False, **keys):
+        defaults = {"ranks": [gpus], "workloads": [{"profile": "profile.json"}], "search": "model"}
+        output = self.machine.run(*arguments, **defaults | self.variables(gpus, nvswitch) | keys)
+        if not keys.get("status"):
+            check_ranks_agree([self.calls(rank) for rank in range(gpus)])
+        return output
+
+    def calls(self, rank):
+        """Each call is a name, a count, a type, and a root or peer. A launch has only its thread blocks."""
+        lines = (self.directory / f"calls.{rank}").read_text().splitlines()
+        return [(name, *map(int, numbers)) for name, *numbers in map(str.split, lines)]
+
+    def most_blocks(self):
+        return max(call[1] for call in self.calls(0) if call[0] == "launch")
+
+    def names(self):
+        return {call[0] for call in self.calls(0)} - {"launch"}
+
+    def cases(self):
+        return self.machine.result()["cases"]
+
+
+def check_ranks_agree(calls):
+    """Real GPUs would hang where this fails."""
+    collectives = [[call for call in own if call[0] not in ("launch", "ncclSend", "ncclRecv")] for own in calls]
+    assert collectives[0] or any(call[0] == "ncclSend" for call in calls[0])
+    for rank, own in enumerate(calls):
+        assert collectives[rank] == collectives[0], f"rank {rank} issued other collectives than rank 0"
+        for peer, other in enumerate(calls):
+            assert ([call[1:3] for call in own if call[0] == "ncclSend" and call[3] == peer]
+                    == [call[1:3] for call in other if call[0] == "ncclRecv" and call[3] == rank]), (rank, peer)
+
+
+@pytest.fixture
+def hollow(version, machine):
+    assert (HOLLOW / "libnvidia-ml.so.1").exists(), "run ci/build.sh release emulated"
+    return HollowMachine(machine)
+
+
+def test_a_rank_that_skips_a_collective_or_a_receive_is_noticed():
+    whole = [("ncclAllReduce", 8, 7, -1), ("ncclAllReduce", 4, 7, -1)]
+    for calls in ([whole, whole[1:]], [whole, whole[::-1]], [[*whole, ("ncclSend", 8, 1, 1)], whole]):
+        with pytest.raises(AssertionError):
+            check_ranks_agree(calls)
+
+
+@pytest.mark.parametrize(("gpus", "keys"), [(2, {}), (3, {"graphs": True}), (8, {})], ids=["2", "3 in graphs", "8"])
+def test_every_kind_of_plan_runs(hollow, gpus, keys):
+    order = 'ordered=echo \'{"groups": [1, 3, 5], "order": [1, 2, 0]}\''
+    hollow.run("--strategy-command", order, gpus=gpus, strategies=STRATEGIES, **keys)
+    assert {case["strategy"] for case in hollow.cases() if case["status"] == "ok"} == {*REPLAYABLE, "ordered"}
+    assert hollow.names() == {"ncclAllReduce", "ncclReduceScatter", "ncclAllGather"}
+
+
+@pytest.mark.parametrize("graphs", [False, True])
+def test_compressed_gradients_are_exchanged(hollow, graphs):
+    hollow.run(gpus=3, strategies=["wfbp", "single"], compressors=["topk", "int8"], graphs=graphs)
+    assert [case["status"] for case in hollow.cases()] == ["ok"] * 4
+    assert hollow.names() >= {"ncclAllGather", "ncclSend", "ncclRecv"}
+
+
+@pytest.mark.parametrize(("nccl", "halves"), [
+    ({"uneven_shards": "padded"}, {"ncclReduceScatter", "ncclAllGather"}),
+    ({"uneven_shards": "grouped"}, {"ncclReduce", "ncclBroadcast"}),
+    ({"merge": "group_call"}, {"ncclReduce", "ncclBroadcast"})], ids=str)
+def test_uneven_shards_are_sent_as_the_config_says(hollow, nccl, halves):
+    hollow.run(gpus=3, strategies=["dear"], nccl=nccl)
+    assert hollow.names() >= halves and ("ncclReduce" in hollow.names()) == ("ncclReduce" in halves)
+
+
+@pytest.mark.parametrize("policy", ["default", "efficiency", "zero"])
+def test_buffers_are_registered_under_every_policy(hollow, version, policy):
+    keys = {"strategies": ["ddp", "dear"], "nccl": {"register_buffers": True, "cta_policy": policy}, "nvswitch": True}
+    if version < (2, 28) and policy != "default":
+        assert "needs NCCL 2.28" in hollow.run(status=2, **keys)
+        return
+    output = hollow.run(NCCL_DEBUG="INFO", NCCL_DEBUG_SUBSYS="INIT,ENV", **keys)
+    way = "as windows" if version >= (2, 28) else "by ncclCommRegister"
+    assert all(f"buffers registered {way}" in case["communicator"] for case in hollow.cases())
+    if policy != "default":
+        assert f"Comm config CTA policy flags set to {1 if policy == 'efficiency' else 2}" in output
+
+
+def test_nccl_reads_the_limits_of_ctas_from_our_config(hollow):
+    output = hollow.run(nccl={"min_ctas": 3, "max_ctas": 4}, NCCL_DEBUG="INFO", NCCL_DEBUG_SUBSYS="ENV")
+    assert "Comm config Min CTAs set to 3" in output and "Comm config Max CTAs set to 4" in output
+    assert 3 <= hollow.most_blocks() <= 4
+
+
+@pytest.mark.parametrize(("compressor", "most"), [("none", 5), ("int8", 8)])
+def test_a_case_claims_only_a_limit_of_ctas_that_holds(hollow, compressor, most):
+    hollow.run(gpus=3, nvswitch=True, strategies=["single"], compressors=[compressor], nccl={"max_ctas": 5})
+    assert "at most 8 CTAs (5 outside all-to-alls)" in hollow.cases()[0]["communicator"]
+    assert hollow.most_blocks() <= most and (hollow.most_blocks() > 5) == (compressor == "int8")
+
+
+def test_a_slowed_link_waits_behind_the_real_collective(hollow):
+    hollow.run(workloads=[{"file": "model.json", "comm_ratio": 1}], strategies=["single"], min_backward="50ms")
+    (case,) = hollow.cases()
+    assert case["workload"]["slowed_link"]["factor"] > 10
+    # A wait never ends early, so this holds on a machine of any speed.
+    assert case["breakdown"]["busy_ns"] > 40e6
+
+
+def test_a_killed_rank_is_named_and_what_was_measured_is_kept(hollow):
+    machine = hollow.machine
+    config = machine.config(ranks=[3], workloads=[{"profile": "profile.json"}],
+                            iterations={"block": 2, "max": 100000, "target": 1e-9})
+    process = machine.start(machine.program, "run", config, "--out", ".", **hollow.variables(3))
+    lines_until(process, "measuring")
+    kill_a_rank(process, 3, 1)
+    assert [case["status"] for case in hollow.cases()] == ["partial"]
+
+
+@pytest.mark.parametrize(("nvswitch", "path"), [(False, "SHM"), (True, "P2P")])
+def test_the_log_and_the_profiler_are_read_as_nccl_writes_them(hollow, version, nvswitch, path):
+    output = hollow.run(strategies=["single"], nvswitch=nvswitch, NCCL_ALGO="Ring", NCCL_PROTO="Simple")
+    environment = hollow.machine.result()["environment"]
+    assert environment["gpu"]["libraries"]["nccl"] == ".".join(map(str, version)) and "NCCL INFO" not in output
+    assert environment["nccl_transport"] == {"network": "Socket", "paths": [path]}
+    chosen = {(choice["count"], choice["type"], choice["algorithm"], choice["protocol"], choice["ranks"])
+              for choice in environment["nccl_choices"] if choice["collective"] == "AllReduce"}
+    largest = max(call[1] for call in hollow.calls(0) if call[0] == "ncclAllReduce")
+    assert ((largest, "ncclFloat32", "RING", "SIMPLE", 2) in chosen) if version >= (2, 28) else not chosen
+
+
+@pytest.mark.parametrize("workload", [{"profile": "profile.json"}, {"file": "model.json"}], ids=["pinned", "calibrated"])
+def test_an_algorithm_without_halves_skips_only_their_cases(hollow, version, workload):
+    hollow.run(workloads=[workload], strategies=STRATEGIES, compressors=["none", "topk"], NCCL_ALGO="Tree",
+               strategies_by_compressor={"topk": ["ddp"]})
+    skipped = {(case["strategy"], case["compressor"] != "none"): case["reason"]
+               for case in hollow.cases() if case["status"] != "ok"}
+    # An older NCCL falls back to the ring.
+    assert set(skipped) == ({*((name, False) for name in HALVES), ("ddp", True)} if version >= (2, 24) else set())
+    assert all("NCCL_ALGO=Tree leaves NCCL no algorithm" in reason for reason in skipped.values())
+
+
+def test_a_variable_that_unblocks_the_communicator_is_named(hollow):
+    output = hollow.run(status=3, NCCL_COMM_BLOCKING="0")
+    assert "NCCL_COMM_BLOCKING=0" in output and not (hollow.directory / "calls.0").exists()
+
+
+def test_a_small_shared_memory_gets_the_flag_of_a_container(hollow):
+    private = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o size=1m none /dev/shm && exec "$@"', "sh"]
+    if subprocess.run([*private, "true"], capture_output=True, check=False).returncode != 0:
+        skip_or_fail("a /dev/shm of its own needs root and mount namespaces")
+    machine = hollow.machine
+    config = machine.config(ranks=[2], workloads=[{"profile": "profile.json"}])
+    output = machine.call(*private, machine.program, "run", config, status=3, NCCL_CUMEM_HOST_ENABLE="0",
+                          **hollow.variables(2))
+    assert "--shm-size" in output
+
+
+def test_the_mock_answers_odd_calls_as_nccl_does(hollow):
+    def codes(program, **variables):
+        return dict(re.findall(r"(?m)^([^:]+): (\d)$", hollow.machine.call(HOLLOW / program, **variables)))
+
+    real = codes("odd_calls_real", **hollow.variables(1))
+    assert len(set(real.values())) >= 3
+    assert codes("odd_calls_mock", NCCL_CHECK_POINTERS="1") == real
