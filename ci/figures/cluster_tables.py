@@ -11,9 +11,6 @@ from mergewise_report import units
 INT8_BYTES = 130 / 128  # Each block of 128 elements also carries a scale of two bytes.
 HOOKS_HEAD = "step, ms (of the fp16 hook's)"
 LOSSES_HEAD = "loss against dense (range of seeds)"
-# The names of the hooks in the table of step times, and in that of the losses.
-HOOKS = {"PyTorch's fp16 hook": "PyTorch fp16", "PyTorch's PowerSGD hook, rank 2": "PyTorch PowerSGD rank 2",
-         "`int8`, DDP's buckets": "int8", "`int4`, DDP's buckets": "int4"}
 
 
 def _of_fp16(cluster: Json, row: str) -> str:
@@ -84,17 +81,6 @@ def replayed(predictions: Json) -> str:
     return wrapped(f"With `int8` and `int4` on 4 hosts at 200{units.NBSP}Mbit/s, the predicted iteration differs from "
                    f"the replayed one by {units.percent(min(errors), signed=True)} to "
                    f"{units.percent(max(errors), signed=True)} in {len(cases)} cases (`ci/figures/two_rounds.yaml`).")
-
-
-def summary(results_page: str) -> str:
-    """Takes the figures from docs/results.md, because a run may have measured only one of its two tables again."""
-    tables = {next(iter(rows[0])): rows for rows in tables_in(results_page)}
-    changes = {name: sorted((cell.partition(" (")[0] for cell in cells), key=lambda cell: float(cell.split()[0]))
-               for name, *cells in (row.values() for row in tables[LOSSES_HEAD])}
-    steps = {row[HOOKS_HEAD]: row for row in tables[HOOKS_HEAD]}
-    return table(["hook", "step at 100 Mbit/s, ms", "step at 1 Gbit/s, ms", "held-out loss"],
-                 ([name.removesuffix(", DDP's buckets"), steps[name]["4 hosts"], steps[name]["4 hosts, 1 Gbit/s"],
-                   f"{changes[variant][0]} to {changes[variant][-1]}"] for name, variant in HOOKS.items()))
 
 
 def comparison(record: Json) -> str:

@@ -57,9 +57,9 @@ def write(out: Path, root: Path) -> None:
     if "demo" in records:
         result = records["demo"]["result"]
         check_undisturbed(result)
-        results["measured"] = _measured_gap(result)
         pages |= demo_files.files(result, _setup(result))
-    results["compression"] = cluster_tables.summary(_filled(root / "docs/results.md", results))
+    validated = {name: results.pop(name) for name in ("diagnosed", "replayed") if name in results}
+    pages["docs/validation.md"] = _filled(root / "docs/validation.md", validated)
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
     pages["README.md"] = _filled(root / "README.md", readme)
     for name, text in pages.items():
@@ -70,7 +70,7 @@ def write(out: Path, root: Path) -> None:
 
 
 def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
-    """Each part of docs/results.md is made from the record of one step, so none mixes machines."""
+    """Each part of a page is made from the record of one step, so none mixes machines."""
     return {
         "standard": ("standard", partial(standard_scores.every_job, "standard")),
         "standard compressed": ("standard", partial(standard_scores.every_job, "standard_compressed")),
@@ -133,14 +133,6 @@ def _setup(result: Json) -> str:
             f"{units.NBSP}Gbit/s with {link['a_us'] / 1000:g}{units.NBSP}ms of latency")
 
 
-def _dense_cases(result: Json) -> list[Json]:
-    return [case for case in result["cases"] if case["compressor"] == "none"]
-
-
-def _medians(result: Json) -> dict[str, float]:
-    return {case["strategy"]: case["summary"]["median_ns"] for case in _dense_cases(result)}
-
-
 def _predictions(simulated: Json) -> dict[tuple[str, int], dict[str, float]]:
     times: dict[tuple[str, int], dict[str, float]] = {}
     for case in simulated["cases"]:
@@ -190,12 +182,3 @@ def _top_k(top_k: Json) -> str:
              "torch": "`torch.topk(x.abs(), k)`"}
     return table(["method", f"median of {len(top_k['top_k_ms'])} rounds", "times as long as Mergewise"],
                   ([name, *_top_k_figures(top_k, method)] for method, name in names.items()))
-
-
-def _measured_gap(result: Json) -> str:
-    medians = _medians(result)
-    steps = {strategy: _relative(time, medians["ddp"]) for strategy, time in medians.items()}
-    return wrapped(f"The demo runs {_setup(result)}. Its compute is simulated. A step takes {_ms(medians['ddp'])} with "
-                   f"DDP's default buckets. That changes by {steps['optimal']} with the optimal buckets, "
-                   f"{steps['mg_wfbp']} with MG-WFBP, {steps['single']} with one bucket, and {steps['wfbp']} with "
-                   "WFBP, which sends each tensor alone.")

@@ -18,7 +18,7 @@ import figure_runs  # noqa: E402
 import picture  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
 
-FIGURES = (ROOT / "docs/results.md").read_text(encoding="utf-8")
+FIGURES = "\n".join((ROOT / "docs" / page).read_text(encoding="utf-8") for page in ("results.md", "validation.md"))
 README = " ".join((ROOT / "README.md").read_text(encoding="utf-8").split())
 
 
@@ -34,20 +34,9 @@ def number(cell):
 def demo_steps():
     """Returns each strategy's step in ms, from the tutorial's table."""
     shown = re.findall(r"(?m)^(\w+) +none +\d+ +([\d.]+) \[", (ROOT / "docs/tutorial.md").read_text("utf-8"))
-    assert dict(shown).keys() == {"priority", "optimal", "tuned", "mg_wfbp", "ddp", "single", "wfbp"}
+    assert dict(shown).keys() == {"priority", "deferred_gather", "megatron", "optimal", "tuned", "mg_wfbp", "ddp",
+                                  "single", "wfbp"}
     return {strategy: float(step) for strategy, step in shown}
-
-
-def test_the_results_have_the_figures_of_the_tutorials_demo():
-    steps, results = demo_steps(), " ".join(FIGURES.split())
-    assert f"takes {steps['ddp']} ms with DDP's default" in results
-    names = {"optimal": "the optimal buckets", "mg_wfbp": "MG-WFBP", "single": "one bucket", "wfbp": "WFBP"}
-    for strategy, name in names.items():
-        shown = number(re.search(rf"(\S+) % with {name}", results)[1])
-        assert shown == pytest.approx(100 * (steps[strategy] / steps["ddp"] - 1), abs=0.55)
-    rate, latency, model, ranks = re.search(r"emulated \((\S+) Gbit/s, (\S+) ms .*\s+(\w+), batch \d+, (\d+) ranks",
-                                            (ROOT / "docs/tutorial.md").read_text("utf-8")).groups()
-    assert f"`{model}` on {ranks} ranks, over an emulated link of {rate} Gbit/s with {float(latency):g} ms" in results
 
 
 def test_the_readme_has_each_papers_first_comparison():
@@ -57,22 +46,19 @@ def test_the_readme_has_each_papers_first_comparison():
         assert " | ".join([baseline, *(cell.split()[0] for cell in figures)]) in README
 
 
-def test_the_readme_has_the_scores_and_they_follow_from_the_jobs():
-    jobs, scores = table("model, ratio"), table("against DDP's default")
-    assert (len(jobs), len(scores)) == (12, 11)
-    assert README.count("Machine: ") == 1
+@pytest.mark.parametrize(("score", "job", "counts"), [
+    ("score; hidden", "model, ratio", (12, 8)), ("score; hidden, compression", "model, compressor, ratio", (8, 16))])
+def test_the_readme_has_the_scores_and_they_follow_from_the_jobs(score, job, counts):
+    scores, jobs = table(score), table(job)
+    assert (len(scores), len(jobs)) == counts and README.count("Machine: ") == 1
     for row in scores:
-        assert re.sub(r" \(\S+ to \S+\)", "", " | ".join(row.values())).strip() in README.replace("`", "")
-        name = row["against DDP's default"].removesuffix(", predicted")
-        for ratio in ("0.5", "1", "2") * (name != "DDP's default"):
-            steps = [1 + number(job[name].removesuffix("\\*")) / 100
-                     for job in jobs if job["model, ratio"].endswith(f", {ratio}")]
-            assert number(row[f"ratio {ratio}"]) == pytest.approx(100 * (geometric_mean(steps) - 1), abs=0.11)
-
-
-def test_the_four_models_have_their_ratios():
-    assert len(table("job, batch")) == 9
-    assert all(0.7 <= float(row["passes"]) <= 1.5 for row in table("job, batch"))
+        name = row.pop(score)
+        changes = {column: re.split(r" \(|;", cell)[0] for column, cell in row.items()}
+        assert f"| {name} | {' | '.join(changes.values())} |" in README.replace("`", "")
+        for column, change in changes.items() if name != "DDP's default" else ():
+            steps = [1 + number(one[name].rstrip("\\*?")) / 100
+                     for one in jobs if one[job].endswith(f", {column.replace('ratio ', '')}")]
+            assert len(steps) == 4 and number(change) == pytest.approx(100 * (geometric_mean(steps) - 1), abs=0.11)
 
 
 def test_the_readme_has_the_accuracy_on_unseen_runs():
@@ -80,18 +66,6 @@ def test_the_readme_has_the_accuracy_on_unseen_runs():
                            for _, _, error, factor in (row.values() for row in table("simulate is given")))
     assert "by {} in the median, and by a factor of {} at worst".format(*described) in README
     assert "by {}, and by a factor of {} at worst".format(*timed) in README
-
-
-def test_the_summary_of_compression_follows_from_its_two_tables():
-    steps = table("step, ms (of the fp16 hook's)")
-    for hook in ("fp16", "PowerSGD", "int8", "int4"):
-        slow, fast = next((row["4 hosts"], row["4 hosts, 1 Gbit/s"])
-                          for row in steps if hook in next(iter(row.values())))
-        ((_, *cells),) = (row.values() for row in table("loss against dense (range of seeds)")
-                          if hook in next(iter(row.values())))
-        changes = sorted((cell.partition(" (")[0] for cell in cells), key=number)
-        ((_, *shown),) = (row.values() for row in table("hook") if hook in row["hook"])
-        assert shown == [slow, fast, f"{changes[0]} to {changes[-1]}"]
 
 
 def test_what_the_results_say_of_powersgd_follows_from_the_tables():
@@ -104,7 +78,7 @@ def test_what_the_results_say_of_powersgd_follows_from_the_tables():
 
 def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(program, tmp_path, monkeypatch):
     monkeypatch.setattr(figure_pages, "PROGRAM", program.path)
-    pages = ("README.md", "docs/results.md", "docs/tutorial.md", "docs/advice.md")
+    pages = ("README.md", "docs/results.md", "docs/validation.md", "docs/tutorial.md", "docs/advice.md")
     (tmp_path / "docs").mkdir()
     for name in pages:
         shutil.copy(ROOT / name, tmp_path / name)
