@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Maps the fastest strategy over bandwidths and numbers of ranks, for six models (14,400 simulated cases).
 #   mergewise simulate break_even
-# The result is compact: times only, no plans. docs/reference/simulation.md explains the keys.
+# The result is compact: times only, no plans. docs/reference/config.md explains the keys.
 name: break_even
 description: Maps the fastest strategy over bandwidths and numbers of ranks, for six models.
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Predicts two models on clusters of growing size. Nothing is run, so it takes well under a second.
 #   mergewise simulate simulate
-# docs/reference/simulation.md explains what is computed, and every key.
+# docs/advice.md explains what is computed, and docs/reference/config.md explains every key.
 name: simulate
 description: Predicts two models on clusters of growing size.
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Loads and validates the config file of `mergewise simulate`, which predicts iteration times with
-// the performance model and starts no ranks. docs/reference/simulation.md describes every key.
+// the performance model and starts no ranks. docs/reference/config.md describes every key.
 #pragma once
 
 #include "bench/config/memory_config.hpp"

@@ -64,6 +64,9 @@ Algorithm algorithm_from(const std::string& name) {
   throw InputError(unknown_name("algorithm", name, algorithm_names()));
 }
 
+// The built-in clusters have gamma = 0, because a GPU adds far faster than a network transfers.
+// No simulation uses kDoubleTreePublished: each rank of an all-reduce must send and receive
+// 2 (P-1)/P of the data, and that formula is below this bound.
 LinearCost all_reduce_line(Algorithm algorithm, const LinkCosts& link, int ranks) {
   MERGEWISE_CHECK(ranks >= 1, "an all-reduce needs ranks");
   if (ranks == 1) return {};

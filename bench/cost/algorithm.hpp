@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Computes the alpha-beta cost of a collective algorithm from the latency, bandwidth and reduction
 // cost of a link. The result is a line T(M) = a + b M: the time in nanoseconds for M bytes. The
-// formulas follow table 2 of MG-WFBP (arXiv 1912.09268), and docs/reference/simulation.md lists
-// them. P is the number of ranks.
+// formulas follow table 2 of MG-WFBP (arXiv 1912.09268). P is the number of ranks.
 #pragma once
 
 #include "bench/core/units.hpp"

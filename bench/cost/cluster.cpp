@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Combines the alpha-beta formulas of a cluster's links into the costs of its collectives.
-// docs/reference/simulation.md explains the formulas.
+// The formulas leave out the launch of a collective, which takes a few microseconds on a GPU, and
+// contention between nodes or between concurrent collectives. They also leave out in-network
+// reduction (SHARP, NVLS), and NCCL's protocol for small messages, which has a lower latency and
+// half the bandwidth.
 #include "bench/cost/cluster.hpp"
 
 #include "bench/core/error.hpp"
@@ -82,6 +85,8 @@ LinearCost all_to_all_across_nodes(const LinkCosts& network, const LinkCosts& in
 
 // Returns the costs for several multi-GPU nodes. Between nodes, each GPU handles its own shard. All
 // of the data therefore crosses the node's network link, but each GPU reduces only its shard.
+// An all-reduce is a ring reduce-scatter inside each node, all-reduces between the nodes, and a
+// ring all-gather inside each node. A flat ring through all GPUs replaces it where that is faster.
 CollectiveCosts hierarchical(const Cluster& cluster, int ranks) {
   const int gpus = cluster.gpus_per_node;
   const int nodes = ranks / gpus;
@@ -119,6 +124,8 @@ std::string ranks_of(const Cluster& cluster, Collective collective,
   return text.empty() ? "none" : text;
 }
 
+// A line applies only to its own number of ranks. Lines from a paper's code are used as published,
+// even if they exceed the link's rate.
 CollectiveCosts published(const Cluster& cluster, int ranks) {
   const auto find = [&](Collective collective,
                         const std::map<int, LinearCost>& lines) -> std::optional<CollectiveCost> {

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The numbers are what tests/emulation/ptx/count.py counts on the compiled kernels, and
 // tests/emulation/cli/test_kernel_costs.py fails when the kernels no longer agree with them.
+// A bucket takes kLaunchNs for each launch, plus its bytes read and written at the GPU's memory
+// bandwidth. That ignores arithmetic, which can limit quantizers, and counts bytes that a cache
+// would serve. It also gives a small bucket the bandwidth of the whole GPU.
 #include "bench/cost/kernel_costs.hpp"
 
 #include "bench/core/error.hpp"
@@ -81,6 +84,7 @@ Work separate_norm_pass(const CompressorSpec& qsgd) {
 }
 
 // Returns the cost of a compressor that needs `saved` fewer launches for small buckets.
+// A profile labels any list of points `model: measured`, although nothing was timed here.
 MeasuredCost with_small_buckets(const LinearCost& large, double saved, Bytes element) {
   const LinearCost small{large.a_ns - saved * kLaunchNs, large.b_ns_per_byte};
   const Bytes last = kSelectedByOneBlock * element;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Defines the kinds of links. A kind gives a link's latency, the rate that it achieves, and how
-// much its collectives slow down compute. docs/reference/simulation.md has the sources of the
-// constants.
+// much its collectives slow down compute.
 #pragma once
 
 #include "bench/cost/algorithm.hpp"

@@ -13,9 +13,8 @@ namespace mergewise {
 using Formulas = std::function<CollectiveCosts(int ranks)>;
 
 /// Returns costs that equal the measured times where there are any. Elsewhere, the formula is
-/// multiplied by the ratio of the nearest measurement to the formula for that measurement
-/// (docs/reference/simulation.md). The cluster must have measurements, and `ranks` must be at
-/// least 2.
+/// multiplied by the ratio of the nearest measurement to the formula for that measurement. The
+/// cluster must have measurements, and `ranks` must be at least 2.
 [[nodiscard]] CollectiveCosts scaled_costs(const Cluster& cluster, int ranks,
                                            const Formulas& formulas);
 

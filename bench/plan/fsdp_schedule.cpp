@@ -98,6 +98,9 @@ FsdpJob fsdp_job(const TimeModel& model, const MergePlan& plan) {
 
 // All streams are idle between two micro-batches, because the end of a backward pass waits for
 // the reductions. So each micro-batch is simulated by itself, from time 0.
+// In the backward pass, each block prefetches the next one, and waits for the previous
+// reduce-scatter before it starts its own. The root stays gathered, and is reduced last. Copies
+// take no time unless the profile has their costs. `pack` then precedes each reduce-scatter.
 class MicroBatch {
  public:
   MicroBatch(const FsdpJob& job, int index, bool with_spans)

@@ -64,6 +64,7 @@ struct Chooser {
   }
 
   // Returns whether `other` has buckets that are so much simpler that `one` gains too little.
+  // A list of caps is harder to maintain than one cap, so it must gain against that cap too.
   [[nodiscard]] bool gains_too_little(std::size_t index, std::size_t other) const {
     if (index == baseline || all[index].shards() || all[other].shards() ||
         !changes_buckets(all[index].ddp(), training) ||

@@ -9,8 +9,7 @@ namespace mergewise {
 
 enum class Framework { kPytorch, kTrainer, kAccelerate, kLightning };
 
-/// docs/reference/frameworks.md has these facts as a table, and names the releases that they are
-/// from.
+/// These facts hold for Transformers 5.27, Accelerate 1.16 and Lightning 2.6.
 struct FrameworkRules {
   const char* id;
   const char* name;

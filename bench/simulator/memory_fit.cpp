@@ -57,6 +57,8 @@ void check_memory_fit(CaseRecord& record, const MergePlan& plan, const Simulated
                       const KernelDevice& device) {
   PeakMemory memory = peak_of(record, plan, workload);
   memory.available = device.memory_bytes;
+  // `deepspeed` is a rule for buckets, with DDP's memory. Where that is too much, it gets ZeRO-2's
+  // memory. Its time leaves out ZeRO's all-gather, so it is then not ranked.
   if (record.strategy == "deepspeed" && record.ranks > 1 && memory.exceeds_gpu()) {
     memory = zero_memory(workload.profile, kept_activations(workload, false), record.ranks, true);
     memory.available = device.memory_bytes;

@@ -239,6 +239,8 @@ SettingAdvice advise_with_sharding(Question question, const Job& job,
   const std::optional<PeakMemory> ddp = all[0].peak;
   if (!ddp && training.shards) return without_a_gpu(std::move(question), job);
   if (!ddp || !job.network) return advise(std::move(question));
+  // If DDP fits, FSDP competes only for a job that nearly fills the GPU, or for a language model
+  // that computes in 16 bits. The search never varies the units or the prefetch depth.
   const bool must_shard = training.shards || !leaves_headroom(*ddp);
   const bool may_gain = must_shard || (workload.is_language_model() && question.sends &&
                                        workload.profile.param_dtype != DType::kFloat32);

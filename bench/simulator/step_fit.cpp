@@ -36,8 +36,8 @@ std::string gbps_text(double gbps) {
 // The baseline may miss the measured step by this fraction before anything else is changed.
 constexpr double kStepTolerance = 0.015;
 
-// On published runs that no constant was fitted to, the median step is 30 % off from a description,
-// and 11 % with the measured compute. An alarm needs three times these errors.
+// The fit allows the predicted step to be 30 % off from a description, and 11 % with the measured
+// compute. That is the order of its errors on published runs. An alarm needs three times as much.
 constexpr double kModelError = 0.30;
 constexpr double kModelErrorWithCompute = 0.11;
 constexpr double kErrorsForAlarm = 3;

@@ -34,7 +34,7 @@ def origin(result, found):
     if ranks:
         facts.append(("ranks", _range(ranks)))
     facts.append(("collectives",
-                  "the cluster's formulas, fitted lines or measured points (docs/reference/simulation.md)"))
+                  "the cluster's formulas, fitted lines or measured points (docs/advice.md)"))
     if topologies := Counter(c.topology for c in cases if c.topology):
         said = join_words(f"{name} in {plural(count, 'case')}" for name, count in sorted(topologies.items()))
         facts.append(("exchange of int8 and int4", said))

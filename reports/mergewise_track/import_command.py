@@ -19,7 +19,7 @@ from mergewise_track.readers import files
 from mergewise_track.readers.content import Content
 from mergewise_track.readers.nccl_run import collective_of
 
-EXIT_CODES = "Exit codes: 0 success; 2 bad input or usage. See docs/reference/simulation.md."
+EXIT_CODES = "Exit codes: 0 success; 2 bad input or usage. See docs/advice.md."
 _EXPECTED = "the output of nccl-tests or rccl-tests"
 _MAX_NAMED_FILES = 8
 _POINTS_PER_LINE = 4

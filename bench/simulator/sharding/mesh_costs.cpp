@@ -91,6 +91,8 @@ MeshCosts mesh_costs(const Cluster& cluster, int ranks, int shard_ranks) {
   MeshCosts mesh{within.all_gather.value().planning(), within.reduce_scatter.value().planning(),
                  all_reduce_on(between_replicas(cluster, ranks, shard_ranks), ranks / shard_ranks)};
   const int gpus = cluster.gpus_per_node;
+  // If a replica is one node, the all-reduces between replicas overlap with its other collectives.
+  // If it spans nodes, or the job has only one node, all collectives take turns on one link.
   if (shard_ranks > gpus || ranks <= gpus) {
     mesh.shared_link = 1;
   } else if (shard_ranks < gpus) {

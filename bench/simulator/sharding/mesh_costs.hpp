@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Derives the costs of hybrid sharding (HSDP) from a cluster. As in a device mesh of (replicate,
-// shard), consecutive ranks shard a replica. docs/reference/fsdp.md has the formulas.
+// shard), consecutive ranks shard a replica.
 #pragma once
 
 #include "bench/cost/cluster.hpp"

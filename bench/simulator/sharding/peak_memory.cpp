@@ -1,5 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/torch/test_sharded.py compares these estimates with PyTorch's FSDPMemTracker.
+//
+// With bf16 parameters, fp32 gradients and S ranks that shard, a parameter takes these bytes:
+// - The state takes 12 / S under FSDP, and another 4 / S once gradients are reduced. DDP needs 12.
+// - Gathered parameters take 2 for the root and two blocks, or for all units that are kept. DDP
+//   needs 2 for autocast's copies.
+// - Unsharded gradients exist for one unit and its buffer, or take 4 with "reduce once". DDP needs
+//   4, and another 4 for its buckets.
+// The activations are what autograd saves of one micro-batch. DDP has more of them, because its
+// residual stream is fp32. Under autocast a GPU runs LayerNorm in fp32, but the estimate for FSDP
+// counts its input with 16 bits. For vision models, the activations are the layers' inputs.
+//
+// The parts are reported at the moment of the peak, which is usually the start of the backward
+// pass. With checkpointing or short sequences it can be its end, when activations are gone.
 #include "bench/simulator/sharding/peak_memory.hpp"
 
 #include "bench/plan/blocks.hpp"
@@ -318,7 +331,8 @@ PeakMemory ddp_memory(const Profile& profile, const std::optional<Activations>& 
   return start.needed() > end.needed() ? start : end;
 }
 
-// Rajbhandari et al., "ZeRO", 2020.
+// Rajbhandari et al., "ZeRO", 2020. With 16-bit parameters and fp32 gradients, a parameter takes
+// 6 + 12 / ranks bytes, as under Megatron's distributed optimizer, or 2 + 16 / ranks under ZeRO-2.
 PeakMemory zero_memory(const Profile& profile, const std::optional<Activations>& activations,
                        int ranks, bool shards_gradients) {
   const double count = parameter_count(profile);
