@@ -33,7 +33,7 @@ def test_the_goals_are_met_and_the_manual_has_todays_errors(program, monkeypatch
         errors = [100 * abs(score["share"](row, score["step"]) - score["share"](row)) for row in rows]
         expected.append(f"| `{link}` | {len(rows)} | {statistics.median(measured):.0f} % | "
                         f"{statistics.median(errors):.1f} | {max(errors):.0f} |")
-    manual = (ROOT / "docs/results.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/validation.md").read_text(encoding="utf-8")
     assert len(expected) == 11 and all(line in manual for line in expected), "\n".join(expected)
 
 
@@ -45,7 +45,7 @@ def test_the_manual_has_the_errors_on_unseen_runs(program, monkeypatch):
              for line in re.findall(r"measured (.*)", printed)]
     medians = re.findall(r"\+(\S+) \((\d+)\)", printed.partition("all, absolute")[2])
     assert len(medians) == 3, printed
-    manual = (ROOT / "docs/results.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/validation.md").read_text(encoding="utf-8")
     for given, (median, count) in enumerate(medians, 1):
         worst = max(max(row[0] / row[given], row[given] / row[0]) for row in steps if len(row) > given)
         assert f"| {count} | {median} % | {worst:.1f} |" in manual

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The predictions for FSDP2 are what PyTorch does, and a config's model is what Transformers builds.
 
-With `-rP`, pytest shows the errors that docs/reference/checks.md sums up.
+With `-rP`, pytest shows the errors that docs/validation.md sums up.
 """
 
 import itertools

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Simulates the nightly job of a cluster with fixed seeds. As a program, it prints the rates of docs/results.md."""
+"""Simulates the nightly job of a cluster with fixed seeds. As a program, it prints the rates of docs/validation.md."""
 
 import sys
 from collections.abc import Callable

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Simulates the whole procedures of `ab` and `history check`, seeded, and prints the rates of docs/results.md.
+"""Simulates the whole procedures of `ab` and `history check`, seeded, and prints the rates of docs/validation.md.
 
 Usage: .venv/bin/python tests/tracking/false_alarms.py [ab|history|young|collectives]
 """
