@@ -29,19 +29,42 @@ def tune(model: torch.nn.Module, steps: int = 100, strategy: str | None = None, 
     one line at its beginning and one paragraph at its end. Only the errors below are raised. If anything else fails,
     training continues with its own buckets and one warning.
 
-    The result follows the model into each later DDP. A second call with equal arguments returns the same object. Other
-    arguments, or `resume`, take effect in the next forward pass.
+    The result follows the model into each later DDP, as after a second fit() or the unfreezing of layers. That DDP gets
+    the hook and the residuals in its first step, and the buckets in its second. An unfinished search begins again. The
+    buckets are not planned anew if other parameters are trained, so call tune() with other arguments for that. If you
+    register a hook of your own, tune() yields with a warning.
+
+    A second call with equal arguments returns the same object, and searches again only if the first had declined or
+    given up. Other arguments, or `resume`, take effect in the next forward pass. They start a new search, except for
+    `scaler` and `process_group`. Make a second call on all ranks, between two optimizer steps. If the ranks' calls
+    differ, the earlier call stays in effect. After compress_gradients(), a call without `compress` only warns.
+
+    The search declines a single rank, and fewer than 20 steps (8 with a strategy, and 2 more with `static_graph`). It
+    gives up if other parameters are frozen than when the DDP was made. Its times are corrected for each batch's length.
+
+    Under torch.compile, only DDP's reducer is replaced, so nothing is compiled again. Steps that compile are discarded,
+    and the search gives up after more than `steps` of them. The compiler cuts the graph by your `bucket_cap_mb`, and
+    buckets that are smaller than those pieces start no earlier. Tuning.buckets stays empty, because DDP would cut the
+    graph by a pinned list too. Use `resume` to skip the search.
+
+    With `compress`, the search times six uncompressed steps, and six with each of up to four compressed plans. These do
+    not alternate, so a change in the machine's load counts as a difference. If the compressor loses, its residuals are
+    added to the next gradients. The strategies "omgs" and "mergecomp" always compress. Under fp16 autocast, only "int8"
+    and "int4" work without `scaler`. Nothing is compressed if the hook's memory does not fit, or if the DDP has a hook.
+
+    Give the logger "mergewise" a handler or a level to redirect or silence the messages. Warnings use `warnings`.
 
     Args:
         model: The bare module or its DDP. A DDP that wraps the module later is found too.
         steps: The largest number of optimizer steps that the search may use.
-        strategy: A strategy such as "mg_wfbp". Training then uses that strategy's plan, even if it is slower.
+        strategy: A strategy such as "mg_wfbp", which must only send each bucket when it is ready. Training then uses
+            that strategy's plan, even if it is slower.
         compress: A compressor such as "topk,density=0.01". The buckets are planned for it, and training uses it if
             that makes the steps faster.
         resume: A directory that Tuning.save() wrote.
         process_group: The group that the compression hook uses. The default is that of the DDP.
         scaler: The torch.amp.GradScaler of the training run, if it has one and `compress` is given.
-        start: The number of uncompressed steps before compression may begin.
+        start: The number of uncompressed steps before the search begins. They do not count towards `steps`.
         apart: Whether each tensor is compressed separately, and not its whole bucket.
         **options: Options of the compressor, such as `density=0.01`.
 
@@ -73,7 +96,23 @@ def compress_gradients(model: torch.nn.Module, spec: str = "int8", *, resume: st
     training continues uncompressed, and the first step gives a warning. Only the errors below are raised.
 
     The compressor follows the model into each later wrapper. A second call with equal arguments returns the same
-    object. Other arguments, or `resume`, take effect in the next step, and "none" ends the compression.
+    object. Other arguments, or `resume`, take effect in the next step, and "none" ends the compression. A call after
+    tune() keeps the buckets that were found, and ends an unfinished search. A saved or copied model has no compressor.
+    If DDP gets another process group, training continues uncompressed with a warning, until you make a new DDP.
+
+    The hook never waits for another rank, so your own collectives in the backward pass keep working. A step with new
+    buckets sends them after the backward pass, once all ranks have their memory. A DDP's first two steps therefore do
+    not overlap. A call for a model without a wrapper concerns no other rank, so one rank can build a model for
+    evaluation. With Lightning's ddp_spawn and ddp_fork, or torch.multiprocessing.spawn, you can make the call before
+    the ranks start, but the object that it returns in the parent does not follow them.
+
+    With Gloo, "int8" and "int4" open connections of their own, on the interface in GLOO_SOCKET_IFNAME. The check of GPU
+    memory keeps a reserve of up to 10 % of the step's peak. In the first step it counts any optimizer with `betas` as
+    two copies of the weights, which is too much for an 8-bit Adam.
+
+    Under FSDP2, accumulation, mixed precision, compiled blocks and tensor parallelism work, and only the all-reduce
+    between replicas counts in `bytes_sent`. If a release of PyTorch changes the private names that this needs, the
+    model stays uncompressed. FSDP overlaps nothing on CPUs, so its overlap with compression is untested.
 
     Args:
         model: The bare module or its DDP. A DDP or a fully_shard() that comes later is found too.
@@ -112,6 +151,22 @@ def find_buckets(model: torch.nn.Module, step: Callable[[torch.nn.Module], objec
     Call it on all ranks, after init_process_group(). Rank 0 prints what was found. The model, a DDP around it and the
     state of the random number generators stay as they were.
 
+    If you pass a DDP, its arguments and caps are used, but not its communication hook. Wrap the module again to use the
+    result, and register your hook again. `step` must call the DDP that it is given, and not yours. Unused parameters
+    need `find_unused_parameters=True` or `static_graph=True`. With `static_graph`, PyTorch supports neither no_sync()
+    nor a model that returns a dataclass. An optimizer inside the backward pass does not run during the call.
+
+    A compiled model is compiled at least 17 times, because its graph depends on the buckets, and the compiler's
+    in-memory cache is emptied. If that would exceed the budget by 60 s, the call returns your arguments and prints the
+    budget that it needs.
+
+    The call rejects `mixed_precision`, `delay_all_reduce_named_params`, the Python reducer of torch.compile, DTensor
+    parameters and a `device_mesh` that is part of another, because DDP would change the model permanently. It also
+    rejects a model that spans several GPUs, and a lazy module before its first forward pass.
+
+    The cached result (mergewise/buckets/1) has the measured times, and a profile for `mergewise plan` lies next to it.
+    An undecided result is measured again if you raise the budget.
+
     Args:
         model: The bare module or its DDP.
         step: A function that runs one forward and backward pass through the DDP that it is given, and no optimizer
@@ -142,7 +197,22 @@ def compression(model: torch.nn.Module, spec: str, *, process_group: dist.Proces
         ddp.register_comm_hook(*mergewise.compression(model, "topk", density=0.01))
 
     Call it with the same arguments on all ranks. It is no collective. The hook compares the ranks in its first step,
-    and raises CompressionError on all of them if they do not fit together.
+    and raises CompressionError on all of them if they do not fit together. It does so again after a state is loaded, so
+    load one on all ranks. PyTorch 1.13 turns that error into a RuntimeError.
+
+    Only the options `messages`, `momentum`, `clip`, `memory` and `seed` may differ between ranks. But `memory` must be
+    equal for randk. `seed` must be equal for int8, int4, randk with shared indices, and signsgd and signum on an even
+    number of ranks. With `scaler`, `clip` must be set on all ranks or on none. The default `seed` is 0, and
+    `messages=2` has no effect, because the hook sends one message for each bucket.
+
+    The hook works with no_sync(), join(), `static_graph` and `gradient_as_bucket_view`. Unlike PyTorch's hook, "bf16"
+    works over Gloo too. For fp16, bf16 and randk with shared indices, the all-reduce chooses the order of additions, so
+    the last bits can differ from the benchmark's. qsgd and the `clip` of dgc sum in fp64, which is slow on a T4 or a
+    GeForce. The hook first checks that each GPU gives the CPU's bits, which briefly takes about 100 MB.
+
+    The state counts each backward pass that exchanges gradients as a step. Random draws and the warm-up of dgc count
+    from `start`. With int8 and int4, `state.topology` tells from the first step on whether the exchange is flat or
+    hierarchical. In `bytes_sent`, a sparse gradient or one that a hook of your own sends counts with its dense size.
 
     Args:
         model: The DDP or the module in it.

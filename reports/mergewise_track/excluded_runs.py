@@ -96,7 +96,11 @@ def _slow_from(logs: list[float], other_side: list[float]) -> float:
 
 
 def _slow_hosts(cases: list[tuple[list[Measurement], list[Measurement]]], side: str) -> list[Note]:
-    """Finds the runs on slow hosts. Each case is a pair of its measurements on this side and on the other side."""
+    """Finds the runs on slow hosts. Each case is a pair of its measurements on this side and on the other side.
+
+    A host is slow if all its runs are far slower in a quarter of the cases, or in several consecutive cases, such as
+    the largest sizes of a collective. A single spike or a cold first run is therefore only an outlier.
+    """
     # For each set of hosts and each of its cases: how much slower it was, or 0 if it was not far slower.
     slowdowns: dict[Hosts, list[float]] = {}
     launches: dict[Hosts, dict[Run, None]] = {}

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the code of docs/troubleshooting.md that times a step with and without communication, on two Gloo ranks."""
+"""Runs examples/time_step.py, which times a step with and without communication, on two Gloo ranks."""
 
 import json
-import re
 import subprocess
 from pathlib import Path
 
@@ -10,7 +9,7 @@ import pytest
 from needs import NEW_TORCH_PYTHON, skip_or_fail
 from torch_ranks import ROOT, free_port, rank_environment
 
-(SNIPPET,) = re.findall(r"(?s)```python\n(.*?)```", (ROOT / "docs/troubleshooting.md").read_text())
+SNIPPET = (ROOT / "examples/time_step.py").read_text()
 # Each step notes its collectives and GEMMs. It also advances a clock by 10 ms and a further 1 ms for each collective,
 # and rank 1 needs twice as long, so the printed times are known.
 TRAINING = """

@@ -22,9 +22,9 @@ def shell(command):
                           env=os.environ | variables)
 
 
-def test_the_page_shows_the_recipe_and_no_other_script():
-    assert re.findall(r"(?s)```sh\n(.*?)```", PAGE) == [(ROOT / "examples/ci/slurm-cluster.sh").read_text()]
-    assert PAGE.count("```") == 2
+def test_the_page_links_to_the_recipe_and_has_no_script_that_no_test_runs():
+    assert "](../examples/ci/slurm-cluster.sh)" in NIGHTLY and (ROOT / "examples/ci/slurm-cluster.sh").is_file()
+    assert "```" not in PAGE
 
 
 @pytest.mark.slow

@@ -1,4 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+// GPU work belongs to the ProfilerStep that launched it. A step lasts from the end of the previous
+// step to its own last work on the main stream, or to the end of a pause after that. On CPUs, a
+// step is the ProfilerStep itself.
 #include "bench/traces/steps/rank_steps.hpp"
 
 #include "bench/core/median.hpp"

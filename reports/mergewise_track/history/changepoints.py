@@ -3,6 +3,11 @@
 
 Each series is cut into levels with a constant mean, and its newest level is compared with the level at the baseline. A
 series holds the logarithms of a case's values, with the sign chosen so that larger is slower.
+
+Machines have spikes, which are slow entries that go away by themselves. So one slow entry fails the check only if it is
+slower than the recent spikes, both of its own case and of the others. Two to four slow entries in a row could be spikes
+too, so they are compared with as many of the largest recent spikes of their case. If those were about as slow, the
+check waits for the next entry.
 """
 
 import math

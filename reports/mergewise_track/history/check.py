@@ -26,6 +26,8 @@ from mergewise_track.problems import Problem
 from mergewise_track.software_changes import SoftwareChanges, host_set, software_changes
 from mergewise_track.verdicts import Row
 
+# The collectives of a single night fail only if they are 50 % slower, and if a fifth of the cases rose with them, as
+# they would on a slower link. Three nights at twice the usual time fail however noisy the case is.
 COLLECTIVES_CARE = changepoints.Care(collectives.ALPHA_SHARE, least_alone=math.log(1.5), quorum=0.2, least_doubt=1.3,
                                      gross=math.log(2))
 _CAUSES = {"step": "a step at {}", "drift": "a slow drift that began near {}", "relapse": "a gain was lost again at {}"}
