@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # `.venv/bin/mkdocs build --strict` writes the manual to build/site, and `mkdocs serve` shows it. ci/setup.sh --tests
-# installs MkDocs. ci/site_pages.py adds the README as the home page, and the Python API.
+# installs MkDocs. ci/site_pages.py adds the README as the home page, the Python API, the keys of the output files, and
+# the help of every command. That help comes from the binary, so run ci/build.sh first.
 site_name: Mergewise
 site_description: A benchmark suite for gradient bucketing and compression in data-parallel training
 site_dir: build/site

@@ -2,14 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes the generated parts of docs/reference from the binary's help and lists, and from docs/schema.
 
-Usage: ci/reference.py [--check]. MERGEWISE_PROGRAM selects another binary than the release build.
+Usage: ci/reference.py [--check | --site PAGE]. MERGEWISE_PROGRAM selects another binary than the release build.
 
 A generated part stands between `<!-- ci/reference.py: KIND ARGUMENT... -->` and `<!-- end -->`, and the rest of a page
 is written by hand. --check changes nothing. It prints what is out of date, and then exits with 1.
 
+A line `<!-- site: KIND ARGUMENT... -->` stands for a part that only the site has, such as the help of every command.
+--site prints a page with these parts, and ci/site_pages.py calls it.
+
 In a schema, each object with a `title` gets a table, and each of its keys needs a `description`. These keywords are our
 own: x-values replaces the words for a type, x-meanings explains the values of an enum, x-example is a line of YAML,
 x-group selects the table of a config key or variable, and x-read-by lists the commands that read a config key.
+x-not-by-hand marks a key of an input file that only Mergewise needs to write, which a page names but does not explain.
 """
 
 from __future__ import annotations
@@ -28,6 +32,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
 PART = re.compile(r"(<!-- ci/reference\.py: ([^\n]*) -->\n).*?(<!-- end -->)", re.DOTALL)
+SITE_PART = re.compile(r"<!-- site: ([^\n]*) -->")
 TYPE_WORDS = {"object": "map", "array": "list", "string": "text", "boolean": "true or false"}
 
 Node = dict[str, Any]
@@ -64,9 +69,16 @@ def output_of(*arguments: str) -> str:
     return done.stdout
 
 
-def subcommands(help_text: str) -> list[str]:
+def subcommands(help_text: str) -> dict[str, str]:
+    """The summary of each command that a help text lists."""
     sections = "".join(re.findall(r"(?m)^Commands.*:\n((?:.+\n)+)", help_text))
-    return re.findall(r"(?m)^  (\S+)  ", sections)
+    entries = re.findall(r"(?m)^  (\S+)  +(.+(?:\n {3}.+)*)", sections)
+    return {name: " ".join(summary.split()) for name, summary in entries}
+
+
+def command_summaries() -> str:
+    summaries = subcommands(output_of("--help"))
+    return table(["command", "what it does"], ([f"`{name}`", summary] for name, summary in summaries.items()))
 
 
 def commands(*words: str) -> str:
@@ -183,7 +195,8 @@ def key_table(node: Node) -> str:
         return table(["value", "meaning"], ([f"`{value}`", text] for value, text in node["x-meanings"].items()))
     rows: dict[str, list[str]] = {}
     held: dict[str, dict[str, None]] = {}
-    keys = list(flattened(node))
+    not_by_hand = [name for name, inner, _ in keys_of(node) if inner.get("x-not-by-hand")]
+    keys = [key for key in flattened(node) if key[0].partition(".")[0] not in not_by_hand]
     described = {name for name, inner, _ in keys if "description" in inner}
     for index, (name, inner, needed) in enumerate(keys):
         holders = [other for other in described if name.startswith(other + ".")]
@@ -200,7 +213,8 @@ def key_table(node: Node) -> str:
         names = held.get(label.split()[0], {})
         if any(f"`{name}`" not in row[2] for name in names):
             row[2] += f" Keys: {quoted(names)}."
-    return table(["key", "value", "meaning"], rows.values())
+    others = f"\n\nMergewise itself also writes {quoted(not_by_hand)}. The schema explains these keys."
+    return table(["key", "value", "meaning"], rows.values()) + (others if not_by_hand else "")
 
 
 def titled_below(node: Node) -> Iterator[Node]:
@@ -212,15 +226,28 @@ def titled_below(node: Node) -> Iterator[Node]:
             yield from titled_below(child)
 
 
-def file_format(name: str) -> str:
-    """The table of a schema, and a section for each of its parts with a title. The main part comes first."""
+def file_format(name: str, *placed: str) -> str:
+    """The table of a schema, and a section for each of its parts with a title. The main part comes first.
+
+    `placed` has the titles of the parts for which the page has sections of its own.
+    """
     root = schema(name)
-    parts = [*titled_below(root)]
+    parts = [part for part in titled_below(root) if part["title"] not in placed]
     parts.sort(key=lambda part: part is not root.get("$defs", {}).get("case"))
     texts = [root["description"], f"The schema is [{name}.schema.json](../schema/{name}.schema.json).", key_table(root)]
     for part in parts:
         texts += [f"### {part['title']}", part.get("description", ""), key_table(part)]
     return "\n\n".join(filter(None, texts))
+
+
+def file_section(name: str, *heading: str) -> str:
+    return f"## {' '.join(heading)}\n\n{file_format(name)}"
+
+
+def file_part(name: str, title: str) -> str:
+    """The description and the table of one part of a schema."""
+    (part,) = (part for part in titled_below(schema(name)) if part["title"] == title)
+    return "\n\n".join(filter(None, [part.get("description", ""), key_table(part)]))
 
 
 def config_keys(group: str) -> str:
@@ -251,28 +278,47 @@ def variables(group: str) -> str:
 
 
 KINDS: dict[str, Callable[..., str]] = {
-    kind.__name__: kind for kind in (commands, ids, options, file_format, config_keys, config_readers, variables)}
+    kind.__name__: kind for kind in (commands, command_summaries, ids, options, file_format, file_section, file_part,
+                                     config_keys, config_readers, variables)}
+
+
+def generated(marker: str) -> str:
+    kind, *arguments = marker.split()
+    return KINDS[kind](*arguments)
 
 
 def filled(page: str) -> str:
     """The page with all its generated parts written anew."""
+    return PART.sub(lambda part: f"{part[1]}\n{generated(part[2])}\n\n{part[3]}", page)
 
-    def fill(part: re.Match[str]) -> str:
-        kind, *arguments = part[2].split()
-        return f"{part[1]}\n{KINDS[kind](*arguments)}\n\n{part[3]}"
 
-    return PART.sub(fill, page)
+def for_the_site(page: str) -> str:
+    """The page with the parts that only the site has."""
+    return SITE_PART.sub(lambda part: generated(part[1]), page)
+
+
+def print_for_the_site(path: Path) -> int:
+    try:
+        sys.stdout.buffer.write(for_the_site(path.read_text(encoding="utf-8")).encode())
+    except SourceError as error:
+        print(f"reference: {path.name}: {error}", file=sys.stderr)
+        return 2
+    return 0
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--check", action="store_true", help="change nothing, and exit with 1 if a page is out of date")
-    check = parser.parse_args().check
-    stale = False
+    parser.add_argument("--site", type=Path, metavar="PAGE", help="print a page with the parts that only the site has")
+    arguments = parser.parse_args()
+    if arguments.site:
+        return print_for_the_site(arguments.site)
+    check, stale = arguments.check, False
     for path in sorted(ROOT.glob("docs/reference/*.md")):
         name, old = path.relative_to(ROOT).as_posix(), path.read_text(encoding="utf-8")
         try:
             new = filled(old)
+            for_the_site(new)  # It raises if a key that only the site lists has no description.
         except SourceError as error:
             print(f"reference: {name}: {error}", file=sys.stderr)
             return 2

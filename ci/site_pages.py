@@ -2,6 +2,8 @@
 """Hooks of mkdocs.yml, which make a site from pages that are written to be read in the repository.
 
 The README becomes the home page. Every other file outside docs/ that a page links to becomes a page below files/.
+The site also has the help of every command and the keys of every output file. ci/reference.py generates those, and it
+needs the release build or MERGEWISE_PROGRAM for the help.
 """
 
 from __future__ import annotations
@@ -10,6 +12,8 @@ import ast
 import logging
 import os
 import re
+import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -34,6 +38,19 @@ def address_of(file: Path) -> str:
     return f"files/{name}" + ("" if file.suffix in (".md", ".png", ".svg") else ".md")
 
 
+def text_of(page: Path) -> str:
+    """The text of a page, with the generated parts that the repository does not keep."""
+    text = page.read_text(encoding="utf-8")
+    if not re.search(r"(?m)^<!-- site: ", text):
+        return text
+    done = subprocess.run([sys.executable, ROOT / "ci/reference.py", "--site", page], capture_output=True,
+                          encoding="utf-8", check=False)
+    if done.returncode != 0:
+        LOG.warning("%s lacks its generated parts: %s", page.relative_to(ROOT), done.stderr.strip())
+        return text
+    return done.stdout
+
+
 def relinked(page: Path, found: Callable[[Path], None]) -> str:
     """The text of a page with links that work in the site. Calls `found` with each linked file."""
 
@@ -51,7 +68,7 @@ def relinked(page: Path, found: Callable[[Path], None]) -> str:
         found(target)
         return f"[{link[1]}]({os.path.relpath(address_of(target), Path(address_of(page)).parent)}{link[3] or ''})"
 
-    return LINK.sub(replace, page.read_text(encoding="utf-8"))
+    return LINK.sub(replace, text_of(page))
 
 
 def exported(package: str) -> list[str]:

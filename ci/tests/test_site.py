@@ -30,6 +30,9 @@ def test_the_site_has_every_page_and_the_python_api(tmp_path: Path) -> None:
     for name in ("mergewise.tune", "mergewise.find_buckets", "mergewise.compression", "mergewise.CompressionState",
                  "mergewise_torch.MergedAllReduce"):
         assert len(found[f"reference/python.html#{name}"]["text"]) > 100, name
+    for part, text in {"commands.html#mergewise-run": "--dry-run", "commands.html#mergewise-history-add": "--db",
+                       "formats.html#a-case": "samples_ns", "formats.html#cluster-check": "gpu_links"}.items():
+        assert text in found[f"reference/{part}"]["text"], part
     assert "mergewise/model/1" in found["files/configs/models/example.yaml.html"]["text"]
 
 

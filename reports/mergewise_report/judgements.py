@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads what the binary decided about a result: whom to trust, which plan is faster, and what does not fit.
 
-The page only presents these decisions. docs/reference/formats.md defines them.
+The page only presents these decisions. docs/schema/result.schema.json defines them.
 """
 
 from collections.abc import Sequence

@@ -2,7 +2,7 @@
 """Holds the verdict of a result: the order of the strategies, their ties and their changes against DDP's default.
 
 The binary decides it, and pages and exports only lay it out. A `case` is an index into the result's cases.
-docs/reference/formats.md defines the keys.
+docs/schema/result.schema.json defines the keys.
 """
 
 from dataclasses import dataclass

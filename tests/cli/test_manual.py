@@ -189,7 +189,7 @@ def test_a_simulation_reads_the_keys_that_the_page_says(program: Program, folder
 
 def test_the_page_has_the_commands_that_the_program_accepts(program: Program) -> None:
     accepted = valid_names(program.run("no_such_command").stderr)
-    assert set(re.findall(r"(?m)^## `mergewise (\w+)`$", COMMANDS_PAGE)) == accepted
+    assert set(rows_of(COMMANDS_PAGE, "command")) == accepted
 
 
 def test_the_exit_codes_are_those_of_the_help(program: Program) -> None:

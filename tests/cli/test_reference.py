@@ -46,6 +46,22 @@ def test_every_schema_is_valid_and_on_a_page() -> None:
         assert f"(../schema/{name}.schema.json)" in pages, name
 
 
+def key_names(node: object) -> Iterator[str]:
+    """The names of all keys anywhere in a schema."""
+    if isinstance(node, dict) and isinstance(node.get("properties"), dict):
+        yield from node["properties"]
+    for child in node.values() if isinstance(node, dict) else node if isinstance(node, list) else ():
+        yield from key_names(child)
+
+
+def test_the_site_explains_every_key_of_a_result(program: Program) -> None:
+    done = reference(program, ROOT, "--site", str(ROOT / "docs/reference/formats.md"))
+    assert done.returncode == 0, done.stderr
+    names = set(key_names(SCHEMAS["result"]))
+    assert len(names) > 80
+    assert sorted(name for name in names if not re.search(rf"(?<![a-z_]){name}(?![a-z_])", done.stdout)) == []
+
+
 def test_a_new_key_makes_its_page_stale_and_needs_a_description(program: Program, tmp_path: Path) -> None:
     shutil.copytree(ROOT / "docs/schema", tmp_path / "docs/schema")
     for name in ("ci/reference.py", "docs/reference/formats.md"):

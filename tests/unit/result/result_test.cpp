@@ -10,7 +10,6 @@
 #include <fstream>
 #include <iterator>
 #include <limits>
-#include <regex>
 #include <set>
 #include <string>
 
@@ -92,27 +91,6 @@ json result_schema() { return json::parse(source_text("docs/schema/result.schema
 // What the schema calls `name` requires, which is all of its keys but those a plan may leave out.
 std::set<std::string> documented_keys(const std::string& name) {
   return result_schema()["$defs"][name]["required"].get<std::set<std::string>>();
-}
-
-// All names of keys anywhere in a schema.
-void collect_keys(const json& schema, std::set<std::string>& names) {
-  if (schema.is_object() && schema.contains("properties") && schema["properties"].is_object()) {
-    for (const auto& item : schema["properties"].items()) names.insert(item.key());
-  }
-  for (const json& part : schema) {
-    if (part.is_structured()) collect_keys(part, names);
-  }
-}
-
-TEST(ResultSchema, HasNoKeyThatTheDocumentDoesNotExplain) {
-  const std::string text = source_text("docs/reference/formats.md");
-  std::set<std::string> names;
-  collect_keys(result_schema(), names);
-  EXPECT_GT(names.size(), 80U);
-  for (const std::string& name : names) {
-    const std::regex word("(^|[^a-z_])" + name + "([^a-z_]|$)");
-    EXPECT_TRUE(std::regex_search(text, word)) << "docs/reference/formats.md lacks " << name;
-  }
 }
 
 TEST(Result, HasTheDocumentedKeys) {
