@@ -167,6 +167,8 @@ check_torch() {
 
 # The ceilings and shares in micro_gpu's JSON. Of a ceiling the last size counts, which is the largest. Of a compressor
 # the lowest share from 2^26 elements on counts. It is rounded down, so that no missed goal reads as 80 %.
+# A share counts the bytes of one pass over the gradient, the message and the state. terngrad, ef_signsgd and onebit read
+# their input twice, and so cannot exceed 60 %. randk reads only what it sends, and can exceed 100 %.
 show_rates() {
   awk -F '"' -v goal=80 '
     function share(name, direction) {return int(100 * value[name, direction " of copy"] + 1e-9)}

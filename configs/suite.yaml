@@ -3,7 +3,7 @@
 #   mergewise run suite                  measures on two local ranks over an emulated link
 #   mergewise run suite --device cuda    measures on the GPUs that are there
 #   mergewise simulate suite             predicts three clusters
-# docs/clusters.md explains the choices.
+# It has no budget, so that a slower machine cuts no case short. docs/running.md compares the configs.
 name: suite
 description: Measures or predicts every strategy on four models, also with int8 and top-k.
 

@@ -90,7 +90,7 @@ void add_run_command(CLI::App& app, Action& action) {
                       "Time limit, e.g. 150s or 10m; overrides the config");
   command->add_option("--nvtx", arguments->nvtx,
                       "NVTX ranges for profilers: off, groups (buckets) or layers; overrides the "
-                      "config (docs/clusters.md)");
+                      "config (docs/nsight.md)");
   command
       ->add_option("--launches", arguments->launches,
                    "Repeat the whole run this many times in new processes, and rank the "

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+// The bucket nearest to the input is ready last and needed first, so neither of its halves
+// overlaps with compute. In the authors' code, an empty bucket takes a layer of any size.
 #include "bench/strategies/dear.hpp"
 
 #include "bench/strategies/size_search.hpp"

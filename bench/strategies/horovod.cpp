@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A cycle starts one period after the previous cycle, or later if the loop is still busy. It takes
 // the tensors that are ready by then, in order. Times count from the start of the backward pass.
+// Real Horovod also looks past tensors of another data type, pads tensors to 16 bytes on GPUs, and
+// rounds its threshold to 512 bytes per rank of a node. This emulation does none of these.
 #include "bench/strategies/horovod.hpp"
 
 #include "bench/plan/timeline.hpp"
