@@ -50,16 +50,19 @@ nav:
       - tutorial.md
       - install.md
   - Benchmark:
+      - running.md
       - clusters.md
       - models.md
       - strategies.md
       - compressors.md
       - experiments.md
       - report.md
+      - nsight.md
       - tracking.md
   - Judge the numbers:
       - methodology.md
       - results.md
+      - validation.md
       - performance-model.md
   - Speed up a job:
       - advice.md
@@ -77,12 +80,4 @@ nav:
       - reference/python.md
       - reference/glossary.md
       - reference/upgrading.md
-      - reference/simulation.md
-      - reference/advice-rules.md
-      - reference/frameworks.md
-      - reference/fsdp.md
-      - reference/diagnosis-rules.md
-      - reference/tracking-rules.md
-      - reference/compressor-details.md
       - reference/papers.md
-      - reference/checks.md

@@ -62,8 +62,8 @@ RangeLevel range_level(const std::string& word) {
   const auto level = static_cast<RangeLevel>(found - words.begin());
   if (level != RangeLevel::kOff && !nvtx::built_in()) {
     throw UnsupportedError(fmt::format(
-        "NVTX ranges ({}) were asked for, but this program was built without NVTX: build it where "
-        "the CUDA toolkit's nvtx3/nvToolsExt.h is, or leave them off",
+        "NVTX ranges ({}) were asked for, but this program was built without NVTX: build it after "
+        "ci/setup.sh, which installs nvtx3/nvToolsExt.h, or leave them off",
         word));
   }
   return level;
