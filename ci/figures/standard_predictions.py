@@ -16,20 +16,31 @@ USUAL_LATENCY_US = 500
 GBPS = 4
 
 
-def predict(program: Path) -> Json:
-    return {"by_ratio": _scores(program, RATIOS, USUAL_LATENCY_US),
-            "by_latency": {str(latency): _scores(program, (1, 2), latency) for latency in LATENCIES_US}}
+def predict(program: Path, result: Json) -> Json:
+    """`result` is a launch of `standard`, which gives the models' tensors and layer times."""
+    models = {case["workload"]["name"]: result["profiles"][case["profile"]] for case in result["cases"]}
+    return {"by_ratio": _scores(program, models, RATIOS, USUAL_LATENCY_US),
+            "by_latency": {str(latency): _scores(program, models, (1, 2), latency) for latency in LATENCIES_US}}
 
 
-def _scores(program: Path, ratios: Sequence[float], latency_us: float) -> list[Json]:
-    """Returns the score of each ratio. The latency is that of one all-reduce, which sends twice between two ranks."""
-    config = (ROOT / "configs/standard.yaml").read_text(encoding="utf-8")
-    config = re.sub(r"comm_ratio: \[.*?\]", f"comm_ratio: {list(ratios)}", config)
-    config = re.sub(r"(?m)^(ranks|min_latency): .*", "", config) + "ranks: [2]\nclusters: [link.yaml]\n"
-    link = {"schema": "mergewise/cluster/1", "name": "link", "transport": "tcp",
-            "network": {"alpha_us": latency_us / 2, "gbps": GBPS}}
+def _on_link(profile: Json, latency_us: float) -> Json:
+    """A described cluster would add an optimizer and DDP's copies, which the replay does not have."""
+    def cost(share: float) -> Json:
+        return {"model": "linear", "a_ns": latency_us * 1e3, "b_ns_per_byte": share * 8 / GBPS}
+
+    # Between two ranks, each half sends half of a bucket. An all-gather's cost counts only one rank's bytes.
+    return {key: profile[key] for key in ("schema", "name", "ranks", "forward_ns", "tensors")} | {
+        "all_reduce": cost(1), "reduce_scatter": cost(0.5), "all_gather": cost(1)}
+
+
+def _scores(program: Path, models: dict[str, Json], ratios: Sequence[float], latency_us: float) -> list[Json]:
+    shipped = (ROOT / "configs/standard.yaml").read_text(encoding="utf-8")
+    (strategies,) = re.findall(r"(?m)^strategies:\n(?: .*\n)+", shipped)
+    workloads = [{"profile": f"{number}.json", "comm_ratio": ratios} for number in range(len(models))]
     with tempfile.TemporaryDirectory() as name:
-        Path(name, "link.yaml").write_text(json.dumps(link))
-        Path(name, "config.yaml").write_text(config, encoding="utf-8")
+        for number, profile in enumerate(models.values()):
+            Path(name, f"{number}.json").write_text(json.dumps(_on_link(profile, latency_us)))
+        Path(name, "config.yaml").write_text(
+            f"name: standard\nmin_backward: 100ms\nworkloads: {json.dumps(workloads)}\n{strategies}")
         printed = output_of(program, "simulate", Path(name, "config.yaml"), "--json", "--no-report", "--out", name)
     return [score for score in json.loads(printed)["verdict"]["scores"] if score["comm_ratio"] is not None]

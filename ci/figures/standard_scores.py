@@ -108,12 +108,13 @@ def _jobs(pooled: Json) -> str:
 def every_job(config: str, record: Json) -> str:
     pooled = record[config]
     errors, scores = pooled["errors"], by_ratio(pooled)
-    latencies = [latency for score in scores for latency in score["latency_ns"]]
+    latencies = sorted(round(latency / 1e3) for score in scores for latency in score["latency_ns"])
+    latency = " to ".join(map(str, dict.fromkeys([latencies[0], latencies[-1]])))
     return "\n\n".join([_with_intervals(scores), _jobs(pooled), wrapped(
-        f"{_slowed(pooled)} The smallest collective took {min(latencies) / 1e3:.0f} to {max(latencies) / 1e3:.0f}"
-        f"{units.NBSP}µs. A launch took up to {max(pooled['seconds']) / 60:.0f} minutes. The median error of the "
-        f"predictions is {units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. `run` "
-        f"distrusted {pooled['disturbed']} of the {len(errors)} cases.")])
+        f"{_slowed(pooled)} The smallest collective took {latency}{units.NBSP}µs. A launch took up to "
+        f"{max(pooled['seconds']) / 60:.0f} minutes. The median error of the predictions is "
+        f"{units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. Of the {len(errors)} "
+        f"cases, {pooled['disturbed']} were flagged as disturbed.")])
 
 
 def by_latency(record: Json) -> str:

@@ -103,8 +103,11 @@ void submit(Timeline* stream, const Work& work) {
     const std::int64_t start = std::max(own.idle_at.load(), now());
     own.idle_at = std::max(start, work(start));
   };
-  if (Graph* const graph = capture_of(stream)) return graph->work.emplace_back(run), void();
-  run();
+  if (Graph* const graph = capture_of(stream)) {
+    graph->work.emplace_back(run);
+  } else {
+    run();
+  }
 }
 
 void occupy(Timeline* stream, double nanoseconds) {
