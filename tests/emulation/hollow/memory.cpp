@@ -72,13 +72,13 @@ int release(char* pointer) {
   return munmap(pointer, found.mapped().size);
 }
 
+// The structure is shorter in the runtime of an older NCCL, so it must not be assigned whole.
 int pointer_attributes(cudaPointerAttributes* out, char* pointer) {
-  *out = {};
-  if (const auto range = range_of(pointer)) {
-    out->type = range->type;
-    out->device = current_gpu();
-    out->devicePointer = pointer;
-  }
+  const auto range = range_of(pointer);
+  out->type = range ? range->type : cudaMemoryTypeUnregistered;
+  out->device = current_gpu();
+  out->devicePointer = range ? pointer : nullptr;
+  out->hostPointer = nullptr;
   return 0;
 }
 

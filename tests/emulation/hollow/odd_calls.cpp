@@ -138,7 +138,7 @@ int main() {
       if (connect(&rank.comm) != ncclSuccess) return 1;
       std::printf("%s: %d\n", name, static_cast<int>(call(rank)));
       std::fflush(stdout);
-      (void)ncclCommAbort(rank.comm);
+      (void)ncclCommDestroy(rank.comm);
     }
   }
   return 0;

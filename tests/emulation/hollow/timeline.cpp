@@ -203,6 +203,8 @@ Entries graph_entries() {
       {"cudaGraphDestroy", destroy},
       {"cudaGraphExecDestroy", destroy},
       {"cudaGraphAddEventRecordNode", kSucceeds},
+      {"cudaGraphAddEventWaitNode", kSucceeds},
+      {"cudaGraphAddHostNode", kSucceeds},
       {"cudaGraphAddDependencies", kSucceeds},
       {"cudaStreamUpdateCaptureDependencies", kSucceeds}};
 }

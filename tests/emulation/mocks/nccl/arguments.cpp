@@ -31,7 +31,7 @@ ncclResult_t check_request(const Request& request, ncclRedOp_t operation, int ra
   if (request.root < 0 || request.root >= ranks || request.type >= ncclNumTypes ||
       operation >= ncclNumOps)
     return ncclInvalidArgument;
-  if (request.count > 0 && is_set_to("NCCL_CHECK_POINTERS", "1") &&
+  if (is_set_to("NCCL_CHECK_POINTERS", "1") &&
       !fake_cuda::is_allocated(request.function == Function::kReceive ? request.receive
                                                                       : request.send))
     return ncclInvalidArgument;
