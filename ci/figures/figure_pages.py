@@ -58,7 +58,7 @@ def write(out: Path, root: Path) -> None:
         result = records["demo"]["result"]
         check_undisturbed(result)
         pages |= demo_files.files(result, _setup(result))
-    validated = {name: results.pop(name) for name in ("diagnosed", "replayed") if name in results}
+    validated: dict[str, str] = {name: results.pop(name) for name in ("diagnosed", "replayed") if name in results}
     pages["docs/validation.md"] = _filled(root / "docs/validation.md", validated)
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
     pages["README.md"] = _filled(root / "README.md", readme)

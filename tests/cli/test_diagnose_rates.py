@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How often diagnose is right on seeded runs with noise and one planted cause or none. docs/validation.md has the rates.
+"""How often diagnose is right on seeded noise with one planted cause or none. docs/validation.md has the rates.
 
 `pytest -s -m nightly` prints them.
 """

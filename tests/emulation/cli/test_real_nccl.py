@@ -200,7 +200,7 @@ def test_the_log_and_the_profiler_are_read_as_nccl_writes_them(hollow, version, 
     assert ((largest, "ncclFloat32", "RING", "SIMPLE", 2) in chosen) if version >= (2, 28) else not chosen
 
 
-@pytest.mark.parametrize("workload", [{"profile": "profile.json"}, {"file": "model.json"}], ids=["pinned", "calibrated"])
+@pytest.mark.parametrize("workload", [{"profile": "profile.json"}, {"file": "model.json"}], ids=str)
 def test_an_algorithm_without_halves_skips_only_their_cases(hollow, version, workload):
     hollow.run(workloads=[workload], strategies=STRATEGIES, compressors=["none", "topk"], NCCL_ALGO="Tree",
                strategies_by_compressor={"topk": ["ddp"]})

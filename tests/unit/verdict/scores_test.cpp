@@ -153,8 +153,9 @@ TEST_F(StrategyScores, OfTheStandardJobsFitOneScreenWithTheirWarning) {
     for (const double requested : {1.0, 2.0}) {
       ratio = requested;
       std::size_t plan = 0;
-      for (const char* strategy : {"ddp", "wfbp", "single", "tuned", "horovod", "mg_wfbp", "optimal",
-                                   "robust", "dear", "priority", "megatron", "deferred_gather"}) {
+      for (const char* strategy :
+           {"ddp", "wfbp", "single", "tuned", "horovod", "mg_wfbp", "optimal", "robust", "dear",
+            "priority", "megatron", "deferred_gather"}) {
         ++plan;
         CaseRecord& record =
             add(strategy, plan, plan == 2 ? 6000 : 2600.0 - 70.0 * static_cast<double>(plan));
