@@ -46,6 +46,7 @@ REQUIRED: dict[str, dict[str, Any]] = {
     "workloads": {"model": "resnet50", "batch": 1},
     "link": {"a_us": 1, "gbps": 1},
 }
+NEEDED_BESIDE = {"min_latency": {"min_backward": "100ms"}}
 # With this option a rank under a launcher stops after the last check of its config, before it measures or connects.
 ONLY_CHECK = ("--rank", 0, "--world-size", 4, "--launches", 2)
 ALL_CHECKS_PASSED = "--launches starts the ranks anew"
@@ -111,7 +112,7 @@ def test_the_page_has_exactly_the_keys_of_the_reader(refusal: Refusal) -> None:
 
 def test_the_values_are_those_that_the_reader_asks_for(refusal: Refusal) -> None:
     for key, row in KEYS.items():
-        values, said = row["values"], refusal(config_with(key, "no such value"))
+        values, said = row["values"], refusal(NEEDED_BESIDE.get(key, {}) | config_with(key, "no such value"))
         if "'s id" not in values:  # For ids, the page refers to `mergewise list`.
             assert set(re.findall(r"`(\w+)`", values)) == valid_names(said), key
         for kind in ("true or false", "a duration"):
@@ -165,7 +166,7 @@ def test_the_examples_pass_every_check(program: Program, refusal: Refusal) -> No
     for key, row in KEYS.items():
         example = example_of(row)
         assert all(f"{name}: " in example for name in key.split(".")), f"the example of {key} does not show it"
-        on_cpu = refusal(REQUIRED[""] | ({"min_backward": "100ms"} if key == "min_latency" else {}), example)
+        on_cpu = refusal(REQUIRED[""] | NEEDED_BESIDE.get(key, {}), example)
         if key in GPU_KEYS:
             assert "'device: cpu'" in on_cpu, key
             assert refusal(on_gpu, example) == only_the_gpu_is_missing, key

@@ -45,7 +45,7 @@ void use_ratios(std::vector<WorkloadConfig>& workloads, const std::vector<double
   if (std::set(ratios.begin(), ratios.end()).size() < ratios.size())
     throw InputError("--comm-ratio: a ratio is given twice, expected once");
   std::vector<WorkloadConfig> models;
-  for (WorkloadConfig job : std::exchange(workloads, {})) {
+  for (const WorkloadConfig& job : std::exchange(workloads, {})) {
     WorkloadConfig model = job;
     model.batch = 0;
     model.comm_ratio.reset();

@@ -288,8 +288,8 @@ std::string summary_of_simulation(std::vector<CaseRecord> cases) {
 TEST(SimulationTables, TheSummaryCountsWhoIsFastestAndWhereMergingLoses) {
   const std::string text = simulated_summary(simulate(large(), 1));
   EXPECT_THAT(text, HasSubstr("nothing was run"));
-  EXPECT_THAT(text, HasSubstr("486 cases, 3 strategies on 162 combinations"));
-  EXPECT_THAT(text, ::testing::ContainsRegex("optimal +162 of 162 +\\+0.0 % +\\+0.0 % +0 of 162"));
+  EXPECT_THAT(text, HasSubstr("546 cases, 3 strategies on 182 combinations"));
+  EXPECT_THAT(text, ::testing::ContainsRegex("optimal +182 of 182 +\\+0.0 % +\\+0.0 % +0 of 182"));
 }
 
 TEST(SimulationTables, AWorkloadsRowIsLeftOutWhereItWouldRepeatItsOnlyCombination) {
