@@ -11,7 +11,7 @@ TINY = ROOT / "configs/models/tiny.yaml"
 COMMANDS = pytest.mark.parametrize("command", [
     ["run", "config.yaml"],
     ["calibrate", "--largest", 4, "--collectives", "all_reduce", "--variants", "isolated"],
-    ["check"],
+    ["check", "--ranks", 1],
 ], ids=lambda command: command[0])
 RECOMMEND = ["recommend", "--file", TINY, "--out", ".", "--budget", "20s"]
 NOTE = "this measures CPUs with Gloo, although this host has 3 GPUs: --device cuda measures GPUs\n"
