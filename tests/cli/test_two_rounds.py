@@ -93,7 +93,8 @@ def test_every_strategy_that_compresses_is_verified(program: Any, make_config: A
     done = program.run("run", config, "--out", tmp_path)
     assert done.returncode == 0, done.stderr
     verified = {case["strategy"] for case in result_of(tmp_path)["cases"] if case["verified"]}
-    assert verified == REPLAYABLE - {"dear", "priority"}  # These two take only uncompressed gradients.
+    # These take only uncompressed gradients.
+    assert verified == REPLAYABLE - {"dear", "priority", "deferred_gather"}
 
 
 @pytest.mark.extended
