@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ranges>
+#include <span>
 
 namespace mergewise {
 namespace {
@@ -49,7 +49,7 @@ std::string best_total(const SweptRecords& records) {
   if (standing == Standing::kTooFewSamples)
     return "There are too few samples to name a best setting.";
   std::vector<std::string> tied;
-  for (const Row& row : rows | std::views::drop(1)) {
+  for (const Row& row : std::span(rows).subspan(1)) {
     if (row.leads) tied.push_back(row.label);
   }
   return fmt::format("Best total: {}{}.", rows[0].label,

@@ -46,7 +46,8 @@ void fit_timed_layers(FittedJob& job, const RatioTerms& terms, const RatioSite& 
 }
 
 void fit_batch(FittedJob& job, RatioTerms terms, const RatioSite& site, BatchSearch& search) {
-  auto& [batch, fit] = job.chosen;
+  std::int64_t& batch = job.chosen.batch;
+  RatioFit& fit = job.chosen.fit;
   const auto slows_link = [&] {
     if (fit.requested * job.backward_ns > terms.all_reduce_ns) {
       fit.slowed = slow_link(fit, site.profile(*job.given, true), job.backward_ns, site.rule,

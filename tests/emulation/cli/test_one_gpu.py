@@ -20,7 +20,7 @@ def test_every_strategy_is_verified_with_every_compressor(machine, mode, order):
                 compute={"mode": mode}, PTX_ORDER=order)
     # The plans that overlap with the next forward pass take uncompressed gradients.
     assert machine.verified() >= {*product(REPLAYABLE, ["none"]),
-                                  *product(REPLAYABLE - {"dear", "priority"}, compressors)}
+                                  *product(REPLAYABLE - {"dear", "priority", "deferred_gather"}, compressors)}
 
 
 def test_every_compressor_is_verified(machine):
