@@ -91,8 +91,9 @@ class PlanBenchmark {
     std::vector<std::size_t> order(cases_.size());
     std::iota(order.begin(), order.end(), std::size_t{0});
     if (const auto first = settings_.baseline) {
-      std::ranges::stable_partition(
-          order, [&](std::size_t i) { return i == *first || i == cases_[*first].same_plan_as; });
+      std::stable_partition(order.begin(), order.end(), [&](std::size_t i) {
+        return i == *first || i == cases_[*first].same_plan_as;
+      });
     }
     return order;
   }
@@ -275,8 +276,8 @@ class PlanBenchmark {
       if (settings_.real_compute) turns.push_back(kComputeAlone);
       shuffle(turns, random_);
       if (baseline_time() > 0 && ranks_.remaining() < reserve())
-        std::ranges::stable_partition(turns,
-                                      [&](std::size_t i) { return i == settings_.baseline; });
+        std::stable_partition(turns.begin(), turns.end(),
+                              [&](std::size_t i) { return i == settings_.baseline; });
       for (const std::size_t i : turns) {
         if (ranks_.interrupted()) break;
         if (i == kComputeAlone) {
