@@ -164,8 +164,8 @@ def test_the_strategies_are_those_that_the_program_exports_for_ddp(tmp_path):
     command = [PROGRAM, "plan", "--profile", profile, "--export", "ddp", "--strategy"]
     exported = {strategy["id"] for strategy in listed["strategies"]
                 if subprocess.run([*command, strategy["id"]], capture_output=True, check=False).returncode == 0}
-    # The last two are exported only where they return the plan of `robust`, as here, so `tune` does not take them.
-    assert exported == {*of("wrong arguments")[0]["strategies"], "priority", "deferred_gather"}
+    # `priority` is exported only where it returns the plan of `robust`, as here, so `tune` does not take it.
+    assert exported == {*of("wrong arguments")[0]["strategies"], "priority"}
 
 
 @pytest.mark.nightly
