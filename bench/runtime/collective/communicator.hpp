@@ -47,6 +47,19 @@ struct PeerBytes {
   Shard received;
 };
 
+/// Returns the larger of what `rank` sends to the other ranks and what it receives from them. A
+/// link carries both directions at the same time.
+[[nodiscard]] inline std::size_t busier_direction(std::span<const PeerBytes> peers, int rank) {
+  std::size_t sent = 0;
+  std::size_t received = 0;
+  for (std::size_t peer = 0; peer < peers.size(); ++peer) {
+    if (static_cast<int>(peer) == rank) continue;
+    sent += peers[peer].sent.count;
+    received += peers[peer].received.count;
+  }
+  return std::max(sent, received);
+}
+
 /// Says why the library cannot run a collective. A reason is empty if it can.
 struct RefusedHalves {
   std::string reduce_scatter{};

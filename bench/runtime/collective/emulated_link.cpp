@@ -66,19 +66,11 @@ class HostEmulatedLink : public EmulatedLink {
       hold(sequence, link_.all_gather(static_cast<Bytes>(largest), size()));
     });
   }
-  // A rank's link carries what it sends and what it receives at the same time. A rank with nothing
-  // to do still arrives, because it cannot know whether the others have.
+  // A rank with nothing to do still arrives, because it cannot know whether the others have.
   void all_to_all(const std::byte* from, std::byte* to, std::span<const PeerBytes> peers,
                   Stream& stream) override {
-    std::size_t sent = 0;
-    std::size_t received = 0;
-    for (std::size_t peer = 0; peer < peers.size(); ++peer) {
-      if (static_cast<int>(peer) == rank()) continue;
-      sent += peers[peer].sent.count;
-      received += peers[peer].received.count;
-    }
     const Nanoseconds modeled =
-        link_time(link_, static_cast<Bytes>(std::max(sent, received)), 1, size());
+        link_time(link_, static_cast<Bytes>(busier_direction(peers, rank())), 1, size());
     const std::int64_t sequence = arrive(stream);
     inner_.all_to_all(from, to, peers, stream);
     as_host(stream).enqueue([this, sequence, modeled] { hold(sequence, modeled); });

@@ -55,14 +55,7 @@ class WaitingCommunicator final : public Communicator {
   void all_to_all(const std::byte* from, std::byte* to, std::span<const PeerBytes> peers,
                   Stream& stream) override {
     inner_.all_to_all(from, to, peers, stream);
-    std::size_t sent = 0;
-    std::size_t received = 0;
-    for (std::size_t peer = 0; peer < peers.size(); ++peer) {
-      if (static_cast<int>(peer) == rank()) continue;
-      sent += peers[peer].sent.count;
-      received += peers[peer].received.count;
-    }
-    wait(stream, static_cast<double>(std::max(sent, received)));
+    wait(stream, static_cast<double>(busier_direction(peers, rank())));
   }
 
   void group_begin() override {
