@@ -33,8 +33,10 @@ mergewise_library(cli
     run_advisor.cpp
     run_arguments.cpp
     run_command.cpp
+    run_source.cpp
     selftest_command.cpp
     simulate_command.cpp
+    options/strategy_flags.cpp
     version_command.cpp
   DEPENDS mergewise::advice mergewise::describe mergewise::dry_run mergewise::layers mergewise::repeat mergewise::selftest
           mergewise::plan_export mergewise::launch mergewise::papers mergewise::session mergewise::simulator

@@ -145,7 +145,7 @@ std::vector<std::string> without_thousands_separators(std::vector<std::string> w
   for (std::size_t i = 1; i < words.size(); ++i) {
     std::string& word = words[i];
     const std::string flag = word.starts_with("--") ? word.substr(0, word.find('=')) : words[i - 1];
-    if (flag != "--ranks" && flag != "--nodes" && flag != "--network-gbps" &&
+    if (flag != "--ranks" && flag != "--nodes" && flag != "--batch" && flag != "--network-gbps" &&
         flag != "--network-latency-us")
       continue;
     for (auto at = word.find(",0", 1); at != std::string::npos; at = word.find(",0", at + 1)) {

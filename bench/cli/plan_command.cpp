@@ -5,6 +5,7 @@
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/job_options.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
+#include "bench/cli/options/strategy_flags.hpp"
 #include "bench/cli/plan_document.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
@@ -277,6 +278,7 @@ ExitCode plan(const PlanArguments& arguments) {
   check_not_input(arguments.output, "--output", {arguments.profile});
   check_output_file(arguments.output, "--output");
   const Options options = parse_strategy_options(arguments.options);
+  print_notes(notes_on_options(arguments.options));
   check_not_input(arguments.output, "--output", {plan_file_of({arguments.strategy, options})});
   Profile profile = arguments.profile.empty() ? simulated_profile(arguments, options)
                                               : load_profile(arguments.profile);

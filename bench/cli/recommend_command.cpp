@@ -62,7 +62,8 @@ RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds 
         "recommend needs a model: name it with --model (see `mergewise list models`), or give its "
         "file with --file");
   }
-  RunConfig config = measuring_config(arguments.model, arguments.device, arguments.link);
+  RunConfig config = measuring_config(arguments.model, {workload_of(arguments.model).value()},
+                                      arguments.device, arguments.link);
   config.name = "recommend";
   config.source = "mergewise recommend";
   for (const std::string& id : strategy_ids()) {

@@ -2,20 +2,12 @@
 #include "bench/cli/run_arguments.hpp"
 
 #include "bench/cli/commands.hpp"
-#include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
-#include "bench/cli/options/link_option.hpp"
-#include "bench/cli/options/ratio_option.hpp"
-#include "bench/config/config_keys.hpp"
-#include "bench/config/config_readers.hpp"
+#include "bench/cli/run_source.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
-#include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/device_rules.hpp"
-#include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
-#include "bench/loaders/vocabulary.hpp"
-#include "bench/measure/repeat/added_strategies.hpp"
 #include "bench/measure/repeat/stored_run.hpp"
 #include "bench/measure/repeat/workload_sources.hpp"
 #include "bench/result/output_checks.hpp"
@@ -23,9 +15,7 @@
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
 #include "bench/runtime/backend/gpu_variables.hpp"
-#include "bench/runtime/nvtx/ranges.hpp"
 #include "bench/simulator/advice/advice_text.hpp"
-#include "bench/simulator/stored_result.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -39,112 +29,11 @@ int max_ranks(const RunConfig& config) {
   return *std::max_element(config.ranks.begin(), config.ranks.end());
 }
 
-// A config, with the settings that its file did not name and that the run may therefore choose.
-struct RunSource {
-  RunConfig config;
-  std::vector<std::string> notes{};
-  ExplicitSettings named{};
-  bool takes_all_ranks = true;
-  bool names_compute = true;
-  bool names_precision = true;
-  std::optional<StoredRun> stored{};
-};
-
-std::vector<std::string> built_in_strategies(const RunArguments& arguments) {
-  std::vector<std::string> built_in = arguments.strategies;
-  for (const StrategyCommand& own : arguments.own.parsed()) std::erase(built_in, own.name);
-  return built_in;
-}
-
-RunSource from_result(const RunArguments& arguments, const std::filesystem::path& file) {
-  StoredRun stored = load_stored_run(file);
-  if (!arguments.compressors.empty() || !arguments.link.empty() || arguments.model.grad_dtype ||
-      !arguments.ratios.empty() ||
-      (!arguments.device.empty() && arguments.device != stored.config.device)) {
-    throw InputError(
-        fmt::format("{} is repeated as it was measured: leave out --compressor, "
-                    "--comm-ratio, --link, --device and --grad-dtype, or run its config",
-                    file.string()));
-  }
-  add_strategies(stored, strategies_named(built_in_strategies(arguments), vocabulary()),
-                 names_all(arguments.strategies));
-  return {.config = stored.config,
-          .notes = stored.notes,
-          .takes_all_ranks = false,
-          .stored = std::move(stored)};
-}
-
-RunSource from_file(const RunArguments& arguments) {
-  if (workload_of(arguments.model) || !arguments.model.arithmetic.empty())
-    throw InputError("expected either CONFIG or the flags for a model: leave one out");
-  const FoundConfig found = find_config(arguments.config);
-  if (const auto result = as_result_file(found.file)) return from_result(arguments, *result);
-  const Node root = parse_file(found.file, kConfigLimits);
-  const auto compute = root.find("compute");
-  RunSource source{run_config_from(root, found.file, vocabulary()),
-                   found.notes,
-                   {root.find("compressors").has_value(), false,
-                    root.find("grad_dtype").has_value(), names_all_strategies(root)},
-                   names_all_ranks(root),
-                   compute || root.find("compute_on_gpus"),
-                   compute && compute->find("precision")};
-  std::ranges::move(ignored_key_notes(ConfigReader::kRun, root), std::back_inserter(source.notes));
-  if (const auto link = parse_link(arguments.link)) {
-    check_link_suits_device(arguments.device.empty() ? source.config.device : arguments.device,
-                            arguments.link);
-    source.config.link = {link->a_us, link->gbps};
-  }
-  return source;
-}
-
-RunSource from_flags(const RunArguments& arguments) {
-  if (!workload_of(arguments.model))
-    throw InputError(
-        "CONFIG is required, or else a model, as in --model resnet50 --batch 32 --ranks 2");
-  RunConfig config = measuring_config(
-      arguments.model, arguments.device.empty() ? "cpu" : arguments.device, arguments.link);
-  config.name = short_name_of(arguments.model.model + arguments.model.file);
-  config.source = "mergewise run";
-  config.strategies = strategies_named(
-      {"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal", "robust", "priority"}, vocabulary());
-  config.iterations.max = 40;
-  config.budget_ns = parse_duration("15m");
-  if (is_gpu(config.device) && config.compute.mode == "gemm")
-    config.compute.precision =
-        arguments.model.arithmetic.empty() ? "mixed" : arguments.model.arithmetic;
-  return {config};
-}
-
-// Applies the command line's overrides to the config file, or to the config of a model.
-RunSource source_of(const RunArguments& arguments) {
-  RunSource source = arguments.config.empty() ? from_flags(arguments) : from_file(arguments);
-  RunConfig& config = source.config;
-  source.named.compressors = source.named.compressors || !arguments.compressors.empty();
-  source.named.all_compressors = names_all(arguments.compressors);
-  source.named.grad_dtype = source.named.grad_dtype || arguments.model.grad_dtype;
-  if (!arguments.strategies.empty() && !source.stored) {
-    std::vector<std::string> built_in = built_in_strategies(arguments);
-    if (built_in.empty()) built_in = {kDdpBaseline};  // A time means little without the baseline's.
-    config.strategies = strategies_named(built_in, vocabulary());
-    config.strategies_by_compressor.clear();
-    source.named.all_strategies = names_all(arguments.strategies);
-  }
-  drop_replaced_strategies(config.strategies, arguments.own.parsed());
-  for (auto& [compressor, strategies] : config.strategies_by_compressor)
-    drop_replaced_strategies(strategies, arguments.own.parsed());
-  use_ratios(config.workloads, arguments.ratios);
-  if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
-  if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
-  if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;
-  if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
-  (void)range_level(config.nvtx);  // throws here, before any rank is started
-  return source;
-}
-
 // Returns the number of ranks of a run that takes all there are.
 int all_ranks(const RunArguments& arguments, const RankIdentity& identity, bool on_gpus) {
   if (!is_alone(identity)) return identity.size;
   if (arguments.rank.ranks) return *arguments.rank.ranks;
+  if (!arguments.rank.swept.empty()) return std::ranges::max(arguments.rank.swept);
   if (!on_gpus) return kDefaultRanks;
   if (!arguments.dry_run) return static_cast<int>(load_gpu_module().devices().size());
   print_notes({fmt::format("a dry run counts no GPUs, so it assumes {}: give yours with --ranks",
@@ -163,7 +52,7 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
     config.collective = "gloo";
   }
   // A single GPU needs its config's emulated link, which only several ranks replace.
-  const bool counts_gpus = to_gpus && !arguments.dry_run;
+  const bool counts_gpus = to_gpus && (!arguments.dry_run || !arguments.rank.swept.empty());
   const bool drops_link =
       config.link && (counts_gpus ? all_ranks(arguments, identity, true)
                                   : arguments.rank.ranks.value_or(identity.size)) > 1;
@@ -178,7 +67,9 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
       !source.names_compute &&
       std::none_of(config.workloads.begin(), config.workloads.end(),
                    [](const WorkloadConfig& workload) { return workload.model.empty(); });
-  return {move_to_gpus(config, gpus, real_gemms)};
+  std::string note = move_to_gpus(config, gpus, real_gemms);
+  if (!arguments.rank.swept.empty()) config.ranks = arguments.rank.swept;
+  return {std::move(note)};
 }
 
 // Applies `compute_on_gpus`. The result then stores only the compute that was used.
@@ -186,11 +77,7 @@ std::vector<std::string> choose_compute(RunSource& source) {
   RunConfig& config = source.config;
   const auto own = std::exchange(config.compute_on_gpus, std::nullopt);
   if (!own || !is_gpu(config.device)) return {};
-  const bool has_layers = std::ranges::all_of(config.workloads, [](const WorkloadConfig& job) {
-    return job.profile.empty() &&
-           (job.file.empty() || !load_user_model(job.file).workload.layers.empty());
-  });
-  if (own->mode == "gemm" && !has_layers)
+  if (own->mode == "gemm" && !have_layer_shapes(config.workloads))
     return {"the layers are simulated on the GPUs, because a workload has no shapes of its layers"};
   config.compute = *own;
   source.names_precision = true;
@@ -210,12 +97,13 @@ std::vector<std::string> fit_to_gpus(const RunArguments& arguments, RunSource& s
 // Applies --ranks, and returns how many ranks are started.
 int choose_ranks(const RunArguments& arguments, const RankIdentity& identity, RunConfig& config) {
   const bool alone = is_alone(identity);
+  const std::string asker = arguments.rank.swept.empty() ? arguments.config : "--ranks";
   const int ranks = alone ? arguments.rank.ranks.value_or(max_ranks(config)) : identity.size;
   if (alone && !arguments.dry_run && ranks > kMaxLocalRanks) {
     throw InputError(
         fmt::format("{} asks for {} ranks, but at most {} are started on one host: start them with "
                     "a launcher (docs/clusters.md), or change `ranks`",
-                    arguments.rank.ranks ? "--ranks" : arguments.config, ranks, kMaxLocalRanks));
+                    arguments.rank.ranks ? "--ranks" : asker, ranks, kMaxLocalRanks));
   }
   if (arguments.rank.ranks && config.ranks.size() == 1 && config.ranks[0] != ranks) {
     if (alone) {
@@ -228,7 +116,7 @@ int choose_ranks(const RunArguments& arguments, const RankIdentity& identity, Ru
     throw InputError(
         fmt::format("{} asks for a case with {} ranks, but there are {}: start more "
                     "ranks or change `ranks`",
-                    arguments.config, max_ranks(config), ranks));
+                    asker, max_ranks(config), ranks));
   }
   return ranks;
 }
@@ -271,7 +159,7 @@ std::string output_directory(const RunArguments& arguments, const RunSource& sou
   return out;
 }
 
-std::vector<LoadedWorkload> workloads_of(const RunArguments& arguments, RunSource& source) {
+std::vector<LoadedWorkload> loaded_workloads(const RunArguments& arguments, RunSource& source) {
   auto workloads = source.stored ? std::move(source.stored->workloads)
                                  : load_workloads(source.config, source.named);
   for (LoadedWorkload& loaded : workloads) {
@@ -344,7 +232,7 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
     note({kOneRankText});
   if (!arguments.dry_run || !is_gpu(config.device)) note(fit_to_gpus(arguments, source));
   if (!source.stored) note(accelerator_notes(config.compute.accelerator));
-  auto workloads = workloads_of(arguments, source);
+  auto workloads = loaded_workloads(arguments, source);
   check_device_rules(config);  // Profiles may have brought compressors.
   if (logs && !source.stored) print_workload_notes(config, workloads);
   if (arguments.launches > 1 && !is_alone(identity) && !local_launch()) {

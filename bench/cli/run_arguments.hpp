@@ -18,7 +18,11 @@ struct RunArguments {
   int launches = 1;
   std::string budget;
   ModelOptions model;
+  ModelLists lists;
   std::vector<std::string> strategies;
+  std::vector<std::string> options;
+  std::vector<std::string> caps;
+  std::optional<int> samples;
   StrategyCommandOptions own;
   std::vector<double> ratios;
   std::string link;

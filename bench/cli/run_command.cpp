@@ -8,6 +8,7 @@
 #include "bench/cli/options/link_option.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/report_option.hpp"
+#include "bench/cli/options/strategy_flags.hpp"
 #include "bench/cli/run_advisor.hpp"
 #include "bench/cli/run_arguments.hpp"
 #include "bench/config/config_readers.hpp"
@@ -69,7 +70,7 @@ void add_run_command(CLI::App& app, Action& action) {
   const auto arguments = std::make_shared<RunArguments>();
   command->add_option("CONFIG", arguments->config,
                       "Run config (YAML), one of `mergewise list configs`, or a result.json to "
-                      "measure again; --model replaces it");
+                      "measure again; --model replaces a config's models");
   command->add_option(
       "-o,--out,--output", arguments->out,
       "Directory for result.json, trace.json and report.html (default: out/<name of the config>)");
@@ -80,6 +81,15 @@ void add_run_command(CLI::App& app, Action& action) {
                    "Strategies to use instead of the config's or of the main ones, or to add to a "
                    "result.json")
       ->delimiter(',');
+  add_bucket_caps_option(*command, arguments->caps,
+                         "Measure DDP with each of these caps in MiB, as in 1,5,25, and with its "
+                         "default; other strategies only if --strategy names them");
+  command
+      ->add_option(
+          "--option", arguments->options,
+          "Option of each strategy that has it, as name=value; a list of numbers gives one "
+          "case for each; may be repeated")
+      ->allow_extra_args(false);
   add_strategy_command_options(*command, arguments->own);
   add_ratio_option(*command, arguments->ratios);
   add_link_option(*command, arguments->link);
@@ -88,6 +98,10 @@ void add_run_command(CLI::App& app, Action& action) {
                     "to all GPUs, without its emulated link");
   command->add_option("--budget", arguments->budget,
                       "Time limit, e.g. 150s or 10m; overrides the config");
+  command
+      ->add_option("--samples", arguments->samples,
+                   "Measure at most this many steps of each case; overrides the config")
+      ->check(CLI::Range(1, 1'000'000));
   command->add_option("--nvtx", arguments->nvtx,
                       "NVTX ranges for profilers: off, groups (buckets) or layers; overrides the "
                       "config (docs/nsight.md)");
@@ -108,12 +122,12 @@ void add_run_command(CLI::App& app, Action& action) {
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
-  add_model_options(*command, arguments->model);
+  add_model_options(*command, arguments->model, &arguments->lists);
   add_accumulation_option(*command, arguments->model);
   add_rank_options(*command, arguments->rank,
-                   "Start this many local ranks (default: the config's largest number); if the "
-                   "config lists several numbers, those are measured",
-                   detail::kMaxRanks);
+                   "Start this many local ranks (default: the config's largest number), or measure "
+                   "each number of a list; a config's own list stays unless this is one",
+                   detail::kMaxRanks, true);
   command->footer(
       "To add your own strategy: --strategy-command 'mine=python3 my_rule.py'.\nTo measure a "
       "result's plans again, give its result.json as CONFIG.");

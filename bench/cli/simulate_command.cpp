@@ -4,9 +4,11 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/job_options.hpp"
+#include "bench/cli/options/model_options.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
+#include "bench/cli/options/strategy_flags.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/diagnose/case_diagnosis.hpp"
 #include "bench/loaders/compressor_choice.hpp"
@@ -33,6 +35,8 @@ struct SimulateArguments {
   std::string config;
   JobFlags flags;
   std::vector<std::string> compressors;
+  std::vector<std::string> options;
+  std::vector<std::string> caps;
   std::vector<double> ratios;
   std::string out;
   std::string format = "table";
@@ -42,8 +46,49 @@ struct SimulateArguments {
   bool all = false;
 };
 
+// The flags for a model may stand beside a config. Those for the hardware may not.
+JobFlags without_models(JobFlags flags) {
+  if (flags.models.empty()) return flags;
+  flags.models.clear();
+  flags.model = {.accumulation = flags.model.accumulation,
+                 .arithmetic = "",
+                 .accelerator = flags.model.accelerator,
+                 .grad_dtype = flags.model.grad_dtype};
+  return flags;
+}
+
+void use_named_models(const JobFlags& flags, SimulateConfig& config) {
+  if (flags.models.empty()) return;
+  if (config.uses_own_costs())
+    throw InputError(fmt::format(
+        "--model: {} has no clusters, and takes its costs from its profiles: leave one out",
+        config.source.string()));
+  std::vector<WorkloadConfig> models;
+  for (const std::string& model : flags.models) models.push_back(workload_of(model, flags.model));
+  print_notes(replace_models(config.workloads, models, flags.model.batch > 0));
+  config.name = name_with_models(config.name, flags.models);
+}
+
+// The user's own setting of DDP stays the first one, and takes the place of the default.
+void use_bucket_caps(const SimulateArguments& arguments, SimulateConfig& config) {
+  if (arguments.caps.empty()) return;
+  const bool states_ddp = arguments.config.empty() &&
+                          std::ranges::any_of(config.strategies, [](const ChoiceConfig& entry) {
+                            return entry.id == kDdpBaseline && !entry.options.values().empty();
+                          });
+  if (!arguments.config.empty()) {
+    config.strategies.clear();
+  } else if (arguments.flags.strategies.empty()) {
+    std::erase_if(config.strategies,
+                  [](const ChoiceConfig& entry) { return entry.options.values().empty(); });
+  }
+  add_bucket_caps(config.strategies, arguments.caps, !states_ddp);
+  check_case_count(config);
+}
+
 SimulateConfig chosen_config(const SimulateArguments& arguments) {
-  check_file_or_flags("CONFIG", arguments.config, arguments.flags);
+  check_file_or_flags("CONFIG", arguments.config,
+                      arguments.config.empty() ? arguments.flags : without_models(arguments.flags));
   if (arguments.config.empty()) {
     JobFlags flags = arguments.flags;
     for (const StrategyCommand& own : arguments.own.parsed()) {
@@ -63,11 +108,14 @@ SimulateConfig chosen_config(const SimulateArguments& arguments) {
   print_notes(found.notes);
   SimulateConfig config = load_simulate_config(found.file, simulation_vocabulary());
   print_notes(ignored_key_notes(ConfigReader::kSimulate, *config.root));
+  use_named_models(arguments.flags, config);
   return config;
 }
 
 ExitCode run_simulation(const SimulateArguments& arguments) {
   SimulateConfig config = chosen_config(arguments);
+  print_notes(notes_on_options(arguments.options));
+  use_bucket_caps(arguments, config);
   use_ratios(config.workloads, arguments.ratios);
   drop_replaced_strategies(config.strategies, arguments.own.parsed());
   if (!arguments.compressors.empty()) {
@@ -95,7 +143,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     fmt::print("{}\n", to_json(result).dump(2));
   } else {
     const bool all = arguments.all || !simulation.commands.empty() || !arguments.config.empty() ||
-                     !arguments.flags.strategies.empty() || !arguments.ratios.empty();
+                     !arguments.flags.strategies.empty() || !arguments.ratios.empty() ||
+                     !arguments.caps.empty();
     fmt::print("{}{}", simulation_text(result, all), caps_line);
     if (!directory.older().empty()) fmt::print("Older:  {}\n", directory.older().string());
     if (directory.saved())
@@ -135,6 +184,9 @@ void add_simulate_command(CLI::App& app, Action& action) {
                         "list, or repeated)");
   command->add_flag("--all", arguments->all,
                     "Also print the table of all strategies, as CONFIG and --strategy do");
+  add_bucket_caps_option(*command, arguments->caps,
+                         "Predict DDP with each of these caps in MiB, as in 1,5,25, and with your "
+                         "present setting; other strategies only if --strategy names them");
   add_strategy_command_options(*command, arguments->own);
   add_ratio_option(*command, arguments->ratios);
   add_framework_option(*command, arguments->framework);
@@ -142,7 +194,8 @@ void add_simulate_command(CLI::App& app, Action& action) {
   add_format_option(*command, arguments->format);
   add_job_options(*command, arguments->flags);
   command->footer(
-      "The flags for the job replace CONFIG.\n--model, --cluster, --ranks, --nodes, --network-gbps "
+      "The flags for the job replace CONFIG, and --model only its models.\n--model, --cluster, "
+      "--ranks, --nodes, --network-gbps "
       "and\n--network-latency-us take lists.");
   const std::string heading = "Your present setting";
   command
@@ -155,6 +208,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
       ->add_option_function<std::vector<std::string>>(
           "--option",
           [arguments](const auto& given) {
+            arguments->options = given;
             arguments->flags.present = parse_strategy_options(given);
           },
           "Your present setting of DDP or FSDP, such as bucket_cap_mb=100 or shard_ranks=8, "

@@ -15,8 +15,6 @@ namespace {
 constexpr std::int64_t kMaxBatch = 1 << 20;
 constexpr std::int64_t kMaxSize = 1 << 16;  // of an image's side
 constexpr std::int64_t kMaxTokens = 1 << 20;
-// With `comm_ratio`, the batch only decides how the modeled time is divided among the layers.
-constexpr std::int64_t kBatchOfRatio = 32;
 
 // Returns the id of a built-in model, a name on the hub, or the path of a Hugging Face config.
 std::string read_model(const Node& model, const std::filesystem::path& directory,

@@ -22,6 +22,8 @@
 namespace mergewise::detail {
 
 inline constexpr std::int64_t kMaxRanks = 65'536;
+/// With `comm_ratio`, the batch only decides how the modeled time is divided among the layers.
+inline constexpr std::int64_t kBatchOfRatio = 32;
 
 using Specs = std::map<std::string, std::vector<OptionSpec>>;
 

@@ -193,7 +193,9 @@ void read_pairs(const Node& node, const std::filesystem::path& directory,
   }
 }
 
-void reject_too_many_cases(const Node& root, const RunConfig& config) {
+}  // namespace
+
+void check_case_count(const RunConfig& config) {
   std::size_t pairs = 0;
   for (const ChoiceConfig& compressor : config.compressors) {
     const auto own = config.strategies_by_compressor.find(compressor.id);
@@ -205,15 +207,12 @@ void reject_too_many_cases(const Node& root, const RunConfig& config) {
                        static_cast<double>(config.ranks.size()) *
                        static_cast<double>(1 + config.nccl_sweep.size());
   if (cases > kMaxCases) {
-    root.at("workloads")
-        .fail(
-            fmt::format("workloads x strategies x compressors x ranks{} make {} cases, expected at "
-                        "most {}; split the config",
-                        config.nccl_sweep.empty() ? "" : " x settings of NCCL", cases, kMaxCases));
+    throw InputError(
+        fmt::format("workloads x strategies x compressors x ranks{} make {} cases, expected at "
+                    "most {}; split the config",
+                    config.nccl_sweep.empty() ? "" : " x settings of NCCL", cases, kMaxCases));
   }
 }
-
-}  // namespace
 
 RatioRule detail::read_ratio_rule(const Node& root) {
   // A bare number would count as seconds, which nobody means here.
@@ -264,8 +263,10 @@ RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
   if (auto node = root.find("ranks"); node && !detail::is_all(*node))
     config.ranks = detail::read_ranks(*node);
   read_settings(root, directory, vocabulary, config);
-  reject_too_many_cases(root, config);
-  return config;
+  return with_location(root.at("workloads"), "", [&] {
+    check_case_count(config);
+    return config;
+  });
 }
 
 }  // namespace mergewise

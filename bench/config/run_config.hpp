@@ -216,6 +216,9 @@ struct RunConfig {
 [[nodiscard]] RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
                                         const ConfigVocabulary& vocabulary);
 
+/// Throws InputError if the config has more than 10,000 cases.
+void check_case_count(const RunConfig& config);
+
 /// Returns whether the config's `strategies` is the word `all` or a list that contains it. Throws
 /// InputError if the key is missing.
 [[nodiscard]] bool names_all_strategies(const Node& root);

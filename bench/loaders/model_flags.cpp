@@ -32,9 +32,24 @@ WorkloadConfig model_file_workload(const std::string& file, const ModelFlags& fl
   return workload;
 }
 
+// `export` names a model as MODULE:NAME, which only Python can build.
+void reject_python_name(const std::string& model) {
+  const std::size_t colon = model.rfind(':');
+  std::error_code unreadable;
+  if (colon == std::string::npos || colon == 0 || colon + 1 == model.size() ||
+      model[colon + 1] == '/' || std::filesystem::exists(model, unreadable))
+    return;
+  const std::string file = shell_word(as_id(model.substr(colon + 1)) + ".yaml");
+  throw InputError(fmt::format(
+      "--model: {0} is Python code, expected a model file: write one with `mergewise export "
+      "--shapes --model {0} -o {1}`, and then give --model {1}",
+      shell_word(excerpt(model, 200)), file));
+}
+
 }  // namespace
 
 WorkloadConfig workload_of(const std::string& model, const ModelFlags& flags) {
+  reject_python_name(model);
   WorkloadConfig workload{model, flags.batch, flags.image_size, flags.sequence_length,
                           {},    {},          flags.arithmetic, flags.lora};
   const std::vector<std::string> ids = model_ids();

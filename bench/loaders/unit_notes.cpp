@@ -48,7 +48,7 @@ std::vector<std::string> cap_notes(const ChoiceConfig& strategy,
     std::vector<double> sizes;
     for (const ProfileTensor& tensor : tensors) sizes.push_back(static_cast<double>(tensor.bytes));
     const double typical = sizes.empty() ? 0 : median(sizes);
-    if (cap >= typical) continue;
+    if (cap >= typical || to_string(typed).ends_with("MiB")) continue;
     notes.push_back(fmt::format(
         "{}, below the median tensor ({}), so most buckets hold one tensor: write a unit if "
         "you meant one, as in 25MiB",

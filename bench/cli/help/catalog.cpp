@@ -30,7 +30,8 @@ constexpr CommandSummary kCommandSummaries[] = {
 // An example is never wrapped, so it has at most 78 columns.
 constexpr HelpExample kHelpExamples[] = {
     {"run", "Take a first measurement on this machine", "mergewise run demo"},
-
+    {"run", "Sweep DDP's bucket size on this host's GPUs",
+     "mergewise run --model resnet50 --batch 128 --bucket-cap-mb 1,5 --device cuda"},
     {"run", "Validate a config on a login node", "mergewise run cluster --ranks 16 --dry-run"},
     {"run", "Measure a cluster, with one process per GPU",
      "srun -K -N2 --ntasks-per-node=8 --gpus-per-node=8 -c2 mergewise run cluster"},

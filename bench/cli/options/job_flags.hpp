@@ -20,7 +20,7 @@ struct JobFlags {
   std::vector<int> nodes;
   HardwareConfig hardware;
   std::vector<std::string> strategies;  ///< empty: all
-  Options present;  ///< the user's setting of DDP or FSDP, if it is not the default
+  Options present;  ///< the options of the user's setting, if it is not the default
 
   /// Returns whether no flag was given.
   [[nodiscard]] bool empty() const;

@@ -111,17 +111,4 @@ void check_file_or_flags(const std::string& name, const std::string& file, const
                              "--grad-dtype: leave one out");
 }
 
-Options parse_strategy_options(const std::vector<std::string>& assignments) {
-  Options options;
-  for (const std::string& assignment : assignments) {
-    const auto [name, value] = parse_assignment(assignment);
-    if (name == "bucket_cap_mb" || name == "bucket_cap_mb_list") {
-      options.set("caps", to_string(value));
-    } else {
-      options.set(name, value);
-    }
-  }
-  return options;
-}
-
 }  // namespace mergewise

@@ -19,7 +19,4 @@ void add_job_options(CLI::App& command, JobFlags& flags);
 /// Throws InputError unless the user gave either the file, whose argument is `name`, or the flags.
 void check_file_or_flags(const std::string& name, const std::string& file, const JobFlags& flags);
 
-/// Parses the values of `--option`. PyTorch's names of bucket sizes stand for `caps` of `ddp`.
-[[nodiscard]] Options parse_strategy_options(const std::vector<std::string>& assignments);
-
 }  // namespace mergewise

@@ -4,15 +4,18 @@
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/link_option.hpp"
 #include "bench/config/choices.hpp"
+#include "bench/config/config_readers.hpp"
 #include "bench/config/file_kind.hpp"
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/cost/profile.hpp"
 #include "bench/loaders/device_rules.hpp"
 #include "workloads/model.hpp"
 #include "workloads/workload.hpp"
 
 #include <CLI/CLI.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -54,13 +57,23 @@ OptionTopic::OptionTopic(CLI::App& command, const std::string& heading)
 
 OptionTopic::~OptionTopic() { command_.option_defaults()->group(outer_); }
 
-void add_model_flags(CLI::App& command, ModelFlags& flags, const std::string& gpu_help) {
+void add_model_flags(CLI::App& command, ModelFlags& flags, const std::string& gpu_help,
+                     std::vector<std::int64_t>* batches) {
   const OptionTopic topic(command, kModelTopic);
   const auto add_size = [&](const char* flag, std::int64_t& value, std::int64_t largest,
                             const char* help) {
     command.add_option(flag, value, help)->check(CLI::Range(std::int64_t{1}, largest));
   };
-  add_size("--batch", flags.batch, 1 << 20, "Batch size per rank (default: 1, or the file's)");
+  if (batches == nullptr) {
+    add_size("--batch", flags.batch, 1 << 20, "Batch size per rank (default: 1, or the file's)");
+  } else {
+    command
+        .add_option("--batch", *batches,
+                    "Batch size per rank, or a list of them (default: 1, or the file's)")
+        ->delimiter(',')
+        ->allow_extra_args(false)
+        ->check(CLI::Range(1, 1 << 20));
+  }
   add_size("--sequence-length", flags.sequence_length, 1 << 20,
            "Tokens per input sequence (default: the model's own)");
   add_size("--image-size", flags.image_size, 1 << 16,
@@ -85,15 +98,21 @@ void add_accumulation_option(CLI::App& command, ModelFlags& flags) {
       ->group(kModelTopic);
 }
 
-void add_model_options(CLI::App& command, ModelOptions& arguments) {
+void add_model_options(CLI::App& command, ModelOptions& arguments, ModelLists* lists) {
   const OptionTopic topic(command, kModelTopic);
-  command.add_option("--model", arguments.model, kModelHelp);
+  if (lists == nullptr) {
+    command.add_option("--model", arguments.model, kModelHelp);
+  } else {
+    command.add_option("--model", lists->models, std::string(kModelHelp) + "; may be repeated")
+        ->allow_extra_args(false);
+  }
   auto* file =
       command.add_option("--file", arguments.file,
                          "Model file to use instead of --model; it specifies its own batch size");
   add_model_flags(command, arguments,
                   "Use this GPU's modeled layer times instead of the model's real GEMMs, see "
-                  "`mergewise list gpus`");
+                  "`mergewise list gpus`",
+                  lists == nullptr ? nullptr : &lists->batches);
   file->excludes("--model")->excludes("--batch")->excludes("--gpu");
 }
 
@@ -116,24 +135,99 @@ std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
                    " has its own layer times: leave out --gpu");
 }
 
-RunConfig measuring_config(const ModelOptions& arguments, const std::string& device,
-                           const std::string& link) {
+std::vector<WorkloadConfig> workloads_of(const ModelOptions& arguments, const ModelLists& lists) {
+  std::vector<std::string> models;
+  for (const std::string& word : lists.models) {
+    std::error_code unreadable;
+    if (std::filesystem::exists(word, unreadable)) {
+      models.push_back(word);
+    } else {
+      std::ranges::move(CLI::detail::split(word, ','), std::back_inserter(models));
+    }
+  }
+  if (models.empty()) models.emplace_back();
+  std::vector<WorkloadConfig> workloads;
+  ModelOptions one = arguments;
+  for (const std::string& model : models) {
+    one.model = model;
+    for (const std::int64_t batch :
+         lists.batches.empty() ? std::vector{arguments.batch} : lists.batches) {
+      one.batch = batch;
+      const std::optional<WorkloadConfig> workload = workload_of(one);
+      if (!workload) continue;
+      if (std::ranges::count(workloads, *workload) > 0)
+        throw InputError("--model and --batch: a value is given twice, expected once");
+      workloads.push_back(*workload);
+    }
+  }
+  return workloads;
+}
+
+bool have_layer_shapes(const std::vector<WorkloadConfig>& workloads) {
+  return std::ranges::all_of(workloads, [](const WorkloadConfig& job) {
+    return job.profile.empty() &&
+           (job.file.empty() || !load_user_model(job.file).workload.layers.empty());
+  });
+}
+
+RunConfig measuring_config(const ModelOptions& arguments, std::vector<WorkloadConfig> workloads,
+                           const std::string& device, const std::string& link) {
   check_link_suits_device(device, link);
   RunConfig config;
-  config.workloads = {workload_of(arguments).value()};
+  config.workloads = std::move(workloads);
   config.device = device;
   for (const DeviceRules& rules : device_rules()) {
     if (device == rules.id) config.collective = rules.collective;
   }
   config.accumulation = std::max(arguments.accumulation, 1);
   if (const auto emulated = parse_link(link)) config.link = {emulated->a_us, emulated->gbps};
-  const std::filesystem::path& file = config.workloads[0].file;
   if (!arguments.accelerator.empty()) {
     config.compute.accelerator = arguments.accelerator;
-  } else if (file.empty() || !load_user_model(file).workload.layers.empty()) {
+  } else if (have_layer_shapes(config.workloads)) {
     config.compute.mode = "gemm";
   }
   return config;
+}
+
+std::vector<std::string> replace_models(std::vector<WorkloadConfig>& jobs,
+                                        const std::vector<WorkloadConfig>& models, bool has_batch) {
+  std::vector<std::optional<double>> ratios;
+  for (const WorkloadConfig& job : jobs) {
+    if (!job.profile.empty() && load_profile(job.profile).all_reduce) {
+      throw InputError(fmt::format(
+          "--model: the config pins its model and its costs in {}: leave out --model or the config",
+          job.profile.string()));
+    }
+    if (std::ranges::count(ratios, job.comm_ratio) == 0) ratios.push_back(job.comm_ratio);
+  }
+  jobs.clear();
+  std::vector<std::string> notes;
+  for (std::size_t i = 0; i < models.size(); ++i) {
+    const WorkloadConfig& model = models[i];
+    const bool is_further_batch =
+        i > 0 && models[i - 1].model == model.model && models[i - 1].file == model.file;
+    const bool lacks_batch = !has_batch && !model.model.empty() && !shapes_file(model.model);
+    for (const std::optional<double>& ratio : ratios) {
+      if (ratio && is_further_batch) {
+        notes = {
+            "a ratio sets the length of the backward pass, so its job has only the first batch"};
+        continue;
+      }
+      jobs.emplace_back(model).comm_ratio = ratio;
+      if (lacks_batch && ratio) jobs.back().batch = detail::kBatchOfRatio;
+      if (lacks_batch && !ratio)
+        notes = {"the job without a ratio has batch 1: choose yours with --batch"};
+    }
+  }
+  return notes;
+}
+
+std::string name_with_models(const std::string& config, const std::vector<std::string>& models) {
+  constexpr std::size_t kLongestName = 100;
+  std::vector<std::string> parts{config};
+  for (const std::string& model : models) parts.push_back(short_name_of(model));
+  std::erase(parts, "");
+  return join(parts, "-").substr(0, kLongestName);
 }
 
 }  // namespace mergewise

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace CLI {
 class App;
@@ -27,6 +28,12 @@ struct ModelOptions : ModelFlags {
   std::string file;
 };
 
+/// A command that measures several models has these in place of `model` and `batch`.
+struct ModelLists {
+  std::vector<std::string> models;
+  std::vector<std::int64_t> batches;
+};
+
 /// Puts the options that are added during its lifetime under one heading of the help.
 class OptionTopic {
  public:
@@ -43,20 +50,41 @@ class OptionTopic {
 inline constexpr const char* kModelTopic = "Model";
 
 /// Adds the flags for the batch, the input size, LoRA, the GPU and the types.
-void add_model_flags(CLI::App& command, ModelFlags& flags, const std::string& gpu_help);
+void add_model_flags(CLI::App& command, ModelFlags& flags, const std::string& gpu_help,
+                     std::vector<std::int64_t>* batches = nullptr);
 void add_accumulation_option(CLI::App& command, ModelFlags& flags);
 /// Adds `--loss`, `--attention`, `--weight-dtype`, `--frozen-bits` and `--gpu-memory`.
 void add_memory_options(CLI::App& command, MemoryConfig& memory);
 /// Adds `--model`, `--file` and the flags above, for a command that measures.
-void add_model_options(CLI::App& command, ModelOptions& arguments);
+void add_model_options(CLI::App& command, ModelOptions& arguments, ModelLists* lists = nullptr);
 
 /// Returns the selected model, if any. Its arithmetic is set only for modeled layer times. Throws
 /// InputError for flags that need a model, or that a model file contradicts.
 [[nodiscard]] std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments);
 
-/// Returns a config that measures the selected model, without strategies. The model runs real GEMMs
-/// if it has layer shapes and no GPU was named.
-[[nodiscard]] RunConfig measuring_config(const ModelOptions& arguments, const std::string& device,
-                                         const std::string& link);
+/// Returns a workload for each model and batch, and throws like workload_of().
+[[nodiscard]] std::vector<WorkloadConfig> workloads_of(const ModelOptions& arguments,
+                                                       const ModelLists& lists);
+
+/// Returns whether all have the shapes of their layers, which real GEMMs need.
+[[nodiscard]] bool have_layer_shapes(const std::vector<WorkloadConfig>& workloads);
+
+/// Returns a config that measures the workloads, without strategies. They run real GEMMs if they
+/// have layer shapes and no GPU was named.
+[[nodiscard]] RunConfig measuring_config(const ModelOptions& arguments,
+                                         std::vector<WorkloadConfig> workloads,
+                                         const std::string& device, const std::string& link);
+
+/// Puts `models` in the place of a config's `jobs`. Each model gets one job for each distinct
+/// ratio, and one for each of its batches if the config has jobs without a ratio. `has_batch` says
+/// whether the user gave one. Returns notes. Throws InputError if a job is a profile with pinned
+/// costs.
+[[nodiscard]] std::vector<std::string> replace_models(std::vector<WorkloadConfig>& jobs,
+                                                      const std::vector<WorkloadConfig>& models,
+                                                      bool has_batch);
+
+/// Returns a name for a result's directory, such as "standard-resnet50". `config` may be empty.
+[[nodiscard]] std::string name_with_models(const std::string& config,
+                                           const std::vector<std::string>& models);
 
 }  // namespace mergewise

@@ -19,6 +19,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -45,8 +46,19 @@ Rendezvous rendezvous_address(const RankArguments& arguments, const RankIdentity
 }  // namespace
 
 void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help,
-                      int max_ranks) {
-  command.add_option("--ranks", arguments.ranks, ranks_help)->check(CLI::Range(1, max_ranks));
+                      int max_ranks, bool takes_list) {
+  const auto set_ranks = [&arguments](const std::vector<int>& values) {
+    if (std::set(values.begin(), values.end()).size() < values.size())
+      throw InputError("--ranks: a number is given twice, expected once");
+    if (values.size() == 1) arguments.ranks = values.front();
+    if (values.size() > 1) arguments.swept = values;
+  };
+  CLI::Option* const ranks =
+      takes_list ? command.add_option_function<std::vector<int>>("--ranks", set_ranks, ranks_help)
+                       ->delimiter(',')
+                       ->allow_extra_args(false)
+                 : command.add_option("--ranks", arguments.ranks, ranks_help);
+  ranks->check(CLI::Range(1, max_ranks));
   // --deadline is an alias that the help hides. It is added first, so that --timeout overrides it.
   command.add_option("--deadline", arguments.timeout)->group("");
   command.add_option(

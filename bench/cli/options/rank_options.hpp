@@ -20,6 +20,7 @@ inline constexpr int kDefaultRanks = 2;
 
 struct RankArguments {
   std::optional<int> ranks;  ///< the number of local ranks to start
+  std::vector<int> swept;    ///< the values of --ranks if it has several; `ranks` is then empty
   RankFlags identity;
   std::string rendezvous;
   std::string interface;
@@ -28,9 +29,9 @@ struct RankArguments {
 };
 
 /// Adds `--ranks` with the help text `ranks_help`, `--timeout`, and the options for use under a
-/// launcher.
+/// launcher. With `takes_list`, `--ranks` may have several values.
 void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help,
-                      int max_ranks = kMaxLocalRanks);
+                      int max_ranks = kMaxLocalRanks, bool takes_list = false);
 
 /// Determines this process's rank, and prints a note in a Slurm job without srun. Throws InputError
 /// for an incomplete identity, and for --ranks under a launcher.

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/cli/run_source.hpp"
+
+#include "bench/cli/options/compressor_option.hpp"
+#include "bench/cli/options/device_option.hpp"
+#include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/ratio_option.hpp"
+#include "bench/cli/options/strategy_flags.hpp"
+#include "bench/config/config_keys.hpp"
+#include "bench/config/config_readers.hpp"
+#include "bench/core/device_kind.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/shipped_configs.hpp"
+#include "bench/loaders/vocabulary.hpp"
+#include "bench/measure/repeat/added_strategies.hpp"
+#include "bench/runtime/nvtx/ranges.hpp"
+#include "bench/simulator/stored_result.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+std::vector<std::string> built_in_strategies(const RunArguments& arguments) {
+  std::vector<std::string> built_in = arguments.strategies;
+  for (const StrategyCommand& own : arguments.own.parsed()) std::erase(built_in, own.name);
+  return built_in;
+}
+
+RunSource from_result(const RunArguments& arguments, const std::filesystem::path& file) {
+  StoredRun stored = load_stored_run(file);
+  if (!arguments.compressors.empty() || !arguments.link.empty() || arguments.model.grad_dtype ||
+      !arguments.ratios.empty() ||
+      (!arguments.device.empty() && arguments.device != stored.config.device)) {
+    throw InputError(
+        fmt::format("{} is repeated as it was measured: leave out --compressor, "
+                    "--comm-ratio, --link, --device and --grad-dtype, or run its config",
+                    file.string()));
+  }
+  if (!arguments.options.empty() || !arguments.caps.empty() || !arguments.rank.swept.empty() ||
+      !arguments.model.arithmetic.empty() ||
+      !workloads_of(arguments.model, arguments.lists).empty()) {
+    throw InputError(
+        fmt::format("{} is repeated as it was measured: leave out the flags for a model, --option, "
+                    "--bucket-cap-mb and a list of --ranks, or run its config",
+                    file.string()));
+  }
+  add_strategies(stored, strategies_named(built_in_strategies(arguments), vocabulary()),
+                 names_all(arguments.strategies));
+  return {.config = stored.config,
+          .notes = stored.notes,
+          .takes_all_ranks = false,
+          .stored = std::move(stored)};
+}
+
+std::vector<std::string> model_words(const RunArguments& arguments) {
+  return arguments.model.file.empty() ? arguments.lists.models : std::vector{arguments.model.file};
+}
+
+void use_models(const RunArguments& arguments, RunSource& source) {
+  const ModelOptions& flags = arguments.model;
+  if (!flags.arithmetic.empty() && flags.accelerator.empty())
+    throw InputError(
+        "--arithmetic beside a config chooses modeled layer times: add --gpu, or set "
+        "`compute.precision` in the config");
+  const std::vector<WorkloadConfig> models = workloads_of(flags, arguments.lists);
+  if (models.empty()) return;
+  RunConfig& config = source.config;
+  std::ranges::move(replace_models(config.workloads, models, !arguments.lists.batches.empty()),
+                    std::back_inserter(source.notes));
+  config.name = name_with_models(config.name, model_words(arguments));
+  if (flags.accumulation > 0) config.accumulation = flags.accumulation;
+  if (!flags.accelerator.empty()) {
+    config.compute.accelerator = flags.accelerator;
+    config.compute_on_gpus.reset();
+    source.names_compute = true;
+  } else if (config.compute.mode == "gemm" && !have_layer_shapes(models)) {
+    source.notes.emplace_back("the layers are simulated, because a model has no shapes of them");
+  } else {
+    return;
+  }
+  config.compute.mode = "timed";
+  config.compute.precision = RunConfig::Compute().precision;
+}
+
+RunSource from_file(const RunArguments& arguments) {
+  const FoundConfig found = find_config(arguments.config);
+  if (const auto result = as_result_file(found.file)) return from_result(arguments, *result);
+  const Node root = parse_file(found.file, kConfigLimits);
+  const auto compute = root.find("compute");
+  RunSource source{run_config_from(root, found.file, vocabulary()),
+                   found.notes,
+                   {root.find("compressors").has_value(), false,
+                    root.find("grad_dtype").has_value(), names_all_strategies(root)},
+                   names_all_ranks(root),
+                   compute || root.find("compute_on_gpus"),
+                   compute && compute->find("precision")};
+  std::ranges::move(ignored_key_notes(ConfigReader::kRun, root), std::back_inserter(source.notes));
+  if (const auto link = parse_link(arguments.link)) {
+    check_link_suits_device(arguments.device.empty() ? source.config.device : arguments.device,
+                            arguments.link);
+    source.config.link = {link->a_us, link->gbps};
+  }
+  use_models(arguments, source);
+  use_ratios(source.config.workloads, arguments.ratios);
+  return source;
+}
+
+RunSource from_flags(const RunArguments& arguments) {
+  std::vector<WorkloadConfig> workloads = workloads_of(arguments.model, arguments.lists);
+  if (workloads.empty())
+    throw InputError(
+        "CONFIG is required, or else a model, as in --model resnet50 --batch 32 --ranks 2");
+  for (const WorkloadConfig& model :
+       arguments.ratios.empty() ? std::vector<WorkloadConfig>() : std::exchange(workloads, {})) {
+    std::vector<WorkloadConfig> jobs{model};
+    use_ratios(jobs, arguments.ratios);
+    std::ranges::move(jobs, std::back_inserter(workloads));
+  }
+  RunConfig config =
+      measuring_config(arguments.model, std::move(workloads),
+                       arguments.device.empty() ? "cpu" : arguments.device, arguments.link);
+  config.name = name_with_models("", model_words(arguments));
+  config.source = "mergewise run";
+  config.strategies = strategies_named(
+      {"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal", "robust", "priority"}, vocabulary());
+  config.iterations.max = 40;
+  config.budget_ns = parse_duration("15m");
+  if (is_gpu(config.device) && config.compute.mode == "gemm")
+    config.compute.precision =
+        arguments.model.arithmetic.empty() ? "mixed" : arguments.model.arithmetic;
+  return {config};
+}
+
+void choose_strategies(const RunArguments& arguments, RunSource& source) {
+  RunConfig& config = source.config;
+  if ((!arguments.strategies.empty() || !arguments.caps.empty()) && !source.stored) {
+    std::vector<std::string> built_in = built_in_strategies(arguments);
+    if (built_in.empty()) built_in = {kDdpBaseline};  // A time means little without the baseline's.
+    config.strategies = strategies_named(built_in, vocabulary());
+    if (!arguments.caps.empty() &&
+        std::ranges::count(config.strategies, kDdpBaseline, &ChoiceConfig::id) == 0)
+      config.strategies.insert(config.strategies.begin(), {kDdpBaseline, {}});
+    config.strategies_by_compressor.clear();
+    source.named.all_strategies = names_all(arguments.strategies);
+  }
+  std::vector<std::vector<ChoiceConfig>*> lists{&config.strategies};
+  for (auto& [compressor, strategies] : config.strategies_by_compressor)
+    lists.push_back(&strategies);
+  for (std::vector<ChoiceConfig>* list : lists)
+    drop_replaced_strategies(*list, arguments.own.parsed());
+  use_options(lists, arguments.options);
+  add_bucket_caps(config.strategies, arguments.caps);
+  std::ranges::move(notes_on_options(arguments.options), std::back_inserter(source.notes));
+}
+
+}  // namespace
+
+RunSource source_of(const RunArguments& arguments) {
+  RunSource source = arguments.config.empty() ? from_flags(arguments) : from_file(arguments);
+  RunConfig& config = source.config;
+  source.named.compressors = source.named.compressors || !arguments.compressors.empty();
+  source.named.all_compressors = names_all(arguments.compressors);
+  source.named.grad_dtype = source.named.grad_dtype || arguments.model.grad_dtype;
+  choose_strategies(arguments, source);
+  if (arguments.samples) {
+    config.iterations.max = *arguments.samples;
+    config.iterations.block = std::min(config.iterations.block, *arguments.samples);
+  }
+  if (!arguments.rank.swept.empty()) {
+    config.ranks = arguments.rank.swept;
+    source.takes_all_ranks = false;
+  }
+  if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
+  if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
+  if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;
+  if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
+  check_case_count(config);
+  (void)range_level(config.nvtx);  // throws here, before any rank is started
+  return source;
+}
+
+}  // namespace mergewise
