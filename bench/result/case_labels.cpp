@@ -1,26 +1,87 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/result/case_labels.hpp"
 
+#include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 
 namespace mergewise {
+namespace {
+
+// PyTorch truncates a cap to whole bytes, and a config rounds it.
+std::optional<double> short_mebibytes(const OptionValue& value) {
+  const auto* bytes = std::get_if<std::int64_t>(&value);
+  if (bytes == nullptr) return std::nullopt;
+  const double rounded = std::round(1e3 * static_cast<double>(*bytes) / kMebibyte) / 1e3;
+  if (std::abs(rounded * kMebibyte - static_cast<double>(*bytes)) >= 1) return std::nullopt;
+  return rounded;
+}
+
+std::string option_text(const std::string& name, const OptionValue& value) {
+  const auto* bytes = name.ends_with("_bytes") ? std::get_if<std::int64_t>(&value) : nullptr;
+  if (bytes == nullptr || *bytes == 0) return to_string(value);
+  if (const auto size = short_mebibytes(value)) return fmt::format("{}MiB", *size);
+  return *bytes % 1024 == 0 ? fmt::format("{}KiB", *bytes / 1024) : to_string(value);
+}
+
+// DDP's three options for its caps become PyTorch's one argument, or none for its default.
+Options as_in_pytorch(const CaseRecord& record) {
+  Options options = record.options;
+  if (record.strategy != "ddp" || !options.contains("cap_bytes") ||
+      !options.contains("first_cap_bytes"))
+    return options;
+  const OptionValue cap = options.values().at("cap_bytes");
+  const bool is_automatic = options.is_word("first_cap_bytes", "auto");
+  std::optional<double> size = short_mebibytes(cap);
+  if (options.contains("caps")) {
+    const std::vector<Bytes> caps = parse_size_list(to_string(options.values().at("caps")), "caps");
+    size = caps.size() == 1 ? short_mebibytes(caps.front()) : std::nullopt;
+    if (size) options.erase("caps");
+  } else if (is_automatic && size == 25) {
+    size.reset();
+  } else if (!size || !(is_automatic || options.values().at("first_cap_bytes") == cap)) {
+    return options;
+  }
+  options.erase("cap_bytes");
+  options.erase("first_cap_bytes");
+  if (size) options.set("bucket_cap_mb", *size);
+  return options;
+}
+
+}  // namespace
 
 std::vector<std::string> labels_of(std::span<const CaseRecord> set) {
+  std::vector<Options> shown;
+  for (const CaseRecord& record : set) shown.push_back(as_in_pytorch(record));
   std::vector<std::string> labels;
-  for (const CaseRecord& record : set) {
-    labels.push_back(record.strategy);
-    for (const auto& [name, value] : record.options.values()) {
-      const auto differs = [&, &key = name, &own = value](const CaseRecord& other) {
-        return other.strategy == record.strategy &&
-               (!other.options.contains(key) || other.options.values().at(key) != own);
+  for (std::size_t i = 0; i < set.size(); ++i) {
+    const auto any_namesake = [&](const auto& applies) {
+      for (std::size_t other = 0; other < set.size(); ++other) {
+        if (set[other].strategy == set[i].strategy && applies(other)) return true;
+      }
+      return false;
+    };
+    // A config may spell one cap in two ways, and its cases still need two labels.
+    const bool is_ambiguous = any_namesake([&](std::size_t other) {
+      return shown[other] == shown[i] && set[other].options != set[i].options;
+    });
+    const auto options_of = [&](std::size_t at) -> const Options& {
+      return is_ambiguous ? set[at].options : shown[at];
+    };
+    labels.push_back(set[i].strategy);
+    for (const auto& option : options_of(i).values()) {
+      const std::string& name = option.first;
+      const auto differs = [&](std::size_t other) {
+        const Options& theirs = options_of(other);
+        return !theirs.contains(name) || theirs.values().at(name) != option.second;
       };
-      if (std::any_of(set.begin(), set.end(), differs))
-        labels.back() += " " + name + "=" + to_string(value);
+      if (name == "bucket_cap_mb" || any_namesake(differs))
+        labels.back() += " " + name + "=" + option_text(name, option.second);
     }
   }
   return labels;

@@ -78,6 +78,10 @@ KnownPlans known_plans(std::span<const CaseRecord* const> cases) {
     if (!suits_training(record->plan, record->compressor != "none")) continue;
     if (fastest == nullptr || record->predicted_ns < fastest->predicted_ns) fastest = record;
     if (record->options.is_word("unit", "layer")) continue;
+    if (record->strategy == kDdpBaseline) {
+      const std::vector<Bytes> caps = ddp_setting(record->options).caps;
+      if (caps.size() == 1) known.named_caps.push_back(caps.front());
+    }
     if (record->strategy == "optimal") known.best = record->plan.ends();
     if (record->strategy == "tuned") known.best_cap = record->plan.ends();
   }
@@ -112,6 +116,7 @@ std::vector<Candidate> predicted_candidates(const TimeModel& model, const std::s
   };
   add_as_is(current.caps);
   add({});
+  for (const Bytes cap : known.named_caps) add_as_is({cap});
   for (const Bytes cap : kRoundCaps) add({cap * kMebibyte});
   const auto can_gain = [&](Nanoseconds least) {
     return found[0].step_ns > (1 + kMinDifference) * least;

@@ -32,5 +32,8 @@ def differences(options: Options, variants: Sequence[Options]) -> str:
 
 def value_text(key: str, given: object) -> str:
     if key.endswith("_bytes") and isinstance(given, int | float):
+        # People give DDP's caps in MiB, which PyTorch truncates to whole bytes.
+        if key == "cap_bytes" and given and abs((mebibytes := round(given / 2**20, 2)) * 2**20 - given) < 1:
+            return f"{mebibytes:.10g} MiB"
         return str(binary_size(given)).replace(NBSP, " ")
     return str(given).lower() if isinstance(given, bool) else str(given)

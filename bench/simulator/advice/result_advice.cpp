@@ -113,6 +113,22 @@ std::optional<std::vector<Bytes>> caps_for(const CaseRecord& record, const TimeM
   return shortest_caps(model, ends);
 }
 
+// Many caps give the same buckets, and the user knows them by the one that was measured.
+void use_measured_cap(Candidate& candidate, const Training& training,
+                      std::span<const CaseRecord> cases) {
+  if (!changes_buckets(candidate.ddp(), training)) return;
+  for (const std::size_t i : candidate.cases) {
+    if (cases[i].strategy != kDdpBaseline) continue;
+    DdpSetting own = ddp_setting(cases[i].options);
+    own.compressor = candidate.ddp().compressor;
+    if (own.caps.size() != 1 || own.find_unused != candidate.ddp().find_unused ||
+        (!can_set(own, training) && can_set(candidate.setting, training)))
+      continue;
+    candidate.setting = own;
+    return;
+  }
+}
+
 void add_measured_candidates(Question& question, const Result& result) {
   std::optional<TimeModel> model;  // Only its sizes matter, which all compressors share.
   std::vector<Candidate>& all = question.candidates;
@@ -141,6 +157,7 @@ void add_measured_candidates(Question& question, const Result& result) {
     if (changes_buckets(candidate.ddp(), question.training) && strategy != kDdpBaseline)
       candidate.named_after = strategy;
     std::swap(candidate.cases.front(), *std::ranges::find(candidate.cases, typical));
+    use_measured_cap(candidate, question.training, result.cases);
     candidate.step_ns = result.cases[typical].summary.value().median;
     candidate.predicted = false;
     trust_json(result.cases[typical]).at("causes").get_to(candidate.doubts);
