@@ -29,6 +29,7 @@ mergewise_library(cli
     rank_command.cpp
     recommend_command.cpp
     options/report_option.cpp
+    report_command.cpp
     reproduce_command.cpp
     run_advisor.cpp
     run_arguments.cpp

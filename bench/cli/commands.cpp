@@ -122,7 +122,7 @@ void add_commands(CLI::App& app, Action& action) {
        {add_run_command, add_recommend_command, add_check_command, add_calibrate_command,
         add_simulate_command, add_plan_command, add_import_command, add_reproduce_command,
         add_diagnose_command, add_describe_command, add_list_command, add_version_command,
-        add_selftest_command, add_rank_command}) {
+        add_selftest_command, add_rank_command, add_report_command}) {
     add(app, action);
   }
   add_python_commands(app);
@@ -130,13 +130,15 @@ void add_commands(CLI::App& app, Action& action) {
   normalize_values(app);
 }
 
-// These commands load libraries that may print, so they write their JSON to standard_output().
+// These commands load libraries that may print, so they write their JSON or rows to
+// standard_output().
 bool needs_reserved_output(const CLI::App& command) {
   const std::set<std::string> names{"calibrate", "check", "describe", "list",
                                     "recommend", "run",   "selftest", "version"};
   if (!names.contains(command.get_name())) return false;
   const CLI::Option* const format = command.get_option("--format");
-  return command.count("--json") > 0 || (!format->empty() && format->as<std::string>() == "json");
+  return command.count("--json") > 0 || (!format->empty() && format->as<std::string>() != "table" &&
+                                         format->as<std::string>() != "yaml");
 }
 
 // A comma separates the values of these flags, but nobody means 1 and 24 by "1,024". "8,016" stays
@@ -200,6 +202,14 @@ ExitCode run_words(const std::vector<std::string>& words) {
 void add_format_option(CLI::App& command, std::string& format) {
   command.add_option("--format", format, "Output format")
       ->check(CLI::IsMember({"table", "json"}))
+      ->capture_default_str();
+  add_json_flag(command, format);
+}
+
+void add_case_format_option(CLI::App& command, std::string& format) {
+  command
+      .add_option("--format", format, "Output format; csv and markdown have a row for each case")
+      ->check(CLI::IsMember({"table", "json", "csv", "markdown"}))
       ->capture_default_str();
   add_json_flag(command, format);
 }

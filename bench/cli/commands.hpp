@@ -38,14 +38,17 @@ void add_selftest_command(CLI::App& app, Action& action);
 void add_simulate_command(CLI::App& app, Action& action);
 void add_version_command(CLI::App& app, Action& action);
 
+void add_report_command(CLI::App& app, Action& action);
 /// Adds the names of the commands that Python implements. Python parses their arguments too.
 void add_python_commands(CLI::App& app);
 /// Returns an action that passes the command line to Python if it names one of those commands or
-/// `import nccl-tests`. Otherwise returns an empty action.
+/// `import nccl-tests`. Otherwise, and for `report --format`, returns an empty action.
 [[nodiscard]] Action python_action(std::vector<std::string> words);
 
 /// Adds `--format table|json` and `--json`.
 void add_format_option(CLI::App& command, std::string& format);
+/// Does the same with `csv` and `markdown` too, for a command that prints cases.
+void add_case_format_option(CLI::App& command, std::string& format);
 /// Adds `--json` to a command that has its own `--format`.
 void add_json_flag(CLI::App& command, std::string& format);
 /// Adds `--framework`, which leaves `framework` empty unless it is given.

@@ -2,9 +2,12 @@
 #include "bench/cli/launches.hpp"
 
 #include "bench/cli/options/report_option.hpp"
+#include "bench/config/node.hpp"
+#include "bench/core/standard_output.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/result.hpp"
 #include "bench/result/result_directory.hpp"
+#include "bench/verdict/case_rows.hpp"
 #include "bench/verdict/pooled_launches.hpp"
 
 #include <fmt/format.h>
@@ -18,18 +21,23 @@ namespace {
 
 constexpr std::string_view kLaunchPrefix = "launch-";
 
+std::string launches_json(const PooledLaunches& pooled) {
+  return pooled.document->dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+}
+
+void print_pooled(const PooledLaunches& pooled, const std::string& format) {
+  if (is_row_format(format))
+    return fmt::print(standard_output(), "{}", case_rows(pooled.cases, pooled.verdict, format));
+  fmt::print("{}", format == "json" ? launches_json(pooled) : pooled.text);
+}
+
 void write_pooled(const ResultDirectory& directory,
                   const std::vector<std::filesystem::path>& results, const LaunchesOutput& output) {
   const std::filesystem::path file = directory.file("launches");
   const PooledLaunches pooled = pool_launches(file.parent_path(), results);
-  const std::string document =
-      pooled.document->dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
-  write_file(file, document);
-  if (output.format == "json") {
-    fmt::print("{}", document);
-  } else {
-    fmt::print("{}Launches: {}\n", pooled.text, file.string());
-  }
+  write_file(file, launches_json(pooled));
+  print_pooled(pooled, output.format);
+  if (output.format == "table") fmt::print("Launches: {}\n", file.string());
   if (output.report) write_report_page(file, output.format);
 }
 
@@ -65,7 +73,7 @@ ExitCode run_launches(int launches, const std::filesystem::path& out, const Laun
     if (code != ExitCode::kOk) return code;
     results.push_back(directory.filename() / "result.json");
   }
-  if (output.format != "json") fmt::print("\n");
+  if (output.format == "table") fmt::print("\n");
   write_pooled(claimed, results, output);
   return ExitCode::kOk;
 }
@@ -79,6 +87,21 @@ void rank_launches(const std::filesystem::path& directory, const LaunchesOutput&
                     directory.string(), results.empty() ? "no launch" : "one launch"));
   }
   write_pooled(ResultDirectory(directory), results, output);
+}
+
+void print_launches(const std::filesystem::path& file, const std::string& format) {
+  const Node root = parse_file(file, kDataLimits);
+  std::vector<std::filesystem::path> results;
+  if (const auto listed = root.find("results")) {
+    for (const Node& name : listed->as_list()) results.emplace_back(name.text());
+  } else {
+    const std::int64_t count = root.at("launches").as_integer(1, 1000);
+    for (int i = 1; i <= count; ++i)
+      results.emplace_back(fmt::format("{}{}/result.json", kLaunchPrefix, i));
+  }
+  if (results.size() < 2)
+    root.fail("fewer than two launches are listed: run `mergewise rank` again");
+  print_pooled(pool_launches(file.parent_path(), results), format);
 }
 
 }  // namespace mergewise

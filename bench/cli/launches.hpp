@@ -18,7 +18,7 @@ using Launch = std::function<ExitCode(const std::filesystem::path& directory,
                                       const std::filesystem::path& first_result)>;
 
 struct LaunchesOutput {
-  std::string format = "table";  ///< or "json"
+  std::string format = "table";  ///< or "json", "csv" or "markdown"
   bool report = true;
 };
 
@@ -30,5 +30,8 @@ struct LaunchesOutput {
 /// Pools the repetitions that are in `directory` already. Throws InputError unless it has
 /// launch-1/result.json, launch-2/result.json and so on, of one config.
 void rank_launches(const std::filesystem::path& directory, const LaunchesOutput& output);
+
+/// Prints the launches that a launches.json lists, and writes nothing. Throws InputError.
+void print_launches(const std::filesystem::path& file, const std::string& format);
 
 }  // namespace mergewise

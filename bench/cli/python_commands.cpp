@@ -18,17 +18,28 @@ namespace {
 
 constexpr const char* kPythonCommands[] = {"compare", "ab", "history", "report", "export"};
 
+// `report` prints a result without Python, but its help is Python's.
+bool prints_a_result(const std::vector<std::string>& words) {
+  const auto has = [&](std::string_view flag) {
+    return std::ranges::any_of(
+        words, [&](const std::string& word) { return word.substr(0, word.find('=')) == flag; });
+  };
+  return words[0] == "report" && (has("--format") || has("--json")) && !has("--help") && !has("-h");
+}
+
 }  // namespace
 
 void add_python_commands(CLI::App& app) {
-  for (const char* name : kPythonCommands) app.add_subcommand(name);
+  for (const char* name : kPythonCommands) {
+    if (name != std::string_view("report")) app.add_subcommand(name);
+  }
 }
 
 Action python_action(std::vector<std::string> words) {
   // The last word of a completion is unfinished, so it names no command yet.
   const bool completes = words.size() > 2 && words[0] == kCompleteCommand;
   if (completes) std::swap(words[0], words[1]);  // The Python programs take the command first.
-  if (words.empty()) return {};
+  if (words.empty() || (!completes && prints_a_result(words))) return {};
   const std::string command = words[0];
   const bool imports_logs = command == "import" && words.size() > (completes ? 3U : 1U) &&
                             as_id(words[completes ? 2 : 1]) == as_id("nccl-tests");

@@ -21,7 +21,7 @@ void add_rank_command(CLI::App& app, Action& action) {
                    "report.html")
       ->required();
   add_report_option(*command, output->report);
-  add_format_option(*command, output->format);
+  add_case_format_option(*command, output->format);
   command->callback([&action, directory, output] {
     action = [directory, output] {
       rank_launches(*directory, *output);

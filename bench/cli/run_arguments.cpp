@@ -190,6 +190,7 @@ SessionOptions session_options(const RunArguments& arguments, const RunSource& s
   SessionOptions options{local ? local->out.string() : out, arguments.format};
   options.remedy_for_skipped = remedy_for_skipped;
   options.resume = arguments.resume;
+  options.is_one_of_launches = arguments.launches > 1;
   if (local) options.first_result = local->first_result;
   options.strategy_commands = arguments.own.commands;
   if (source.stored) {

@@ -19,6 +19,7 @@
 #include "bench/measure/dry_run/dry_run.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/result/output_checks.hpp"
+#include "bench/verdict/case_rows.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -55,6 +56,8 @@ ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
 }
 
 ExitCode run(const RunArguments& arguments) {
+  if (arguments.dry_run && is_row_format(arguments.format))
+    throw InputError("--dry-run measures no case, so it has no rows: take --format table or json");
   const ResolvedRun run = resolve_run(arguments);
   if (arguments.dry_run) return print_dry_run(arguments, run);
   note_unused_gpus(run.settings.config.device, run.identity);
@@ -121,7 +124,7 @@ void add_run_command(CLI::App& app, Action& action) {
                     "for each rank and the longest time");
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
-  add_format_option(*command, arguments->format);
+  add_case_format_option(*command, arguments->format);
   add_model_options(*command, arguments->model, &arguments->lists);
   add_accumulation_option(*command, arguments->model);
   add_rank_options(*command, arguments->rank,

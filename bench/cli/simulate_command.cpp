@@ -20,6 +20,7 @@
 #include "bench/simulator/advice/advice_text.hpp"
 #include "bench/simulator/simulation.hpp"
 #include "bench/simulator/simulation_summary.hpp"
+#include "bench/verdict/case_rows.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -141,6 +142,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   }
   if (arguments.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
+  } else if (is_row_format(arguments.format)) {
+    fmt::print("{}", case_rows(result.cases, result.verdict, arguments.format));
   } else {
     const bool all = arguments.all || !simulation.commands.empty() || !arguments.config.empty() ||
                      !arguments.flags.strategies.empty() || !arguments.ratios.empty() ||
@@ -191,7 +194,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
   add_ratio_option(*command, arguments->ratios);
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
-  add_format_option(*command, arguments->format);
+  add_case_format_option(*command, arguments->format);
   add_job_options(*command, arguments->flags);
   command->footer(
       "The flags for the job replace CONFIG, and --model only its models.\n--model, --cluster, "

@@ -6,9 +6,21 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace mergewise {
+namespace {
+
+// These are the bits of nvml.h, with the names of nvidia-smi.
+constexpr std::pair<std::uint64_t, const char*> kThrottleReasons[]{
+    {0x4, "sw_power_cap"},
+    {0x8, "hw_slowdown"},
+    {0x20, "sw_thermal_slowdown"},
+    {0x40, "hw_thermal_slowdown"},
+    {0x80, "hw_power_brake_slowdown"}};
+
+}  // namespace
 
 void GpuClocks::add(const GpuClocks& other) {
   for (const auto value : {&GpuClocks::sm_mhz, &GpuClocks::max_sm_mhz, &GpuClocks::memory_mhz,
@@ -21,14 +33,8 @@ void GpuClocks::add(const GpuClocks& other) {
 }
 
 std::vector<std::string> GpuClocks::throttled_by() const {
-  // These are the bits of nvml.h, with the names of nvidia-smi.
-  constexpr std::pair<std::uint64_t, const char*> kReasons[]{{0x4, "sw_power_cap"},
-                                                             {0x8, "hw_slowdown"},
-                                                             {0x20, "sw_thermal_slowdown"},
-                                                             {0x40, "hw_thermal_slowdown"},
-                                                             {0x80, "hw_power_brake_slowdown"}};
   std::vector<std::string> names;
-  for (const auto& [bit, name] : kReasons) {
+  for (const auto& [bit, name] : kThrottleReasons) {
     if ((events & bit) != 0) names.emplace_back(name);
   }
   return names;
@@ -57,6 +63,14 @@ void to_json(nlohmann::json& out, const GpuClocks& clocks) {
          {"power_limit_w", known(clocks.power_limit_mw / 1e3)},
          {"throttled_by", clocks.throttled_by()},
          {"readings", clocks.readings}};
+}
+
+void from_json(const nlohmann::json& in, GpuClocks& clocks) {
+  const std::vector<std::string> names = in.at("throttled_by");
+  clocks = {.readings = in.at("readings")};
+  for (const auto& [bit, name] : kThrottleReasons) {
+    if (std::ranges::count(names, name) > 0) clocks.events |= bit;
+  }
 }
 
 std::string compute_text(const GpuCompute& compute) {

@@ -42,6 +42,8 @@ struct GpuClocks {
 void to_json(nlohmann::json& out, const GpuCompute& compute);
 void from_json(const nlohmann::json& in, GpuCompute& compute);
 void to_json(nlohmann::json& out, const GpuClocks& clocks);
+/// Reads only the readings' number and the reasons for throttling.
+void from_json(const nlohmann::json& in, GpuClocks& clocks);
 
 /// Returns a sentence such as "The layers ran in bf16, and 53 of 53 convolutions with cuDNN."
 [[nodiscard]] std::string compute_text(const GpuCompute& compute);

@@ -144,6 +144,39 @@ std::vector<MeasuredSpan> stored_spans(const json& spans, const MergePlan& plan)
   return read;
 }
 
+void read_simulated_keys(CaseRecord& record, const json& document) {
+  const auto number = [&](const char* key) {
+    return document.contains(key) ? optional_number(document, key) : std::nullopt;
+  };
+  record.times_from = document.at("workload").value("times_from", "");
+  record.latency_us = number("latency_us");
+  record.compression_ns = number("compression_ns");
+  record.compression_modelled_on = document.value("compression_modelled_on", "");
+  if (const auto parts = document.find("predicted_parts"); parts != document.end()) {
+    record.predicted.comm_busy_ns = number_or_nan(*parts, "busy_ns");
+    record.predicted.exposed_ns = number_or_nan(*parts, "exposed_ns");
+    record.predicted.slowdown_ns = number_or_nan(*parts, "slowdown_ns");
+  }
+  record.predicted.iteration_ns = record.predicted_ns.value_or(0);
+  const json traffic = document.value("collectives", json::object());
+  for (const auto& [name, sent] : traffic.items())
+    record.traffic[collective_from(name)] = {sent.at("calls"), sent.at("bytes")};
+  if (const auto memory = document.find("memory"); memory != document.end()) {
+    PeakMemory& peak = record.memory.emplace();
+    peak.state = memory->value("state_bytes", number_or_nan(*memory, "needed_bytes"));
+    peak.gathered_parameters = memory->value("gathered_parameters_bytes", 0.0);
+    peak.unsharded_gradients = memory->value("unsharded_gradients_bytes", 0.0);
+    peak.activations = memory->value("activations_bytes", 0.0);
+    peak.logits = memory->value("logits_bytes", 0.0);
+    peak.lower_bound = memory->value("lower_bound", true);
+    if (const json bytes = memory->value("available_bytes", json()); !bytes.is_null())
+      peak.available = bytes.get<Bytes>();
+  }
+  for (const PlanNeeds needs : {PlanNeeds::kOtherRuntime, PlanNeeds::kNoClipping}) {
+    if (document.value("needs", "") == name_of(needs)) record.needs = needs;
+  }
+}
+
 Span predicted_span(const MeasuredSpan& span) {
   for (const Activity activity : {Activity::kForward, Activity::kBackward, Activity::kPack,
                                   Activity::kTransfer, Activity::kUnpack, Activity::kUpdate}) {
@@ -214,6 +247,8 @@ CaseRecord case_from_json(const json& document) {
   record.flags = document.at("flags").get<std::vector<std::string>>();
   record.topology = document.value("topology", "");
   if (document.contains("compute")) record.compute = document["compute"].get<GpuCompute>();
+  record.within_optimal = document.value("within_optimal", true);
+  if (document.contains("clocks")) record.clocks = document["clocks"].get<GpuClocks>();
   record.one_node = document.value("one_node", false);
   record.sweep = document.value("sweep", "");
   record.not_used = document.value("not_used", "");
@@ -251,6 +286,7 @@ CaseRecord case_with_timeline(json& document, bool simulated) {
   if (!document["cluster"].is_null()) record.cluster = document["cluster"];
   if (!document["accelerator"].is_null()) record.accelerator = document["accelerator"];
   if (!document["gbps"].is_null()) record.gbps = document["gbps"];
+  if (simulated) read_simulated_keys(record, document);
   if (record.plan.groups.empty()) return record;
   record.plan = stored_plan(document.at("plan"), record.strategy);
   record.plan.tuned = record.tuned;

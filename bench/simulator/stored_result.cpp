@@ -12,6 +12,7 @@
 #include "bench/simulator/advice/advice_text.hpp"
 #include "bench/simulator/advice/result_advice.hpp"
 #include "bench/simulator/stored_simulation.hpp"
+#include "bench/verdict/decide.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -26,6 +27,15 @@ namespace {
 
 using ParseEvent = nlohmann::json::parse_event_t;
 
+void load_profile_of(const CaseRecord& record, const nlohmann::json& document, Result& result) {
+  if (!result.profiles.contains(record.profile)) {
+    const std::string text = document.at("profiles").at(record.profile).dump();
+    const std::string name = fmt::format("profile '{}'", excerpt(record.profile));
+    result.profiles[record.profile] = profile_from(parse_text(text, name, kDataLimits));
+  }
+  check(record.plan, result.profiles[record.profile].tensors.size());
+}
+
 Result stored_result(nlohmann::json& document) {
   Result result;
   result.name = document.value("name", "");
@@ -38,12 +48,7 @@ Result stored_result(nlohmann::json& document) {
     if (!has_timeline(record, result.simulated) &&
         !(is_timed(record) && !record.plan.groups.empty()))
       continue;
-    if (!result.profiles.contains(record.profile)) {
-      const std::string text = document.at("profiles").at(record.profile).dump();
-      const std::string name = fmt::format("profile '{}'", excerpt(record.profile));
-      result.profiles[record.profile] = profile_from(parse_text(text, name, kDataLimits));
-    }
-    check(record.plan, result.profiles[record.profile].tensors.size());
+    load_profile_of(record, document, result);
   }
   return result;
 }
@@ -90,8 +95,8 @@ nlohmann::json for_framework(const std::filesystem::path& file,
 
 // Applies `read` to the file's document, and names the file if that finds it damaged.
 template <typename Read>
-DiagnosedResult reading(const std::filesystem::path& file, std::optional<Framework> framework,
-                        const Read& read) {
+auto reading(const std::filesystem::path& file, std::optional<Framework> framework,
+             const Read& read) {
   const auto damaged = [&](const std::exception& error) {
     return InputError(fmt::format(
         "{} is not a whole result ({}): give the result.json of `mergewise run` or `simulate`",
@@ -164,6 +169,23 @@ std::optional<std::filesystem::path> as_result_file(const std::filesystem::path&
   };
   [[maybe_unused]] const auto beginning = nlohmann::json::parse(stream, look, false);
   return result ? std::optional(file) : std::nullopt;
+}
+
+Result finished_result(const std::filesystem::path& file) {
+  return reading(file, std::nullopt, [](nlohmann::json document) {
+    Result result = stored_result(document);
+    if (result.cases.empty()) throw InputError("it has no case");
+    for (const CaseRecord& record : result.cases) {
+      if (!record.plan.groups.empty()) load_profile_of(record, document, result);
+    }
+    *result.environment = document.at("environment");
+    result.complete = document.at("complete");
+    result.verdict = decide_verdict(StepEvidence(result.cases, result.simulated));
+    add_advice(document, result, std::nullopt);
+    *result.advice = std::move(document["advice"]);
+    static_cast<void>(advice_text(*result.advice));  // Damage must show here, with the file's name.
+    return result;
+  });
 }
 
 DiagnosedResult stored_advice(const std::filesystem::path& file,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Implements `mergewise diagnose result.json`. It reads a result file that any release wrote, and
-// diagnoses its cases again.
+// Reads a result file that any release wrote, to print it or to diagnose its cases again.
 #pragma once
 
 #include "bench/config/json_member.hpp"
+#include "bench/result/result.hpp"
 #include "bench/settings/framework.hpp"
 
 #include <filesystem>
@@ -16,6 +16,10 @@ namespace mergewise {
 /// result and not like a trace. It reads only up to the first key that tells the two apart.
 [[nodiscard]] std::optional<std::filesystem::path> as_result_file(
     const std::filesystem::path& path);
+
+/// Returns the cases with their plans, profiles, verdict and advice. Throws an InputError that
+/// names the file if it is unreadable, is not a result, is damaged, or has no case.
+[[nodiscard]] Result finished_result(const std::filesystem::path& file);
 
 struct DiagnosedResult {
   JsonMember result;     ///< the file's document, with a new diagnosis in each case

@@ -128,7 +128,7 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
   nlohmann::json spreads = nlohmann::json::array();
   for (std::size_t i = 0; i < cases.front().size(); ++i)
     spreads.push_back(spread_json(launches, i));
-  PooledLaunches pooled{{}, pooled_summary(cases, verdict)};
+  PooledLaunches pooled{{}, pooled_summary(cases, verdict), launches.front().cases, verdict};
   *pooled.document = {{"schema", kLaunchesSchema},
                       {"launches", launches.size()},
                       {"results", std::move(names)},

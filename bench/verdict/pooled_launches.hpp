@@ -2,7 +2,7 @@
 // Reads the results of several launches of one config, and decides one verdict on all of them.
 #pragma once
 
-#include "bench/config/json_member.hpp"
+#include "bench/result/result.hpp"
 
 #include <filesystem>
 #include <string>
@@ -13,8 +13,10 @@ namespace mergewise {
 inline constexpr const char* kLaunchesSchema = "mergewise/launches/1";
 
 struct PooledLaunches {
-  JsonMember document;  ///< the content of launches.json
-  std::string text;     ///< for the terminal
+  JsonMember document;              ///< the content of launches.json
+  std::string text;                 ///< for the terminal
+  std::vector<CaseRecord> cases{};  ///< those of the first launch
+  StrategyVerdict verdict{};
 };
 
 /// `results` are at least two paths that are relative to `directory`. Throws an InputError that

@@ -3,12 +3,14 @@
 
 import argparse
 import os
+import subprocess
 import sys
 from collections.abc import Container
 from pathlib import Path
 
 from mergewise_cli.command_line import Parser, fit_to_standard_error
 from mergewise_export import __version__
+from mergewise_torch.binary import find_binary
 
 from mergewise_report import installation, launches, tracking_commands
 from mergewise_report.document import Node, ResultError, read
@@ -42,8 +44,10 @@ def main(arguments=None):
     parser = Parser(
         prog="mergewise-report",
         description="Creates reports from Mergewise result files. `mergewise report` and `mergewise-report` are the "
-        "same. It also runs compare, ab, history and import nccl-tests, as `mergewise` does.",
-        examples=[("Write report.html next to a result", "mergewise report out/demo/result.json"), _EXPORT_EXAMPLES[0]],
+        "same. With `--format table`, `json`, `csv` or `markdown`, it prints one result as `run` does. It also runs "
+        "compare, ab, history and import nccl-tests, as `mergewise` does.",
+        examples=[("Write report.html next to a result", "mergewise report out/demo/result.json"),
+                  ("Print its tables again", "mergewise report out/demo --format table"), _EXPORT_EXAMPLES[0]],
         epilog=_EXIT_CODES,
     )
     parser.add_argument("-V", "--version", action="version", version=f"mergewise-report {__version__}",
@@ -69,6 +73,9 @@ def main(arguments=None):
     _add_export(commands)
     is_short = bool(arguments) and _names_a_result(arguments[0], commands.choices)
     try:
+        if is_short and {"--format", "--json"} & {word.partition("=")[0] for word in arguments} and not (
+                {"--help", "-h"} & set(arguments)):
+            return _printed_by_binary(arguments)
         if is_short:
             result = Path(launches.file_of(arguments[0]))
             arguments = ["html", f"--output={_page_for(result)}", str(result), *arguments[1:]]
@@ -83,6 +90,12 @@ def main(arguments=None):
         return 2
     except KeyboardInterrupt:
         return 130
+
+
+def _printed_by_binary(arguments: list[str]) -> int:
+    if (binary := find_binary()) is None:
+        raise ResultError("--format needs the `mergewise` binary: install it, or take `mergewise-report export --csv`")
+    return subprocess.run([binary, "report", *arguments], check=False).returncode
 
 
 def _names_a_result(word: str, commands: Container[str]) -> bool:

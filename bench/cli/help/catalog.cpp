@@ -18,7 +18,7 @@ constexpr CommandSummary kCommandSummaries[] = {
     {"explain", "diagnose", "Find in profiler traces why your training waits, and what helps"},
     {"explain", "rank", "Rank the strategies over several launches of one config"},
     {"explain", "describe", "Show a model's layers, tensors and times"},
-    {"explain", "report", "Turn results into an HTML page, CSV tables or figures"},
+    {"explain", "report", "Print a result, or make its HTML page, CSV tables or figures"},
     {"track", "compare", "Report regressions between two sets of results"},
     {"track", "ab", "Run two benchmarks interleaved, and report regressions"},
     {"track", "history", "Store results over time, and detect steps and drift"},

@@ -27,9 +27,9 @@ void write_report_page(const std::filesystem::path& result, const std::string& f
   std::fflush(stdout);
   // A reader such as `head` may have left meanwhile, which must not change the exit code.
   std::signal(SIGPIPE, SIG_IGN);
-  const int out = ::fileno(format == "json" ? stderr : stdout);
-  // Programs that read JSON get a single line about the page.
-  if (format != "json" || ::isatty(out) != 0) {
+  const int out = ::fileno(format == "table" ? stdout : stderr);
+  // Programs that read the output get a single line about the page.
+  if (format == "table" || ::isatty(out) != 0) {
     ::dprintf(out, "Making the report page (--no-report skips it) ...\n");
   }
   try {

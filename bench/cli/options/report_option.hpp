@@ -13,8 +13,8 @@ namespace mergewise {
 /// parsed.
 void add_report_option(CLI::App& command, bool& wanted);
 
-/// Creates the report and prints its path, to stderr if `format` is "json". A failure only prints a
-/// note.
+/// Creates the report and prints its path, to stderr unless `format` is "table". A failure only
+/// prints a note.
 void write_report_page(const std::filesystem::path& result, const std::string& format);
 
 }  // namespace mergewise

@@ -2,18 +2,18 @@
 #include "bench/measure/session/run_session.hpp"
 
 #include "bench/core/standard_output.hpp"
-#include "bench/core/terminal.hpp"
 #include "bench/distributed/control/control_plane.hpp"
+#include "bench/measure/session/result_text.hpp"
 #include "bench/measure/session/resume_session.hpp"
 #include "bench/measure/session/shutdown.hpp"
 #include "bench/measure/terminal/costs_text.hpp"
 #include "bench/measure/terminal/device_line.hpp"
-#include "bench/measure/terminal/placement_summary.hpp"
 #include "bench/result/result_directory.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/runtime/backend/gpu_variables.hpp"
+#include "bench/verdict/case_rows.hpp"
 #include "bench/verdict/run_text.hpp"
 
 #include <fmt/format.h>
@@ -49,16 +49,14 @@ ExitCode conclude(const ResultWriter& writer, const RunSettings& settings,
   const Result result = writer.snapshot();
   if (options.format == "json") {
     fmt::print(standard_output(), "{}\n", to_json(result).dump(2));
+  } else if (is_row_format(options.format)) {
+    fmt::print(options.is_one_of_launches ? stderr : standard_output(), "{}",
+               case_rows(result.cases, result.verdict, options.format));
+    fmt::print(stderr, "{}", writer.files_text());
   } else {
-    const std::string summary = run_summary(result.cases, result.verdict);
-    const std::string details = options.advisor.text(result) +
-                                fit_to_terminal(placement_summary(result.cases) +
-                                                costs_text(settings.config, settings.workloads,
-                                                           result, writer.file("result")));
-    // The many tables of several jobs scroll away, so their summary comes last.
-    fmt::print("{}\n{}\n{}{}", fit_to_terminal(device_line(result)),
-               run_tables(result.cases, result.verdict),
-               result.verdict.jobs == 1 ? summary + details : details + "\n" + summary,
+    const std::string costs =
+        costs_text(settings.config, settings.workloads, result, writer.file("result"));
+    fmt::print("{}{}", result_text(result, options.advisor.text(result), costs),
                writer.files_text());
   }
   writer.check_saved();
@@ -106,7 +104,7 @@ void share_table(ControlPlane& control, const ResultWriter* writer, ShutdownHand
     table += writer->files_text();
   }
   shutdown.keep_table(control.broadcast(table),
-                      options.format == "json" ? STDERR_FILENO : STDOUT_FILENO);
+                      options.format == "table" ? STDOUT_FILENO : STDERR_FILENO);
 }
 
 RunSettings on_these_hosts(const RunSettings& asked, const ControlPlane& control) {

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+// Formats the cases of a result as CSV or Markdown, with one row for each.
+#pragma once
+
+#include "bench/result/result.hpp"
+
+#include <span>
+#include <string>
+
+namespace mergewise {
+
+/// Returns whether `--format` asks for one of these two.
+[[nodiscard]] inline bool is_row_format(const std::string& format) {
+  return format == "csv" || format == "markdown";
+}
+
+/// The steps and the changes are the verdict's. For pooled launches, `cases` are those of the
+/// first. The columns of the CSV have the names and units of those in the exported cases.csv.
+[[nodiscard]] std::string case_rows(std::span<const CaseRecord> cases,
+                                    const StrategyVerdict& verdict, const std::string& format);
+
+}  // namespace mergewise
