@@ -20,6 +20,7 @@ mergewise_library(cli
     options/link_option.cpp
     list_command.cpp
     options/model_options.cpp
+    own_command.cpp
     plan_command.cpp
     plan_document.cpp
     python_commands.cpp

@@ -9,6 +9,7 @@
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
+#include "bench/cli/own_command.hpp"
 #include "bench/cli/run_advisor.hpp"
 #include "bench/cli/run_arguments.hpp"
 #include "bench/config/config_readers.hpp"
@@ -47,7 +48,10 @@ ExitCode start_local_ranks(const RunArguments& arguments, const ResolvedRun& run
 ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
   SessionOptions options = run.options;
   options.local_launch = become_rank();
-  options.advisor = run_advisor({.framework = arguments.framework});
+  AdviceRequest request{.framework = arguments.framework};
+  // A repetition takes no other compressor or cap.
+  if (options.repeats.empty()) request.command_with = own_command_with;
+  options.advisor = run_advisor(request);
   if (arguments.report) options.afterwards = write_report_page;
   const auto fingerprint = run_fingerprint("run", run.settings.config, run.settings.workloads);
   return run_session(run.settings, run.identity,
@@ -65,6 +69,26 @@ ExitCode run(const RunArguments& arguments) {
   return starts_ranks ? start_local_ranks(arguments, run) : run_as_rank(arguments, run);
 }
 
+// These options choose the compressors and the strategies of each job.
+void add_case_options(CLI::App& command, RunArguments& arguments) {
+  add_compressor_option(command, arguments.compressors,
+                        "Compressor to use instead of the config's (may be repeated)");
+  command
+      .add_option("--strategy", arguments.strategies,
+                  "Strategies to use instead of the config's or of the main ones, or to add to a "
+                  "result.json")
+      ->delimiter(',');
+  add_bucket_caps_option(command, arguments.caps,
+                         "Measure DDP with each of these caps in MiB, as in 1,5,25, and with its "
+                         "default; other strategies only if --strategy names them");
+  command
+      .add_option("--option", arguments.options,
+                  "Option of each strategy that has it, as name=value; a list of numbers gives one "
+                  "case for each; may be repeated")
+      ->allow_extra_args(false);
+  add_strategy_command_options(command, arguments.own);
+}
+
 }  // namespace
 
 void add_run_command(CLI::App& app, Action& action) {
@@ -77,23 +101,7 @@ void add_run_command(CLI::App& app, Action& action) {
   command->add_option(
       "-o,--out,--output", arguments->out,
       "Directory for result.json, trace.json and report.html (default: out/<name of the config>)");
-  add_compressor_option(*command, arguments->compressors,
-                        "Compressor to use instead of the config's (may be repeated)");
-  command
-      ->add_option("--strategy", arguments->strategies,
-                   "Strategies to use instead of the config's or of the main ones, or to add to a "
-                   "result.json")
-      ->delimiter(',');
-  add_bucket_caps_option(*command, arguments->caps,
-                         "Measure DDP with each of these caps in MiB, as in 1,5,25, and with its "
-                         "default; other strategies only if --strategy names them");
-  command
-      ->add_option(
-          "--option", arguments->options,
-          "Option of each strategy that has it, as name=value; a list of numbers gives one "
-          "case for each; may be repeated")
-      ->allow_extra_args(false);
-  add_strategy_command_options(*command, arguments->own);
+  add_case_options(*command, *arguments);
   add_ratio_option(*command, arguments->ratios);
   add_link_option(*command, arguments->link);
   add_device_option(*command, arguments->device,

@@ -2,7 +2,9 @@
 // Lists the frameworks that may own the training loop, and what each of them can set.
 #pragma once
 
+#include <functional>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace mergewise {
@@ -32,6 +34,8 @@ struct FrameworkRules {
 struct AdviceRequest {
   std::optional<Framework> framework{};  ///< empty if the user has named none
   bool one_compressor = false;           ///< The command cannot compare compressors in one run.
+  /// Returns the user's command line with this value of a flag. It is empty for a stored result.
+  std::function<std::string(const std::string& flag, const std::string& value)> command_with{};
 };
 
 }  // namespace mergewise

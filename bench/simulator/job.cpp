@@ -82,6 +82,7 @@ std::string Job::spelling(JobInput input, const std::string& value) const {
 
 StatedSetting stated_setting(const SimulateConfig& config) {
   StatedSetting stated;
+  stated.is_measured = config.measured != MeasuredSteps{};
   const std::vector<ChoiceConfig>& all = config.strategies;
   std::ranges::copy_if(all, std::back_inserter(stated.entries), [](const ChoiceConfig& entry) {
     return entry.id == kDdpBaseline || entry.id == "fsdp";
@@ -122,7 +123,8 @@ Training training_of(const Simulation& simulation, const Scenario& scenario) {
     names_find_unused = names_find_unused || stated.contains(kFindUnused);
   }
   const FrameworkRules& rules = training.rules();
-  training.current = current_setting(options, rules);
+  training.current =
+      current_setting(options, rules, simulation.uses_flags || simulation.stated.is_measured);
   training.current.checkpointing = profile.checkpointing;
   // Without that option, DDP would stop such a model in its second step.
   const auto& model = scenario.workload->model;

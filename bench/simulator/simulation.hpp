@@ -117,6 +117,7 @@ struct SimulatedNetwork {
 struct StatedSetting {
   std::optional<DataParallelism> parallelism{};
   std::vector<ChoiceConfig> entries{};  ///< those of `ddp` and `fsdp`, with their options
+  bool is_measured = false;             ///< The user gave its times.
 };
 
 /// The inputs of a simulation, which covers the Cartesian product of all lists. Without `networks`,

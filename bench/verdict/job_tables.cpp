@@ -79,7 +79,8 @@ std::vector<std::string> common_remarks(std::span<const CaseRecord> cases) {
 // The cases of one table in its order. Their strategies are replaced by their labels.
 struct JobTable {
   std::vector<CaseRecord> records;
-  std::vector<std::string> changes;  // Each record has one, unless the job has no baseline.
+  std::vector<std::string> changes;  // Each record has one, unless a single case has a time.
+  const char* changes_header = "vs DDP";
   bool has_one_compressor = true;
 };
 
@@ -95,7 +96,7 @@ std::vector<TimeColumn> time_columns(const JobTable& table) {
                                    }}};
   if (sends_nothing(table.records[0].flags)) return columns;
   if (!table.changes.empty()) {
-    columns.push_back({"vs DDP", [&table](const CaseRecord& record, Nanoseconds) {
+    columns.push_back({table.changes_header, [&table](const CaseRecord& record, Nanoseconds) {
                          const auto row = static_cast<std::size_t>(&record - table.records.data());
                          return table.changes[row];
                        }});
@@ -116,7 +117,7 @@ std::vector<TimeColumn> time_columns(const JobTable& table) {
                        return record.predicted_ns ? change_text(*record.predicted_ns / step - 1)
                                                   : "-";
                      }});
-  // A table with the column "vs DDP" omits this one, so that its percentages have one baseline.
+  // A table with measured changes omits this one, so that its percentages have one baseline.
   if (table.changes.empty()) {
     columns.push_back({"over optimum", [](const CaseRecord& record, Nanoseconds) {
                          return record.predicted_ns && record.optimal_ns > 0
@@ -214,6 +215,20 @@ void add_to_table(JobTable& table, const std::vector<CaseRecord>& set,
   }
 }
 
+// Without DDP's default, the cases are compared with the fastest of them.
+void compare_with_fastest(JobTable& table) {
+  std::vector<Nanoseconds> steps;
+  for (const CaseRecord& record : table.records) {
+    if (is_timed(record)) steps.push_back(record.summary.value().median);
+  }
+  if (steps.size() < 2) return;
+  const Nanoseconds fastest = std::ranges::min(steps);
+  table.changes_header = "over fastest";
+  for (const CaseRecord& record : table.records)
+    table.changes.push_back(
+        is_timed(record) ? change_text(record.summary.value().median / fastest - 1) : "-");
+}
+
 // Returns the table of these rankings of one job, with their notes below.
 std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
                      std::span<const JobRanking> rankings, const std::vector<std::string>& said) {
@@ -233,8 +248,7 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
   const bool with_changes = std::ranges::any_of(rankings, [&](const JobRanking& ranking) {
     return (verdict.jobs == 1 ? ranking.job_baseline : ranking.baseline).has_value();
   });
-  std::string notes = bound_line(job) + (with_changes ? optimum_line(cases, rankings[0]) : "") +
-                      compute_notes(job[0]);
+  std::string notes;
   for (const JobRanking& ranking : rankings) {
     const std::vector<CaseRecord> set = labeled_cases(cases, ranking);
     add_to_table(table, set, verdict, ranking, with_changes);
@@ -242,7 +256,10 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
       notes += fmt::format("{} used the {} exchange.\n", set[0].compressor, set[0].topology);
     notes += sweep_tables(set);
   }
-  return title + time_table(table, said) + notes;
+  if (!with_changes) compare_with_fastest(table);
+  return title + time_table(table, said) + bound_line(job) +
+         (table.changes.empty() ? "" : optimum_line(cases, rankings[0])) + compute_notes(job[0]) +
+         notes;
 }
 
 }  // namespace

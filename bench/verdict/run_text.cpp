@@ -69,12 +69,14 @@ std::string tables_of_several_jobs(std::span<const CaseRecord> cases,
 }
 
 std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  const bool has_baseline = verdict.rankings.front().job_baseline.has_value();
   std::vector<std::vector<std::string>> rows;
   for (const JobRanking& ranking : verdict.rankings) {
     for (const RankedCase& row : ranking.rows) {
       const Interval step = row.interval_ns.value_or(Interval{});
       const std::optional<StepChange> change = verdict.shown_change(row);
       std::string against = row.index == ranking.baseline ? "baseline" : "-";
+      if (!has_baseline) against = change_text(row.step_ns / ranking.rows[0].step_ns - 1);
       if (change && change->interval) {
         against = fmt::format("{} [{}, {}]", change_text(change->value),
                               fixed(100 * change->interval->low, 1),
@@ -87,8 +89,9 @@ std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVe
     }
   }
   return wrapped_line(setting_label(cases.front()) + " (times in ms)") +
-         format_table({"strategy", "compressor", "step [95 %]", "vs DDP [95 %]", "remarks"}, rows,
-                      2, LastColumn::kRemarks) +
+         format_table({"strategy", "compressor", "step [95 %]",
+                       has_baseline ? "vs DDP [95 %]" : "over fastest", "remarks"},
+                      rows, 2, LastColumn::kRemarks) +
          "\n";
 }
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/cli/options/ratio_option.hpp"
 
+#include "bench/cli/own_command.hpp"
 #include "bench/core/error.hpp"
-#include "bench/core/text.hpp"
-#include "bench/distributed/launch/launcher.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -14,18 +13,8 @@
 namespace mergewise {
 namespace {
 
-// A resumed run would keep the skipped jobs.
-std::string own_command_with(const std::string& flag, const std::string& value) {
-  const std::vector<std::string> words = own_command_line();
-  std::string command = "mergewise";
-  for (std::size_t i = 1; i < words.size(); ++i) {
-    if (words[i] == flag) {
-      ++i;
-    } else if (!words[i].starts_with(flag + "=") && words[i] != "--resume") {
-      command += " " + shell_word(words[i]);
-    }
-  }
-  return fmt::format("try `{} {} {}`", command, flag, value);
+std::string try_with(const std::string& flag, const std::string& value) {
+  return "try `" + own_command_with(flag, value) + "`";
 }
 
 }  // namespace
@@ -61,10 +50,9 @@ std::string remedy_for_skipped(const std::vector<CaseRecord>& cases) {
     if (record.ratio_fit && record.ratio_fit->reachable >= 1e-3)
       reachable.insert(std::min(record.ratio_fit->reachable, 1e3));
   }
-  if (!reachable.empty())
-    return own_command_with("--comm-ratio", fmt::format("{:g}", *reachable.begin()));
+  if (!reachable.empty()) return try_with("--comm-ratio", fmt::format("{:g}", *reachable.begin()));
   if (std::ranges::all_of(cases, [](const CaseRecord& record) { return record.ranks == 1; }))
-    return own_command_with("--ranks", "2");
+    return try_with("--ranks", "2");
   return "leave `comm_ratio` out of the config, or measure a model as it is with `mergewise run "
          "--model resnet50 --batch 32`";
 }

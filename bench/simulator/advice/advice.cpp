@@ -16,8 +16,9 @@ namespace {
 
 class DdpAdviceWriter {
  public:
-  explicit DdpAdviceWriter(SettingAdvice& advice)
+  DdpAdviceWriter(SettingAdvice& advice, RatioInterval ratio_interval)
       : advice_(advice),
+        ratio_interval_(std::move(ratio_interval)),
         question_(advice.question),
         training_(advice.question.training),
         choice_(advice.choice),
@@ -125,11 +126,25 @@ class DdpAdviceWriter {
                              : strategy_name(candidate.named_after);
   }
 
+  [[nodiscard]] std::string interval_text() const {
+    if (!ratio_interval_) return "";
+    const Interval ratio = ratio_interval_(advised(), baseline());
+    return fmt::format(" ({} to {})", fixed(100 * (1 - ratio.high), 1),
+                       percent_text(1 - ratio.low));
+  }
+
+  // A prediction's table follows its headline, and has the default in its header.
+  [[nodiscard]] std::string baseline_text() const {
+    if (baseline().predicted && is_default(baseline().setting, training_)) return "";
+    return " against " + setting_name(baseline().setting, training_);
+  }
+
   void write_change() {
     const Candidate& best = advised();
-    advice_.headline = fmt::format("{} {} {} of the step.", subject(best),
+    advice_.headline = fmt::format("{} {} {} of the step{}{}.", subject(best),
                                    best.predicted ? "is predicted to save" : "saves",
-                                   percent_text(saving(best.step_ns, baseline().step_ns)));
+                                   percent_text(saving(best.step_ns, baseline().step_ns)),
+                                   interval_text(), baseline_text());
     if (!baseline().fits && baseline().peak) {
       advice_.headline =
           fmt::format("{} {}; with {}, the step is predicted to take {}.", subject(baseline()),
@@ -163,22 +178,56 @@ class DdpAdviceWriter {
     return fmt::format("The buckets are derived from {}.", strategy_name(candidate.derived_from));
   }
 
+  // Returns the fastest setting with the compressor of `chosen`, if its time is visibly shorter.
+  [[nodiscard]] const Candidate* faster_than(const Candidate& chosen) const {
+    Nanoseconds limit = (1 - (chosen.predicted ? kMinDifference : 0.001)) * chosen.step_ns;
+    const Candidate* fastest = nullptr;
+    for (const Candidate& other : all_) {
+      if (!other.fits || other.shards() || other.compressor() != chosen.compressor() ||
+          other.step_ns >= limit)
+        continue;
+      fastest = &other;
+      limit = other.step_ns;
+    }
+    return fastest;
+  }
+
+  [[nodiscard]] std::string preference_note(const Candidate& chosen) const {
+    const Candidate* const faster = faster_than(chosen);
+    if (faster == nullptr) return "";
+    const bool is_simpler =
+        complexity_of(chosen.setting, training_) < complexity_of(faster->setting, training_);
+    return fmt::format(
+        "{} {} {} faster{}, which is {}.", subject(*faster), faster->predicted ? "would be" : "was",
+        percent_text(saving(faster->step_ns, chosen.step_ns)),
+        &chosen == &advised() ? "" : " than that",
+        is_simpler ? "too little to give up the simpler setting" : "within the noise");
+  }
+
   [[nodiscard]] std::string lossless_note() const {
     if (baseline().lossy() && !baseline().shards()) {
       return fmt::format(
           "This compares with {}, which is lossy, since uncompressed DDP has no time here.",
           baseline().compressor());
     }
-    if (!advised().lossy()) return "";
+    if (!advised().lossy())
+      return advised().predicted || &advised() == &baseline() ? "" : preference_note(advised());
     const Candidate& candidate = all_[choice_.lossless.value()];
+    const std::string preference = preference_note(candidate);
+    if (preference.empty()) return "The best lossless setting is " + described(candidate);
+    return fmt::format("Without loss, the advice is {} {}", described(candidate), preference);
+  }
+
+  // Returns the end of a sentence.
+  [[nodiscard]] std::string described(const Candidate& candidate) const {
     const std::size_t caps = candidate.shards() ? 0 : candidate.ddp().caps.size();
     if (!candidate.named_after.empty()) {
       return fmt::format(
-          "The best lossless setting is {}, which saves {}{}.", subject(candidate),
+          "{}, which saves {}{}.", subject(candidate),
           percent_text(saving(candidate.step_ns, baseline().step_ns)),
           caps > 0 && caps <= kMaxPastedCaps ? " with " + caps_argument(candidate.ddp().caps) : "");
     }
-    return fmt::format("The best lossless setting is {}{}.",
+    return fmt::format("{}{}.",
                        caps > 0 && caps <= kMaxPastedCaps
                            ? caps_argument(candidate.ddp().caps)
                            : setting_name(candidate.setting, training_),
@@ -204,6 +253,7 @@ class DdpAdviceWriter {
   }
 
   SettingAdvice& advice_;
+  RatioInterval ratio_interval_;
   const Question& question_;
   const Training& training_;
   const Choice& choice_;
@@ -264,9 +314,9 @@ void keep_candidates(SettingAdvice& advice, const std::vector<std::size_t>& kept
 
 }  // namespace
 
-SettingAdvice advise(Question question) {
+SettingAdvice advise(Question question, RatioInterval ratio_interval) {
   SettingAdvice advice = decide(std::move(question));
-  DdpAdviceWriter(advice).write();
+  DdpAdviceWriter(advice, std::move(ratio_interval)).write();
   return advice;
 }
 

@@ -6,9 +6,11 @@
 #include "bench/config/json_member.hpp"
 #include "bench/settings/choice.hpp"
 #include "bench/simulator/advice/advice_table.hpp"
+#include "bench/stats/summary.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -76,8 +78,11 @@ struct SettingAdvice {
   JsonMember job{};  ///< what a simulation took the user's job to be
 };
 
+/// Returns the 95 % interval of one measured step divided by another.
+using RatioInterval = std::function<Interval(const Candidate&, const Candidate&)>;
+
 /// The question must have a candidate. The caller adds `doubt`, since it knows the measurements.
-[[nodiscard]] SettingAdvice advise(Question question);
+[[nodiscard]] SettingAdvice advise(Question question, RatioInterval ratio_interval = {});
 
 /// Makes the choice, and drops the candidates that the framework cannot set. It writes no texts but
 /// the notes on the throughput, on compressors that are not advised, and on the framework.

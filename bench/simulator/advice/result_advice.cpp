@@ -9,6 +9,7 @@
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/settings/predicted_candidates.hpp"
+#include "bench/simulator/advice/missing_comparison.hpp"
 #include "bench/simulator/advice/uncertainty.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/verdict/baseline.hpp"
@@ -76,7 +77,7 @@ void describe_training(Question& question, const Result& result, const AdviceReq
     training.ranks = std::max({training.ranks, record.ranks, record.link ? record.link->ranks : 1});
     if (record.compute && record.compute->precision == "fp16") training.has_loss_scale = true;
   }
-  training.current = current_setting(ddp, training.rules());
+  training.current = current_setting(ddp, training.rules(), false);
   question.untried = request.one_compressor
                          ? "To see what compression saves, run this again with `--compressor int8`."
                          : "To see what compression saves, add `--compressor none,int8`.";
@@ -181,7 +182,8 @@ std::vector<const CaseRecord*> missing_cases(const Question& question,
   return missing;
 }
 
-std::optional<SettingAdvice> advise_on_run(Question question, const Result& result) {
+std::optional<SettingAdvice> advise_on_run(Question question, const Result& result,
+                                           const AdviceRequest& request) {
   if (sends_nothing(result.cases[question.cases[0]].flags)) return std::nullopt;
   add_measured_candidates(question, result);
   if (question.candidates.empty()) return std::nullopt;
@@ -200,16 +202,12 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
   if (record.link)
     question.title += fmt::format(", emulated link of {:.6g} Gbit/s", record.link->gbps);
   const std::vector<const CaseRecord*> missing = missing_cases(question, result.cases);
-  SettingAdvice advice = advise(std::move(question));
-  const std::vector<Candidate>& all = advice.question.candidates;
-  const std::optional<std::size_t> baseline = advice.question.baseline;
-  if (const auto advised = advice.choice.advised; advised && advised != baseline) {
-    const Interval ratio = compare(all[*advised], all[baseline.value()]).ratio.interval;
-    advice.headline.insert(
-        advice.headline.size() - 1,
-        fmt::format(" ({} to {})", fixed(100 * (1 - ratio.high), 1), percent_text(1 - ratio.low)));
-  }
+  SettingAdvice advice =
+      advise(std::move(question), [&](const Candidate& advised, const Candidate& base) {
+        return compare(advised, base).ratio.interval;
+      });
   add_uncertainty(advice, result.cases, missing);
+  note_missing_comparison(advice, result.cases, request);
   return advice;
 }
 
@@ -248,14 +246,20 @@ std::optional<SettingAdvice> advise_on_simulation(Question question, const Resul
 
 }  // namespace
 
-DdpSetting current_setting(std::span<const Options> ddp_options, const FrameworkRules& rules) {
+DdpSetting current_setting(std::span<const Options> ddp_options, const FrameworkRules& rules,
+                           bool first_is_present) {
   for (const bool find_unused : {rules.finds_unused, false}) {
     const auto is_usual = [&](const DdpSetting& buckets) {
       return buckets.caps.empty() && buckets.find_unused == find_unused;
     };
     if (std::ranges::any_of(ddp_options, is_usual, ddp_setting)) return {{}, find_unused};
   }
-  return ddp_options.empty() ? DdpSetting() : ddp_setting(ddp_options.front());
+  if (ddp_options.empty()) return {};
+  DdpSetting first = ddp_setting(ddp_options.front());
+  const auto has_other_caps = [&](const DdpSetting& other) { return other.caps != first.caps; };
+  if (!first_is_present && std::ranges::any_of(ddp_options, has_other_caps, ddp_setting))
+    first.caps.clear();
+  return first;
 }
 
 double samples_per_step(const CaseRecord& record, const Training& training) {
@@ -267,8 +271,8 @@ std::vector<SettingAdvice> advise_on(const Result& result, const AdviceRequest& 
   std::vector<SettingAdvice> settings;
   for (Question& question : questions_of(result.cases)) {
     describe_training(question, result, request);
-    auto advice =
-        (result.simulated ? advise_on_simulation : advise_on_run)(std::move(question), result);
+    auto advice = result.simulated ? advise_on_simulation(std::move(question), result)
+                                   : advise_on_run(std::move(question), result, request);
     if (advice) settings.push_back(std::move(*advice));
   }
   return settings;

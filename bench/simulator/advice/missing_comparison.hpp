@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// Withdraws the advice of a run that has not measured what it would have to compare.
+#pragma once
+
+#include "bench/result/result.hpp"
+#include "bench/simulator/advice/advice.hpp"
+
+namespace mergewise {
+
+/// Replaces "nothing is worth a change" if only one plan or only compressed steps were measured.
+/// The action then has the command that would compare.
+void note_missing_comparison(SettingAdvice& advice, std::span<const CaseRecord> cases,
+                             const AdviceRequest& request);
+
+}  // namespace mergewise
