@@ -203,8 +203,8 @@ void add_simulate_command(CLI::App& app, Action& action) {
   const std::string heading = "Your present setting";
   command
       ->add_option("--strategy", arguments->flags.strategies,
-                   "One or more of `mergewise list strategies` (default: all); fsdp alone says "
-                   "that you shard")
+                   "One or more of `mergewise list strategies` (default: all); a fixed rule alone, "
+                   "such as horovod or fsdp, is the one that you run")
       ->delimiter(',')
       ->group(heading);
   command
@@ -214,8 +214,8 @@ void add_simulate_command(CLI::App& app, Action& action) {
             arguments->options = given;
             arguments->flags.present = parse_strategy_options(given);
           },
-          "Your present setting of DDP or FSDP, such as bucket_cap_mb=100 or shard_ranks=8, "
-          "for the advice to compare with")
+          "An option of DDP, FSDP or that rule, such as bucket_cap_mb=100 or shard_ranks=8, for "
+          "the advice to compare with")
       ->group(heading);
   command->callback(
       [&action, arguments] { action = [arguments] { return run_simulation(*arguments); }; });

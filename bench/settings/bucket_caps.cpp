@@ -2,7 +2,9 @@
 #include "bench/settings/bucket_caps.hpp"
 
 #include "bench/core/size_list.hpp"
+#include "bench/loaders/planning.hpp"
 #include "bench/strategies/ddp.hpp"
+#include "bench/strategies/registry.hpp"
 #include "bench/verdict/baseline.hpp"
 
 #include <algorithm>
@@ -45,6 +47,11 @@ DdpSetting ddp_setting(const Options& options) {
 std::vector<std::size_t> ends_of(const TimeModel& model, const DdpSetting& setting) {
   static const std::vector<Bytes> kDefaultCaps = ddp_caps(resolve(Ddp().options(), {}));
   return ddp_ends(model, setting.caps.empty() ? kDefaultCaps : setting.caps, setting.find_unused);
+}
+
+MergePlan plan_of(const TimeModel& model, const DdpSetting& setting) {
+  if (setting.rule) return make_strategy(setting.rule->id)->plan(model, setting.rule->options);
+  return plan_from_ends(kDdpBaseline, ends_of(model, setting), model.collective());
 }
 
 std::vector<Bytes> shortest_caps(const TimeModel& model, const std::vector<std::size_t>& ends) {

@@ -18,6 +18,9 @@ namespace mergewise {
 /// Returns the number of tensors up to the end of each bucket that DDP builds.
 [[nodiscard]] std::vector<std::size_t> ends_of(const TimeModel& model, const DdpSetting& setting);
 
+/// Returns the plan of the setting's rule or caps. Throws UnsupportedError if the rule cannot plan.
+[[nodiscard]] MergePlan plan_of(const TimeModel& model, const DdpSetting& setting);
+
 /// Returns the fewest caps that give these buckets, each with the fewest digits in MiB. No cap can
 /// end a bucket with an empty tensor, so DDP puts such a tensor into the next bucket.
 [[nodiscard]] std::vector<Bytes> shortest_caps(const TimeModel& model,

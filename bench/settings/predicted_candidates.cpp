@@ -65,6 +65,13 @@ std::vector<Bytes> bucket_sizes(const TimeModel& model, const BucketEnds& ends) 
   return sizes;
 }
 
+Candidate candidate_of_rule(const TimeModel& model, DdpSetting setting) {
+  setting.checkpointing = model.checkpointing();
+  const MergePlan plan = plan_of(model, setting);
+  return {
+      .setting = setting, .step_ns = predict_iteration(model, plan), .buckets = plan.ends().size()};
+}
+
 }  // namespace
 
 KnownPlans known_plans(std::span<const CaseRecord* const> cases) {
@@ -114,12 +121,14 @@ std::vector<Candidate> predicted_candidates(const TimeModel& model, const std::s
     for (const double digit : {std::ceil(cap / unit), std::floor(cap / unit)})
       add_as_is({std::max<Bytes>(static_cast<Bytes>(digit * unit * kMebibyte), 1)});
   };
+  // No hook of ours compresses under another framework's rule.
+  if (current.rule && compressor == "none") found.push_back(candidate_of_rule(model, current));
   add_as_is(current.caps);
   add({});
   for (const Bytes cap : known.named_caps) add_as_is({cap});
   for (const Bytes cap : kRoundCaps) add({cap * kMebibyte});
   const auto can_gain = [&](Nanoseconds least) {
-    return found[0].step_ns > (1 + kMinDifference) * least;
+    return found[found[0].ddp().rule ? 1 : 0].step_ns > (1 + kMinDifference) * least;
   };
   const Nanoseconds compute = model.optimizer() + model.accumulating() + model.forward() +
                               model.ready(model.tensor_count() - 1);

@@ -4,6 +4,7 @@
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/settings/bucket_caps.hpp"
+#include "bench/settings/strategy_names.hpp"
 
 #include <fmt/format.h>
 
@@ -51,6 +52,7 @@ bool can_set_switches(const Sharding& sharding, const Training& training) {
 }
 
 std::string buckets_name(const DdpSetting& setting, const Training& training) {
+  if (setting.rule) return strategy_name(setting.rule->id);
   const std::vector<Bytes>& caps = setting.caps;
   if (caps.size() > 1) return fmt::format("a list of {} caps", caps.size());
   if (caps.size() == 1) return caps_argument(caps);
@@ -129,7 +131,7 @@ bool can_set(const Setting& setting, const Training& training) {
 
 bool is_default(const Setting& setting, const Training& training) {
   const auto* fsdp = std::get_if<FsdpSetting>(&setting);
-  if (fsdp == nullptr) return std::get<DdpSetting>(setting).caps.empty();
+  if (const auto* ddp = std::get_if<DdpSetting>(&setting)) return ddp->caps.empty() && !ddp->rule;
   Sharding usual = default_sharding(fsdp->sharding.param_dtype, fsdp->grad_dtype, training);
   usual.shard_ranks = fsdp->sharding.shard_ranks;
   return fsdp->sharding == usual;
@@ -137,6 +139,7 @@ bool is_default(const Setting& setting, const Training& training) {
 
 bool changes_buckets(const DdpSetting& setting, const Training& training) {
   return !training.overlaps || setting.caps != training.current.caps ||
+         setting.rule != training.current.rule ||
          setting.find_unused != training.current.find_unused;
 }
 
@@ -210,9 +213,9 @@ std::string setting_name(const Setting& setting, const Training& training) {
   if (ddp->checkpointing || training.current.checkpointing) {
     Training plain = training;
     plain.current.checkpointing = false;
-    const std::string rest =
-        setting_name(DdpSetting{ddp->caps, ddp->find_unused, ddp->compressor}, plain);
-    if (ddp->caps.empty() && ddp->compressor == "none")
+    const std::string rest = setting_name(
+        DdpSetting{ddp->caps, ddp->find_unused, ddp->compressor, false, ddp->rule}, plain);
+    if (ddp->caps.empty() && !ddp->rule && ddp->compressor == "none")
       return ddp->checkpointing ? "DDP with checkpointing" : "DDP without checkpointing";
     return rest + (ddp->checkpointing ? " and checkpointing" : " and no checkpointing");
   }

@@ -3,6 +3,7 @@
 // and its code all follow from it and from the user's training.
 #pragma once
 
+#include "bench/config/run_config.hpp"
 #include "bench/core/dtype.hpp"
 #include "bench/core/units.hpp"
 #include "bench/plan/merge_plan.hpp"
@@ -26,6 +27,8 @@ struct DdpSetting {
   bool find_unused = false;
   std::string compressor = "none";  ///< as a case has it: the id, and then its options
   bool checkpointing = false;
+  /// A rule that makes the buckets in place of the caps. Only the user's present setting has one.
+  std::optional<ChoiceConfig> rule{};
 };
 
 struct FsdpSetting {

@@ -2,7 +2,6 @@
 #include "bench/simulator/job.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/plan/fsdp_schedule.hpp"
@@ -11,6 +10,7 @@
 #include "bench/simulator/memory_fit.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/fsdp.hpp"
+#include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -87,6 +87,8 @@ StatedSetting stated_setting(const SimulateConfig& config) {
   std::ranges::copy_if(all, std::back_inserter(stated.entries), [](const ChoiceConfig& entry) {
     return entry.id == kDdpBaseline || entry.id == "fsdp";
   });
+  if (all.size() == 1 && stated.entries.empty() && is_fixed_rule(all[0].id, all[0].options))
+    stated.rule = all[0];
   const auto of_ddp = std::ranges::count(all, std::string(kDdpBaseline), &ChoiceConfig::id);
   const bool has_plain_ddp = std::ranges::count(all, ChoiceConfig{kDdpBaseline, {}}) > 0;
   if (config.names_parallelism || config.parallelism == DataParallelism::kFsdp) {
@@ -131,6 +133,10 @@ Training training_of(const Simulation& simulation, const Scenario& scenario) {
   if (!names_find_unused)
     training.current.find_unused =
         rules.finds_unused || (model && model->recorded && model->recorded->skips_parameters);
+  if (const auto& rule = simulation.stated.rule) {
+    const ChoiceConfig own = cases_of(profile, {*rule}, {}).strategies.front();
+    training.current.rule = scenario.network != nullptr ? with_nccl_defaults(own) : own;
+  }
   if (!rules.takes_any_caps && training.current.caps.size() > 1) {
     throw InputError(
         fmt::format("--framework: {} takes a single cap, but your setting of `ddp` has a list: "
@@ -156,22 +162,21 @@ Job resolve_job(const Simulation& simulation, const Scenario& scenario) {
     job.measured = simulation.fit.measured;
   job.training.is_running = job.measured.step_ms.has_value();
   const std::optional<DataParallelism> stated = simulation.stated.parallelism;
-  const bool shards = stated ? *stated == DataParallelism::kFsdp : exceeds_gpu_under_ddp(scenario);
+  const bool runs_rule = training.current.rule && job.training.is_running;
+  const bool shards =
+      stated ? *stated == DataParallelism::kFsdp : !runs_rule && exceeds_gpu_under_ddp(scenario);
   if (const auto sharded = shards ? stated_sharding(simulation, job) : std::nullopt) {
     job.present = *sharded;
     job.training.shards = true;
+    job.training.current.rule.reset();
     job.training.assumes_sharding = !stated && !job.training.is_running;
     job.training.current.checkpointing = sharded->sharding.checkpointing;
   }
   return job;
 }
 
-Timeline step_of(Scenario scenario, const Setting& setting) {
+Timeline step_of(Scenario scenario, const Setting& setting, const ChoiceConfig& compressor) {
   const auto* fsdp = std::get_if<FsdpSetting>(&setting);
-  std::string label =
-      fsdp != nullptr ? fsdp->sharding.compressor : std::get<DdpSetting>(setting).compressor;
-  std::ranges::replace(label, ' ', ',');
-  const ChoiceConfig compressor = parse_compressors({label}).at(0);
   scenario.compressor = &compressor;
   if (fsdp != nullptr) {
     const Sharding& sharding = fsdp->sharding;
@@ -183,7 +188,7 @@ Timeline step_of(Scenario scenario, const Setting& setting) {
   Profile profile = profile_of(scenario);
   profile.checkpointing = ddp.checkpointing;
   const TimeModel model(profile);
-  return predict(model, plan_from_ends(kDdpBaseline, ends_of(model, ddp), model.collective()));
+  return predict(model, plan_of(model, ddp));
 }
 
 nlohmann::json to_json(const Job& job) {

@@ -31,7 +31,7 @@ struct Job {
 };
 
 /// A config states DDP or FSDP with `parallelism`, with that strategy alone, or with options in all
-/// its entries of that strategy.
+/// its entries of that strategy. It states another fixed rule by having only that.
 [[nodiscard]] StatedSetting stated_setting(const SimulateConfig& config);
 
 /// Completes the options of `fsdp` with what the framework does unless it is told otherwise.
@@ -45,8 +45,10 @@ struct Job {
 /// fit. The rates of the links have no part in that. Throws like training_of().
 [[nodiscard]] Job resolve_job(const Simulation& simulation, const Scenario& scenario);
 
-/// Predicts a step of any setting. Only for DDP does the timeline have spans.
-[[nodiscard]] Timeline step_of(Scenario scenario, const Setting& setting);
+/// Predicts a step of any setting, whose compressor is `compressor`. Only for DDP does the timeline
+/// have spans.
+[[nodiscard]] Timeline step_of(Scenario scenario, const Setting& setting,
+                               const ChoiceConfig& compressor = {"none", {}});
 
 [[nodiscard]] nlohmann::json to_json(const Job& job);
 

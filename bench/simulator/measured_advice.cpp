@@ -161,7 +161,8 @@ std::vector<std::string> measured_findings(const Job& job, const StepFit& fit,
   const Candidate& baseline = advice.question.candidates[advice.question.baseline.value()];
   const double share = saving(baseline.compute_ns.value_or(baseline.step_ns), baseline.step_ns);
   if (is_decided && job.training.is_running && network.fitted_network && fit.finds_rate &&
-      transport_of(network.cluster) == LinkKind::kTcp && share >= kDominantShare) {
+      !fit.reaches_stated_rate && transport_of(network.cluster) == LinkKind::kTcp &&
+      share >= kDominantShare) {
     findings.push_back(std::exchange(rate, "") +
                        ", and takes most of your step, so check its transport first.");
     causes.emplace_back(kTransportCause);

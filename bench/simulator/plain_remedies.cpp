@@ -2,6 +2,7 @@
 #include "bench/simulator/plain_remedies.hpp"
 
 #include "bench/core/text.hpp"
+#include "bench/loaders/compressor_choice.hpp"
 #include "bench/simulator/memory_fit.hpp"
 #include "bench/simulator/sharding/peak_memory.hpp"
 #include "bench/stats/comparison.hpp"
@@ -30,8 +31,19 @@ PeakMemory peak_under(const SimulatedWorkload& workload, const Candidate& candid
   return peak;
 }
 
+using Scenarios = std::span<const Scenario>;
+
+// A setting of DDP has its compressor's label, and FSDP's has an id without options.
+ChoiceConfig compressor_in(Scenarios scenarios, const Candidate& candidate) {
+  if (candidate.shards()) return {candidate.sharding().compressor, {}};
+  return *std::ranges::find(scenarios, candidate.ddp().compressor, [](const Scenario& known) {
+            return label_of(*known.compressor);
+          })->compressor;
+}
+
 // More micro-batches help FSDP only if it reduces the gradients once in a step.
-std::optional<Accumulated> with_more_accumulation(const Job& job, const Candidate& from) {
+std::optional<Accumulated> with_more_accumulation(const Job& job, Scenarios scenarios,
+                                                  const Candidate& from) {
   SimulatedWorkload workload = job.workload;
   workload.profile.accumulation *= kMoreAccumulation;
   workload.profile.checkpointing = from.checkpoints();
@@ -43,7 +55,7 @@ std::optional<Accumulated> with_more_accumulation(const Job& job, const Candidat
   if (!can_set(more.setting, job.training)) return std::nullopt;
   if (more.peak && !leaves_headroom(more.peak.emplace(peak_under(workload, more))))
     return std::nullopt;
-  more.step_ns = step_of(scenario, more.setting).iteration_ns;
+  more.step_ns = step_of(scenario, more.setting, compressor_in(scenarios, more)).iteration_ns;
   const Nanoseconds update =
       optimizer_time(scenario) / (more.shards() ? more.sharding().shard_ranks : 1);
   more.compute_ns = kMoreAccumulation * (from.compute_ns.value() - update) + update;
@@ -51,28 +63,31 @@ std::optional<Accumulated> with_more_accumulation(const Job& job, const Candidat
   return Accumulated{more, kMoreAccumulation};
 }
 
-Nanoseconds step_over(const SimulatedNetwork& network, const Job& job, const Candidate& candidate) {
+Nanoseconds step_over(const SimulatedNetwork& network, const Job& job, Scenarios scenarios,
+                      const Candidate& candidate) {
   Scenario scenario = job.scenario();
   scenario.network = &network;
-  return step_of(scenario, candidate.setting).iteration_ns;
+  return step_of(scenario, candidate.setting, compressor_in(scenarios, candidate)).iteration_ns;
 }
 
-std::string rdma_note(const Job& job, const Candidate& from) {
+std::string rdma_note(const Job& job, Scenarios scenarios, const Candidate& from) {
   const SimulatedNetwork& own = job.network.value();
   if (!own.with_rdma || job.ranks <= own.cluster.gpus_per_node) return "";
-  const double gain = saving(step_over({*own.with_rdma, 0, own.kernels}, job, from), from.step_ns);
+  const double gain =
+      saving(step_over({*own.with_rdma, 0, own.kernels}, job, scenarios, from), from.step_ns);
   return gain < kMinDifference
              ? "RDMA would gain nothing at this rate."
              : fmt::format("RDMA in place of TCP would save {}, without loss.", percent_text(gain));
 }
 
-std::string slowdown_note(const Job& job, const Candidate& baseline, const Candidate& advised) {
+std::string slowdown_note(const Job& job, Scenarios scenarios, const Candidate& baseline,
+                          const Candidate& advised) {
   SimulatedNetwork network = job.network.value();
   const double gain = saving(advised.step_ns, baseline.step_ns);
   if (gain <= 0 || !baseline.fits || network.slowdown(job.ranks)) return "";
   network.network_slowdown = network.node_slowdown = 0;
-  const double without =
-      saving(step_over(network, job, advised), step_over(network, job, baseline));
+  const double without = saving(step_over(network, job, scenarios, advised),
+                                step_over(network, job, scenarios, baseline));
   if (gain - without < kMinDifference) return "";
   return fmt::format("Without the assumed slowdown of compute, it {} {}.",
                      without < 0 ? "costs" : "saves", percent_text(std::abs(without)));
@@ -80,12 +95,13 @@ std::string slowdown_note(const Job& job, const Candidate& baseline, const Candi
 
 }  // namespace
 
-void add_plain_remedies(const Job& job, SettingAdvice& advice) {
+void add_plain_remedies(const Job& job, std::span<const Scenario> scenarios,
+                        SettingAdvice& advice) {
   const Question& asked = advice.question;
   const Candidate& baseline = asked.candidates[asked.baseline.value()];
   advice.notes.insert(
       advice.notes.begin(),
-      slowdown_note(job, baseline, asked.candidates[advice.choice.advised.value()]));
+      slowdown_note(job, scenarios, baseline, asked.candidates[advice.choice.advised.value()]));
   const Candidate& from =
       baseline.fits ? baseline : asked.candidates[advice.choice.lossless.value()];
   if (saving(from.compute_ns.value(), from.step_ns) < kCostlyShare) return;
@@ -98,14 +114,14 @@ void add_plain_remedies(const Job& job, SettingAdvice& advice) {
   if (asked.samples_per_step > 0)
     std::erase(advice.notes,
                throughput_note(asked, asked.candidates[advice.choice.advised.value()]));
-  content.accumulated = with_more_accumulation(job, from);
+  content.accumulated = with_more_accumulation(job, scenarios, from);
   advice.table = advice_table(asked.candidates, content, asked.training);
   if (content.accumulated) {
     advice.notes.push_back(fmt::format(
         "Accumulation changes the global batch, so its row compares throughput. It needs {}.",
         from.shards() ? "one reduction in each step" : "`no_sync()`"));
   }
-  advice.notes.push_back(rdma_note(job, from));
+  advice.notes.push_back(rdma_note(job, scenarios, from));
 }
 
 }  // namespace mergewise

@@ -9,7 +9,7 @@ namespace mergewise {
 
 /// Where communication costs much, the table gets the throughput and a row for more accumulation.
 /// Notes give the gain of RDMA, and the advised gain without an assumed slowdown. The job must be
-/// on a cluster, and something must be advised.
-void add_plain_remedies(const Job& job, SettingAdvice& advice);
+/// on a cluster, and something must be advised. `scenarios` have the candidates' compressors.
+void add_plain_remedies(const Job& job, std::span<const Scenario> scenarios, SettingAdvice& advice);
 
 }  // namespace mergewise

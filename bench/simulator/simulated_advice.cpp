@@ -222,7 +222,7 @@ void add_findings(const Simulation& simulation, const Job& job, std::span<const 
   if (job.network && advice.choice.advised) {
     if (detailed) {
       note_reversals(simulation, job, scenarios, advice);
-      add_plain_remedies(job, advice);
+      add_plain_remedies(job, scenarios, advice);
     }
     fewer = compare_with_fewer_gpus(simulation, job, scenarios, advice);
     std::erase(advice.notes, "");
@@ -248,10 +248,17 @@ std::vector<Candidate> candidates_of(const Simulation& simulation, const Scenari
   const std::optional<PeakMemory> memory = memory_under_ddp(scenario, model);
   const bool fits = !memory || !memory->exceeds_gpu();
   known.search = known.search && fits;
-  const Training training = training_of(simulation, scenario);
+  Training training = training_of(simulation, scenario);
+  if (training.current.rule && resolve_job(simulation, scenario).training.shards)
+    training.current.rule.reset();
   const std::string compressor = label_of(*scenario.compressor);
-  std::vector<Candidate> candidates =
-      predicted_candidates(model, compressor, training.current, known);
+  std::vector<Candidate> candidates;
+  try {
+    candidates = predicted_candidates(model, compressor, training.current, known);
+  } catch (const UnsupportedError&) {
+    if (!training.current.rule) throw;
+    return {};  // The rule's own case says which cost it lacks.
+  }
   if (training.rules().finds_unused && training.current.find_unused) {
     // Candidates without find_unused_parameters show what plain PyTorch could save.
     std::ranges::move(predicted_candidates(model, compressor, {training.current.caps}, known),

@@ -87,8 +87,9 @@ struct StepFit {
   bool finds_rate = false;  ///< whether that sentence gives the rate between nodes
   std::string doubt{};      ///< what the times leave open, or else ""
   Implausible implausible = Implausible::kNothing;
-  Nanoseconds expected_ns = 0;  ///< the step or the compute that the description implies
-  double compute_ratio = 1;     ///< the measured compute over the modeled one, if both are known
+  Nanoseconds expected_ns = 0;       ///< the step or the compute that the description implies
+  bool reaches_stated_rate = false;  ///< The network fits at most a tenth below its description.
+  double compute_ratio = 1;  ///< the measured compute over the modeled one, if both are known
 };
 
 /// A cluster's interconnect at one bandwidth.
@@ -118,6 +119,7 @@ struct StatedSetting {
   std::optional<DataParallelism> parallelism{};
   std::vector<ChoiceConfig> entries{};  ///< those of `ddp` and `fsdp`, with their options
   bool is_measured = false;             ///< The user gave its times.
+  std::optional<ChoiceConfig> rule{};   ///< the only strategy, if it is another fixed rule
 };
 
 /// The inputs of a simulation, which covers the Cartesian product of all lists. Without `networks`,

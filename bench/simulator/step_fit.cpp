@@ -16,6 +16,8 @@ namespace {
 
 // No step depends on the rate of a link this fast.
 constexpr double kUnlimitedGbps = 1e6;
+// A network that achieves this share of what its description implies is not suspected.
+constexpr double kHealthyShare = 0.9;
 // A fitted value that is this many times off is no error of the model any more.
 constexpr double kImplausibleFactor = 4;
 
@@ -321,6 +323,9 @@ class StepFitter {
     }
     const char* name = link == Link::kNetwork ? "network" : "node's link";
     fit_.finds_rate = link == Link::kNetwork;
+    fit_.reaches_stated_rate =
+        fit_.finds_rate && given_.has_network &&
+        gbps >= kHealthyShare * achieved_gbps(transport_of(given_), line_gbps_of(given_));
     fit_.finding = fmt::format("The {} behaves like one of {}", name, gbps_text(gbps));
     const auto [lowest, highest] = limits_of(link);
     if (gbps < lowest) fit_.implausible = Implausible::kLongStep;

@@ -21,9 +21,12 @@
 #include "bench/strategies/robust.hpp"
 #include "bench/strategies/saturation.hpp"
 #include "bench/strategies/single.hpp"
+#include "bench/strategies/size_search.hpp"
 #include "bench/strategies/tuned.hpp"
 #include "bench/strategies/wfbp.hpp"
 #include "bench/strategies/xla.hpp"
+
+#include <algorithm>
 
 namespace mergewise {
 namespace {
@@ -52,6 +55,17 @@ std::vector<std::string> strategy_ids() {
 
 bool extends_robust(std::string_view id) {
   return id == kPriorityStrategy || id == kDeferredGatherStrategy;
+}
+
+bool is_fixed_rule(std::string_view id, const Options& options) {
+  constexpr Factory kRules[] = {make<Wfbp>, make<Single>,        make<Ddp>,      make<Horovod>,
+                                make<Dear>, make<Bytescheduler>, make<Megatron>, make<Deepspeed>,
+                                make<Xla>,  make<Fsdp>};
+  const auto is_tuned = [](const auto& option) {
+    return as_id(to_string(option.second)) == kTuned;
+  };
+  return std::ranges::any_of(kRules, [&](Factory rule) { return rule()->id() == id; }) &&
+         std::ranges::none_of(options.values(), is_tuned);
 }
 
 std::unique_ptr<Strategy> make_strategy(std::string_view id) {

@@ -18,6 +18,10 @@ namespace mergewise {
 /// and otherwise makes the plan of `robust`. That is its only plan which DDP can follow.
 [[nodiscard]] bool extends_robust(std::string_view id);
 
+/// Returns whether a framework runs this strategy with these options as a fixed rule. A planner,
+/// which chooses its buckets from the costs, is none.
+[[nodiscard]] bool is_fixed_rule(std::string_view id, const Options& options);
+
 /// Creates a strategy, which the caller owns. The id may be in any case, and may have '-' for '_'.
 /// The id "plan" is accepted too, for a strategy that takes its bucket boundaries from the option
 /// `groups`. Throws InputError for an unknown id, with the valid ids and the nearest match.

@@ -114,14 +114,19 @@ void complete_layout(JobFlags& flags) {
   }
 }
 
-// Returns the options by the strategy that has them.
-std::map<std::string, Options> options_by_strategy(const Options& given) {
+// Returns the options by the strategy that has them. A single fixed rule is the present setting, so
+// it gets its own.
+std::map<std::string, Options> options_by_strategy(const Options& given,
+                                                   const std::vector<ChoiceConfig>& named) {
+  std::vector<std::string> ids{"ddp", "fsdp"};
+  if (named.size() == 1 && std::ranges::count(ids, named[0].id) == 0 &&
+      is_fixed_rule(named[0].id, {}))
+    ids.push_back(named[0].id);
   std::map<std::string, std::string> owners;
   std::vector<std::string> names;
-  for (const char* id : {"ddp", "fsdp"}) {
+  for (const std::string& id : ids) {
     for (const OptionSpec& spec : make_strategy(id)->options()) {
-      owners[spec.name] = id;
-      names.push_back(spec.name);
+      if (owners.insert_or_assign(spec.name, id).second) names.push_back(spec.name);
     }
   }
   std::map<std::string, Options> options;
@@ -144,7 +149,7 @@ void set_strategies(JobFlags& flags, const ConfigVocabulary& words) {
   std::vector<ChoiceConfig>& all = config.strategies;
   all = strategies_named(
       flags.strategies.empty() ? std::vector<std::string>{"all"} : flags.strategies, words);
-  std::map<std::string, Options> own = options_by_strategy(flags.present);
+  std::map<std::string, Options> own = options_by_strategy(flags.present, all);
   if (all.size() == 1 && all[0].id == "ddp" && own.contains("fsdp")) {
     Options& switches = own.at("fsdp");
     config.checkpointing = config.checkpointing || switches.is_word("checkpointing", "true");

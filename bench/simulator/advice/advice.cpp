@@ -33,7 +33,7 @@ class DdpAdviceWriter {
     } else {
       write_change();
     }
-    advice_.code = training_code(advised().ddp(), training_);
+    if (!advised().ddp().rule) advice_.code = training_code(advised().ddp(), training_);
     if (question_.sends) write_notes();
   }
 
@@ -163,6 +163,10 @@ class DdpAdviceWriter {
       return;
     }
     advice_.outcome = AdviceOutcome::kBuckets;
+    if (training_.current.rule && !needs_tune(best.ddp(), training_)) {
+      advice_.action = "Use DDP with these buckets:";
+      return;
+    }
     advice_.action = needs_tune(best.ddp(), training_)
                          ? "The list is too long to paste, so let your training find its buckets:"
                          : "Set DDP's buckets:";

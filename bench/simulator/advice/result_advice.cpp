@@ -281,6 +281,11 @@ std::vector<SettingAdvice> advise_on(const Result& result, const AdviceRequest& 
 void link_cases(std::span<Candidate> candidates, std::span<const CaseRecord> cases,
                 std::span<const std::size_t> indices) {
   for (const std::size_t i : indices) {
+    for (Candidate& candidate : candidates) {
+      const std::optional<ChoiceConfig>& rule = candidate.ddp().rule;
+      if (rule && rule->id == cases[i].strategy && candidate.compressor() == cases[i].compressor)
+        link_case(candidate, i, cases[i]);
+    }
     if (!is_settable(cases[i])) continue;
     const std::vector<std::size_t> ends = cases[i].plan.ends();
     for (Candidate& candidate : candidates) {
@@ -296,7 +301,8 @@ void add_timelines(SettingAdvice& advice,
        {advice.question.baseline, advice.choice.lossless, advice.choice.advised}) {
     if (!index) continue;
     Candidate& candidate = advice.question.candidates[*index];
-    if (candidate.shards() || !candidate.cases.empty() || !candidate.timeline.spans.empty())
+    if (candidate.shards() || candidate.ddp().rule || !candidate.cases.empty() ||
+        !candidate.timeline.spans.empty())
       continue;
     std::optional<Profile> profile = profile_with(candidate.ddp().compressor);
     if (!profile) continue;
