@@ -89,13 +89,14 @@ void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
       !is_gpu(record.device) ? std::vector<Round>() : pairs_inside_hosts(hosts);
   const LinkSurvey between =
       survey(hosts, all_host_pairs(hosts.names.size()), inside.empty() ? 1 : kPartBetweenHosts);
-  const LinkSurvey gpus = survey(gpu_endpoints(hosts), inside, 1);
+  const GpuEndpoints endpoints = gpu_endpoints(hosts);
+  const LinkSurvey gpus = survey(endpoints.gpus, inside, 1);
   record.gpu_pairs_tested = gpus.links.size();
   if (record.untimed) return;
   record.links = between.links;
   record.gpu_links = gpus.links;
   add_findings(record, between.findings);
-  add_findings(record, gpu_pair_notes(gpus.findings, hosts));
+  add_findings(record, gpu_pair_notes(gpus.findings, endpoints));
 }
 
 }  // namespace

@@ -7,14 +7,16 @@
 
 namespace mergewise {
 
-HostList gpu_endpoints(const HostList& hosts) {
-  HostList gpus;
+GpuEndpoints gpu_endpoints(const HostList& hosts) {
+  GpuEndpoints endpoints;
+  HostList& gpus = endpoints.gpus;
   for (std::size_t rank = 0; rank < hosts.of_rank.size(); ++rank) {
     gpus.names.push_back(fmt::format("rank {} on {}", rank, hosts.name_of_rank(rank)));
     gpus.first_rank.push_back(static_cast<int>(rank));
     gpus.of_rank.push_back(rank);
+    endpoints.host_of[gpus.names.back()] = hosts.name_of_rank(rank);
   }
-  return gpus;
+  return endpoints;
 }
 
 std::vector<Round> pairs_inside_hosts(const HostList& hosts) {
@@ -33,14 +35,12 @@ std::vector<Round> pairs_inside_hosts(const HostList& hosts) {
   return rounds;
 }
 
-std::vector<Finding> gpu_pair_notes(std::vector<Finding> findings, const HostList& hosts) {
-  const std::vector<std::string> gpus = gpu_endpoints(hosts).names;
+std::vector<Finding> gpu_pair_notes(std::vector<Finding> findings, const GpuEndpoints& endpoints) {
   for (Finding& finding : findings) {
     if (finding.hosts.empty()) {
       finding.text += " inside the hosts";
     } else {
-      const auto rank = std::find(gpus.begin(), gpus.end(), finding.hosts.front()) - gpus.begin();
-      finding.hosts = {hosts.name_of_rank(static_cast<std::size_t>(rank))};
+      finding.hosts = {endpoints.host_of.at(finding.hosts.front())};
     }
     if (!finding.must_fix) continue;
     finding.kind = "slow_gpu_link";

@@ -6,19 +6,24 @@
 #include "bench/measure/cluster_check/probe_rounds.hpp"
 #include "bench/result/host_records.hpp"
 
+#include <map>
+#include <string>
 #include <vector>
 
 namespace mergewise {
 
-/// Returns a list in which each rank takes the place of a host, and is named as in "rank 3 on n07".
-[[nodiscard]] HostList gpu_endpoints(const HostList& hosts);
+struct GpuEndpoints {
+  HostList gpus;  ///< Each rank takes the place of a host, and is named as in "rank 3 on n07".
+  std::map<std::string, std::string> host_of;  ///< by such a name
+};
+[[nodiscard]] GpuEndpoints gpu_endpoints(const HostList& hosts);
 
 /// Schedules every pair of ranks that share a host. All hosts measure at the same time.
 [[nodiscard]] std::vector<Round> pairs_inside_hosts(const HostList& hosts);
 
-/// Converts the findings of a survey of gpu_endpoints() to notes about `hosts`. They need no fix,
-/// because many machines connect only some pairs by NVLink or by one PCIe switch.
+/// Converts the findings of a survey of gpu_endpoints() to notes about their hosts. They need no
+/// fix, because many machines connect only some pairs by NVLink or by one PCIe switch.
 [[nodiscard]] std::vector<Finding> gpu_pair_notes(std::vector<Finding> findings,
-                                                  const HostList& hosts);
+                                                  const GpuEndpoints& endpoints);
 
 }  // namespace mergewise

@@ -85,8 +85,8 @@ TEST(GpuPairs, ASlowGpuIsANoteAboutItsHost) {
   CheckRecord record;
   record.hosts = on_hosts({"a", "b", "a", "b", "a", "b", "a", "c"});
   const HostList& hosts = record.hosts;
-  const LinkSurvey survey =
-      survey_links(gpu_endpoints(hosts).names, pairs_inside_hosts(hosts), [&](const Round& round) {
+  const LinkSurvey survey = survey_links(
+      gpu_endpoints(hosts).gpus.names, pairs_inside_hosts(hosts), [&](const Round& round) {
         RoundTimes times;
         for (const auto& [a, b] : round) {
           EXPECT_EQ(hosts.of_rank[a], hosts.of_rank[b]);
@@ -97,7 +97,7 @@ TEST(GpuPairs, ASlowGpuIsANoteAboutItsHost) {
   record.ranks = {rank_with(10, "IB")};
   record.gpu_links = survey.links;
   record.gpu_pairs_tested = survey.links.size();
-  record.findings = gpu_pair_notes(survey.findings, hosts);
+  record.findings = gpu_pair_notes(survey.findings, gpu_endpoints(hosts));
   ASSERT_EQ(record.findings.size(), 1U);
   EXPECT_THAT(record.findings[0].hosts, ElementsAre("b"));
   EXPECT_THAT(
