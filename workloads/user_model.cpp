@@ -122,7 +122,8 @@ void read_head(const Node& root, const std::filesystem::path& file, Workload& wo
     times->fail("this model has shapes and no times: save it as a file, and give that to --model");
   root.allow_keys(detail::with_shape_keys(
       {"schema", "name", "batch", "times", "source", "forward_ns", "forward_us", "forward_ms",
-       "tensors", "input_shape", "layers", "grad_dtype", "includes_slowdown", "measured_on_cpu"}));
+       "tensors", "input_shape", "layers", "grad_dtype", "includes_slowdown", "measured_on_cpu",
+       "find_unused_parameters"}));
   detail::check_model_schema(root);
   if (const auto times = root.find("times")) {
     workload.times = times_kind_from(*times);
@@ -136,6 +137,8 @@ void read_head(const Node& root, const std::filesystem::path& file, Workload& wo
     workload.batch = batch->as_integer(1, kMaxBatch);
   }
   if (const auto dtype = root.find("grad_dtype")) workload.grad_dtype = read_grad_dtype(*dtype);
+  if (const auto node = root.find("find_unused_parameters"))
+    workload.find_unused_parameters = node->as_bool();
   const auto source = root.find("source");
   workload.times_from = source ? detail::name_from(*source) : "file " + file.string();
   // Older imports of traces say this only at the end of their source.

@@ -34,6 +34,7 @@ std::string head(const UserModel& user_model) {
   text += fmt::format("times: {}\nsource: {}\nforward_ns: {}\n", name_of(workload.times),
                       quoted(workload.times_from), workload.forward_ns);
   if (workload.measured_on_cpu) text += "measured_on_cpu: true\n";
+  if (workload.find_unused_parameters) text += "find_unused_parameters: true\n";
   if (workload.includes_slowdown) text += "includes_slowdown: true\n";
   if (workload.grad_dtype != DType::kFloat32) {
     text += fmt::format("grad_dtype: {}\n", name_of(workload.grad_dtype));

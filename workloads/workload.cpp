@@ -211,6 +211,7 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
   }
   if (model.recorded) {
     workload.segments = timed_segments(model.recorded->runs, model.layers, times);
+    workload.find_unused_parameters = model.recorded->skips_parameters;
     workload.assumptions = model.recorded->assumptions;
     set_grad_dtype(workload, model.recorded->grad_dtype);
   }

@@ -132,6 +132,7 @@ struct Workload {
   bool measured_on_cpu = false;
   std::vector<ModelSegment> segments{};           ///< of a recorded model, one for each of its runs
   std::vector<std::string> assumptions{};         ///< of a recorded model, as sentences
+  bool find_unused_parameters = false;            ///< Some trainable parameters get no gradient.
   [[nodiscard]] Nanoseconds backward_ns() const;  ///< of the whole backward pass
 };
 

@@ -251,10 +251,9 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
 
 void print_own_plan(const PlanArguments& arguments, const Profile& profile) {
   const bool for_ddp = plans_for_ddp(arguments, profile, {});
-  const ReadyPlan own = plan_by_command(
-      arguments.own.parsed().front(),
-      for_ddp ? in_order(profile, DdpReducer(profile, arguments.find_unused).planning_order())
-              : profile);
+  const ReadyPlan own =
+      plan_by_command(arguments.own.parsed().front(),
+                      for_ddp ? in_ddp_order(profile, arguments.find_unused) : profile);
   if (own.failed) throw BackendError(own.reason);
   if (own.plan.groups.empty()) throw UnsupportedError(own.reason);
   const bool exports = !arguments.export_for.empty();
@@ -274,7 +273,20 @@ void print_own_plan(const PlanArguments& arguments, const Profile& profile) {
         exports ? horovod_document(own.plan, profile) : nlohmann::json());
 }
 
-ExitCode plan(const PlanArguments& arguments) {
+// A DDP without that argument would fail in the second step of such a model.
+void follow_unused_parameters(PlanArguments& arguments, const Profile& profile,
+                              const Options& options) {
+  const bool is_for_ddp =
+      arguments.export_for == "ddp" ||
+      (arguments.export_for.empty() && as_id(arguments.strategy) == kDdpBaseline);
+  if (!profile.find_unused_parameters || !is_for_ddp || arguments.find_unused ||
+      options.contains(kFindUnused))
+    return;
+  print_notes({"some parameters get no gradient, so this plans for find_unused_parameters=True"});
+  arguments.find_unused = true;
+}
+
+ExitCode plan(PlanArguments arguments) {
   check_not_input(arguments.output, "--output", {arguments.profile});
   check_output_file(arguments.output, "--output");
   const Options options = parse_strategy_options(arguments.options);
@@ -282,6 +294,7 @@ ExitCode plan(const PlanArguments& arguments) {
   check_not_input(arguments.output, "--output", {plan_file_of({arguments.strategy, options})});
   Profile profile = arguments.profile.empty() ? simulated_profile(arguments, options)
                                               : load_profile(arguments.profile);
+  follow_unused_parameters(arguments, profile, options);
   ProfileCases cases =
       cases_of(profile, {{arguments.strategy, options}}, named_compressor(arguments.compressor));
   if (arguments.profile.empty()) use_nccl_defaults(cases.strategies);

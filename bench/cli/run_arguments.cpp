@@ -159,11 +159,21 @@ std::string output_directory(const RunArguments& arguments, const RunSource& sou
   return out;
 }
 
+// DDP trains such a model only with this argument, with which it fills its buckets from the end.
+void sweep_with_unused_parameters(LoadedWorkload& loaded) {
+  ProfileCases& cases = loaded.cases.value();
+  for (ChoiceConfig& strategy : cases.strategies) strategy = with_unused_parameters(strategy);
+  cases.notes.emplace_back(
+      "some parameters get no gradient, so `ddp` has find_unused_parameters=true");
+}
+
 std::vector<LoadedWorkload> loaded_workloads(const RunArguments& arguments, RunSource& source) {
   auto workloads = source.stored ? std::move(source.stored->workloads)
                                  : load_workloads(source.config, source.named);
   for (LoadedWorkload& loaded : workloads) {
     loaded.commands = arguments.own.parsed(source.config.deadline_ns);
+    if (!arguments.caps.empty() && loaded.workload.find_unused_parameters)
+      sweep_with_unused_parameters(loaded);
     // A new version of a rule takes the place of the stored one.
     for (auto& [key, set] : loaded.stored) {
       std::erase_if(set.plans, [&](const ReadyPlan& plan) {

@@ -146,7 +146,7 @@ bool operator==(const Profile& a, const Profile& b) {
                     p.all_to_all, p.param_dtype, p.meshes, p.slowdown, p.includes_slowdown,
                     p.bucket_overhead_ns, p.bucket_copy_ns_per_byte, p.segments, p.measured_on_cpu,
                     p.bucket_latency_ns, p.slowdown_ns_per_byte, p.slowdown_ns_per_sharded_byte,
-                    p.optimizer_ns, p.checkpointing);
+                    p.optimizer_ns, p.checkpointing, p.find_unused_parameters);
   };
   return fields(a) == fields(b);
 }
@@ -180,6 +180,7 @@ json to_json(const Profile& profile) {
   // fp32 is what a reader assumes; naming it would also ask for whole elements of 4 bytes.
   if (profile.grad_dtype != DType::kFloat32) out["grad_dtype"] = name_of(profile.grad_dtype);
   if (profile.accumulation != 1) out["accumulation"] = profile.accumulation;
+  if (profile.find_unused_parameters) out["find_unused_parameters"] = true;
   if (profile.batch) out["batch"] = *profile.batch;
   if (profile.ranks) out["ranks"] = *profile.ranks;
   json& tensors = out["tensors"] = json::array();

@@ -151,6 +151,8 @@ struct Profile {
   Nanoseconds optimizer_ns = 0;
   bool checkpointing =
       false;  ///< Whether each block repeats its forward pass in the backward pass.
+  /// Whether some trainable parameters get no gradient, so that DDP needs this argument.
+  bool find_unused_parameters = false;
   friend bool operator==(const Profile& a, const Profile& b);
 };
 

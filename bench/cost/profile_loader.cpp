@@ -357,7 +357,8 @@ void note_unknown_keys(const Node& root, Profile& profile) {
                            "slowdown_ns_per_sharded_byte",
                            "optimizer_ns",
                            "bucket_overhead_ns",
-                           "bucket_copy_ns_per_byte"};
+                           "bucket_copy_ns_per_byte",
+                           "find_unused_parameters"};
   for (const auto& [key, value] : root.as_map()) {
     const std::string& name = key.text();
     if (std::find(kKeys.begin(), kKeys.end(), name) != kKeys.end()) continue;
@@ -428,6 +429,8 @@ Profile profile_from(const Node& root) {
   if (const auto node = root.find("segments"))
     profile.segments = read_segments(*node, std::ssize(profile.tensors));
   read_overlap_costs(root, profile);
+  if (const auto node = root.find("find_unused_parameters"))
+    profile.find_unused_parameters = node->as_bool();
   check_elements(root, profile);
   note_unknown_keys(root, profile);
   return profile;

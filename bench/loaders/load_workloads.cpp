@@ -177,6 +177,7 @@ LoadedWorkload load_workload(const WorkloadConfig& config, const std::string& ac
     set_grad_dtype(loaded.workload, *grad_dtype);
   }
   loaded.profile.grad_dtype = loaded.workload.grad_dtype;
+  loaded.profile.find_unused_parameters = loaded.workload.find_unused_parameters;
   return loaded;
 }
 
@@ -363,6 +364,7 @@ LoadedWorkload workload_of_profile(Profile profile, const std::filesystem::path&
   workload.times_from = "profile " + file.filename().string();
   workload.forward_ns = profile.forward_ns;
   workload.grad_dtype = profile.grad_dtype;
+  workload.find_unused_parameters = profile.find_unused_parameters;
   workload.measured_on_cpu = profile.measured_on_cpu;
   for (std::size_t i = 0; i < profile.tensors.size(); ++i) {
     const ProfileTensor& tensor = profile.tensors[i];

@@ -6,6 +6,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/unit_notes.hpp"
+#include "bench/strategies/ddp.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/horovod.hpp"
 #include "bench/strategies/registry.hpp"
@@ -91,6 +92,14 @@ ChoiceConfig with_nccl_defaults(ChoiceConfig strategy) {
 
 void use_nccl_defaults(std::vector<ChoiceConfig>& strategies) {
   for (ChoiceConfig& strategy : strategies) strategy = with_nccl_defaults(std::move(strategy));
+}
+
+ChoiceConfig with_unused_parameters(ChoiceConfig strategy) {
+  if (as_id(strategy.id) == Ddp().id() && !strategy.options.contains(kFindUnused)) {
+    strategy.options.set(kFindUnused, std::string("true"));
+    strategy.inherited.emplace_back(kFindUnused);
+  }
+  return strategy;
 }
 
 }  // namespace mergewise

@@ -35,4 +35,8 @@ struct ProfileCases {
 [[nodiscard]] ChoiceConfig with_nccl_defaults(ChoiceConfig strategy);
 void use_nccl_defaults(std::vector<ChoiceConfig>& strategies);
 
+/// Gives `ddp` find_unused_parameters for a model that needs it, unless the user has set the
+/// option.
+[[nodiscard]] ChoiceConfig with_unused_parameters(ChoiceConfig strategy);
+
 }  // namespace mergewise

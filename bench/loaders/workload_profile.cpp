@@ -11,6 +11,7 @@ Profile times_of(const Workload& workload) {
   profile.forward_ns = workload.forward_ns;
   profile.grad_dtype = workload.grad_dtype;
   profile.measured_on_cpu = workload.measured_on_cpu;
+  profile.find_unused_parameters = workload.find_unused_parameters;
   profile.segments = workload.segments;
   // Frozen weights have the type of the arithmetic.
   if (!workload.segments.empty()) profile.param_dtype = workload.compute_dtype;

@@ -6,32 +6,11 @@
 
 #include <algorithm>
 #include <map>
-#include <numeric>
 #include <string>
 #include <utility>
 
 namespace mergewise {
 namespace {
-
-std::vector<Nanoseconds> ready_times(const Profile& profile) {
-  std::vector<Nanoseconds> ready;
-  for (const ProfileTensor& tensor : profile.tensors) {
-    ready.push_back((ready.empty() ? 0 : ready.back()) + tensor.backward_ns);
-  }
-  return ready;
-}
-
-TensorList order_to_plan_in(const Profile& profile, bool find_unused) {
-  TensorList order(profile.tensors.size());
-  std::iota(order.begin(), order.end(), 0);
-  if (find_unused && knows_registration(profile)) {
-    std::sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
-      return std::pair(profile.tensors[b].registered, a) <
-             std::pair(profile.tensors[a].registered, b);
-    });
-  }
-  return order;
-}
 
 /// The tensors of each type in the given order, the type with the most bytes first.
 std::vector<TensorList> by_type(const Profile& profile, const TensorList& order) {
@@ -52,24 +31,6 @@ std::vector<TensorList> by_type(const Profile& profile, const TensorList& order)
 
 }  // namespace
 
-Profile in_order(const Profile& profile, const TensorList& order) {
-  if (std::is_sorted(order.begin(), order.end())) return profile;
-  const std::vector<Nanoseconds> ready = ready_times(profile);
-  Profile ordered = profile;
-  Nanoseconds latest = 0;
-  for (std::size_t place = 0; place < order.size(); ++place) {
-    ordered.tensors[place] = profile.tensors[order[place]];
-    ordered.tensors[place].backward_ns = std::max(ready[order[place]] - latest, 0.0);
-    latest = std::max(latest, ready[order[place]]);
-  }
-  return ordered;
-}
-
-bool knows_registration(const Profile& profile) {
-  return std::all_of(profile.tensors.begin(), profile.tensors.end(),
-                     [](const ProfileTensor& tensor) { return tensor.registered.has_value(); });
-}
-
 DdpReducer::DdpReducer(const Profile& profile, bool find_unused)
     : profile_(profile),
       costs_(profile),
@@ -78,7 +39,7 @@ DdpReducer::DdpReducer(const Profile& profile, bool find_unused)
       type_of_(profile.tensors.size()),
       ready_(ready_times(profile)) {
   costs_.tensors = std::vector<ProfileTensor>();
-  TensorList order = order_to_plan_in(profile, find_unused);
+  TensorList order = ddp_order(profile, find_unused);
   for (std::size_t place = 0; place < order.size(); ++place) place_[order[place]] = place;
   if (find_unused) std::reverse(order.begin(), order.end());
   types_ = by_type(profile, order);
@@ -87,7 +48,7 @@ DdpReducer::DdpReducer(const Profile& profile, bool find_unused)
   }
 }
 
-TensorList DdpReducer::planning_order() const { return order_to_plan_in(profile_, find_unused_); }
+TensorList DdpReducer::planning_order() const { return ddp_order(profile_, find_unused_); }
 
 std::vector<TensorList> DdpReducer::buckets(const std::vector<Bytes>& caps) const {
   std::map<std::size_t, TensorList> by_turn;

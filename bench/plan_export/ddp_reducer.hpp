@@ -4,22 +4,12 @@
 // bucket is not a contiguous range of tensors in ready order.
 #pragma once
 
-#include "bench/cost/profile.hpp"
+#include "bench/loaders/ddp_order.hpp"
 
 #include <cstddef>
 #include <vector>
 
 namespace mergewise {
-
-/// Indices into a profile's tensors.
-using TensorList = std::vector<std::size_t>;
-
-/// Returns the profile with its tensors in `order`, which lists each tensor once. No tensor counts
-/// as ready before its predecessors, since DDP sends its buckets strictly in order.
-[[nodiscard]] Profile in_order(const Profile& profile, const TensorList& order);
-
-/// Returns whether the profile has the registration index of every tensor.
-[[nodiscard]] bool knows_registration(const Profile& profile);
 
 class DdpReducer {
  public:

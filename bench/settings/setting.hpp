@@ -51,6 +51,7 @@ struct Training {
   bool is_running = false;  ///< Its step was measured, so its setting works whatever we estimate.
   /// Nobody has said that it uses FSDP. That only follows from our estimate of DDP's memory.
   bool assumes_sharding = false;
+  bool has_unused_parameters = false;  ///< DDP fails on its model without find_unused_parameters.
 
   [[nodiscard]] Framework framework() const {
     return named_framework.value_or(Framework::kPytorch);

@@ -2,6 +2,7 @@
 #include "bench/simulator/job.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/loaders/ddp_order.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/plan/fsdp_schedule.hpp"
@@ -129,10 +130,9 @@ Training training_of(const Simulation& simulation, const Scenario& scenario) {
       current_setting(options, rules, simulation.uses_flags || simulation.stated.is_measured);
   training.current.checkpointing = profile.checkpointing;
   // Without that option, DDP would stop such a model in its second step.
-  const auto& model = scenario.workload->model;
+  training.has_unused_parameters = profile.find_unused_parameters;
   if (!names_find_unused)
-    training.current.find_unused =
-        rules.finds_unused || (model && model->recorded && model->recorded->skips_parameters);
+    training.current.find_unused = rules.finds_unused || profile.find_unused_parameters;
   if (const auto& rule = simulation.stated.rule) {
     const ChoiceConfig own = cases_of(profile, {*rule}, {}).strategies.front();
     training.current.rule = scenario.network != nullptr ? with_nccl_defaults(own) : own;
@@ -185,7 +185,7 @@ Timeline step_of(Scenario scenario, const Setting& setting, const ChoiceConfig& 
     return predict_fsdp(model, fsdp_plan(model, sharding), false).timeline;
   }
   const auto& ddp = std::get<DdpSetting>(setting);
-  Profile profile = profile_of(scenario);
+  Profile profile = in_ddp_order(profile_of(scenario), ddp.find_unused && !ddp.rule);
   profile.checkpointing = ddp.checkpointing;
   const TimeModel model(profile);
   return predict(model, plan_of(model, ddp));

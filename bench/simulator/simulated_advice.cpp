@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/ddp_order.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/simulator/advice/result_advice.hpp"
@@ -254,12 +255,22 @@ std::vector<Candidate> candidates_of(const Simulation& simulation, const Scenari
   const std::string compressor = label_of(*scenario.compressor);
   std::vector<Candidate> candidates;
   try {
-    candidates = predicted_candidates(model, compressor, training.current, known);
+    if (!training.current.find_unused || training.current.rule)
+      candidates = predicted_candidates(model, compressor, training.current, known);
   } catch (const UnsupportedError&) {
     if (!training.current.rule) throw;
     return {};  // The rule's own case says which cost it lacks.
   }
-  if (training.rules().finds_unused && training.current.find_unused) {
+  if (training.current.find_unused) {
+    // The rule sends in ready order, and DDP in its own.
+    std::erase_if(candidates, [](const Candidate& candidate) { return !candidate.ddp().rule; });
+    const TimeModel ordered(in_ddp_order(profile_of(scenario), true));
+    std::ranges::move(
+        predicted_candidates(ordered, compressor, {training.current.caps, true}, known),
+        std::back_inserter(candidates));
+  }
+  if (training.rules().finds_unused && training.current.find_unused &&
+      !training.has_unused_parameters) {
     // Candidates without find_unused_parameters show what plain PyTorch could save.
     std::ranges::move(predicted_candidates(model, compressor, {training.current.caps}, known),
                       std::back_inserter(candidates));

@@ -5,6 +5,7 @@
 #include "bench/cost/measured_cluster.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/ddp_order.hpp"
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/profile_cases.hpp"
@@ -15,6 +16,7 @@
 #include "bench/simulator/sharded_case.hpp"
 #include "bench/simulator/sharding/mesh_costs.hpp"
 #include "bench/simulator/simulated_advice.hpp"
+#include "bench/strategies/ddp.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/verdict/decide.hpp"
@@ -277,7 +279,8 @@ void add_own_plan(CaseRecord& record, const ReadyPlan& own, const Scenario& scen
 
 struct SimulatedScenario {
   std::vector<CaseRecord> records;
-  std::optional<Profile> profile;  // where the result keeps it
+  std::optional<Profile> profile;    // where the result keeps it
+  std::optional<Profile> reordered;  // the same in the order of find_unused_parameters
   std::vector<Candidate> candidates;
 };
 
@@ -287,6 +290,21 @@ void drop_plans(SimulatedScenario& simulated) {
     record.optimal_ends = std::vector<std::size_t>();
   }
   for (Candidate& candidate : simulated.candidates) candidate.ends = std::vector<std::size_t>();
+}
+
+constexpr const char* kReorderedKey = "/find_unused_parameters";
+
+// The case's buckets are ranges of another order of the tensors, so it gets a profile of its own.
+// The optimum and the bound stay those of the ready order, which DDP has without that argument.
+void plan_in_order_of_registration(SimulatedScenario& simulated, CaseRecord& record,
+                                   const Options& given, const Scenario& scenario,
+                                   const Profile& profile, Optima& optima, bool compact) {
+  Profile ordered = in_ddp_order(profile, true);
+  plan(record, given, scenario, TimeModel(ordered), optima, compact);
+  if (compact || ordered.tensors == profile.tensors) return;
+  record.profile += kReorderedKey;
+  record.optimal_ends.clear();
+  simulated.reordered = std::move(ordered);
 }
 
 SimulatedScenario simulate_scenario(const Scenario& scenario,
@@ -322,7 +340,10 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
   for (std::size_t i = 0; i < simulated.records.size(); ++i) {
     CaseRecord& record = simulated.records[i];
     record.set_ratio(terms);
-    if (i < strategies.size()) {
+    if (i < strategies.size() && record.options.is_word(kFindUnused, "true")) {
+      plan_in_order_of_registration(simulated, record, strategies[i].options, scenario, profile,
+                                    optima, compact);
+    } else if (i < strategies.size()) {
       plan(record, strategies[i].options, scenario, model, optima, compact);
     } else {
       add_own_plan(record, runner.plan(simulation.commands[i - strategies.size()], profile),
@@ -412,8 +433,9 @@ Result simulate(const Simulation& simulation, int threads) {
   for (const SimulatedWorkload& workload : simulation.workloads) {
     cases.push_back(cases_of(workload.profile, simulation.strategies, simulation.compressors));
     if (!simulation.networks.empty()) use_nccl_defaults(cases.back().strategies);
-    // The case of `fsdp` must be the same job as the advice's baseline.
+    // The cases of `ddp` and `fsdp` must be the same job as the advice's baseline.
     for (ChoiceConfig& strategy : cases.back().strategies) {
+      if (workload.profile.find_unused_parameters) strategy = with_unused_parameters(strategy);
       if (strategy.id == "fsdp" && !simulation.networks.empty())
         strategy.options =
             with_framework_defaults(strategy.options, workload.profile, simulation.framework);
@@ -440,6 +462,9 @@ Result simulate(const Simulation& simulation, int threads) {
                                   without_collectives(scenarios[i].workload->profile));
     } else {
       result.profiles.try_emplace(scenario_key(scenarios[i]), std::move(*simulated[i].profile));
+      if (auto& reordered = simulated[i].reordered)
+        result.profiles.try_emplace(scenario_key(scenarios[i]) + kReorderedKey,
+                                    std::move(*reordered));
     }
     std::move(simulated[i].records.begin(), simulated[i].records.end(),
               std::back_inserter(result.cases));

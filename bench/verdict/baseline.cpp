@@ -23,8 +23,10 @@ bool has_default_caps(const Options& options) {
 }
 
 bool is_default_ddp(const CaseRecord& record) {
-  return record.strategy == kDdpBaseline && !record.options.is_word(kFindUnused, "true") &&
-         has_default_caps(record.options);
+  // That argument is part of the default if the model needs it, and nobody has named it.
+  const bool names_find_unused =
+      record.named_options.value_or(record.options).is_word(kFindUnused, "true");
+  return record.strategy == kDdpBaseline && !names_find_unused && has_default_caps(record.options);
 }
 
 std::size_t named_case(std::span<const CaseRecord> cases, const std::vector<std::size_t>& of_plan) {

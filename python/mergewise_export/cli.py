@@ -210,7 +210,9 @@ def _measure(options, name, input_watch):
     warnings = list(_warnings(times, passes, parameters, sparse_names(model), value.item()))
     source = _source(torch, device, len(passes), options.arithmetic)
     shapes = {tensor: tuple(parameters[tensor].shape) for tensor in times.order}
-    text = to_yaml(name, options.batch, source, times, shapes, grad_dtype)
+    unused = [tensor for tensor, parameter in parameters.items() if parameter.requires_grad and tensor not in shapes]
+    text = to_yaml(name, options.batch, source, times, shapes, grad_dtype,
+                   {tensor: place for place, tensor in enumerate(parameters)}, bool(unused or times.sometimes))
     return text, lambda output: summary(
         name, options.batch, source, times, passes, shapes, warnings, output, grad_dtype
     )

@@ -16,8 +16,8 @@ def check_name(name: str, what: str) -> None:
         raise UsageError(f"{what} {name!r} has characters that are no text, expected a printable name: rename it")
 
 
-def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32"):
-    """`shapes`: the shape of every tensor in times.order."""
+def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32", registered=None, finds_unused=False):
+    """`shapes` has the shape of every tensor in times.order, and `registered` its place in model.parameters()."""
     lines = [
         "schema: mergewise/model/1",
         f"name: {scalar(name)}",
@@ -27,15 +27,17 @@ def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32"):
         f"forward_ns: {times.forward_ns}",
         # A file of fp32 gradients does not say so, and older programs can read it.
         *([] if grad_dtype == "fp32" else [f"grad_dtype: {grad_dtype}"]),
+        *(["find_unused_parameters: true"] if finds_unused else []),
         "tensors:  # in ready order",
     ]
     for index, tensor in enumerate(times.order):
         shape = ", ".join(str(size) for size in shapes[tensor])
         layer = tensor.rpartition(".")[0] or tensor
         forward = "" if times.forward is None else f", forward_ns: {times.forward[index]}"
+        place = f", registered: {registered[tensor]}" if registered else ""
         lines.append(
             f"  - {{name: {scalar(tensor)}, shape: [{shape}], layer: {scalar(layer)}, "
-            f"backward_ns: {times.backward[index]}{forward}}}"
+            f"backward_ns: {times.backward[index]}{forward}{place}}}"
         )
     return "\n".join(lines) + "\n"
 

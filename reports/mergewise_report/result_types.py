@@ -184,7 +184,10 @@ class Case:
     @property
     def is_default(self) -> bool:
         """Whether the case has DDP's default buckets, with any compressor."""
-        return self.strategy == "ddp" and all(own in _DDP_DEFAULTS.get(key, ()) for key, own in self.options.items())
+        # A model that needs find_unused_parameters has it without anybody naming it.
+        implied = set() if self.named_options is None else {"find_unused_parameters"} - self.named_options.keys()
+        return self.strategy == "ddp" and all(own in _DDP_DEFAULTS.get(key, ()) or key in implied
+                                              for key, own in self.options.items())
 
     @property
     def label(self) -> str:

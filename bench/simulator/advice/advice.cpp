@@ -391,7 +391,8 @@ std::string plain_pytorch_note(std::span<const Candidate> candidates,
   if (training.framework() == Framework::kPytorch) return "";
   Training plain = training;
   plain.named_framework = Framework::kPytorch;
-  if (training.rules().finds_unused) plain.current.find_unused = false;
+  if (training.rules().finds_unused && !training.has_unused_parameters)
+    plain.current.find_unused = false;
   const Candidate& best =
       candidates[choose(candidates, baseline, plain, evidence).advised.value_or(advised)];
   const double gain = saving(best.step_ns, candidates[advised].step_ns);

@@ -146,9 +146,11 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
   std::size_t changes = 0;
   std::size_t forced = 0;
   std::size_t compared = 0;
+  bool predicted = false;
   for (const SettingAdvice& job_advice : settings) {
     if (!job_advice.choice.advised) continue;
     ++compared;
+    predicted = job_advice.question.candidates[0].predicted;
     if (job_advice.choice.advised != job_advice.question.baseline)
       ++(saving_of(job_advice, job_advice.choice.advised) > 0 ? changes : forced);
     lossless = std::max(lossless, saving_of(job_advice, job_advice.choice.lossless));
@@ -170,7 +172,6 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
     count(unsafe.empty() ? "Nothing is worth a change in" : "No safe change pays in",
           compared - forced);
   if (!savings.empty()) {
-    const bool predicted = settings[0].question.candidates[0].predicted;
     sentences.push_back(fmt::format("It {} {}.", predicted ? "is predicted to save" : "saves",
                                     join(savings, ", and ")));
   }

@@ -79,7 +79,7 @@ std::string setting_text(const json& setting, AdviceLength length = AdviceLength
   const std::string headline = setting.at("headline");
   const std::string doubt = setting.at("doubt");
   const std::vector<std::string> notes = setting.at("notes");
-  if (length == AdviceLength::kBrief)
+  if (length == AdviceLength::kBrief || setting.at("candidates").empty())
     return paragraph({"Advice:", headline, join(notes, " "), doubt}) + action_text(setting);
   AdviceTable table{setting.at("header").get<std::vector<std::string>>()};
   for (const json& row : setting.at("rows"))

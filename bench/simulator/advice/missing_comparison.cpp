@@ -89,4 +89,19 @@ void note_missing_comparison(SettingAdvice& advice, std::span<const CaseRecord> 
   }
 }
 
+SettingAdvice advice_for_unused_parameters(Question question, const AdviceRequest& request) {
+  question.candidates.clear();
+  SettingAdvice advice{std::move(question)};
+  advice.headline =
+      "Some parameters get no gradient, so DDP needs `find_unused_parameters=True`, and then "
+      "builds "
+      "other buckets than these.";
+  advice.action =
+      request.one_compressor
+          ? fmt::format("To measure them, give this model to `mergewise run --bucket-cap-mb {}`.",
+                        kUsualCaps)
+          : fmt::format("To measure them, {}.", run_with(request, "--bucket-cap-mb", kUsualCaps));
+  return advice;
+}
+
 }  // namespace mergewise

@@ -12,4 +12,9 @@ namespace mergewise {
 void note_missing_comparison(SettingAdvice& advice, std::span<const CaseRecord> cases,
                              const AdviceRequest& request);
 
+/// Returns the advice of a run in which DDP's buckets with find_unused_parameters have no time. It
+/// has no candidate.
+[[nodiscard]] SettingAdvice advice_for_unused_parameters(Question question,
+                                                         const AdviceRequest& request);
+
 }  // namespace mergewise

@@ -3,6 +3,7 @@
 
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
+#include "bench/loaders/ddp_order.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/comparisons.hpp"
@@ -11,6 +12,7 @@
 #include "bench/settings/predicted_candidates.hpp"
 #include "bench/simulator/advice/missing_comparison.hpp"
 #include "bench/simulator/advice/uncertainty.hpp"
+#include "bench/strategies/ddp.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/verdict/baseline.hpp"
 
@@ -18,6 +20,7 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 
 namespace mergewise {
@@ -63,6 +66,15 @@ std::vector<Question> questions_of(std::span<const CaseRecord> cases) {
   return questions;
 }
 
+// A job that was not reached has no profile.
+bool has_unused_parameters(const Question& question, const Result& result) {
+  const auto usable = std::ranges::find_if(question.cases, [&](std::size_t i) {
+    return is_timed(result.cases[i]) && !result.cases[i].plan.groups.empty();
+  });
+  return usable != question.cases.end() &&
+         profile_of_case(result, result.cases[*usable]).find_unused_parameters;
+}
+
 void describe_training(Question& question, const Result& result, const AdviceRequest& request) {
   Training& training = question.training;
   training.named_framework = request.framework;
@@ -78,6 +90,8 @@ void describe_training(Question& question, const Result& result, const AdviceReq
     if (record.compute && record.compute->precision == "fp16") training.has_loss_scale = true;
   }
   training.current = current_setting(ddp, training.rules(), false);
+  training.has_unused_parameters = has_unused_parameters(question, result);
+  if (training.has_unused_parameters) training.current.find_unused = true;
   question.untried = request.one_compressor
                          ? "To see what compression saves, run this again with `--compressor int8`."
                          : "To see what compression saves, add `--compressor none,int8`.";
@@ -186,8 +200,12 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
                                            const AdviceRequest& request) {
   if (sends_nothing(result.cases[question.cases[0]].flags)) return std::nullopt;
   add_measured_candidates(question, result);
-  if (question.candidates.empty()) return std::nullopt;
   find_baseline(question);
+  const auto has_time = [&](std::size_t i) { return is_timed(result.cases[i]); };
+  if (question.training.has_unused_parameters && !question.baseline &&
+      std::ranges::any_of(question.cases, has_time))
+    return advice_for_unused_parameters(std::move(question), request);
+  if (question.candidates.empty()) return std::nullopt;
   const auto compare = [&](const Candidate& candidate, const Candidate& other) {
     return compare_pair(result.cases, candidate.cases, other.cases);
   };
@@ -207,6 +225,11 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
         return compare(advised, base).ratio.interval;
       });
   add_uncertainty(advice, result.cases, missing);
+  if (advice.question.training.current.find_unused && advice.choice.advised) {
+    advice.notes.emplace_back(
+        "The replay fills these buckets in reverse ready order. DDP takes the order of "
+        "registration, which `simulate` follows.");
+  }
   note_missing_comparison(advice, result.cases, request);
   return advice;
 }
@@ -289,7 +312,11 @@ void link_cases(std::span<Candidate> candidates, std::span<const CaseRecord> cas
     if (!is_settable(cases[i])) continue;
     const std::vector<std::size_t> ends = cases[i].plan.ends();
     for (Candidate& candidate : candidates) {
-      if (candidate.compressor() == cases[i].compressor && candidate.ends == ends)
+      // The same boundaries are other buckets in the order of registration.
+      const bool same_order =
+          candidate.ddp().find_unused == cases[i].options.is_word(kFindUnused, "true") ||
+          std::abs(candidate.step_ns - cases[i].predicted_ns.value_or(0)) < 1;
+      if (candidate.compressor() == cases[i].compressor && candidate.ends == ends && same_order)
         link_case(candidate, i, cases[i]);
     }
   }
@@ -307,7 +334,7 @@ void add_timelines(SettingAdvice& advice,
     std::optional<Profile> profile = profile_with(candidate.ddp().compressor);
     if (!profile) continue;
     profile->checkpointing = candidate.checkpoints();
-    const TimeModel model(*profile);
+    const TimeModel model(in_ddp_order(*profile, candidate.ddp().find_unused));
     candidate.ends = ends_of(model, candidate.ddp());
     candidate.timeline =
         predict(model, plan_from_ends(kDdpBaseline, candidate.ends, model.collective()));

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/loaders/ddp_order.hpp"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+namespace mergewise {
+
+std::vector<Nanoseconds> ready_times(const Profile& profile) {
+  std::vector<Nanoseconds> ready;
+  for (const ProfileTensor& tensor : profile.tensors) {
+    ready.push_back((ready.empty() ? 0 : ready.back()) + tensor.backward_ns);
+  }
+  return ready;
+}
+
+TensorList ddp_order(const Profile& profile, bool find_unused) {
+  TensorList order(profile.tensors.size());
+  std::iota(order.begin(), order.end(), 0);
+  if (find_unused && knows_registration(profile)) {
+    std::sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
+      return std::pair(profile.tensors[b].registered, a) <
+             std::pair(profile.tensors[a].registered, b);
+    });
+  }
+  return order;
+}
+
+Profile in_order(const Profile& profile, const TensorList& order) {
+  if (std::is_sorted(order.begin(), order.end())) return profile;
+  const std::vector<Nanoseconds> ready = ready_times(profile);
+  Profile ordered = profile;
+  Nanoseconds latest = 0;
+  for (std::size_t place = 0; place < order.size(); ++place) {
+    ordered.tensors[place] = profile.tensors[order[place]];
+    ordered.tensors[place].backward_ns = std::max(ready[order[place]] - latest, 0.0);
+    latest = std::max(latest, ready[order[place]]);
+  }
+  return ordered;
+}
+
+bool knows_registration(const Profile& profile) {
+  return std::all_of(profile.tensors.begin(), profile.tensors.end(),
+                     [](const ProfileTensor& tensor) { return tensor.registered.has_value(); });
+}
+
+Profile in_ddp_order(const Profile& profile, bool find_unused) {
+  return in_order(profile, ddp_order(profile, find_unused));
+}
+
+}  // namespace mergewise
