@@ -2,19 +2,18 @@
 // `mergewise plan` buckets a model's gradients with one strategy, and predicts the iteration time
 // without measuring anything.
 #include "bench/cli/commands.hpp"
+#include "bench/cli/measured_case.hpp"
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/job_options.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
-#include "bench/cli/plan_document.hpp"
+#include "bench/cli/plan_output.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
-#include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/cost/two_rounds.hpp"
-#include "bench/describe/explanation.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/planning.hpp"
@@ -24,15 +23,14 @@
 #include "bench/plan_export/export_ddp.hpp"
 #include "bench/plan_export/export_horovod.hpp"
 #include "bench/plan_export/export_size.hpp"
-#include "bench/result/case_labels.hpp"
 #include "bench/result/output_checks.hpp"
 #include "bench/result/result.hpp"
 #include "bench/simulator/assumptions.hpp"
 #include "bench/simulator/measured_advice.hpp"
 #include "bench/simulator/simulation.hpp"
 #include "bench/simulator/simulation_notes.hpp"
+#include "bench/simulator/stored_result.hpp"
 #include "bench/strategies/ddp.hpp"
-#include "bench/strategies/fsdp.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
 
@@ -45,98 +43,6 @@
 
 namespace mergewise {
 namespace {
-
-struct PlanArguments {
-  std::string profile;
-  JobFlags flags;
-  std::string strategy;
-  std::vector<std::string> options;
-  std::vector<std::string> compressor;
-  std::string format = "table";
-  std::string output;
-  std::string export_for;
-  StrategyCommandOptions own;
-  bool explain = false;
-  bool find_unused = false;
-};
-
-/// Returns each bucket's transfer time, summed over all its chunks and phases.
-std::vector<Nanoseconds> transfers(const PlannedCase& planned) {
-  std::vector<Nanoseconds> times(planned.plan.groups.size());
-  for (const Span& span : planned.timeline.spans) {
-    if (span.activity == Activity::kTransfer) times[span.index] += span.end - span.begin;
-  }
-  return times;
-}
-
-/// Returns a text such as " with topk density=0.01", or "" for uncompressed gradients.
-std::string compressor_text(const Profile& profile) {
-  if (profile.compressor == "none") return "";
-  return " with " + label_of(cases_of(profile, {}, {}).compressors.front());
-}
-
-std::string plan_summary(const PlannedCase& planned, const Profile& profile) {
-  const Timeline& timeline = planned.timeline;
-  const std::string distance = distance_text(planned);
-  const std::size_t groups = planned.plan.ends().size();
-  const std::string tuned = tuned_remark(planned.plan.tuned);
-  const std::string slowed =
-      timeline.slowdown_ns >= 1 ? " slowed down by " + human_time(timeline.slowdown_ns) : "";
-  return fmt::format(
-      "compute {}, communication {} of which exposed {}\n{}{}: {} of {} tensors, iteration "
-      "{}{}{}\n",
-      human_time(timeline.compute_ns) + slowed, human_time(timeline.comm_busy_ns),
-      human_time(timeline.exposed_ns), planned.plan.strategy,
-      (tuned.empty() ? "" : ", " + tuned) + compressor_text(profile),
-      groups == 1 ? "one bucket" : fmt::format("{} buckets", groups), profile.tensors.size(),
-      human_time(timeline.iteration_ns), distance.empty() ? "" : ", ", distance);
-}
-
-std::string bucket_table(const PlannedCase& planned, const TimeModel& model) {
-  const std::vector<Nanoseconds> sent = transfers(planned);
-  std::vector<std::vector<std::string>> rows;
-  for (std::size_t i = 0; i < planned.plan.groups.size(); ++i) {
-    const Group& group = planned.plan.groups[i];
-    rows.push_back({fmt::format("{}", i + 1),
-                    is_norm(group) ? "the norm" : fmt::format("{}..{}", group.begin, group.end - 1),
-                    name_of(group.collective),
-                    human_bytes(is_norm(group) ? kNormBytes : model.bytes(group.begin, group.end)),
-                    human_time(model.ready(group.end - 1)), human_time(sent[i])});
-  }
-  return format_table({"bucket", "tensors", "collective", "size", "ready after", "transfer"}, rows,
-                      3);
-}
-
-void print(const PlanArguments& arguments, const Options& given, const PlannedCase& planned,
-           const TimeModel& model, const Profile& profile, const nlohmann::json& exported) {
-  nlohmann::json document = plan_document(planned, profile);
-  Decisions decisions;
-  if (arguments.explain && arguments.own.commands.empty() && !planned.options.contains("file")) {
-    decisions = make_strategy(arguments.strategy)->explain(model, given).second;
-    document["decisions"] = explanation_json(decisions, profile);
-  }
-  if (!arguments.output.empty()) write_file(arguments.output, document.dump(2) + "\n");
-  if (!exported.is_null()) {
-    fmt::print("{}\n", exported.dump(2));
-  } else if (arguments.format == "json") {
-    fmt::print("{}\n", document.dump(2));
-  } else {
-    std::string text =
-        bucket_table(planned, model) + "\n" +
-        needs_note(needs_of(planned.plan), planned.plan.strategy) +
-        (planned.plan.search_limited ? search_limit_note(planned.plan.strategy) : "") +
-        (planned.plan.sharded ? "" : bound_line(planned.bound_ns)) + plan_summary(planned, profile);
-    if (planned.plan.sharded)
-      text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));
-    const auto is_frozen = [](const ModelSegment& segment) {
-      return segment.frozen_bytes(DType::kFloat32) > 0;
-    };
-    if (planned.plan.sharded && std::ranges::any_of(profile.segments, is_frozen))
-      text += "The sizes are the gradients'. The all-gathers also send the frozen weights.\n";
-    if (arguments.explain) text += "\n" + explanation_text(planned, decisions, profile);
-    fmt::print("{}", fit_to_terminal(text));
-  }
-}
 
 std::vector<ChoiceConfig> named_compressor(const std::vector<std::string>& given) {
   if (given.empty()) return {};
@@ -169,13 +75,31 @@ void print_ddp_plan(const PlanArguments& arguments, const Profile& profile,
   }
   const DdpPlan plan = plan_for_ddp(profile, arguments.strategy, options, arguments.find_unused);
   print_notes(plan.notes);
-  print(arguments, plan.given, plan.planned, TimeModel(plan.profile), plan.profile,
-        arguments.export_for.empty() ? nlohmann::json() : ddp_document(plan));
+  print_plan(arguments, plan.given, plan.planned, TimeModel(plan.profile), plan.profile,
+             arguments.export_for.empty() ? nlohmann::json() : ddp_document(plan));
 }
 
-/// Exports of a single bucket size (Megatron, DeepSpeed) imply their strategy. Otherwise a profile
-/// needs --strategy, and --model gets the plan of `robust`, because its layer times are estimates.
+/// Exports of a single bucket size (Megatron, DeepSpeed) imply their strategy.
+PlanArguments with_size_strategy(PlanArguments arguments) {
+  const std::string& framework = arguments.export_for;
+  if (arguments.find_unused) {
+    throw InputError("--find-unused-parameters is an argument of DDP: leave it out for " +
+                     framework);
+  }
+  if (!arguments.strategy.empty() && make_strategy(arguments.strategy)->id() != framework) {
+    print_notes({fmt::format("{} makes its own buckets from one size, so --strategy {} is not used",
+                             framework, arguments.strategy)});
+  }
+  arguments.strategy = framework;
+  return arguments;
+}
+
+/// A profile needs --strategy, and --model gets the plan of `robust`, because its layer times are
+/// estimates.
 PlanArguments with_strategy(PlanArguments arguments) {
+  if (!arguments.ratios.empty())
+    throw InputError(
+        "--comm-ratio chooses a job of a result: give its result.json, or leave the flag out");
   check_file_or_flags("--profile", arguments.profile, arguments.flags);
   const std::string& framework = arguments.export_for;
   if (const auto commands = arguments.own.parsed(); !commands.empty()) {
@@ -197,16 +121,7 @@ PlanArguments with_strategy(PlanArguments arguments) {
     if (!arguments.strategy.empty()) return arguments;
     throw InputError("--strategy is required: see `mergewise list strategies`");
   }
-  if (arguments.find_unused) {
-    throw InputError("--find-unused-parameters is an argument of DDP: leave it out for " +
-                     framework);
-  }
-  if (!arguments.strategy.empty() && make_strategy(arguments.strategy)->id() != framework) {
-    print_notes({fmt::format("{} makes its own buckets from one size, so --strategy {} is not used",
-                             framework, arguments.strategy)});
-  }
-  arguments.strategy = framework;
-  return arguments;
+  return with_size_strategy(arguments);
 }
 
 /// Returns the profile that `simulate` makes from the same flags, and notes what it assumes.
@@ -249,6 +164,25 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   return result.profiles.at(record.profile);
 }
 
+void print_ready_plan(const PlanArguments& arguments, const ReadyPlan& own, const Profile& profile,
+                      bool for_ddp) {
+  const bool exports = !arguments.export_for.empty();
+  if (for_ddp) {
+    DdpPlan plan =
+        plan_for_ddp(profile, kGivenPlan, given_plan_options("", given_buckets(own.plan)),
+                     arguments.find_unused);
+    plan.planned.plan.strategy = own.strategy;
+    plan.planned.options = own.options;
+    print_notes(plan.notes);
+    return print_plan(arguments, {}, plan.planned, TimeModel(plan.profile), plan.profile,
+                      exports ? ddp_document(plan) : nlohmann::json());
+  }
+  const TimeModel model(profile);
+  Optima optima(model);
+  print_plan(arguments, {}, evaluate_plan(own.plan, own.options, model, optima), model, profile,
+             exports ? horovod_document(own.plan, profile) : nlohmann::json());
+}
+
 void print_own_plan(const PlanArguments& arguments, const Profile& profile) {
   const bool for_ddp = plans_for_ddp(arguments, profile, {});
   const ReadyPlan own =
@@ -256,21 +190,7 @@ void print_own_plan(const PlanArguments& arguments, const Profile& profile) {
                       for_ddp ? in_ddp_order(profile, arguments.find_unused) : profile);
   if (own.failed) throw BackendError(own.reason);
   if (own.plan.groups.empty()) throw UnsupportedError(own.reason);
-  const bool exports = !arguments.export_for.empty();
-  if (for_ddp) {
-    DdpPlan plan =
-        plan_for_ddp(profile, kGivenPlan, given_plan_options("", given_buckets(own.plan)),
-                     arguments.find_unused);
-    plan.planned.plan.strategy = own.strategy;
-    plan.planned.options = {};
-    print_notes(plan.notes);
-    return print(arguments, {}, plan.planned, TimeModel(plan.profile), plan.profile,
-                 exports ? ddp_document(plan) : nlohmann::json());
-  }
-  const TimeModel model(profile);
-  Optima optima(model);
-  print(arguments, {}, evaluate_plan(own.plan, {}, model, optima), model, profile,
-        exports ? horovod_document(own.plan, profile) : nlohmann::json());
+  print_ready_plan(arguments, own, profile, for_ddp);
 }
 
 // A DDP without that argument would fail in the second step of such a model.
@@ -284,6 +204,71 @@ void follow_unused_parameters(PlanArguments& arguments, const Profile& profile,
     return;
   print_notes({"some parameters get no gradient, so this plans for find_unused_parameters=True"});
   arguments.find_unused = true;
+}
+
+void export_measured_size(const PlanArguments& arguments, const CaseRecord& record,
+                          const Profile& profile) {
+  Options options = record.options;
+  for (const auto& [name, value] : record.tuned.values()) options.set(name, value);
+  const SizeExport own = export_size(arguments.export_for, profile, options, true);
+  print_notes(own.notes);
+  print_plan(arguments, own.options, own.planned, TimeModel(profile), profile, *own.document);
+}
+
+ExitCode plan_of_result(PlanArguments arguments) {
+  if (!arguments.profile.empty() || arguments.explain || !arguments.own.commands.empty())
+    throw InputError(
+        "RESULT has its plans already: leave out --profile, --explain and --strategy-command");
+  if (!std::filesystem::exists(arguments.result))
+    throw InputError(
+        fmt::format("{} does not exist, expected the result.json of a run", arguments.result));
+  const auto file = as_result_file(arguments.result);
+  if (!file) {
+    throw InputError(
+        fmt::format("{} is no result, expected the result.json of one run: give a profile with "
+                    "--profile, and a "
+                    "model with --model",
+                    arguments.result));
+  }
+  check_not_input(arguments.output, "--output", {*file});
+  check_output_file(arguments.output, "--output");
+  const Options options = parse_strategy_options(arguments.options);
+  if (exports_a_size(arguments.export_for)) arguments = with_size_strategy(arguments);
+  if (arguments.strategy.empty() && options.contains("caps")) arguments.strategy = kDdpBaseline;
+  const Result result = finished_result(*file);
+  const CaseRecord& record = measured_case(
+      result,
+      {arguments.strategy, options, arguments.compressor, arguments.ratios, arguments.flags},
+      file->string());
+  const Profile& profile = result.profiles.at(record.profile);
+  if (record.status == CaseStatus::kFailed) print_notes({"this case failed: " + record.reason});
+  if (record.ratio_fit && record.ratio_fit->is_artificial())
+    print_notes({"this plan is for a slowed link or scaled layer times, which no training has"});
+  if (exports_a_size(arguments.export_for)) {
+    export_measured_size(arguments, record, profile);
+    return ExitCode::kOk;
+  }
+  const bool for_ddp = arguments.export_for == "ddp";
+  if (for_ddp && !suits_training(record.plan, record.compressor != "none")) {
+    throw InputError(
+        fmt::format("the plan of '{}' cannot be given to DDP, whose buckets are sent whole when "
+                    "they are ready: "
+                    "take a plan like that of 'optimal'",
+                    record.strategy));
+  }
+  const bool finds_unused = record.options.is_word(kFindUnused, "true");
+  if (!finds_unused && (arguments.find_unused || (for_ddp && profile.find_unused_parameters))) {
+    throw InputError(
+        fmt::format("this plan of '{}' was not made for find_unused_parameters=True, with which "
+                    "DDP builds other "
+                    "buckets: make one with --model and --find-unused-parameters",
+                    record.strategy));
+  }
+  arguments.find_unused = finds_unused;
+  ReadyPlan own{record.strategy, record.plan};
+  own.options = record.options;
+  print_ready_plan(arguments, own, profile, for_ddp);
+  return ExitCode::kOk;
 }
 
 ExitCode plan(PlanArguments arguments) {
@@ -308,7 +293,7 @@ ExitCode plan(PlanArguments arguments) {
     const SizeExport best = export_size(arguments.export_for, profile, cases.strategies[0].options);
     print_notes(cases.notes);
     print_notes(best.notes);
-    print(arguments, best.options, best.planned, TimeModel(profile), profile, *best.document);
+    print_plan(arguments, best.options, best.planned, TimeModel(profile), profile, *best.document);
     return ExitCode::kOk;
   }
   if (plans_for_ddp(arguments, profile, cases.strategies[0].options)) {
@@ -321,8 +306,9 @@ ExitCode plan(PlanArguments arguments) {
   const PlannedCase planned =
       plan_case(arguments.strategy, cases.strategies[0].options, model, optima);
   print_notes(cases.notes);
-  print(arguments, cases.strategies[0].options, planned, model, profile,
-        arguments.export_for.empty() ? nlohmann::json() : horovod_document(planned.plan, profile));
+  print_plan(
+      arguments, cases.strategies[0].options, planned, model, profile,
+      arguments.export_for.empty() ? nlohmann::json() : horovod_document(planned.plan, profile));
   return ExitCode::kOk;
 }
 
@@ -333,6 +319,15 @@ void add_plan_command(CLI::App& app, Action& action) {
                                      "Bucket a model's gradients with one strategy, and predict "
                                      "the iteration time without measuring anything");
   const auto arguments = std::make_shared<PlanArguments>();
+  command->add_option(
+      "RESULT", arguments->result,
+      "A result.json or its directory, to get the plan that was measured; the flags "
+      "for a job then choose one of its cases");
+  command
+      ->add_option("--comm-ratio", arguments->ratios,
+                   "With RESULT: the ratio of the job, or 0 for the job without one")
+      ->expected(1)
+      ->allow_extra_args(false);
   command->add_option("--profile", arguments->profile,
                       "Profile of a model and its ranks, as `calibrate` writes it");
   command->add_option("--strategy", arguments->strategy,
@@ -358,8 +353,12 @@ void add_plan_command(CLI::App& app, Action& action) {
                     "reverse order of registration");
   add_strategy_command_options(*command, arguments->own);
   add_job_options(*command, arguments->flags);
-  command->callback(
-      [&action, arguments] { action = [arguments] { return plan(with_strategy(*arguments)); }; });
+  command->callback([&action, arguments] {
+    action = [arguments] {
+      return arguments->result.empty() ? plan(with_strategy(*arguments))
+                                       : plan_of_result(*arguments);
+    };
+  });
 }
 
 }  // namespace mergewise

@@ -128,7 +128,8 @@ bool exports_a_size(const std::string& framework) {
   return framework == "megatron" || framework == "deepspeed";
 }
 
-SizeExport export_size(const std::string& framework, const Profile& profile, const Options& given) {
+SizeExport export_size(const std::string& framework, const Profile& profile, const Options& given,
+                       bool keeps_size) {
   check_one_dense_type(framework, profile);
   SizeExport exported;
   Options options = given;
@@ -143,8 +144,8 @@ SizeExport export_size(const std::string& framework, const Profile& profile, con
   const TimeModel model(profile);
   const SizeSearch search(framework, model, options);
   const SizeTrial standard = search.of_default();
-  SizeTrial best = search.best();
-  if (best.iteration >= standard.iteration * (1 - kSameTime)) best = standard;
+  SizeTrial best = keeps_size ? search.of_given() : search.best();
+  if (!keeps_size && best.iteration >= standard.iteration * (1 - kSameTime)) best = standard;
   const double gain = standard.iteration > 0 ? 1 - best.iteration / standard.iteration : 0;
 
   const auto facts = [&](const SizeTrial& trial) {
@@ -160,7 +161,7 @@ SizeExport export_size(const std::string& framework, const Profile& profile, con
   if (given.contains(search.key())) document["given"] = facts(search.of_given());
   document["gain"] = gain;
   add_settings(framework, exported.options, document);
-  exported.notes.push_back(size_advice(search.key(), best, standard, gain));
+  if (!keeps_size) exported.notes.push_back(size_advice(search.key(), best, standard, gain));
   return exported;
 }
 

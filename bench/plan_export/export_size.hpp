@@ -25,8 +25,9 @@ struct SizeExport {
 /// Predicts the iteration time of every size that gives distinct buckets. With more than 2000
 /// tensors, it tries sizes that are 1 % apart. The default is kept unless another size is faster.
 /// `given` has options of the framework's strategy. Throws InputError for compressed gradients or
-/// several data types, and passes on the errors of the strategy.
+/// several data types, and passes on the errors of the strategy. With `keeps_size`, it exports the
+/// size of `given` and searches none.
 [[nodiscard]] SizeExport export_size(const std::string& framework, const Profile& profile,
-                                     const Options& given);
+                                     const Options& given, bool keeps_size = false);
 
 }  // namespace mergewise

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/cli/measured_case.hpp"
+
+#include "bench/core/size_list.hpp"
+#include "bench/core/text.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/planning.hpp"
+#include "bench/settings/bucket_caps.hpp"
+#include "bench/strategies/registry.hpp"
+#include "bench/verdict/step_evidence.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+namespace mergewise {
+namespace {
+
+using CasePointers = std::vector<const CaseRecord*>;
+
+// The ratio 0 stands for a job that asks for none.
+bool is_of_job(const CaseRecord& record, const CaseQuery& query) {
+  const auto allows = [](const auto& values, const auto& value) {
+    return values.empty() || std::ranges::count(values, value) > 0;
+  };
+  const auto names = [](const std::vector<std::string>& words, const std::string& name) {
+    return words.empty() || std::ranges::any_of(words, [&](const std::string& word) {
+             return as_id(word) == as_id(name) || short_name_of(word) == as_id(name);
+           });
+  };
+  const JobFlags& job = query.job;
+  return names(job.models, record.workload) && names(job.config.clusters, record.cluster) &&
+         (job.model.accelerator.empty() || names({job.model.accelerator}, record.accelerator)) &&
+         (job.model.batch == 0 || job.model.batch == record.batch) &&
+         allows(job.config.ranks, record.ranks) &&
+         allows(job.config.bandwidths_gbps, record.gbps) &&
+         allows(job.config.latencies_us, record.latency_us.value_or(0)) &&
+         allows(query.ratios, requested_ratio(record.ratio_fit).value_or(0));
+}
+
+bool has_given_options(const CaseRecord& record, Options given) {
+  if (given.values().empty()) return true;
+  if (record.strategy == kDdpBaseline && !given.contains("first_cap_bytes") &&
+      (given.contains("caps") || given.contains("cap_bytes"))) {
+    if (ddp_setting(given).caps != ddp_setting(record.options).caps) return false;
+    given.erase("caps");
+    given.erase("cap_bytes");
+  }
+  const std::vector<OptionSpec> specs = make_strategy(record.strategy)->options();
+  const Options wanted = resolve(specs, given);
+  const Options own = resolve(specs, record.options);
+  return std::ranges::all_of(given.values(), [&](const auto& option) {
+    return wanted.values().at(option.first) == own.values().at(option.first);
+  });
+}
+
+std::string option_flags(const CaseRecord& record) {
+  Options named = record.named_options.value_or(record.options);
+  if (record.options.contains("file"))
+    named = Options({{"file", record.options.values().at("file")}});
+  if (record.strategy == kDdpBaseline && ddp_setting(record.options).caps.size() == 1) {
+    for (const char* name : {"caps", "cap_bytes", "first_cap_bytes"}) named.erase(name);
+    named.set("bucket_cap_mb", cap_mebibytes(ddp_setting(record.options).caps.front()));
+  }
+  std::vector<std::string> flags;
+  for (const auto& [name, value] : named.values())
+    flags.push_back("--option " + shell_word(name + "=" + to_string(value)));
+  return join(flags, " ");
+}
+
+std::vector<std::string> flags_of_case(const CaseRecord& record) {
+  std::string compressor = record.compressor;
+  std::ranges::replace(compressor, ' ', ',');
+  return {"--model " + shell_word(record.workload),
+          fmt::format("--comm-ratio {}", requested_ratio(record.ratio_fit).value_or(0)),
+          fmt::format("--batch {}", record.batch),
+          fmt::format("--ranks {}", record.ranks),
+          "--cluster " + shell_word(record.cluster),
+          "--gpu " + shell_word(record.accelerator),
+          fmt::format("--network-gbps {}", record.gbps),
+          fmt::format("--network-latency-us {}", record.latency_us.value_or(0)),
+          "--compressor " + shell_word(compressor),
+          option_flags(record)};
+}
+
+// Each line has only the flags that tell cases apart which the flags before them do not.
+std::string lines_of_flags(const CasePointers& cases) {
+  constexpr std::size_t kMaxLines = 40;
+  std::vector<std::vector<std::string>> flags;
+  for (const CaseRecord* record : cases) flags.push_back(flags_of_case(*record));
+  std::vector<std::string> lines(cases.size());
+  const auto distinct = [](const std::vector<std::string>& all) {
+    return std::set(all.begin(), all.end()).size();
+  };
+  for (std::size_t flag = 0; flag < flags.front().size(); ++flag) {
+    std::vector<std::string> longer = lines;
+    for (std::size_t i = 0; i < lines.size(); ++i) {
+      if (!flags[i][flag].empty()) longer[i] += " " + flags[i][flag];
+    }
+    if (distinct(longer) > distinct(lines)) lines = std::move(longer);
+  }
+  std::string text;
+  for (std::size_t i = 0; i < std::min(lines.size(), kMaxLines); ++i)
+    text += "\n " + (lines[i].empty() ? " (no further flag)" : lines[i]);
+  return lines.size() > kMaxLines ? text + fmt::format("\n  and {} more", lines.size() - kMaxLines)
+                                  : text;
+}
+
+template <typename Predicate>
+void prefer(CasePointers& cases, const Predicate& is_usual) {
+  if (std::ranges::any_of(cases, is_usual))
+    std::erase_if(cases, [&](const CaseRecord* record) { return !is_usual(record); });
+}
+
+void reject_other_flags(JobFlags job, const std::string& file) {
+  job.models.clear();
+  job.model.batch = 0;
+  job.model.accelerator.clear();
+  job.config.clusters.clear();
+  job.config.ranks.clear();
+  job.config.bandwidths_gbps.clear();
+  job.config.latencies_us.clear();
+  if (job.empty()) return;
+  throw InputError(fmt::format(
+      "{} has its plans already, so flags only choose one: leave out those that describe a job",
+      file));
+}
+
+}  // namespace
+
+const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
+                                const std::string& file) {
+  reject_other_flags(query.job, file);
+  std::vector<std::string> strategies;
+  CasePointers of_strategy;
+  for (const CaseRecord& record : result.cases) {
+    if (std::ranges::count(strategies, record.strategy) == 0) strategies.push_back(record.strategy);
+    if (as_id(record.strategy) == as_id(query.strategy) && !is_swept(record))
+      of_strategy.push_back(&record);
+  }
+  if (of_strategy.empty()) {
+    throw InputError(fmt::format("{} has {}: give one of them with --strategy", file,
+                                 join_with_and(strategies)));
+  }
+  const std::string compressor =
+      query.compressor.empty() ? "" : label_of(parse_compressor(query.compressor.back()));
+  CasePointers found = of_strategy;
+  std::erase_if(found, [&](const CaseRecord* record) {
+    return !is_of_job(*record, query) || !has_given_options(*record, query.options) ||
+           (!compressor.empty() && record->compressor != compressor &&
+            !(query.compressor.back() == compressor &&
+              record->compressor.starts_with(compressor + " ")));
+  });
+  if (found.empty()) {
+    throw InputError(
+        fmt::format("no case of '{}' in {} matches the flags, expected one of these:{}",
+                    excerpt(query.strategy), file, lines_of_flags(of_strategy)));
+  }
+  prefer(found, [&](const CaseRecord* record) {
+    return record->compressor == (compressor.empty() ? "none" : compressor);
+  });
+  prefer(found, [&](const CaseRecord* record) {
+    return record->named_options &&
+           record->named_options->values().size() == query.options.values().size();
+  });
+  if (found.size() > 1) {
+    throw InputError(fmt::format("{} has {} plans of '{}': choose one with these flags:{}", file,
+                                 found.size(), excerpt(query.strategy), lines_of_flags(found)));
+  }
+  const CaseRecord& record = *found.front();
+  if (record.plan.groups.empty() || record.plan.sharded) {
+    throw InputError(
+        fmt::format("{} has no whole plan of '{}'{}: make one with --model or --profile", file,
+                    excerpt(query.strategy),
+                    record.reason.empty() ? "" : " (" + excerpt(record.reason, 200) + ")"));
+  }
+  return record;
+}
+
+}  // namespace mergewise

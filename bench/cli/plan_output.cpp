@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/cli/plan_output.hpp"
+
+#include "bench/cli/plan_document.hpp"
+#include "bench/core/table.hpp"
+#include "bench/core/terminal.hpp"
+#include "bench/core/text.hpp"
+#include "bench/describe/explanation.hpp"
+#include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/profile_cases.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/strategies/fsdp.hpp"
+#include "bench/strategies/registry.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+/// Returns each bucket's transfer time, summed over all its chunks and phases.
+std::vector<Nanoseconds> transfers(const PlannedCase& planned) {
+  std::vector<Nanoseconds> times(planned.plan.groups.size());
+  for (const Span& span : planned.timeline.spans) {
+    if (span.activity == Activity::kTransfer) times[span.index] += span.end - span.begin;
+  }
+  return times;
+}
+
+/// Returns a text such as " with topk density=0.01", or "" for uncompressed gradients.
+std::string compressor_text(const Profile& profile) {
+  if (profile.compressor == "none") return "";
+  return " with " + label_of(cases_of(profile, {}, {}).compressors.front());
+}
+
+std::string plan_summary(const PlannedCase& planned, const Profile& profile) {
+  const Timeline& timeline = planned.timeline;
+  const std::string distance = distance_text(planned);
+  const std::size_t groups = planned.plan.ends().size();
+  const std::string tuned = tuned_remark(planned.plan.tuned);
+  const std::string slowed =
+      timeline.slowdown_ns >= 1 ? " slowed down by " + human_time(timeline.slowdown_ns) : "";
+  return fmt::format(
+      "compute {}, communication {} of which exposed {}\n{}{}: {} of {} tensors, iteration "
+      "{}{}{}\n",
+      human_time(timeline.compute_ns) + slowed, human_time(timeline.comm_busy_ns),
+      human_time(timeline.exposed_ns), planned.plan.strategy,
+      (tuned.empty() ? "" : ", " + tuned) + compressor_text(profile),
+      groups == 1 ? "one bucket" : fmt::format("{} buckets", groups), profile.tensors.size(),
+      human_time(timeline.iteration_ns), distance.empty() ? "" : ", ", distance);
+}
+
+std::string bucket_table(const PlannedCase& planned, const TimeModel& model) {
+  const std::vector<Nanoseconds> sent = transfers(planned);
+  std::vector<std::vector<std::string>> rows;
+  for (std::size_t i = 0; i < planned.plan.groups.size(); ++i) {
+    const Group& group = planned.plan.groups[i];
+    rows.push_back({fmt::format("{}", i + 1),
+                    is_norm(group) ? "the norm" : fmt::format("{}..{}", group.begin, group.end - 1),
+                    name_of(group.collective),
+                    human_bytes(is_norm(group) ? kNormBytes : model.bytes(group.begin, group.end)),
+                    human_time(model.ready(group.end - 1)), human_time(sent[i])});
+  }
+  return format_table({"bucket", "tensors", "collective", "size", "ready after", "transfer"}, rows,
+                      3);
+}
+
+}  // namespace
+
+void print_plan(const PlanArguments& arguments, const Options& given, const PlannedCase& planned,
+                const TimeModel& model, const Profile& profile, const nlohmann::json& exported) {
+  nlohmann::json document = plan_document(planned, profile);
+  Decisions decisions;
+  if (arguments.explain && arguments.own.commands.empty() && !planned.options.contains("file")) {
+    decisions = make_strategy(arguments.strategy)->explain(model, given).second;
+    document["decisions"] = explanation_json(decisions, profile);
+  }
+  if (!arguments.output.empty()) write_file(arguments.output, document.dump(2) + "\n");
+  if (!exported.is_null()) {
+    fmt::print("{}\n", exported.dump(2));
+  } else if (arguments.format == "json") {
+    fmt::print("{}\n", document.dump(2));
+  } else {
+    std::string text =
+        bucket_table(planned, model) + "\n" +
+        needs_note(needs_of(planned.plan), planned.plan.strategy) +
+        (planned.plan.search_limited ? search_limit_note(planned.plan.strategy) : "") +
+        (planned.plan.sharded ? "" : bound_line(planned.bound_ns)) + plan_summary(planned, profile);
+    if (planned.plan.sharded)
+      text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));
+    const auto is_frozen = [](const ModelSegment& segment) {
+      return segment.frozen_bytes(DType::kFloat32) > 0;
+    };
+    if (planned.plan.sharded && std::ranges::any_of(profile.segments, is_frozen))
+      text += "The sizes are the gradients'. The all-gathers also send the frozen weights.\n";
+    if (arguments.explain) text += "\n" + explanation_text(planned, decisions, profile);
+    fmt::print("{}", fit_to_terminal(text));
+  }
+}
+
+}  // namespace mergewise
