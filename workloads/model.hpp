@@ -115,6 +115,9 @@ struct RecordedShapes {
   std::vector<std::string> assumptions;  ///< whole sentences
   std::vector<LayerRun> runs;            ///< in backward order
   bool skips_parameters = false;         ///< Some trainable ones get no gradient in some steps.
+  /// An adapter trains the head or the embedding of a language model whose head has no weight of
+  /// its own.
+  bool adapts_tied_weight = false;
 };
 
 struct Model {

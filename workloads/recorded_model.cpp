@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <map>
 
 namespace mergewise {
@@ -91,6 +92,20 @@ std::vector<LayerRun> read_layer_runs(const Node& root, WeightReader& reader, co
   return find_layer_runs(model, std::move(blocks), frozen);
 }
 
+// These are the names of Transformers. A tied weight is listed once, under the embedding's name.
+bool adapts_tied_weight(const Node& root, const Model& model) {
+  const auto is_in = [](const std::string& name, const char* module) {
+    return name.find(module) != std::string::npos;
+  };
+  const std::vector<Node> frozen = optional_list(root, "frozen_tensors");
+  return !frozen.empty() && std::ranges::none_of(frozen, [&](const Node& node) {
+    return is_in(node.at("name").text(), "lm_head.");
+  }) && std::ranges::any_of(model.tensors, [&](const TensorSpec& tensor) {
+    return is_in(tensor.name, "lm_head.") || is_in(tensor.name, "embed_tokens.") ||
+           is_in(tensor.name, ".wte.");
+  });
+}
+
 void check_recorded_input(const Model& model, const ModelArguments& arguments) {
   const std::vector<std::int64_t>& input = model.input_shape;
   const auto check = [&](const char* what, std::int64_t asked, std::int64_t own) {
@@ -129,6 +144,7 @@ Model recorded_model(const ShapesFile& file, const ModelArguments& arguments) {
   read_gradients(root.at("tensors"), reader, model);
   detail::read_layers(root.at("layers"), model);
   recorded.runs = read_layer_runs(root, reader, model);
+  recorded.adapts_tied_weight = adapts_tied_weight(root, model);
   check_recorded_input(model, arguments);
   return model;
 }

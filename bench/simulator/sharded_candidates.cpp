@@ -214,7 +214,8 @@ SettingAdvice advise_on_ddp(Question question, const SimulatedWorkload& workload
 ShardedModel sharded_model(const SimulatedWorkload& workload) {
   const Model* model = workload.model.get();
   return {workload.profile, model != nullptr ? model->architecture : "",
-          model != nullptr && model->frozen_parameters() > 0, workload.memory.sharded_weights()};
+          model != nullptr && model->frozen_parameters() > 0, workload.memory.sharded_weights(),
+          model != nullptr && model->recorded && model->recorded->adapts_tied_weight};
 }
 
 // Every switch of FSDP trades memory for time, so none can be advised without the GPU.
@@ -228,6 +229,8 @@ SettingAdvice without_a_gpu(Question question, const Job& job) {
   advice.action = "To compare other settings, name your GPU and its memory.";
   return advice;
 }
+
+bool is_roomy(const Candidate& candidate) { return leaves_headroom(candidate.peak.value()); }
 
 }  // namespace
 
@@ -250,9 +253,6 @@ SettingAdvice advise_with_sharding(Question question, const Job& job,
     sharded = without_dominated(
         search.emplace(scenarios, training, must_shard).candidates(job.present), training);
   // DDP with little spare memory is still advised if no other setting fits.
-  const auto is_roomy = [](const Candidate& candidate) {
-    return leaves_headroom(candidate.peak.value());
-  };
   if (training.shards || std::ranges::any_of(all, is_roomy) ||
       choose(sharded, std::nullopt, training).advised) {
     for (Candidate& candidate : all) candidate.fits = is_roomy(candidate);

@@ -253,6 +253,7 @@ std::string why_no_fsdp_code(const ShardedModel& model, const Sharding& sharding
     return "it is tested only for Llama, Mistral, Qwen, Gemma and GPT-2 of Transformers";
   if (std::ranges::any_of(model.profile.segments, &ModelSegment::quantized_bytes))
     return "it is not tested with quantized weights";
+  if (model.adapts_tied_weight) return "it fails with LoRA on a tied head or embedding";
   const FrameworkRules& rules = rules_of(framework);
   if (rules.shards_with_accelerate &&
       (sharding.param_dtype == DType::kFloat32 || model.weights != DType::kFloat32))
@@ -264,6 +265,31 @@ std::string fsdp_code(const ShardedModel& model, const Sharding& sharding, Frame
   std::string code = FsdpScript(model, sharding).text(framework);
   code.pop_back();
   return code;
+}
+
+std::vector<std::string> fsdp_code_notes(const ShardedModel& model, Framework framework) {
+  std::vector<std::string> notes;
+  if (framework == Framework::kTrainer) {
+    notes = {"Call `trainer.evaluate()` only after `trainer.train()` has made the optimizer.",
+             "To save, call `trainer.save_model()` on all ranks."};
+  } else {
+    notes = {
+        "Make the optimizer before any evaluation, or it misses the sharded embedding and head."};
+    notes.emplace_back(
+        framework == Framework::kPytorch
+            ? "To save, call `save(get_model_state_dict(model), checkpoint_id=DIR)` of "
+              "`torch.distributed.checkpoint` on all ranks."
+            : fmt::format("To save, call `{}(DIR)` on all ranks.",
+                          framework == Framework::kAccelerate ? "accelerator.save_state"
+                                                              : "trainer.save_checkpoint"));
+  }
+  if (!model.has_lora) return notes;
+  notes.emplace_back(
+      "The code is not tested with `modules_to_save`, so leave that out of your LoraConfig.");
+  notes.emplace_back(
+      "The first forward pass must use the adapters, so run one before any under "
+      "`disable_adapter()`.");
+  return notes;
 }
 
 }  // namespace mergewise

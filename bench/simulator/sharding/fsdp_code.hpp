@@ -7,6 +7,7 @@
 #include "bench/settings/framework.hpp"
 
 #include <string>
+#include <vector>
 
 namespace mergewise {
 
@@ -15,6 +16,7 @@ struct ShardedModel {
   std::string architecture{};  ///< as in Model
   bool has_lora = false;
   DType weights = DType::kFloat32;  ///< the type in which the trained ones are stored
+  bool adapts_tied_weight = false;
 };
 
 /// Returns the end of a sentence if we cannot vouch for fsdp_code(), or else "".
@@ -26,5 +28,9 @@ struct ShardedModel {
 /// set the switches.
 [[nodiscard]] std::string fsdp_code(const ShardedModel& model, const Sharding& sharding,
                                     Framework framework);
+
+/// Returns a sentence for each thing that a user of that code must know.
+[[nodiscard]] std::vector<std::string> fsdp_code_notes(const ShardedModel& model,
+                                                       Framework framework);
 
 }  // namespace mergewise

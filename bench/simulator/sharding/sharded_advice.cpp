@@ -183,6 +183,7 @@ SettingAdvice sharded_advice(Question question, const PeakMemory& ddp, const Sha
   if (const std::string reason = why_no_fsdp_code(model, sharding, framework); reason.empty()) {
     advice.action += ':';
     advice.code = fsdp_code(model, sharding, framework);
+    std::ranges::move(fsdp_code_notes(model, framework), std::back_inserter(advice.notes));
   } else {
     advice.action += fmt::format(". There is no code, because {}. Set these yourself:", reason);
     advice.fsdp_settings = fsdp_settings(model.profile, sharding, model.weights, framework);
