@@ -9,10 +9,12 @@
 #include "bench/result/result_directory.hpp"
 #include "bench/verdict/case_rows.hpp"
 #include "bench/verdict/pooled_launches.hpp"
+#include "bench/verdict/stored_launch.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <charconv>
 #include <map>
 
@@ -26,15 +28,17 @@ std::string launches_json(const PooledLaunches& pooled) {
 }
 
 void print_pooled(const PooledLaunches& pooled, const std::string& format) {
+  if (format != "table") print_notes(pooled.notes);
   if (is_row_format(format))
     return fmt::print(standard_output(), "{}", case_rows(pooled.cases, pooled.verdict, format));
   fmt::print("{}", format == "json" ? launches_json(pooled) : pooled.text);
 }
 
 void write_pooled(const ResultDirectory& directory,
-                  const std::vector<std::filesystem::path>& results, const LaunchesOutput& output) {
+                  const std::vector<std::filesystem::path>& results, const LaunchesOutput& output,
+                  bool check_bandwidth) {
   const std::filesystem::path file = directory.file("launches");
-  const PooledLaunches pooled = pool_launches(file.parent_path(), results);
+  const PooledLaunches pooled = pool_launches(file.parent_path(), results, check_bandwidth);
   write_file(file, launches_json(pooled));
   print_pooled(pooled, output.format);
   if (output.format == "table") fmt::print("Launches: {}\n", file.string());
@@ -59,23 +63,42 @@ std::vector<std::filesystem::path> launches_in(const std::filesystem::path& dire
   return results;
 }
 
+// The directory may still hold the result of an earlier run, so the file must be a newer one.
+bool only_cases_failed(const std::filesystem::path& result,
+                       std::filesystem::file_time_type before) {
+  std::error_code missing;
+  if (std::filesystem::last_write_time(result, missing) == before || missing) return false;
+  const StoredLaunch launch = read_launch(result);
+  return launch.complete &&
+         std::ranges::count(launch.cases, CaseStatus::kFailed, &CaseRecord::status) > 0;
+}
+
 }  // namespace
 
 ExitCode run_launches(int launches, const std::filesystem::path& out, const LaunchesOutput& output,
                       const Launch& launch) {
   const ResultDirectory claimed(out);
   std::vector<std::filesystem::path> results;
+  ExitCode worst = ExitCode::kOk;
   for (int i = 1; i <= launches; ++i) {
     fmt::print(stderr, "launch {} of {}\n", i, launches);
     const auto directory = claimed.file(fmt::format("{}{}", kLaunchPrefix, i)).replace_extension();
+    std::error_code missing;
+    const auto written = std::filesystem::last_write_time(directory / "result.json", missing);
     const ExitCode code =
         launch(directory, results.empty() ? "" : directory.parent_path() / results.front());
-    if (code != ExitCode::kOk) return code;
+    if (code != ExitCode::kOk) worst = code;
+    if (code != ExitCode::kOk &&
+        !(code == ExitCode::kRunFailed && only_cases_failed(directory / "result.json", written))) {
+      if (results.size() < 2) return code;
+      print_notes({fmt::format("launch {} did not finish, so only those before it are pooled", i)});
+      break;
+    }
     results.push_back(directory.filename() / "result.json");
   }
   if (output.format == "table") fmt::print("\n");
-  write_pooled(claimed, results, output);
-  return ExitCode::kOk;
+  write_pooled(claimed, results, output, false);
+  return worst;
 }
 
 void rank_launches(const std::filesystem::path& directory, const LaunchesOutput& output) {
@@ -86,7 +109,7 @@ void rank_launches(const std::filesystem::path& directory, const LaunchesOutput&
                     "--out {0}/launch-2 and so on",
                     directory.string(), results.empty() ? "no launch" : "one launch"));
   }
-  write_pooled(ResultDirectory(directory), results, output);
+  write_pooled(ResultDirectory(directory), results, output, true);
 }
 
 void print_launches(const std::filesystem::path& file, const std::string& format) {
@@ -101,7 +124,7 @@ void print_launches(const std::filesystem::path& file, const std::string& format
   }
   if (results.size() < 2)
     root.fail("fewer than two launches are listed: run `mergewise rank` again");
-  print_pooled(pool_launches(file.parent_path(), results), format);
+  print_pooled(pool_launches(file.parent_path(), results, false), format);
 }
 
 }  // namespace mergewise

@@ -22,13 +22,14 @@ struct LaunchesOutput {
   bool report = true;
 };
 
-/// Runs the repetitions into out/launch-1, out/launch-2, ..., and then pools them. Stops at the
-/// first repetition that fails, and returns its exit code.
+/// Runs the repetitions into out/launch-1, out/launch-2, ..., and then pools them. It goes on after
+/// a failed case, and stops at a repetition that does not finish. Returns the exit code of the last
+/// one that failed.
 [[nodiscard]] ExitCode run_launches(int launches, const std::filesystem::path& out,
                                     const LaunchesOutput& output, const Launch& launch);
 
 /// Pools the repetitions that are in `directory` already. Throws InputError unless it has
-/// launch-1/result.json, launch-2/result.json and so on, of one config.
+/// launch-1/result.json, launch-2/result.json and so on, of one benchmark.
 void rank_launches(const std::filesystem::path& directory, const LaunchesOutput& output);
 
 /// Prints the launches that a launches.json lists, and writes nothing. Throws InputError.

@@ -9,9 +9,6 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <cmath>
-#include <map>
-#include <optional>
 #include <random>
 #include <set>
 #include <span>
@@ -20,31 +17,6 @@ namespace mergewise {
 namespace {
 
 using nlohmann::json;
-
-// Hosts of one kind differ by what their firmware and kernel keep for themselves.
-constexpr double kMemoryTolerance = 0.05;
-
-struct Change {
-  std::string field;
-  json before;
-  json now;
-};
-
-// The innermost key whose values differ.
-std::optional<Change> first_change(const std::string& path, const json& before, const json& now) {
-  if (before == now) return std::nullopt;
-  if (!before.is_object() || !now.is_object()) {
-    return Change{fmt::format("the config's `{}`", path), before, now};
-  }
-  for (const json* side : {&now, &before}) {
-    for (const auto& [key, ignored] : side->items()) {
-      auto change = first_change(path.empty() ? key : fmt::format("{}.{}", path, key),
-                                 before.value(key, json()), now.value(key, json()));
-      if (change) return change;
-    }
-  }
-  return std::nullopt;
-}
 
 // Removes the config keys that affect no measurement. File paths are reduced to their names,
 // because the model fingerprints already cover the contents.
@@ -69,65 +41,21 @@ void use_earlier_default(json& config) {
   if (config.contains("nccl_sweep")) std::ranges::for_each(config["nccl_sweep"], replace);
 }
 
-std::optional<Change> change_of_machines(const json& before, const json& now) {
-  const std::pair<const char*, const char*> fields[]{{"processor", "the CPU"},
-                                                     {"cores", "the number of cores"},
-                                                     {"gpu", "the GPU"},
-                                                     {"memory_bytes", "the memory in bytes"},
-                                                     {"link_gbps", "the network speed in Gbit/s"}};
-  for (const auto& field : fields) {
-    const std::string key = field.first;
-    const auto find_unmatched = [&](const json& machines, const json& known) {
-      return std::find_if(machines.begin(), machines.end(), [&](const json& machine) {
-        return std::none_of(known.begin(), known.end(), [&](const json& other) {
-          const json& a = machine.at(key);
-          const json& b = other.at(key);
-          if (key != "memory_bytes" || !a.is_number() || !b.is_number()) return a == b;
-          return std::abs(a.get<double>() / b.get<double>() - 1) <= kMemoryTolerance;
-        });
-      });
-    };
-    if (const auto added = find_unmatched(now, before); added != now.end())
-      return Change{field.second, before.at(0).at(key), added->at(key)};
-    if (const auto removed = find_unmatched(before, now); removed != before.end())
-      return Change{field.second, removed->at(key), now.at(0).at(key)};
-  }
-  return std::nullopt;
-}
-
-// Older results do not record it, but a case on all ranks names their hosts. Null means unknown.
-json earlier_ranks_per_host(const json& earlier) {
-  const json& setup = earlier.at("setup");
-  if (setup.contains("ranks_per_host")) return setup["ranks_per_host"];
-  for (const json& record : earlier.at("cases")) {
-    if (record.at("ranks") == setup.at("ranks") && record.contains("hosts"))
-      return ranks_per_host(record["hosts"].get<std::vector<std::string>>());
-  }
-  return nullptr;
-}
-
-std::optional<Change> change_since(const json& earlier, const Result& result) {
-  const json& before = earlier.at("setup");
-  const json& now = *result.setup;
-  if (before.at("ranks") != now.at("ranks"))
-    return Change{"the number of ranks", before.at("ranks"), now.at("ranks")};
-  const json layout = earlier_ranks_per_host(earlier);
-  if (!layout.is_null() && layout != now.value("ranks_per_host", layout))
-    return Change{"the number of ranks on each host", layout, now["ranks_per_host"]};
+std::optional<RunDifference> change_since(const json& earlier, const Result& result) {
+  const json now{{"setup", *result.setup}, {"cases", json::array()}};
+  if (auto found = difference_of_ranks(earlier, now)) return found;
   for (const auto& [key, field] : {std::pair("strategy_commands", "--strategy-command"),
                                    std::pair("repeats", "the repeated run")}) {
-    if (before.value(key, json()) != now.value(key, json()))
-      return Change{field, before.value(key, json()), now.value(key, json())};
+    const json before = earlier.at("setup").value(key, json());
+    const json own = result.setup->value(key, json());
+    if (before != own) return RunDifference{field, before, own};
   }
   json config = comparable_config(*result.config);
   if (earlier.value("method", 1) < kMethodOfPaddingInPlace) use_earlier_default(config);
-  auto change = first_change("", comparable_config(earlier.at("config")), config);
-  if (change) return change;
-  for (std::size_t i = 0; i < now.at("networks").size(); ++i) {
-    if (before.at("networks").at(i) != now["networks"][i])
-      return Change{"the model", before["networks"][i], now["networks"][i]};
-  }
-  return change_of_machines(before.at("machines"), now.at("machines"));
+  if (auto found = config_difference("", comparable_config(earlier.at("config")), config))
+    return found;
+  if (auto found = difference_of_models(earlier, now)) return found;
+  return difference_of_machines(earlier, now);
 }
 
 std::string set_of(const json& record) {
@@ -190,15 +118,6 @@ std::string job_id(const std::string& workload, std::int64_t batch,
                      ranks, workload);
 }
 
-std::vector<int> ranks_per_host(const std::vector<std::string>& hosts) {
-  std::map<std::string, int> by_host;
-  for (const std::string& host : hosts) ++by_host[host];
-  std::vector<int> counts;
-  for (const auto& [host, count] : by_host) counts.push_back(count);
-  std::sort(counts.rbegin(), counts.rend());
-  return counts;
-}
-
 void check_same_convolutions(const Result& result, const std::string& workload, std::int64_t batch,
                              const GpuCompute& compute) {
   const std::size_t kept = result.earlier->is_null() ? 0 : result.earlier->at("cases").size();
@@ -230,8 +149,7 @@ void resume_from(Result& result, const std::filesystem::path& file) {
   try {
     if (const auto change = change_since(earlier, result)) {
       throw reject(
-          fmt::format("{} was {} and is now {}", change->field, excerpt(change->before.dump(), 200),
-                      excerpt(change->now.dump(), 200)),
+          fmt::format("{} was {} and is now {}", change->field, change->before, change->now),
           "run it as it was, or ");
     }
     result.run_id = earlier.value("run_id", result.run_id);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/result/result.hpp"
+#include "bench/result/run_differences.hpp"
 
 #include <cstdint>
 #include <filesystem>
@@ -26,9 +27,6 @@ namespace mergewise {
 /// into a result that has no cases yet. Throws InputError if the file is not a result, or if the
 /// setup or config differs; the message names the field. The budget and the timeout may differ.
 void resume_from(Result& result, const std::filesystem::path& file);
-
-/// Returns how many ranks each host has, in descending order. `hosts` is indexed by rank.
-[[nodiscard]] std::vector<int> ranks_per_host(const std::vector<std::string>& hosts);
 
 /// Throws InputError if the resumed cases of this workload ran its convolutions in another way.
 void check_same_convolutions(const Result& result, const std::string& workload, std::int64_t batch,

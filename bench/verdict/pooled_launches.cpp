@@ -3,88 +3,130 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
+#include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
-#include "bench/result/result_reader.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/verdict/decide.hpp"
+#include "bench/verdict/headline_text.hpp"
 #include "bench/verdict/run_text.hpp"
+#include "bench/verdict/stored_launch.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <map>
 
 namespace mergewise {
 namespace {
 
-// These keys of a config decide what a case measures. The others only say how long it is measured.
-constexpr const char* kMeasuredKeys[] = {"accumulation", "buffers",      "collective",  "compute",
-                                         "device",       "graphs",       "link",        "nccl",
-                                         "placement",    "min_backward", "min_latency", "ratio_of"};
+constexpr std::size_t kMaxNamedCases = 5;
 
-struct StoredLaunch {
-  std::filesystem::path file;
-  nlohmann::json config{};
-  nlohmann::json options = nlohmann::json::array();
-  std::vector<CaseRecord> cases{};
-};
+std::string launch_name(const std::filesystem::path& result) {
+  return excerpt(result.parent_path().filename().string());
+}
 
-StoredLaunch read_launch(const std::filesystem::path& file) {
-  const auto damaged = [&](const std::exception& error) {
-    return InputError(fmt::format("{} is not a whole result ({}): run that launch again",
-                                  file.string(), excerpt(error.what(), 200)));
-  };
-  StoredLaunch launch{file};
-  try {
-    nlohmann::json document = read_result_document(file);
-    if (document.at("simulated")) throw InputError("it is a simulation");
-    launch.config = document.at("config");
-    for (nlohmann::json& stored : document.at("cases")) {
-      CaseRecord& record = launch.cases.emplace_back(case_with_timeline(stored, false));
-      record.spans = {};
-      launch.options.push_back(stored.at("options"));
+// Returns the launches that have all cases that any of them has.
+std::vector<StoredLaunch> usable_launches(const std::filesystem::path& directory,
+                                          const std::vector<std::filesystem::path>& results,
+                                          bool check_bandwidth, std::vector<std::string>& notes) {
+  std::vector<StoredLaunch> launches;
+  std::size_t most = 0;
+  for (const std::filesystem::path& result : results) {
+    std::error_code unreadable;
+    if (!std::filesystem::exists(directory / result, unreadable) && !unreadable) {
+      notes.push_back(fmt::format("{} has no result, and is left out.", launch_name(result)));
+      continue;
     }
-    if (launch.cases.empty()) throw InputError("it has no case");
-  } catch (const nlohmann::json::exception& error) {
-    throw damaged(error);
-  } catch (const InputError& error) {
-    throw damaged(error);
+    StoredLaunch launch = read_launch(directory / result);
+    // Bandwidths and missing fields make the comparison intransitive, so all pairs are compared.
+    for (const StoredLaunch& earlier : launches) {
+      check_same_benchmark(earlier, launch, check_bandwidth);
+      check_is_no_copy(earlier, launch);
+    }
+    most = std::max(most, launch.cases.size());
+    launches.push_back(std::move(launch));
   }
-  return launch;
-}
-
-// A ratio that one launch skipped has no batch of its own.
-bool same_case_in_launches(const CaseRecord& a, const CaseRecord& b) {
-  return a.workload == b.workload && requested_ratio(a.ratio_fit) == requested_ratio(b.ratio_fit) &&
-         (a.batch == b.batch || is_skipped(a.ratio_fit) || is_skipped(b.ratio_fit)) &&
-         a.grad_dtype == b.grad_dtype && a.ranks == b.ranks && a.compressor == b.compressor &&
-         a.strategy == b.strategy && a.sweep == b.sweep &&
-         (!is_timed(a) || !is_timed(b) || a.options == b.options);
-}
-
-void check_same_benchmark(const StoredLaunch& first, const StoredLaunch& launch) {
-  const auto differs = [&](const std::string& what) {
-    return InputError(fmt::format("{} has {} than {}: pool only whole launches of one config",
-                                  launch.file.string(), what, first.file.string()));
-  };
-  for (const char* key : kMeasuredKeys) {
-    const auto value = [&](const StoredLaunch& of) {
-      return of.config.is_object() ? of.config.value(key, nlohmann::json()) : nlohmann::json();
-    };
-    if (value(first) != value(launch)) throw differs(fmt::format("another `{}`", key));
+  for (const StoredLaunch& launch : launches) {
+    if (launch.complete) continue;
+    notes.push_back(fmt::format(
+        "{} is not finished, {}: finish it with --resume.", launch_name(launch.file),
+        launch.cases.size() < most ? "and is left out" : "so it lacks samples or cases"));
   }
-  if (!std::ranges::equal(first.cases, launch.cases, same_case_in_launches))
-    throw differs("other cases");
+  std::erase_if(launches, [&](const StoredLaunch& launch) {
+    return launch.cases.size() < std::max<std::size_t>(most, 1);
+  });
+  if (launches.size() >= 2) return launches;
+  throw InputError(fmt::format("{} has {} to pool, expected at least two. {}", directory.string(),
+                               launches.empty() ? "no launch" : "one launch", join(notes, " ")));
 }
 
-// A copy of a launch is no independent sample, and would make every confidence interval too narrow.
-void check_is_no_copy(const StoredLaunch& earlier, const StoredLaunch& launch) {
-  if (std::ranges::none_of(launch.cases, is_timed) ||
-      !std::ranges::equal(earlier.cases, launch.cases, {}, &CaseRecord::samples_ns,
-                          &CaseRecord::samples_ns))
-    return;
-  throw InputError(fmt::format("{} has the samples of {}, expected another launch: remove it",
-                               launch.file.string(), earlier.file.string()));
+// A case is ranked only if every launch has its time.
+std::string unranked_cases_note(std::span<const StoredLaunch> launches,
+                                const StrategyVerdict& verdict) {
+  const std::span<const CaseRecord> cases = launches.front().cases;
+  std::vector<std::string> phrases;
+  for (std::size_t i = 0; i < cases.size(); ++i) {
+    std::vector<std::string> lacking;
+    const CaseRecord* worst = nullptr;
+    for (const StoredLaunch& launch : launches) {
+      if (is_timed(launch.cases[i])) continue;
+      lacking.push_back(launch_name(launch.file));
+      if (worst == nullptr || launch.cases[i].status == CaseStatus::kFailed)
+        worst = &launch.cases[i];
+    }
+    if (worst == nullptr) continue;
+    const bool failed = worst->status == CaseStatus::kFailed;
+    if (!failed && lacking.size() == launches.size()) continue;
+    phrases.push_back(
+        fmt::format("`{}`{} on {} {} in {} ({})", excerpt(cases[i].strategy),
+                    cases[i].compressor == "none" ? "" : " with " + cases[i].compressor,
+                    job_name(cases, verdict, i), failed ? "failed" : "has no time",
+                    join_with_and(lacking, kMaxNamedCases), excerpt(worst->reason, 200)));
+  }
+  return phrases.empty() ? "" : "Not ranked: " + join_with_and(phrases, kMaxNamedCases) + ".";
+}
+
+// Returns the least and the greatest value of everything that the launches fitted differently.
+nlohmann::json fitted_ranges(std::span<const StoredLaunch> launches, std::size_t index) {
+  std::map<std::string, std::vector<double>> values;
+  for (const StoredLaunch& launch : launches) {
+    const CaseRecord& record = launch.cases[index];
+    if (!record.ratio_fit || is_skipped(record.ratio_fit)) continue;
+    values["batch"].push_back(static_cast<double>(record.batch));
+    values["time_scale"].push_back(record.ratio_fit->time_scale);
+    values["link_slowed_by"].push_back(record.ratio_fit->slowed ? record.ratio_fit->slowed->factor
+                                                                : 1);
+  }
+  nlohmann::json ranges = nlohmann::json::object();
+  for (const auto& [key, all] : values) {
+    const auto [least, greatest] = std::ranges::minmax(all);
+    if (least < greatest) ranges[key] = {least, greatest};
+  }
+  return ranges;
+}
+
+std::string fitted_note(std::span<const StoredLaunch> launches, const StrategyVerdict& verdict) {
+  std::vector<std::string> jobs;
+  for (const JobRanking& ranking : verdict.rankings) {
+    const nlohmann::json ranges = fitted_ranges(launches, ranking.cases.front());
+    std::vector<std::string> parts;
+    for (const auto& [key, words] : {std::pair("batch", "batch"),
+                                     {"time_scale", "layer times scaled by"},
+                                     {"link_slowed_by", "link slowed by"}}) {
+      if (ranges.contains(key))
+        parts.push_back(fmt::format("{} {:.4g} to {:.4g}", words, ranges[key][0].get<double>(),
+                                    ranges[key][1].get<double>()));
+    }
+    if (parts.empty()) continue;
+    std::string job = job_name(launches.front().cases, verdict, ranking.cases.front()) + " has " +
+                      join_with_and(parts);
+    if (std::ranges::count(jobs, job) == 0) jobs.push_back(std::move(job));
+  }
+  if (jobs.empty()) return "";
+  return "The launches fitted their own jobs to a ratio, so the changes are against each launch's "
+         "own baseline: " +
+         join(jobs, "; ") + ".";
 }
 
 nlohmann::json spread_json(std::span<const StoredLaunch> launches, std::size_t index) {
@@ -98,13 +140,19 @@ nlohmann::json spread_json(std::span<const StoredLaunch> launches, std::size_t i
     medians.back() = known.back();
   }
   const CaseRecord& first = launches.front().cases[index];
-  nlohmann::json out{{"workload", first.workload},     {"batch", first.batch},
-                     {"strategy", first.strategy},     {"options", launches.front().options[index]},
-                     {"compressor", first.compressor}, {"ranks", first.ranks},
-                     {"medians_ns", medians},          {"spread", nullptr}};
+  nlohmann::json out{{"workload", first.workload},
+                     {"batch", first.batch},
+                     {"strategy", first.strategy},
+                     {"options", launches.front().document->at("cases")[index].at("options")},
+                     {"compressor", first.compressor},
+                     {"ranks", first.ranks},
+                     {"medians_ns", medians},
+                     {"spread", nullptr}};
   if (known.size() == launches.size())
     out["spread"] = (std::ranges::max(known) - std::ranges::min(known)) / median(known);
   if (first.ratio_fit) out["requested_comm_ratio"] = first.ratio_fit->requested;
+  if (nlohmann::json ranges = fitted_ranges(launches, index); !ranges.empty())
+    out["fitted"] = std::move(ranges);
   if (!first.sweep.empty()) out["sweep"] = first.sweep;
   return out;
 }
@@ -112,15 +160,17 @@ nlohmann::json spread_json(std::span<const StoredLaunch> launches, std::size_t i
 }  // namespace
 
 PooledLaunches pool_launches(const std::filesystem::path& directory,
-                             const std::vector<std::filesystem::path>& results) {
-  std::vector<StoredLaunch> launches;
+                             const std::vector<std::filesystem::path>& results,
+                             bool check_bandwidth) {
+  std::vector<std::string> notes;
+  const std::vector<StoredLaunch> launches =
+      usable_launches(directory, results, check_bandwidth, notes);
   nlohmann::json names = nlohmann::json::array();
-  for (const std::filesystem::path& result : results) {
-    StoredLaunch launch = read_launch(directory / result);
-    if (!launches.empty()) check_same_benchmark(launches.front(), launch);
-    for (const StoredLaunch& earlier : launches) check_is_no_copy(earlier, launch);
-    launches.push_back(std::move(launch));
-    names.push_back(result.generic_string());
+  nlohmann::json run_ids = nlohmann::json::array();
+  for (const StoredLaunch& launch : launches) {
+    names.push_back(
+        (launch.file.parent_path().filename() / launch.file.filename()).generic_string());
+    run_ids.push_back(launch.document->value("run_id", ""));
   }
   std::vector<std::span<const CaseRecord>> cases;
   for (const StoredLaunch& launch : launches) cases.emplace_back(launch.cases);
@@ -128,10 +178,21 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
   nlohmann::json spreads = nlohmann::json::array();
   for (std::size_t i = 0; i < cases.front().size(); ++i)
     spreads.push_back(spread_json(launches, i));
-  PooledLaunches pooled{{}, pooled_summary(cases, verdict), launches.front().cases, verdict};
+  notes.insert(notes.end(),
+               {unranked_cases_note(launches, verdict), fitted_note(launches, verdict)});
+  std::erase(notes, "");
+  PooledLaunches pooled{{}, pooled_summary(cases, verdict), launches.front().cases, verdict, notes};
+  for (const std::string& note : notes) pooled.text += wrapped_line(note);
+  for (const StoredLaunch& launch : launches) {
+    for (std::size_t i = 0; i < launch.cases.size(); ++i) {
+      if (launch.cases[i].status == CaseStatus::kFailed) pooled.cases[i] = launch.cases[i];
+    }
+  }
   *pooled.document = {{"schema", kLaunchesSchema},
                       {"launches", launches.size()},
                       {"results", std::move(names)},
+                      {"run_ids", std::move(run_ids)},
+                      {"notes", notes},
                       {"cases", std::move(spreads)},
                       {"verdict", to_json(verdict)}};
   return pooled;

@@ -15,13 +15,17 @@ inline constexpr const char* kLaunchesSchema = "mergewise/launches/1";
 struct PooledLaunches {
   JsonMember document;              ///< the content of launches.json
   std::string text;                 ///< for the terminal
-  std::vector<CaseRecord> cases{};  ///< those of the first launch
+  std::vector<CaseRecord> cases{};  ///< the first launch's, or else one that failed
   StrategyVerdict verdict{};
+  std::vector<std::string> notes{};  ///< sentences on unfinished launches, failed cases and fits
 };
 
-/// `results` are at least two paths that are relative to `directory`. Throws an InputError that
-/// names the file if one is unreadable, simulated, a copy of another, or of another config.
+/// `results` are paths that are relative to `directory`. A launch that lacks its result or its last
+/// cases is left out. Throws an InputError that names the file if one is damaged, simulated, a copy
+/// of another or of another benchmark, or if fewer than two remain. Launches that one command made
+/// have one network, so they need no `check_bandwidth`.
 [[nodiscard]] PooledLaunches pool_launches(const std::filesystem::path& directory,
-                                           const std::vector<std::filesystem::path>& results);
+                                           const std::vector<std::filesystem::path>& results,
+                                           bool check_bandwidth);
 
 }  // namespace mergewise

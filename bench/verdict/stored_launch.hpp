@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads one launch of a run, and checks that it belongs with another.
+#pragma once
+
+#include "bench/result/result.hpp"
+
+#include <filesystem>
+#include <vector>
+
+namespace mergewise {
+
+struct StoredLaunch {
+  std::filesystem::path file;
+  JsonMember document{};  ///< Of its cases and profiles, it keeps only what identifies them.
+  std::vector<CaseRecord> cases{};
+  bool complete = false;
+};
+
+/// Throws an InputError that names the file if it is unreadable, damaged or simulated.
+[[nodiscard]] StoredLaunch read_launch(const std::filesystem::path& file);
+
+/// Throws an InputError that names the first difference in the config, the ranks, the models, the
+/// machines, the versions or the cases, or else in the bandwidth if `with_bandwidth` is set. An
+/// unfinished launch may lack the last cases.
+void check_same_benchmark(const StoredLaunch& first, const StoredLaunch& launch,
+                          bool with_bandwidth);
+
+/// Throws InputError if both have the same samples. A copy would make every interval too narrow.
+void check_is_no_copy(const StoredLaunch& earlier, const StoredLaunch& launch);
+
+}  // namespace mergewise
