@@ -188,6 +188,7 @@ void print_own_plan(const PlanArguments& arguments, const Profile& profile) {
   const ReadyPlan own =
       plan_by_command(arguments.own.parsed().front(),
                       for_ddp ? in_ddp_order(profile, arguments.find_unused) : profile);
+  print_notes(own.notes);
   if (own.failed) throw BackendError(own.reason);
   if (own.plan.groups.empty()) throw UnsupportedError(own.reason);
   print_ready_plan(arguments, own, profile, for_ddp);

@@ -162,16 +162,19 @@ GivenBuckets buckets_in(const Node& root, const std::vector<ProfileTensor>& tens
 }
 
 Options options_of_plan_file(const ChoiceConfig& choice, const std::vector<ChoiceConfig>& all,
-                             const std::vector<ProfileTensor>& tensors) {
+                             const std::vector<ProfileTensor>& tensors,
+                             std::vector<std::string>& notes) {
   const std::filesystem::path file = plan_file_of(choice);
   if (file.empty() || choice.options.values().size() > 1)
     throw InputError("strategy 'plan' takes a file and no other option: write --option file=FILE");
   const auto namesakes = std::count_if(all.begin(), all.end(), [&](const ChoiceConfig& other) {
     return plan_file_of(other).filename() == file.filename();
   });
+  const Node root = parse_file(file, kDataLimits);
+  const GivenBuckets buckets = buckets_in(root, tensors);
+  std::ranges::move(notes_on_plan_keys(root), std::back_inserter(notes));
   return given_plan_options(
-      (namesakes > 1 ? std::filesystem::proximate(file) : file.filename()).string(),
-      buckets_in(parse_file(file, kDataLimits), tensors));
+      (namesakes > 1 ? std::filesystem::proximate(file) : file.filename()).string(), buckets);
 }
 
 Options given_plan_options(const std::string& source, const GivenBuckets& buckets) {
@@ -180,6 +183,22 @@ Options given_plan_options(const std::string& source, const GivenBuckets& bucket
 
 std::filesystem::path plan_file_of(const ChoiceConfig& choice) {
   return choice.options.contains("file") ? to_string(choice.options.values().at("file")) : "";
+}
+
+std::vector<std::string> notes_on_plan_keys(const Node& root) {
+  const std::vector<std::string> known{"groups", "order", "sends", "tensors", "chunking"};
+  // Our own plans and exports have these too.
+  const std::vector<std::string> ignored{"group_bytes", "needs", "shapes", "tuned", "sharding"};
+  std::vector<std::string> notes;
+  for (const auto& [key, value] : root.as_map()) {
+    const std::string meant = nearest(as_id(key.text()), known);
+    if (meant.empty() || meant == key.text() || std::ranges::count(ignored, key.text()) > 0)
+      continue;
+    notes.push_back(
+        fmt::format("{}: key '{}' does not belong to a plan and is ignored (did you mean '{}'?)",
+                    key.where(), excerpt(key.text()), meant));
+  }
+  return notes;
 }
 
 }  // namespace mergewise

@@ -15,7 +15,8 @@ namespace mergewise {
 /// name. Throws InputError with the position in the file.
 [[nodiscard]] Options options_of_plan_file(const ChoiceConfig& choice,
                                            const std::vector<ChoiceConfig>& all,
-                                           const std::vector<ProfileTensor>& tensors);
+                                           const std::vector<ProfileTensor>& tensors,
+                                           std::vector<std::string>& notes);
 
 /// Returns the choice's option `file`, or an empty path if it has none.
 [[nodiscard]] std::filesystem::path plan_file_of(const ChoiceConfig& choice);
@@ -25,5 +26,8 @@ namespace mergewise {
 
 /// Returns the options with which the strategy `plan` makes these buckets.
 [[nodiscard]] Options given_plan_options(const std::string& source, const GivenBuckets& buckets);
+
+/// Returns a note for each unknown key of a plan that is close to one which decides its schedule.
+[[nodiscard]] std::vector<std::string> notes_on_plan_keys(const Node& root);
 
 }  // namespace mergewise

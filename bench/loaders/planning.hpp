@@ -47,6 +47,7 @@ struct ReadyPlan {
   Options options{};
   bool within_optimal = true;
   std::optional<Options> named_options = Options();  ///< nothing if an older result stored the plan
+  std::vector<std::string> notes{};                  ///< on the keys that a command printed
 };
 
 /// Predicts the iteration time of a strategy with its default options.

@@ -53,7 +53,9 @@ ProfileCases cases_of(const Profile& profile, const std::vector<ChoiceConfig>& s
     const auto planner = make_strategy(strategy.id);
     if (planner->id() == kGivenPlan) {
       cases.strategies.push_back(
-          {strategy.id, options_of_plan_file(strategy, strategies, profile.tensors), {"groups"}});
+          {strategy.id,
+           options_of_plan_file(strategy, strategies, profile.tensors, cases.notes),
+           {"groups"}});
       continue;
     }
     for (const OptionSpec& spec : planner->options()) {

@@ -161,7 +161,10 @@ ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile
                 "the profile, or measure it beside the strategy `dear`"};
       }
     }
-    return {command.name, buckets.plan(command.name, collective)};
+    ReadyPlan own{command.name, buckets.plan(command.name, collective)};
+    for (const std::string& note : notes_on_plan_keys(plan))
+      own.notes.push_back(fmt::format("strategy '{}': {}", command.name, note));
+    return own;
   } catch (const InputError& error) {
     return failure(
         fmt::format("printed no valid plan ({}), expected only one such as {{\"groups\": [{}]}} on "

@@ -2,6 +2,7 @@
 #include "bench/simulator/simulation.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
 #include "bench/cost/measured_cluster.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
@@ -271,6 +272,7 @@ void add_own_plan(CaseRecord& record, const ReadyPlan& own, const Scenario& scen
     record.reason = own.reason;
     return;
   }
+  record.not_used = join(own.notes, "; ");
   record.strategy = kGivenPlan;
   plan(record, given_plan_options("", given_buckets(own.plan)), scenario, model, optima, compact);
   record.strategy = record.plan.strategy = own.strategy;

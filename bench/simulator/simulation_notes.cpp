@@ -77,6 +77,7 @@ std::string case_remarks(const CaseRecord& record) {
   std::ranges::move(plan_remarks(record), std::back_inserter(remarks));
   if (std::ranges::count(record.flags, kSearchLimitFlag) > 0) remarks.emplace_back("search limit");
   if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
+  if (!record.not_used.empty()) remarks.push_back(record.not_used);
   if (is_wasteful(record)) remarks.emplace_back("sends more than none");
   // A compact result has dropped its plans, but not their traffic.
   if (record.strategy == "fsdp" && record.cluster.empty() && record.predicted_ns)

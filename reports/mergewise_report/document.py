@@ -3,6 +3,7 @@
 
 import json
 import math
+import os
 import re
 from functools import partial
 from pathlib import Path
@@ -12,6 +13,7 @@ from mergewise_report import limits
 # What neither XML nor a page can show: control characters and lone surrogates.
 _UNPRINTABLE = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 _STRING_OR_CONSTANT = re.compile(r'"(?:[^"\\]|\\.)*"|NaN|-?Infinity')
+MAX_BYTES = 1 << 30
 _REMEDY = "correct it or make the file again"
 
 
@@ -35,10 +37,22 @@ def _refuse_constant(text, name):
     raise json.JSONDecodeError(f"it contains {name}, which JSON does not have; use null", text, place)
 
 
+def _content(path: str | Path) -> bytearray:
+    """A pipe has no size, so it is read only up to the limit."""
+    with open(path, "rb") as file:
+        content, size = bytearray(), os.fstat(file.fileno()).st_size
+        while size <= MAX_BYTES and (chunk := file.read(1 << 24)):
+            content += chunk
+            size = len(content)
+    if size > MAX_BYTES:
+        raise ResultError(f"{path}: is larger than 1 GiB, the most that is read; split the run that made it")
+    return content
+
+
 def read(path: str | Path) -> "Node":
     """The document in a file. Throws ResultError when it is unreadable or not JSON."""
     try:
-        content = Path(path).read_bytes()
+        content = _content(path)
         text = content.decode(json.detect_encoding(content))
     except OSError as error:
         raise ResultError(f"{path}: cannot be read: {error.strerror or error}") from None

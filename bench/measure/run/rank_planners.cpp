@@ -68,6 +68,7 @@ ReadyPlan plan_on_rank0(ControlPlane& control, const StrategyCommand& command,
       }
       return stop_requested();
     });
+    for (const std::string& note : own.notes) fmt::print(stderr, "mergewise: note: {}\n", note);
     answer = control.broadcast(nlohmann::json{
         {"buckets", given_buckets(own.plan).text()},
         {"failed", own.failed},

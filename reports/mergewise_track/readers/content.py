@@ -12,9 +12,10 @@ from itertools import islice
 from pathlib import Path
 from typing import IO
 
+from mergewise_report.document import MAX_BYTES
+
 from mergewise_track.readers import nccl_log
 
-MAX_BYTES = 1 << 30
 CHUNK_BYTES = 1 << 20
 # Matches the start of HTML, XML and trace files, which Mergewise and profilers write next to results.
 _NOT_A_RESULT = re.compile(rb'\s*(<[!?]|\{\s*"(displayTimeUnit|traceEvents)")')
