@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures how much of the replay's gain a real training keeps, under the best cap and under `priority`."""
+"""Measures how much of the replay's gain a real training keeps, under a smaller cap and under our plans."""
 
 import json
 from pathlib import Path
@@ -10,7 +10,11 @@ from figure_runs import PROGRAM, TORCH_PYTHON, Json, RunRejected
 from markdown_text import table
 
 MODELS = ("resnet50", "densenet121")
-CAPS_MIB = (1, 4, 12)
+BATCH = 8
+CAP_MIB = 4
+STRATEGIES = ("priority", "deferred_gather")
+SETTINGS = {str(CAP_MIB): f"a cap of {CAP_MIB} MiB, with clipping", "priority": "`priority`, without clipping",
+            "deferred_gather": "`deferred_gather`, with clipping"}
 RATIO = 1.5
 _TCP_PAYLOAD = 0.94  # TCP's headers take the rest of a link's rate.
 
@@ -25,7 +29,8 @@ def _changes(times: Json, setting: str) -> list[float]:
 
 def _train(directory: Path, mbps: int, *arguments: object) -> Json:
     on_hosts("ci/cluster.sh", 2, f"{mbps}mbit", "--", TORCH_PYTHON, "bench/experiments/real_priority.py", *arguments,
-             "--out", directory / "real.json", PYTHONPATH="examples", GLOO_SOCKET_IFNAME="eth0")
+             "--batch", BATCH, "--max-norm", 1, "--out", directory / "real.json", PYTHONPATH="examples",
+             GLOO_SOCKET_IFNAME="eth0")
     return dict(json.loads((directory / "real.json").read_text()))
 
 
@@ -40,24 +45,22 @@ def _replay(directory: Path, mbps: int, ratio: float, strategies: list[object], 
 
 def _measure_model(directory: Path, model: str) -> Json:
     directory.mkdir(parents=True, exist_ok=True)
-    on_hosts(PROGRAM, "export", "--model", f"torchvision.models:{model}", "--batch", 2, "--threads", 1,
+    on_hosts(PROGRAM, "export", "--model", f"torchvision.models:{model}", "--batch", BATCH, "--threads", 1,
              "-o", directory / "model.yaml", MERGEWISE_PYTHON=TORCH_PYTHON)
     # The link is chosen for the slower of two busy cores, which sets the pace of a training.
-    pilot = _train(directory, 1000, model, "--rounds", 6)
+    pilot = _train(directory, 1000, model, "--rounds", 3)
     mbps = round(8e3 * pilot["bytes"] / (RATIO * median(pilot["times"]["backward"]) * _TCP_PAYLOAD))
-    planned, plan = _replay(directory, mbps, RATIO, ["priority"], 1), directory / "plan.json"
-    (profile,) = planned["profiles"].values()
-    names = [tensor["name"] for tensor in profile["tensors"]]
-    plan.write_text(json.dumps(planned["cases"][0]["plan"] | {"tensors": names}))
-    real = _train(directory, mbps, model, plan, "--caps", *CAPS_MIB)
-    if not real["equal_weights"]:
-        raise RunRejected(f"{model} has other weights under `priority` than under DDP")
-    cap = min(CAPS_MIB, key=lambda cap: median(_changes(real["times"], str(cap))))
+    _replay(directory, mbps, RATIO, list(STRATEGIES), 1)
+    plans = [directory / f"{strategy}.json" for strategy in STRATEGIES]
+    for plan in plans:
+        on_hosts(PROGRAM, "plan", directory / "result.json", "--strategy", plan.stem, "-o", plan)
+    real = _train(directory, mbps, model, *plans, "--caps", CAP_MIB, "--rounds", 5)
+    if not real["update_errors"]["deferred_gather"] < 1e-3:
+        raise RunRejected(f"{model} gets another update under `deferred_gather` than under DDP")
     replayed = _replay(directory, mbps, round(_ratio(real["times"]), 2),
-                       ["ddp", {"ddp": {"cap_bytes": cap << 20}}, {"plan": plan.name}], 3)
+                       ["ddp", {"ddp": {"cap_bytes": CAP_MIB << 20}}, *({"plan": plan.name} for plan in plans)], 2)
     steps = [case["summary"]["median_ns"] for case in replayed["cases"]]
-    return {"mbps": mbps, "cap": cap, "times": real["times"],
-            "replay": dict(zip(("ddp", str(cap), "priority"), steps, strict=True))}
+    return {"mbps": mbps, "times": real["times"], "replay": dict(zip(("ddp", *SETTINGS), steps, strict=True))}
 
 
 def measure(out: Path, record: Json) -> None:
@@ -68,7 +71,7 @@ def _row(model: str, found: Json, setting: str) -> list[str]:
     real, replay = _changes(found["times"], setting), found["replay"][setting] / found["replay"]["ddp"] - 1
     return [f"`{model}`", f"{found['mbps'] / 1000:.2f}", f"{_ratio(found['times']):.2f}",
             f"{median(found['times']['ddp']) / 1e6:.0f} and {found['replay']['ddp'] / 1e6:.0f} ms",
-            "`priority`" if setting == "priority" else f"the best cap, {setting} MiB",
+            SETTINGS[setting],
             f"{100 * median(real):+.1f} % ({100 * min(real):+.1f} to {100 * max(real):+.1f})", f"{100 * replay:+.1f} %",
             f"{100 * median(real) / replay:.0f} %" if replay < -0.02 else "no gain to keep"]
 
@@ -77,4 +80,4 @@ def kept_gains(record: Json) -> str:
     head = ["trained model", "Gbit/s", "ratio", "DDP's step, real and replayed", "plan",
             "real training", "replay", "kept"]
     return table(head, (_row(model, found, setting) for model, found in record["models"].items()
-                        for setting in (str(found["cap"]), "priority")))
+                        for setting in SETTINGS))
