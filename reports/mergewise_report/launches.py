@@ -42,6 +42,7 @@ def result_or_launches(root: Node) -> Result:
         stored.fail(f"is not pooled over these {len(launches)} launches; {_REMEDY}")
     return replace(launches[0], file=root.file, cases=cases, verdict=verdict, launches=launches,
                    complete=all(launch.complete for launch in launches), distrust_text="", low_power="", pairs=(),
+                   notes=() if root.get("notes").is_null() else tuple(note.text() for note in root["notes"].items()),
                    distrust_remedy=next(filter(None, (launch.distrust_remedy for launch in launches)), ""))
 
 

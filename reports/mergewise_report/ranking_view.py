@@ -155,4 +155,4 @@ def launches_note(result: Result) -> str:
         return ""
     return (f"The rankings, scores and curves pool {plural(len(result.launches), 'launch', 'launches')}, and their "
             "intervals are those between the launches. The timelines, the advice, the samples, and the parts of the "
-            "bars are those of the first launch.")
+            "bars are those of the first launch." + "".join(f" {note}" for note in result.notes))

@@ -280,6 +280,7 @@ class Result:
     run_id: str = ""
     method: int = 1
     launches: tuple["Result", ...] = ()  # A pooled result has them. Its cases are those of the first.
+    notes: tuple[str, ...] = ()  # They say what the pooling left out, and what the launches fitted differently.
 
     @property
     def has_given_times(self) -> bool:

@@ -52,8 +52,8 @@ class ExcludedRun:
 
     launch: Run
     # "died": it began and did not finish. "duplicate": another file has the same run. "unknown": a file of no known
-    # kind. "older": an earlier `run --launches` left it behind.
-    kind: Literal["died", "duplicate", "unknown", "older"]
+    # kind. "older": an earlier `run --launches` left it behind. "other": a later launch of another benchmark.
+    kind: Literal["died", "duplicate", "unknown", "older", "other"]
     cause: str  # The text that follows the file's name in a message.
     error: str = ""  # The benchmark's own line about the failure, if it printed one.
     test: str = ""  # The collective that the run was measuring, if known.

@@ -22,7 +22,8 @@ _COUNTED = {"died": ("run that died", "runs that died"),
             "outlier": ("run with outliers", "runs with outliers"),
             "duplicate": ("duplicate", "duplicates"),
             "unknown": ("file of no known kind", "files of no known kind"),
-            "older": ("older run", "older runs")}
+            "older": ("older run", "older runs"),
+            "other": ("run of another benchmark", "runs of another benchmark")}
 _MIN_RUNS_FOR_NOISE = 4  # With fewer runs, only a run that is far slower can be identified.
 _MIN_CONSECUTIVE_SLOW_CASES = 6  # These are three sizes of nccl-tests. Healthy hosts have spikes in one or two.
 

@@ -31,6 +31,7 @@ from mergewise_track.readers import (
     google_benchmark,
     hyperfine,
     launches,
+    listed_launches,
     log_lines,
     mergewise_json,
     nccl_json,
@@ -53,40 +54,21 @@ _COMPANION = re.compile(rb'\s*\{\s*"(displayTimeUnit|traceEvents|schema"\s*:\s*"
 Item = TypeVar("Item")
 
 
-class _RunHeader(msgspec.Struct):
-    started: str = ""  # The start time in a result, to the second.
-    launches: int = 0  # The number of runs in launches.json.
-
-
-def _header_of(file: Path) -> _RunHeader:
-    """Reads the start time or run count of a file. Errors are ignored here, and reported when the file is parsed."""
-    try:
-        with content_of(file) as content:
-            return msgspec.json.decode(content.json_bytes(), type=_RunHeader)
-    except (OSError, ValueError, RecursionError, msgspec.DecodeError):
-        return _RunHeader()
-
-
 def _note(left_out: list[ExcludedRun]) -> None:
     older = Counter(str(Path(run.launch.file).parent) for run in left_out if run.kind == "older")
-    notes = [f"{directory}: runs that are older than launch-1 are left out: {older[directory]}" for directory in older]
+    notes = [f"{directory}: runs that are older than the first launch are left out: {count}"
+             for directory, count in older.items()]
     for note in notes + [f"left out {run}" for run in left_out if run.kind != "older"]:
         print(f"mergewise: note: {escape_ci_commands(printable(note))}", file=sys.stderr)
 
 
 def _stale_runs(directory: Path, below: list[str], left_out: list[ExcludedRun] | None) -> set[str]:
-    """Returns the subdirectories that an earlier `run --launches` wrote and a later, shorter one did not overwrite."""
-    starts = {name: _header_of(directory / name / "result.json").started
-              for name in below if re.fullmatch(r"launch-\d+", name)}
-    first, count = starts.get("launch-1", ""), _header_of(directory / "launches.json").launches
-    older = {name for name, start in starts.items()
-             if start and (start < first or (start == first and 0 < count < int(name.removeprefix("launch-"))))}
-    found = [ExcludedRun(Run(str(directory / name)), "older", "it is older than launch-1") for name in sorted(older)]
+    found = listed_launches.strangers(directory, below)
     if left_out is None:
         _note(found)
     else:
         left_out += found
-    return older
+    return {Path(run.launch.file).name for run in found}
 
 
 def files_of(side: Path, left_out: list[ExcludedRun] | None = None) -> list[Path]:

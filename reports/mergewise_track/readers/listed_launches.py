@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides which launches of a directory belong to the run that its launches.json describes."""
+
+import re
+from pathlib import Path
+from typing import Any
+
+import msgspec
+from msgspec import Struct
+
+from mergewise_track.cases import ExcludedRun, Run
+from mergewise_track.readers.content import content_of
+
+# These keys of a config decide what a case measures, as they do for `mergewise rank`.
+_MEASURED_KEYS = ("accumulation", "buffers", "collective", "compute", "device", "graphs", "placement", "link", "nccl",
+                  "min_backward", "min_latency", "ratio_of")
+
+
+class _Summary(Struct):
+    median_ns: float | None = None
+
+
+class _Case(Struct):
+    strategy: str = ""
+    summary: _Summary | None = None
+    medians_ns: list[float | None] = []  # Only launches.json has them, one for each launch.
+
+
+class _Header(Struct):
+    """The parts of a result, or of launches.json, that identify a launch."""
+
+    started: str = ""
+    run_id: str = ""
+    config: dict[str, Any] | None = None
+    setup: dict[str, Any] | None = None
+    environment: dict[str, Any] | None = None
+    cases: list[_Case] = []
+    launches: int = 0
+    results: list[str] = []
+    run_ids: list[str] = []
+
+    def benchmark(self) -> dict[str, object]:
+        """Returns what launches of one benchmark share. None stands for what this one does not record."""
+        setup, environment = self.setup or {}, self.environment or {}
+        return {**{key: (self.config or {}).get(key) for key in _MEASURED_KEYS}, "ranks": setup.get("ranks"),
+                "models": None if setup.get("repeats") else setup.get("networks"),
+                "strategies": {case.strategy for case in self.cases}, "build": environment.get("mergewise")}
+
+
+def _header_of(file: Path) -> _Header:
+    """Errors are ignored here, and reported when the file is parsed."""
+    try:
+        with content_of(file) as content:
+            return msgspec.json.decode(content.json_bytes(), type=_Header)
+    except (OSError, ValueError, RecursionError, msgspec.DecodeError):
+        return _Header()
+
+
+def _is_listed(pooled: _Header, number: int, launch: _Header) -> bool:
+    """Whether the launch is still the one that was pooled. Older lists have only its medians to show that."""
+    if launch.run_id and any(pooled.run_ids):
+        return launch.run_id in pooled.run_ids
+    pairs = [(case.summary.median_ns, entry.medians_ns[number:number + 1])
+             for case, entry in zip(launch.cases, pooled.cases, strict=False) if case.summary]
+    return any(median in stored for median, stored in pairs)
+
+
+def _differs(first: _Header, launch: _Header) -> bool:
+    pairs = zip(first.benchmark().values(), launch.benchmark().values(), strict=True)
+    return any(own != other for own, other in pairs if own is not None and other is not None)
+
+
+def strangers(directory: Path, below: list[str]) -> list[ExcludedRun]:
+    """Returns the subdirectories among `below` that another run left there, such as an earlier and longer one."""
+    launches = {name: _header_of(directory / name / "result.json") for name in sorted(below)
+                if re.fullmatch(r"launch-\d+", name)}
+    pooled = _header_of(directory / "launches.json")
+    listed = [Path(result).parent.name for result in pooled.results]
+    # A run that was stopped has overwritten some launches, and not yet their list.
+    if not all(name in launches and _is_listed(pooled, number, launches[name]) for number, name in enumerate(listed)):
+        listed = []
+    first_name = min(listed, key=lambda name: launches[name].started, default="launch-1")
+    first, found = launches.get(first_name, _Header()), []
+    for name, launch in launches.items():
+        if name in listed or not launch.started:
+            continue
+        run, is_surplus = Run(str(directory / name)), 0 < pooled.launches < int(name.removeprefix("launch-"))
+        if launch.started < first.started or (launch.started == first.started and is_surplus):
+            found.append(ExcludedRun(run, "older", f"it is older than {first_name}"))
+        elif listed and _differs(first, launch):
+            found.append(ExcludedRun(run, "other", "it measured another benchmark than launches.json lists"))
+    return found
