@@ -87,8 +87,8 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
             [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)]))
     if any(section.ranking.bound_change is not None for _, section in own):
         lines.append(Line("bound (predicted)", "", "",
-                          [*(Cell(_number(score.bound_change)) for score in scores), *(Cell("") for _ in figures)],
-                          [Cell(_number(section.ranking.bound_change)) for _, section in shown], is_bound=True))
+                          [*(Cell(number(score.bound_change)) for score in scores), *(Cell("") for _ in figures)],
+                          [Cell(number(section.ranking.bound_change)) for _, section in shown], is_bound=True))
     based = next((section.ranking for _, section in own if section.ranking.baseline is not None), None)
     return Matrix(
         words.scope(compressor), headlines.baseline_name(result, based) if based else "",
@@ -124,14 +124,14 @@ def _conditions(result: Result, scores: Sequence[Score], figures: Sequence[str])
     return [note for note, applies in notes.items() if applies]
 
 
-def _number(change: float | None) -> str:
+def number(change: float | None) -> str:
     return change_text(change).removesuffix(f"{NBSP}%")
 
 
-def _changed(change: Change, leads: bool, is_unsure: bool = False, step: str = "") -> Cell:
+def changed_cell(change: Change, leads: bool, is_unsure: bool = False, step: str = "") -> Cell:
     interval = change_range(change.low, change.high)
     tip = ", ".join(filter(None, (step, change_text(change.value), interval and f"95 % interval {interval}")))
-    return Cell(_number(change.value), shade_of(change), leads, is_unsure, tip)
+    return Cell(number(change.value), shade_of(change), leads, is_unsure, tip)
 
 
 def _score(score: Score, label: str) -> Cell:
@@ -139,7 +139,7 @@ def _score(score: Score, label: str) -> Cell:
     if row is None:
         return Cell()
     leads = row.leads and not row.noisy and score.outcome not in ("too_few_samples", "alone")
-    return _changed(row.change, leads, row.noisy) if row.change else Cell("0", leads=leads, is_unsure=row.noisy)
+    return changed_cell(row.change, leads, row.noisy) if row.change else Cell("0", leads=leads, is_unsure=row.noisy)
 
 
 def _cell(section: Section, row: Row | None) -> Cell:
@@ -150,7 +150,7 @@ def _cell(section: Section, row: Row | None) -> Cell:
     leads = row.entry.leads and not row.entry.noisy and section.ranking.outcome not in ("too_few_samples", "alone")
     is_unsure = bool(row.case.distrust) or row.entry.noisy
     if row.change:
-        return _changed(row.change, leads, is_unsure, duration(row.step_ns, 4))
+        return changed_cell(row.change, leads, is_unsure, duration(row.step_ns, 4))
     # The unit may wrap, so that long steps do not push the table off the screen.
     return Cell(duration(row.step_ns).replace(NBSP, " "), "", leads, is_unsure)
 

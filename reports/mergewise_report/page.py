@@ -5,7 +5,7 @@ import json
 from collections import Counter
 from dataclasses import dataclass, field, replace
 
-from mergewise_report import advice, advice_view, buckets, compression, conditions, doubts, exposure, fields, gpu, headlines, jobs, matrix_view, metrics, overlap, ranking_view, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
+from mergewise_report import advice, advice_view, buckets, compression, conditions, doubts, exposure, fields, gpu, headlines, jobs, matrix_view, metrics, overlap, ranking_view, side_by_side, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
 from mergewise_report.exposure import Table
 from mergewise_report.figures import advised_step, bars, canvas, fit, labels, option_sweep, overlap_slowdown, overview, prediction, samples, strategy_steps, sweep_panels, time_against_memory, timeline
 from mergewise_report.job_sweeps import job_sweeps
@@ -128,7 +128,7 @@ def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
     }
     return render(
         "page.html.j2", filters, runs=runs, most_rows=MOST_ROWS_IN_A_FIGURE, DASH=units.DASH,
-        most_buckets=buckets.MAX_DRAWN, most_sweeps=MOST_OPTION_SWEEPS,
+        most_buckets=buckets.MAX_DRAWN, most_sweeps=MOST_OPTION_SWEEPS, side_by_side=side_by_side.table(results),
     )
 
 
