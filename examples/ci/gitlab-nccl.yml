@@ -17,10 +17,10 @@ speed:
   artifacts: {paths: [history.html], reports: {junit: speed.xml}, when: always}
   script:
     - export MERGEWISE_HISTORY="$HOME/mergewise/$CI_PROJECT_ID.db"
-    - result="out/$CI_JOB_ID" && mkdir -p "$result"
-    - for run in 1 2 3; do all_reduce_perf -b 1K -e 1G -f 4 -g "$GPUS" > "out/$CI_JOB_ID/all_reduce-$run.log" || result=--failed; done
-    - mergewise history add "$result" --label "$CI_COMMIT_SHORT_SHA" --date "$CI_COMMIT_TIMESTAMP"
+    - result="out/$CI_JOB_ID" && failed= && mkdir -p "$result"
+    - for run in 1 2 3; do all_reduce_perf -b 1K -e 1G -f 4 -g "$GPUS" > "out/$CI_JOB_ID/all_reduce-$run.log" || failed=--failed; done
+    - mergewise history add "$result" $failed --label "$CI_COMMIT_SHORT_SHA" --date "$CI_COMMIT_TIMESTAMP"
     - test -z "$BASELINE" || mergewise history baseline --latest "$BASELINE"
     - mergewise history check --junit speed.xml --html history.html --repository "$CI_PROJECT_URL"
     # The check judges the newest commit, which need not be this one.
-    - test "$result" != --failed
+    - test -z "$failed"

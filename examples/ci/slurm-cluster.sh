@@ -5,28 +5,30 @@
 # Ask for all GPUs of a node, with one task each, so that the data cross every network adapter.
 #SBATCH --nodes=2 --ntasks-per-node=8 --gpus-per-node=8 --cpus-per-task=2 --exclusive --time=60 --mail-type=FAIL
 set -e
-# On two nodes, NCCL's trees send about half as much over the network as its ring, which can hide a slower link.
-export NCCL_ALGO=Ring
 # A requeued job keeps its id, so it resumes in its own directory.
 out=out/$SLURM_JOB_ID
 label=$(date +%F)-$SLURM_JOB_ID
 mkdir -p "$out"
 
 failed() {
-  mergewise history add --failed --label "$label"
+  # The history keeps what the night has measured.
+  mergewise history add "$out" --failed --label "$label"
   mergewise history check --html history.html
   exit 3
 }
 trap failed TERM
-launch() { srun -K --cpus-per-task=2 "$@" --rendezvous "file:$out" || failed; }
+# --wait=0 lets rank 0 write its files after the other ranks have exited.
+launch() { srun -K --wait=0 --cpus-per-task=2 "$@" --rendezvous "file:$out" || failed; }
 
 # The first night makes the plans that all nights measure. DEVICE=cpu measures TCP, and needs a CONFIG for CPUs.
 if [ ! -e reference/result.json ]; then
   launch mergewise run "${CONFIG:-cluster}" --device "${DEVICE:-cuda}" --resume -o reference-unfinished
   mv -T reference-unfinished reference || failed
 fi
-launch mergewise calibrate --device "${DEVICE:-cuda}" --collectives all_reduce --variants back_to_back \
-  --largest "${LARGEST:-256MiB}" --budget 5m -o "$out/network.json"
+# On two nodes, NCCL's trees send about half as much over the network as its ring, which can hide a slower link.
+# The run leaves the choice to NCCL, as a training does.
+launch env NCCL_ALGO=Ring mergewise calibrate --device "${DEVICE:-cuda}" --collectives all_reduce \
+  --variants back_to_back --largest "${LARGEST:-256MiB}" --budget 5m -o "$out/network.json"
 launch mergewise run reference/result.json --resume -o "$out" "$@"
 mergewise history add "$out" --label "$label" || failed
 mergewise history check --html history.html

@@ -15,7 +15,8 @@ from mergewise_report import results
 from mergewise_report.document import Node, ResultError
 from mergewise_report.result_types import Case, Result
 
-_RESULT_KEYS = ("schema", "name", "started", "run_id", "method", "simulated", "complete", "environment", "config")
+_RESULT_KEYS = ("schema", "name", "started", "run_id", "method", "simulated", "complete", "environment", "config",
+                "setup")
 _CASE_KEYS = ("workload", "strategy", "options", "named_options", "compressor", "compression", "ranks", "status",
               "reason", "accelerator", "cluster", "gbps", "sweep", "topology", "communicator", "link", "flags",
               "summary", "probes", "compute", "hosts", "profile", "plan", "compute_alone_ns",
@@ -68,7 +69,8 @@ def _result(decoded: Any) -> Result:
     try:
         result = results.unranked_from(root, profiles=decoded.profiles)
         trusts = (node["trust"] for node in root["cases"].items())
-        return replace(result, cases=tuple(map(_with_stored_trust, result.cases, trusts)))
+        return replace(result, cases=tuple(map(_with_stored_trust, result.cases, trusts)),
+                       repeats="" if root["setup"].is_null() else root["setup"]["repeats"].text())
     except ResultError as error:
         raise ValueError(str(error)) from None
 

@@ -4,12 +4,12 @@
 import math
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import combinations, pairwise, zip_longest
+from itertools import chain, combinations, pairwise, starmap, zip_longest
 from statistics import median
 
 from mergewise_report.lists import listed
 
-from mergewise_track import causes, collectives, details, inference, release_changes
+from mergewise_track import causes, collectives, details, fitted_links, inference, release_changes
 from mergewise_track.cases import (
     Measurement,
     MessageSize,
@@ -31,6 +31,7 @@ GAIN_ADVICE = "check that it still does the same work"
 FROM_ZERO_ADVICE = f"it was {TOO_SHORT} before"
 _MIN_ASSUMED_NOISE = 0.01
 _FAR_FROM_ZERO_NS = 1e3  # No benchmark with a clock of its own reports this time as 0.
+_Case = tuple[Row, tuple[list[Measurement], list[Measurement]]]
 
 
 def by_case(measurements: list[Measurement]) -> dict[str, list[Measurement]]:
@@ -96,12 +97,10 @@ def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
 def _releases_differ(old: list[Measurement], new: list[Measurement]) -> release_changes.Change | None:
     if new[0].details.earlier_batch and old[0].fields.get("batch") != new[0].fields.get("batch"):
         return release_changes.BATCH_CHANGED
-    for pair in combinations([run for run in _details(old + new) if run.ratio_batch], 2):
-        if change := release_changes.ratio_change(*pair):
-            return change
     runs = [(run.details, run.software) for run in old + new if run.value]
-    return next(filter(None, (release_changes.change_between(*earlier, *later)
-                              for earlier, later in pairwise(runs))), None)
+    fits = combinations([run for run in _details(old + new) if run.ratio_batch], 2)
+    return next(filter(None, chain((release_changes.change_between(*first, *then) for first, then in pairwise(runs)),
+                                   starmap(release_changes.ratio_change, fits))), None)
 
 
 def _is_zero(side: list[Measurement]) -> bool:
@@ -174,7 +173,7 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
         return replace(row, verdict="not comparable", advice=why, low_power=True)
     if change := _releases_differ(old, new):
         return replace(row, verdict="not comparable", advice=f"{change.text}: {change.remedy}",
-                       low_power=True, due=change.due)
+                       low_power=True, due=change.due, refitted=change.refitted)
     lacking = inference.MIN_RUNS - min(len(row.base_launches), len(row.new_launches))
     if lacking > 0 and not _assumed_noise(row, old + new):
         return replace(row, verdict="unclear", ratio=row.new / row.base, more_launches=lacking, low_power=True,
@@ -207,8 +206,29 @@ def _outlier_runs(case: list[Measurement], logs: list[float], kept: list[float])
     return [launch for launch, log in zip(launches, logs, strict=True) if log not in kept]
 
 
-def _judge_collectives(cases: list[tuple[Row, tuple[list[Measurement], list[Measurement]]]], threshold: float,
-                       alpha: float) -> list[Row]:
+def _judge_times(rows: list[Row], threshold: float, alpha: float) -> None:
+    """Gives a verdict to rows that have only the times of their runs."""
+    kept = [inference.without_outliers(list(map(math.log, row.base_launches)), list(map(math.log, row.new_launches)))
+            for row in rows]
+    for row, sides, finding in zip(rows, kept, inference.judge(kept, threshold, alpha), strict=True):
+        row.take(finding)
+        row.base, row.new = (math.exp(median(side)) for side in sides)
+        row.advice = _advice(row, threshold)
+
+
+def _with_links(cases: list[_Case], threshold: float, alpha: float) -> list[Row]:
+    """Returns the rows of all cases. Those that were fitted anew in enough runs get the verdict of their link."""
+    links = {}
+    for index, (step, sides) in enumerate(cases):
+        base, now = ([run.link_ns for run in _details(side) if run.link_ns] for side in sides)
+        if step.refitted and min(len(base), len(now)) >= inference.MIN_RUNS:
+            links[index] = Row(fitted_links.PREFIX + step.name, "", base_launches=base, new_launches=now)
+    _judge_times(list(links.values()), fitted_links.threshold_for(threshold), alpha)
+    return [fitted_links.judged_by_link(step, links[index], len({run.ratio_batch for run in _details(old + new)}) == 1)
+            if index in links else step for index, (step, (old, new)) in enumerate(cases)]
+
+
+def _judge_collectives(cases: list[_Case], threshold: float, alpha: float) -> list[Row]:
     """Judges the collectives of comparable cases. Returns the rows of those that are slower while their step is not."""
     threshold, pairs = collectives.threshold_for(threshold), []
     for step, (old, new) in cases:
@@ -216,15 +236,8 @@ def _judge_collectives(cases: list[tuple[Row, tuple[list[Measurement], list[Meas
             base, now = (collectives.durations(_details(side), plan) for side in (old, new))
             if min(len(base), len(now)) >= inference.MIN_RUNS:
                 pairs.append((step, Row(collectives.PREFIX + step.name, "", base_launches=base, new_launches=now)))
-    kept = [inference.without_outliers(list(map(math.log, own.base_launches)), list(map(math.log, own.new_launches)))
-            for _, own in pairs]
-    findings, slower = inference.judge(kept, threshold, alpha * collectives.ALPHA_SHARE), []
-    for (step, own), sides, finding in zip(pairs, kept, findings, strict=True):
-        own.take(finding)
-        own.base, own.new = (math.exp(median(side)) for side in sides)
-        own.advice = _advice(own, threshold)
-        slower += collectives.attach(step, own)
-    return slower
+    _judge_times([own for _, own in pairs], threshold, alpha * collectives.ALPHA_SHARE)
+    return [slower for step, own in pairs for slower in collectives.attach(step, own)]
 
 
 def compare(base: list[Measurement], new: list[Measurement], threshold: float, rules: list[str],
@@ -264,4 +277,4 @@ def compare(base: list[Measurement], new: list[Measurement], threshold: float, r
         _finish(row, *measurements)
     _advise_match([row for row, (_, now) in cases if not now],
                   [row for row, (old, now) in cases if not old and pooled_measurement(now).value])
-    return [row for row, _ in cases] + _judge_collectives(to_test, threshold, alpha)
+    return _with_links(cases, threshold, alpha) + _judge_collectives(to_test, threshold, alpha)

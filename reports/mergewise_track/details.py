@@ -40,6 +40,8 @@ class Details(Struct, frozen=True, omit_defaults=True):
     earlier_name: str = ""  # The name that the case had with `earlier_batch`.
     problem: problems.Kind | None = None  # Only an entry of a history that has no value for the case has it.
     waits: str = ""  # The waits of a slowed link, in words.
+    # One all-reduce of the model's gradients before any slowing, if the run fitted its own job to a ratio.
+    link_ns: Amount = 0
 
 
 NO_DETAILS = Details()
@@ -76,6 +78,7 @@ def pooled(runs: Sequence[Details]) -> Details:
     if len(runs) == 1:
         return runs[0]
     computes = [run.compute_ns for run in runs if run.compute_ns is not None]
+    links = [run.link_ns for run in runs if run.link_ns]
     return Details(dict(sum((Counter(run.plans) for run in runs), Counter())),
                    {key: median(values) for key, values in by_key(run.layers for run in runs).items()},
                    {key: median(values) for key, values in by_key(run.costs for run in runs).items()},
@@ -88,4 +91,4 @@ def pooled(runs: Sequence[Details]) -> Details:
                    collectives={key: median(values) for key, values in by_key(run.collectives for run in runs).items()},
                    runs=run_ids(runs), buckets=buckets_by_plan(runs),
                    earlier_name=max(run.earlier_name for run in runs),
-                   waits=" and ".join(sorted({run.waits for run in runs} - {""})))
+                   waits=" and ".join(sorted({run.waits for run in runs} - {""})), link_ns=median(links or [0]))

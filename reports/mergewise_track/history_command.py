@@ -4,6 +4,7 @@
 import argparse
 import json
 import os
+import sys
 from collections.abc import Callable
 from dataclasses import asdict
 from functools import partial
@@ -13,14 +14,13 @@ import msgspec
 from mergewise_report.lists import listed
 
 from mergewise_track import collectives, excluded_runs, output, terminal, texts, trust
-from mergewise_track.cases import ExcludedRun, printable, value_text
+from mergewise_track.cases import ExcludedRun, Measurement, escape_ci_commands, printable, value_text
 from mergewise_track.compare import by_case, pooled_measurement
 from mergewise_track.differences import entry_changes
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.examples import EXAMPLES
 from mergewise_track.history import (
     baselines,
-    check,
     corrections,
     ingest,
     known_runs,
@@ -30,7 +30,8 @@ from mergewise_track.history import (
     page,
     store,
 )
-from mergewise_track.history.records import History
+from mergewise_track.history.lines import lines_of, software_of
+from mergewise_track.history.records import Addition, History
 from mergewise_track.readers.content import content_of
 from mergewise_track.readers.files import MEASUREMENTS, read_side
 from mergewise_track.verdicts import Comparison, Row
@@ -68,37 +69,43 @@ def _position(history: History, name: str) -> str:
     return f"{name} is placed {where}, so `check` tests {labels[-1]}."
 
 
-def _add_failure(options: argparse.Namespace, label: str) -> int:
-    with store.editing(options.db, create=True) as history:
-        addition, added = known_runs.add_no_result(history, label, options.date or "", known_runs.FAILED)
-        _place(history, name := history.entry_of(addition), options)
-    said = [f"Recorded that {name} has no result.", _position(history, name) * (name != history.labels[-1])]
-    return _print_result(options, " ".join(filter(None, said)), label=label, added=added, entry=name,
-                         trust=trust.summary([]), left_out=[])
+def _measurements(options: argparse.Namespace, left_out: list[ExcludedRun]) -> list[Measurement]:
+    try:
+        return read_side(options.results, options.machine, left_out=left_out)
+    except (BadInput, NotMeasured) as error:
+        if not options.failed:
+            raise
+        print(f"mergewise: note: {escape_ci_commands(printable(str(error)))}", file=sys.stderr)
+        return []
 
 
 def _add(options: argparse.Namespace) -> int:
     """Add a result, or the median of the runs in a directory."""
     label = _label(options.label)
-    if options.failed == bool(options.results):
-        raise BadInput("expected either a RESULT to add, or --failed for a job that has none")
-    if options.failed:
-        return _add_failure(options, label)
+    if not options.failed and not options.results:
+        raise BadInput("expected a RESULT to add, or --failed for a job that has none")
     left_out: list[ExcludedRun] = []
-    measurements = read_side(options.results, options.machine, left_out=left_out)
+    measurements = _measurements(options, left_out)
     notes = excluded_runs.notes_of("new", measurements, left_out)
-    with store.editing(options.db, create=True) as history:
-        addition, added, said = ingest.add(history, label, measurements, notes, options.date or "")
+
+    def edit(history: History) -> tuple[Addition, bool, list[str], str]:
+        addition, added, said = ingest.add_job(history, label, measurements, notes, options.date or "", options.failed)
         _place(history, name := history.entry_of(addition), options)
+        return addition, added, said, name
+
+    history, (addition, added, said, name) = store.add(
+        options.db, {run for measurement in measurements for run in measurement.details.runs}, edit)
     count = len(addition.values)
     doubts = trust.summary({"": list(pooled_measurement(case).details.distrust)}
                            for case in by_case(measurements).values())
     head = f"Added {count} case{'s' * (count != 1)} to {name}." if added else f"{name} has this already."
     if why := known_runs.without_result(history).get(name):
         head = printable(f"{name} has no result: {why}.")
+    if options.failed:
+        head = f"{head} Its job failed." if addition.values else f"Recorded that {name} has no result."
     first = [head, str(doubts["text"]), excluded_runs.counted(notes),
              _position(history, name) * (name != history.labels[-1]),
-             "" if history.anchors or why else outcome.no_baseline(options.db, label)]
+             "" if history.anchors or why or options.failed else outcome.no_baseline(options.db, label)]
     return _print_result(
         options,
         "\n".join([" ".join(filter(None, first)), *texts.note_lines(notes), *said]),
@@ -119,6 +126,8 @@ def _list(options: argparse.Namespace) -> int:
     empty = known_runs.without_result(history)
     for label in empty:
         remarks[label].append("no result")
+    for label in known_runs.failed(history):
+        remarks[label].append("failed")
     for name, label in history.case_anchors.items():
         remarks.get(label, []).append(printable(f"baseline of {name}"))
     rows = [[*(str(entry[key]) for key in ("date", "cases", "label")), listed(remark, 3)]
@@ -136,7 +145,7 @@ def _list(options: argparse.Namespace) -> int:
 def _show(options: argparse.Namespace) -> int:
     """Show a case's value in every entry."""
     history = store.read(options.db)
-    lines, labels, software = check.lines_of(history), history.labels, check.software_of(history)
+    lines, labels, software = lines_of(history), history.labels, software_of(history)
     if options.case.startswith(collectives.PREFIX) and not lookup.family(history, options.case):
         lines = list(filter(None, (line.of_collectives(-1) for line in lines if line.entries)))
     words = options.case.lower().split()
@@ -171,7 +180,8 @@ def _accepted(rows: list[Row]) -> list[str]:
 
 def _new_baseline(history: History, options: argparse.Namespace) -> tuple[str, str]:
     """Returns the entry that becomes the baseline, and the newest one with its label. Both have a result."""
-    measured = known_runs.with_result(history)
+    failed = known_runs.failed(history) if options.latest else set()
+    measured = [name for name in known_runs.with_result(history) if name not in failed]
     if options.label is None:
         if not measured:
             raise NotMeasured(f"{options.db} has no entry with a result: add one with `mergewise history add`")
@@ -336,7 +346,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(db=Path(os.environ.get("MERGEWISE_HISTORY") or "mergewise-history.db"))
     below["add"].add_argument("results", type=Path, nargs="*", metavar="RESULT", help=f"a directory, or {MEASUREMENTS}")
     below["add"].add_argument("--failed", action="store_true",
-                              help="instead of a RESULT: record that the job has none, so that `check` exits with 3")
+                              help="record that the job failed, so that `check` does not pass; RESULT is optional")
     below["add"].add_argument("--label", required=True, metavar="LABEL",
                               help="name of the entry, e.g. a commit or a date")
     output.add_machine(below["add"])

@@ -9,6 +9,7 @@ import re
 from msgspec import structs
 
 from mergewise_track import problems
+from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details
 
 _KINDS_BY_PREFIX: tuple[problems.Kind, ...] = ("failed", "skipped", "partial")
@@ -28,4 +29,7 @@ def completed(details: Details, case_name: str) -> Details:
     if details.earlier_batch and not details.earlier_name:
         name = re.sub(r", batch \d+", f", batch {details.earlier_batch}", case_name)
         details = structs.replace(details, earlier_name=name)
+    if details.ratio_batch and not (details.link_ns or details.pinned or details.waits):
+        latency, per_mib = (details.costs.get(f"all_reduce {part}", 0) for part in ("latency", "per MiB"))
+        details = structs.replace(details, link_ns=latency + per_mib * details.layers.get(GRADIENTS, 0) / 2**20)
     return details

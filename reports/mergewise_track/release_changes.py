@@ -17,6 +17,7 @@ class Change(NamedTuple):
     text: str
     due: bool = True  # If false, the lack of a verdict on this case does not count towards exit code 3.
     remedy: str = "measure both sides with one release"
+    refitted: bool = False  # The job was fitted to its ratio in another way.
 
 
 PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
@@ -35,14 +36,14 @@ def ratio_change(old: Details, new: Details) -> Change | None:
         return None
     remedy = "check the link, and repeat one result with `mergewise run result.json`"
     if old.ratio_batch != new.ratio_batch:
-        return Change(f"its batch went from {old.ratio_batch} to {new.ratio_batch}", remedy=remedy)
+        return Change(f"its batch went from {old.ratio_batch} to {new.ratio_batch}", remedy=remedy, refitted=True)
     if old.waits != new.waits:
         return Change(f"the waits of its slowed link went from {old.waits or 'none'} to {new.waits or 'none'}",
-                      remedy=remedy)
+                      remedy=remedy, refitted=True)
     before, after = _passes_ns(old), _passes_ns(new)
     if (old.scaled or new.scaled) and max(before, after) > _MAX_RESCALING * min(before, after):
         return Change(f"its scaled layer times went from {value_text(before, 'ns')} to {value_text(after, 'ns')}",
-                      remedy=remedy)
+                      remedy=remedy, refitted=True)
     return None
 
 

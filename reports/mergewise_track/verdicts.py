@@ -48,6 +48,8 @@ class Row:
     cause: Cause | None = None  # Only a slower case has one.
     size: MessageSize | None = None
     collectives: "Row | None" = None  # The verdict on their own durations, if both sides timed the same plan.
+    refitted: bool = False  # The sides reached the case's ratio with different jobs, so their steps say nothing.
+    link: "Row | None" = None  # The verdict on the calibrated all-reduce, which such a case takes as its own.
 
     @property
     def slowdown(self) -> float:
@@ -63,6 +65,8 @@ class Row:
         return self.verdict in ("unclear", "not comparable") and self.apparent_slowdown >= by - 1e-12
 
     def is_judged(self, too_wide: float) -> bool:
+        if self.link and self.link.verdict == self.verdict:
+            return self.link.is_judged(too_wide)
         if self.verdict == "unclear" and self.low and self.high:
             return max(direction(self.unit) * math.log(end) for end in (self.low, self.high)) < too_wide
         return self.verdict in _DECIDED or self.fails
@@ -115,6 +119,8 @@ class Comparison:
             others = f", and {len(far) - 1} more by half or more" * (len(far) > 1)
             doubts.append(f"Undecided, but {worst.name} looks {math.exp(worst.apparent_slowdown):.1f} times as "
                           f"slow{others}.")
+        if refitted := [row.name for row in self.rows if row.refitted and row.verdict == "not comparable"]:
+            doubts.append(f"Fitted to the ratio anew, which may hide a slower network: {listed(refitted, 1)}.")
         due = [row for row in self.rows if row.due]
         unjudged = sum(not row.is_judged(max(_TOO_WIDE, accepted)) for row in due)
         if 2 * unjudged > len(due) and self.decided:

@@ -163,7 +163,7 @@ def test_a_throttled_cluster_turns_the_slurm_job_red(mergewise, monkeypatch):
     monkeypatch.setenv("DEVICE", "cpu")
     monkeypatch.setenv("CONFIG", "ci")
     monkeypatch.setenv("LARGEST", "256KiB")
-    script("tools/srun", f'shift 2; exec {ROOT}/ci/cluster.sh 2 "$RATE" -- "$@" --interface eth0')
+    script("tools/srun", f'shift 3; exec {ROOT}/ci/cluster.sh 2 "$RATE" -- "$@" --interface eth0')
     done = run("slurm-cluster.sh", SLURM_JOB_ID="1", RATE="10gbit")
     assert done.returncode == 3 and "1 of the 8 entries" in done.stdout, done.stderr
     repeat_first_night(mergewise)

@@ -72,6 +72,35 @@ def test_a_failed_night_neither_clears_a_regression_nor_becomes_the_baseline(mer
     assert f"is now {labels[-2]};" in said and "This accepts 1 change" in said
 
 
+def test_a_failed_night_keeps_what_it_measured_and_is_no_baseline(mergewise, at):
+    assert add(mergewise, f"--failed {at(9)}", night("r9")) == 3
+    done = mergewise("history check --format json")
+    assert set(done.verdicts.values()) == {"same"} and "is incomplete: its job failed" in done.out
+    assert counts(mergewise) == (9, 9, 9) and "failed" in mergewise("history list").out
+    moved = json.loads(mergewise("history baseline --latest --format json").out)
+    assert moved["anchor"] == moved["before"]
+    assert add(mergewise, at(9), night("r9")) == 0
+    assert add(mergewise, f"--failed {at(10)}", night("r10", {"ddp": 2, "wfbp": None})) == 1
+    assert mergewise("history check --format json").verdicts == {name("ddp"): "slower", name("wfbp"): "missing"}
+    assert add(mergewise, f"--failed {at(11)}", "never-written") == 3
+
+
+@pytest.mark.parametrize("files", [[], ["night.json"]])
+def test_a_failure_on_an_unchanged_commit_leaves_the_night_before_alone(mergewise, at, files):
+    assert add(mergewise, f"--failed {at(8)}", *files) == 3
+    listed = json.loads(mergewise("history list --format json").out)
+    assert list(listed["without_result"]) == [listed["entries"][8]["label"]] and counts(mergewise) == (9, 8, 8)
+    assert f"is now {listed['anchor']};" in mergewise("history baseline --latest").out
+    assert add(mergewise, at(8), night("r9")) == 0
+    assert counts(mergewise) == (9, 9, 9) and "no result" not in mergewise("history list").out
+
+
+def test_adding_a_night_reads_only_the_entries_that_share_a_run(mergewise, at):
+    before = store.read(file := Path("mergewise-history.db"))
+    _, seen = store.add(file, {"r3"}, lambda history: [addition.runs for addition in history.additions])
+    assert list(filter(None, seen)) == [{"r3"}] and store.read(file) == before
+
+
 @pytest.mark.parametrize("later", [0, 1], ids=["the same night", "the next night"])
 @pytest.mark.parametrize("failure", [False, True])
 def test_a_run_that_was_stopped_and_resumed_counts_once(mergewise, at, later, failure):
@@ -126,5 +155,5 @@ def test_a_history_may_begin_with_a_failure(mergewise):
     assert mergewise("history html").code == 0
     add(mergewise, "--label n2", night("r2"))
     assert "history baseline n2" in mergewise("history check").out
-    for words in ("add --label n3", "add night.json --failed --label n3", "baseline"):
+    for words in ("add --label n3", "baseline"):
         assert mergewise(f"history {words}").code == 2

@@ -2,28 +2,19 @@
 """Compares the newest entry of a history with the baseline, and gives each case a verdict."""
 
 import math
-from bisect import bisect_right
-from collections import Counter
-from dataclasses import dataclass, field, replace
-from statistics import median
+from dataclasses import replace
 
 import numpy as np
-from msgspec import structs
 
-from mergewise_track import causes, collectives, older_records, release_changes
-from mergewise_track.cases import (
-    Fields,
-    direction,
-    merge_fields,
-    printable,
-)
+from mergewise_track import causes, collectives, fitted_links, release_changes
+from mergewise_track.cases import direction, printable
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
-from mergewise_track.details import NO_DETAILS, Details
+from mergewise_track.details import NO_DETAILS
 from mergewise_track.differences import changes, entry_changes
 from mergewise_track.history import changepoints, known_runs, slow_nodes
-from mergewise_track.history.records import History, Series
-from mergewise_track.problems import Problem
-from mergewise_track.software_changes import SoftwareChanges, host_set, software_changes
+from mergewise_track.history.lines import WINDOW, Line, lines_of, software_of
+from mergewise_track.history.records import History
+from mergewise_track.software_changes import SoftwareChanges, software_changes
 from mergewise_track.verdicts import Row
 
 # The collectives of a single night fail only if they are 50 % slower, and if a fifth of the cases rose with them, as
@@ -32,135 +23,7 @@ COLLECTIVES_CARE = changepoints.Care(collectives.ALPHA_SHARE, least_alone=math.l
                                      gross=math.log(2))
 _CAUSES = {"step": "a step at {}", "drift": "a slow drift that began near {}", "relapse": "a gain was lost again at {}"}
 _NOISY = "too noisy, or too near the threshold: more entries may settle it"
-_WINDOW = 10  # A cause is taken from at most this many entries of each level.
-_SOFTWARE_WINDOW = 30  # Software and hosts are taken from this many entries at each end of a level.
 _FAR_FROM_ZERO_NS = 5e6  # Earlier releases stored hyperfine's times of 0 as a problem, and those may be this long.
-
-
-@dataclass
-class Line:
-    """The values of one series over time. An entry is identified by its index in History.labels."""
-
-    series: Series
-    name: str  # It includes the machine if the case ran on several.
-    entries: list[int] = field(default_factory=list)
-    values: list[float] = field(default_factory=list)
-    problems: dict[int, Problem] = field(default_factory=dict)
-    boundaries: list[int] = field(default_factory=list)  # The entries at which a new level begins.
-    drift: int | None = None  # The boundary that is the beginning of a drift, and no step.
-    details: dict[int, Details] = field(default_factory=dict)  # By entry.
-    margin: float = 0  # Half the width of an entry's 95 % interval, from the noise between entries, if that is known.
-    resolution: float = 0  # Smaller values are raised to this, because they cannot be told apart.
-    software: dict[int, Fields] = field(default_factory=dict)  # By entry.
-    bad_nodes: list[slow_nodes.SlowNode] = field(default_factory=list)
-    repeated: set[int] = field(default_factory=set)  # The entries that only repeat a run which is counted already.
-    own_baseline: int | None = None  # The entry that replaces the baseline of its case.
-    step: Series | None = None  # A line of collectives belongs to this series of steps.
-
-    def software_between(self, old: range, new: range) -> SoftwareChanges:
-        """Compares the software of two levels, which are given by the indices of their values."""
-        sides = [sorted({*side[:_SOFTWARE_WINDOW], *side[-_SOFTWARE_WINDOW:]}) for side in (old, new)]
-        levels = [median(self.values[at] for at in side) for side in sides]
-        # An entry that lies between the levels may have been put on the wrong side of the step.
-        clear = [[at for at in side if 2 * abs(self.values[at] - own) <= abs(self.values[at] - other)] or side
-                 for side, own, other in zip(sides, levels, reversed(levels), strict=True)]
-        before, after = ([self.software[self.entries[at]] for at in side] for side in clear)
-        return software_changes(before, after, in_order=True)
-
-    def hosts_and_values(self) -> slow_nodes.Points:
-        recent = zip(self.entries[-slow_nodes.WINDOW:], self.values[-slow_nodes.WINDOW:], strict=True)
-        return {entry: (direction(self.series.unit) * math.log(value), host_set(hosts)) for entry, value in recent
-                if (hosts := self.software[entry].get("hosts") or self.software[entry].get("host"))}
-
-    def without_bad_nodes(self) -> "Line":
-        """Leaves out the entries of slow nodes, which would hide other changes, if the rest can be judged."""
-        slow = {entry for node in self.bad_nodes for entry in node.entries}
-        if not slow or self.entries[-1] in slow or len(self.entries) - len(slow) < changepoints.MIN_ENTRIES:
-            return self
-        kept = {entry: value for entry, value in zip(self.entries, self.values, strict=True) if entry not in slow}
-        return replace(self, entries=list(kept), values=list(kept.values()))
-
-    def since_changed_work(self) -> tuple["Line", release_changes.Change | None]:
-        """Drops the entries before the case's work last changed, and describes that change."""
-        if any(details.modeled or details.ratio_batch or max(details.planner, details.work) > 1
-               for details in self.details.values()) or any(
-                {"clock", release_changes.HOROVOD_RULE} & self.software[entry].keys() for entry in self.entries):
-            runs = [(self.details.get(entry, NO_DETAILS), self.software[entry]) for entry in self.entries]
-            for at in reversed(range(1, len(runs))):
-                if change := (release_changes.ratio_change(runs[at - 1][0], runs[-1][0])
-                              or release_changes.change_between(*runs[at - 1], *runs[at])):
-                    return replace(self, entries=self.entries[at:], values=self.values[at:]), change
-        return self, None
-
-    def window(self, begin: int, end: int) -> list[Details]:
-        """Returns the details of the values from index `begin` up to `end`, or of the last few if they are many."""
-        return [self.details.get(entry, NO_DETAILS) for entry in self.entries[max(begin, end - _WINDOW):end]]
-
-    def at(self, baseline: int) -> int:
-        """Returns the index of the last value up to the baseline entry, or 0 if the series began later."""
-        return max(0, bisect_right(self.entries, baseline) - 1)
-
-    def has(self, entry: int) -> bool:
-        return entry in self.problems or entry in self.entries or entry in self.repeated
-
-    def of_collectives(self, baseline: int) -> "Line | None":
-        """Returns the durations of the collectives, in the entries that have the newest one's plan.
-
-        If the baseline's entry is not among them, the first eight after it take its place.
-        """
-        newest = self.details.get(self.entries[-1], NO_DETAILS)
-        all_details = [self.details.get(entry, NO_DETAILS) for entry in self.entries]
-        plan = max(newest.collectives, key=lambda own: len(collectives.durations(all_details, own)), default="")
-        times = {entry: time for entry, details in zip(self.entries, all_details, strict=True)
-                 if (time := details.collectives.get(plan))}
-        if (accepted := self.entries[self.at(baseline)]) > baseline or accepted not in times:
-            times = {entry: time for entry, time in times.items() if entry > baseline}
-            accepted = max(list(times)[:changepoints.MIN_ENTRIES], default=0)
-        if self.entries[-1] not in times:
-            return None
-        # The other details describe the step.
-        causes_of_change = {entry: Details(own.plans, own.layers, own.costs, own.pinned, buckets=own.buckets)
-                            for entry, own in self.details.items() if entry in times}
-        return Line(structs.replace(self.series, name=collectives.PREFIX + self.series.name),
-                    collectives.PREFIX + self.name, list(times), list(times.values()), details=causes_of_change,
-                    software=self.software, own_baseline=accepted, step=self.series)
-
-
-def lines_of(history: History) -> list[Line]:
-    same_name = Counter(series.name for series in history.series)
-    lines = []
-    for series in history.series:
-        machine = ", ".join(value for key, value in series.machine if key != "ranks")
-        lines.append(Line(series, printable(series.name + f" [{machine}]" * (same_name[series.name] > 1))))
-    counted = known_runs.Counted()
-    for entry, additions in enumerate(history.entries.values()):
-        for index, details in (item for addition in additions for item in addition.details.items()):
-            lines[index].details[entry] = older_records.completed(details, lines[index].series.name)
-        for index, value, software in ((*item, part.software) for part in additions for item in part.values.items()):
-            lines[index].software[entry] = software
-            if isinstance(value, str):
-                kind = lines[index].details.get(entry, NO_DETAILS).problem or older_records.problem_kind(value)
-                lines[index].problems[entry] = Problem(kind, printable(value))
-            elif counted.has(index, lines[index].details.get(entry, NO_DETAILS).runs):
-                lines[index].repeated.add(entry)
-            else:
-                lines[index].entries.append(entry)
-                lines[index].values.append(value)
-        for addition in additions:
-            counted.add(addition)
-    for line in lines:
-        if resolution := max((details.resolution for details in line.details.values()), default=0):
-            line.values, line.resolution = [max(value, resolution) for value in line.values], resolution
-    return lines
-
-
-def software_of(history: History) -> list[Fields]:
-    """Returns the software versions of each entry. A night without a result changes none."""
-    found: list[Fields] = []
-    for additions in history.entries.values():
-        is_empty = found and all(addition.has_no_result for addition in additions)
-        found.append(found[-1] if is_empty else merge_fields(addition.software for addition in additions))
-    return found
 
 
 class _Check:
@@ -241,7 +104,7 @@ class _Check:
             if node.entries[-1] != self.newest or self.baseline_of(line) >= known_since:
                 continue
             base, new = (math.exp(direction(row.unit) * log) for log in (node.usual, node.usual + node.loss))
-            sides = [entry for entry in line.entries if entry not in node.entries][-_WINDOW:], node.entries[-_WINDOW:]
+            sides = [entry for entry in line.entries if entry not in node.entries][-WINDOW:], node.entries[-WINDOW:]
             fast, slow = ([line.details.get(entry, NO_DETAILS) for entry in side] for side in sides)
             advice = f"repair or exclude {' or '.join(node.names)}, or accept it by moving the baseline"
             return Row(line.name, "slower", printable(advice), True, row.unit, base, new, new / base,
@@ -272,6 +135,11 @@ class _Check:
         current, change = line.since_changed_work()
         if not change or current.entries[0] <= self.baseline_of(line):
             return row
+        if change.refitted and not row.fails:
+            own = f"at {self.labels[current.entries[0]]}, {change.text}"
+            return Row(line.name, "not comparable", f"{own}: check the link, and move the baseline to accept it",
+                       base=line.values[line.at(self.baseline_of(line))], new=line.values[-1], changed=row.changed,
+                       low_power=True, distrust=row.distrust, why_not_comparable=own, refitted=True)
         own = f"at {self.labels[current.entries[0]]}, {change.text}: earlier entries are not compared"
         verdict = row.verdict if len(current.entries) >= changepoints.MIN_ENTRIES else "not comparable"
         return replace(row, verdict=verdict, advice="; ".join(filter(None, [own, row.advice])),
@@ -332,6 +200,26 @@ class _Check:
             rows.append(self.with_bad_nodes(line, self.judged(own, trend), trend))
         return rows
 
+    def with_links(self, steps: list[tuple[Line, Row]], threshold: float) -> list[tuple[Line, Row]]:
+        """Gives the verdict of its link to each case whose entries with today's fit are too few, or begin too late."""
+        links = {}
+        for index, (line, step) in enumerate(steps):
+            (current, change), baseline = line.since_changed_work(), self.baseline_of(line)
+            is_young = len(current.entries) < changepoints.MIN_ENTRIES
+            if change and change.refitted and not step.fails and (is_young or step.refitted):
+                fits, release = line.since_changed_work(by_fits=False)
+                if (not release or fits.entries[0] <= baseline) and (link := fits.of_link(baseline)):
+                    links[index] = link
+        steps = list(steps)
+        rows = self.tested(list(links.values()), fitted_links.threshold_for(threshold))
+        for index, row in zip(links, rows, strict=True):
+            line, step = steps[index]
+            at = line.at(self.baseline_of(line))
+            step = replace(step, base=line.values[at], new=line.values[-1], refitted=True)
+            has_one_batch = len({line.details[line.entries[own]].ratio_batch for own in (at, -1)}) == 1
+            steps[index] = line, fitted_links.judged_by_link(step, replace(row, cause=None), has_one_batch)
+        return steps
+
     def slower_collectives(self, steps: list[tuple[Line, Row]], threshold: float) -> list[tuple[Line, Row]]:
         """Judges the collectives of comparable cases. Returns those that are slower while their step is not."""
         pairs = [(step, own) for line, step in steps if step.verdict != "not comparable"
@@ -352,7 +240,7 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
     if not (measured := known_runs.with_result(history)):
         return [], lines
     judge = _Check(history, lines, measured[-1])
-    rows, testable = [], []
+    rows, young, testable = [], [], []
     for line in lines:
         current, _ = line.since_changed_work()
         if judge.newest not in line.entries and judge.newest not in line.repeated:
@@ -360,10 +248,11 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
         elif from_zero := judge.from_zero(line):
             rows.append(judge.with_details(line, from_zero))
         elif len(current.entries) < changepoints.MIN_ENTRIES:
-            rows.append(judge.with_details(line, judge.moved(line) or judge.young(current)))
+            young.append((line, judge.with_details(line, judge.moved(line) or judge.young(current))))
         else:
             testable.append(line)
     steps = [(line, judge.with_details(line, row if row.fails else judge.moved(line) or row))
              for line, row in zip(testable, judge.tested(testable, threshold), strict=True)]
     slower = judge.slower_collectives(steps, threshold)
-    return [*filter(None, rows), *(row for _, row in steps + slower)], lines + [line for line, _ in slower]
+    judged = judge.with_links(young + steps, threshold) + slower
+    return [*filter(None, rows), *(row for _, row in judged)], lines + [line for line, _ in slower]

@@ -147,7 +147,12 @@ def _addition(label: str, date: str, cases: dict[int, list[Measurement]], notes:
 
 def _complete(history: History, stopped: Addition, resumed: Addition) -> None:
     """Puts a resumed run in the place of its earlier state. A failure that was recorded in between is over."""
-    entry = history.entries[history.entry_of(stopped)]
+    entries = history.entries
+    names = [name for name, additions in entries.items() if additions[0].label == stopped.label]
+    at = names.index(history.entry_of(stopped))
+    # A failure is an entry of its own if it follows a result in which no case failed.
+    entry = entries[names[at]] + [addition for name in names[at + 1:at + 2] for addition in entries[name]
+                                  if all(own.has_no_result and own.date in ("", stopped.date) for own in entries[name])]
     stopped.origin = stopped.origin or history.fingerprint(stopped)
     stopped.software, stopped.left_out = resumed.software, resumed.left_out
     stopped.values |= resumed.values
@@ -186,10 +191,25 @@ def add(history: History, label: str, measurements: list[Measurement], notes: li
             return earlier, True, said
     for other in history.additions:
         if other.values == addition.values and other.identity in ([label], addition.identity):
-            other.left_out = notes
+            other.left_out = notes + [known_runs.failure_note(known_runs.FAILED)] * other.failed
             return other, False, said
     history.additions.append(addition)
     return addition, True, said
+
+
+def add_job(history: History, label: str, measurements: list[Measurement], notes: list[Note], date: str,
+            failed: bool) -> tuple[Addition, bool, list[str]]:
+    """Like add(), but also records whether the job failed. A failed job need not have measurements."""
+    failure = known_runs.failure_note(known_runs.FAILED)
+    if failed and not measurements:
+        return *known_runs.add_no_result(history, label, date, known_runs.FAILED), []
+    addition, added, said = add(history, label, measurements, notes, date)
+    if addition.has_no_result:
+        return addition, added, said
+    if failed and not added and not addition.failed:  # The values are those of an earlier job, which did not fail.
+        return *known_runs.add_no_result(history, label, date, known_runs.FAILED), said
+    addition.left_out = [note for note in addition.left_out if note != failure] + [failure] * failed
+    return addition, added, said
 
 
 def merge(history: History, other: History) -> int:

@@ -55,7 +55,7 @@ def without_result(history: History) -> dict[str, str]:
     first_entry: dict[str, str] = {}
     for name, additions in history.entries.items():
         runs = sorted({run for addition in additions for run in addition.runs})
-        if additions[-1].has_no_result:
+        if additions[-1].has_no_result and not any(addition.values for addition in additions):
             reasons[name] = additions[-1].left_out[0].why
         elif runs and first_entry.keys() >= set(runs) and all(map(counted.has_all, additions)):
             reasons[name] = known_text(first_entry[run] for run in runs)
@@ -72,9 +72,19 @@ def with_result(history: History) -> list[str]:
     return [name for name in history.labels if name not in reasons]
 
 
+def failed(history: History) -> set[str]:
+    """Returns the entries whose last job with values was cut short, and reported as failed."""
+    return {name for name, additions in history.entries.items() if additions[-1].failed
+            and next((addition.was_cut_short for addition in reversed(additions) if addition.values), False)}
+
+
+def failure_note(why: str) -> Note:
+    return Note("new", NO_RESULT, "", (), why)
+
+
 def add_no_result(history: History, label: str, date: str, why: str) -> tuple[Addition, bool]:
     """Records that a job brought no result. Returns the addition, and whether it is new."""
-    notes = [Note("new", NO_RESULT, "", (), why)]
+    notes = [failure_note(why)]
     last = next((addition for addition in reversed(history.additions) if addition.label == label), None)
     if last and last.left_out == notes and date in ("", last.date):
         return last, False

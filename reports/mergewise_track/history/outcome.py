@@ -3,13 +3,15 @@
 
 import math
 import shlex
+from dataclasses import replace
 from pathlib import Path
 
 from mergewise_report.lists import listed
 
 from mergewise_track.cases import direction, printable
-from mergewise_track.excluded_runs import FAR_SLOWER, Note
+from mergewise_track.excluded_runs import FAR_SLOWER, NO_RESULT, Note
 from mergewise_track.history import check, known_runs
+from mergewise_track.history.lines import Line
 from mergewise_track.history.records import Addition, History
 from mergewise_track.verdicts import Comparison
 
@@ -22,10 +24,10 @@ def no_baseline(file: Path, label: str) -> str:
 def _notes(additions: list[Addition]) -> list[Note]:
     """Returns the notes of an entry. A job whose runs all died is ignored if a later job has the same label."""
     return [note for addition in additions if addition.values or addition is additions[-1]
-            for note in addition.left_out]
+            for note in addition.left_out if note.kind != NO_RESULT]
 
 
-def _repetition(history: History, lines: list[check.Line]) -> tuple[str, str]:
+def _repetition(history: History, lines: list[Line]) -> tuple[str, str]:
     """Checks an entry that was added last but is not the newest. Returns (reason not to pass, remark).
 
     A retried job cannot be told from a label that is reused for new code, and the latter must not hide a regression.
@@ -49,13 +51,13 @@ def _repetition(history: History, lines: list[check.Line]) -> tuple[str, str]:
     return "", remark
 
 
-def _bad_nodes(lines: list[check.Line]) -> list[str]:
+def _bad_nodes(lines: list[Line]) -> list[str]:
     """Returns a remark for each slow node, with the case that it slows down most."""
     found = sorted(((node, line.name) for line in lines for node in line.bad_nodes), key=lambda pair: pair[0].loss)
     return list({node.names: printable(f"Slow host: {node}, in {name}.") for node, name in found}.values())
 
 
-def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison, list[check.Line]]:
+def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison, list[Line]]:
     labels = history.labels
     rows, lines = check.check(history, threshold)
     has_baseline, empty = history.baseline in labels, known_runs.without_result(history)
@@ -64,8 +66,13 @@ def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison,
     if why := empty.get(labels[-1]):
         return Comparison(base, labels[-1], [], threshold, printable(f"{labels[-1]} has no result: {why}.")), lines
     obstacle, remark = _repetition(history, lines)
+    if labels[-1] in known_runs.failed(history):
+        obstacle = printable(f"{labels[-1]} is incomplete: {known_runs.FAILED}.")
+        # The failure explains a case without a value, which is thus no regression.
+        rows = [replace(row, fails=False) if row.verdict == "missing" else row for row in rows]
+    elif not has_baseline:
+        obstacle = no_baseline(file, first)
     remarks = [remark] * bool(remark) + _bad_nodes(lines)
     if own := [f"{name} at {label}" for name, label in history.case_anchors.items()]:
         remarks.append(printable(f"Cases with their own baseline: {listed(own)}."))
-    return Comparison(base, labels[-1], rows, threshold, obstacle if has_baseline else no_baseline(file, first),
-                      _notes(history.entries[labels[-1]]), remarks), lines
+    return Comparison(base, labels[-1], rows, threshold, obstacle, _notes(history.entries[labels[-1]]), remarks), lines

@@ -14,7 +14,7 @@ from mergewise_track.cases import Fields, direction, printable, value_text
 from mergewise_track.details import NO_DETAILS
 from mergewise_track.differences import entry_changes
 from mergewise_track.history import links
-from mergewise_track.history.check import Line, software_of
+from mergewise_track.history.lines import Line, software_of
 from mergewise_track.history.records import History
 from mergewise_track.scales import Scale, unit_for
 from mergewise_track.sides import machine_text

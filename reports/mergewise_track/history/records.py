@@ -7,6 +7,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct, msgpack
 
+from mergewise_track import older_records
 from mergewise_track.cases import Fields, name_of, printable
 from mergewise_track.details import Details
 from mergewise_track.excluded_runs import NO_RESULT, Note
@@ -50,7 +51,17 @@ class Addition(Struct, omit_defaults=True):
     @property
     def has_no_result(self) -> bool:
         """Whether it only records that a job brought nothing new. Its one note has the reason."""
-        return not self.values and any(note.kind == NO_RESULT for note in self.left_out)
+        return not self.values and self.failed
+
+    @property
+    def failed(self) -> bool:
+        """Whether its job failed, with or without some values."""
+        return any(note.kind == NO_RESULT for note in self.left_out)
+
+    @property
+    def was_cut_short(self) -> bool:
+        return self.failed or any(older_records.problem_kind(value) in ("failed", "partial")
+                                  for value in self.values.values() if isinstance(value, str))
 
     @property
     def identity(self) -> list[str]:
@@ -96,6 +107,8 @@ class History(Struct, omit_defaults=True, tag_field="schema", tag="mergewise/his
 
     def _grouped(self) -> dict[str, list[Addition]]:
         """Groups the additions by label. An addition that repeats a case of its entry starts a new entry, "LABEL (2)".
+
+        So does a failure that follows the label's last healthy result, because it is that of a later job.
         """
         entries: dict[str, list[Addition]] = {}
         rounds: dict[str, int] = {}
@@ -107,6 +120,12 @@ class History(Struct, omit_defaults=True, tag_field="schema", tag="mergewise/his
                     rounds[label] = number
                     entry.append(addition)
                     break
+        for label, number in rounds.items():
+            entry = entries[label if number == 1 else f"{label} ({number})"]
+            end = max((at + 1 for at, addition in enumerate(entry) if not addition.has_no_result), default=0)
+            if 0 < end < len(entry) and not entry[end - 1].was_cut_short:
+                name = next(name for later in count(number + 1) if (name := f"{label} ({later})") not in entries)
+                entries[name], entry[end:] = entry[end:], []
         return entries
 
     @property

@@ -8,10 +8,12 @@ import errno
 import fcntl
 import hashlib
 import json
+import math
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from pathlib import Path
+from typing import TypeVar
 
 import msgspec
 
@@ -23,6 +25,7 @@ from mergewise_track.history.records import Addition, Baseline, History, Series
 
 _APPLICATION_ID = int.from_bytes(b"MWhi", "big")
 WAIT_S = 120.0
+Outcome = TypeVar("Outcome")
 # Step N takes a file from version N to N + 1. A step that was released is never changed.
 MIGRATIONS = [[
     f"PRAGMA application_id = {_APPLICATION_ID}",
@@ -113,6 +116,20 @@ def read(file: Path) -> History:
 
 
 def load(db: sqlite3.Connection) -> History:
+    return _load(db, None)[0]
+
+
+def _with_runs(db: sqlite3.Connection, runs: set[str]) -> set[int]:
+    query = ("SELECT DISTINCT addition FROM points, json_each(details, '$.runs') AS run "
+             "WHERE run.key IN (SELECT value FROM json_each(?))")
+    return {key for key, in db.execute(query, [json.dumps(list(runs))])} if runs else set()
+
+
+def _load(db: sqlite3.Connection, wanted: set[int] | None) -> tuple[History, dict[int, str]]:
+    """Reads the points of the `wanted` additions, or of all. The others get only their series and their problems.
+
+    Also returns the stored digest of each of those others, by its id().
+    """
     series = {key: Series(name, unit, tuple(json.loads(machine).items()))
               for key, name, unit, machine in db.execute("SELECT id, name, unit, machine FROM series ORDER BY id")}
     index = {key: place for place, key in enumerate(series)}
@@ -122,13 +139,22 @@ def load(db: sqlite3.Connection) -> History:
                                msgspec.json.decode(left_out, type=list[Note]))
                  for key, label, added, software, date, naming, origin, left_out in rows}
     decode = msgspec.json.Decoder(Details).decode
-    points = db.execute("SELECT addition, series, coalesce(value, problem), details FROM points")
-    for addition, key, value, details in points:
-        additions[addition].values[index[key]] = value
-        if details:
-            additions[addition].details[index[key]] = decode(details)
+    outlines: dict[tuple[object, ...], dict[int, float | str]] = {}  # Most nights have the same series.
+    unread = {}
+    for key, digest in db.execute("SELECT id, digest FROM additions"):
+        addition = additions[key]
+        if wanted is None or key in wanted:
+            query = "SELECT series, coalesce(value, problem), details FROM points WHERE addition = ?"
+            for own, value, details in db.execute(query, [key]):
+                addition.values[index[own]] = value
+                if details:
+                    addition.details[index[own]] = decode(details)
+        elif outline := tuple(db.execute("SELECT series, problem FROM points WHERE addition = ?", [key])):
+            if outline not in outlines:
+                outlines[outline] = {index[own]: math.nan if problem is None else problem for own, problem in outline}
+            addition.values, unread[id(addition)] = outlines[outline], digest
     corrections = {name: json.loads(value) for name, value in db.execute("SELECT name, value FROM corrections")}
-    return History(list(series.values()), list(additions.values()), anchors(db), **corrections)
+    return History(list(series.values()), list(additions.values()), anchors(db), **corrections), unread
 
 
 def anchors(db: sqlite3.Connection) -> list[Baseline]:
@@ -139,19 +165,33 @@ def move_baseline(db: sqlite3.Connection, baseline: Baseline) -> None:
     db.execute("INSERT INTO anchors (label, moved) VALUES (?, ?)", (baseline.label, baseline.moved))
 
 
-def save(db: sqlite3.Connection, history: History) -> None:
-    """Replaces the file's content with this history. The values of unchanged additions are not rewritten."""
+def _series_keys(db: sqlite3.Connection, history: History) -> list[int]:
+    """Returns the id of each series in the file, and inserts those that it lacks."""
     rows = [(series.name, series.unit, json.dumps(dict(series.machine), sort_keys=True)) for series in history.series]
     db.executemany("INSERT OR IGNORE INTO series (name, unit, machine) VALUES (?, ?, ?)", rows)
     ids = {tuple(row): key for key, *row in db.execute("SELECT id, name, unit, machine FROM series")}
-    keys = [ids[row] for row in rows]
+    return [ids[row] for row in rows]
+
+
+def _points(addition: Addition, keys: list[int]) -> list[tuple[int, float | str]]:
+    return sorted({keys[index]: value for index, value in addition.values.items()}.items())
+
+
+def _digest(identity: list[str], points: list[tuple[int, float | str]]) -> str:
+    return hashlib.sha256(msgspec.msgpack.encode([*identity, points])).hexdigest()
+
+
+def save(db: sqlite3.Connection, history: History, unread: Mapping[int, str] | None = None) -> None:
+    """Replaces the file's content with this history. The values of unchanged additions are not rewritten."""
+    keys = _series_keys(db, history)
     stale = dict(db.execute("SELECT digest, id FROM additions"))
     digests: set[str] = set()
     used: set[int] = set()
     for place, addition in enumerate(history.additions):
-        values = sorted({keys[index]: value for index, value in addition.values.items()}.items())
         used.update(addition.values)
-        if (digest := hashlib.sha256(msgspec.msgpack.encode([*addition.identity, values])).hexdigest()) in digests:
+        stored_digest = (unread or {}).get(id(addition))
+        values = [] if stored_digest else _points(addition, keys)
+        if (digest := stored_digest or _digest(addition.identity, values)) in digests:
             continue
         digests.add(digest)
         if (key := stale.pop(digest, None)) is None:
@@ -167,7 +207,8 @@ def save(db: sqlite3.Connection, history: History) -> None:
                     addition.origin, msgspec.json.encode(addition.left_out).decode(), key))
     for statement in ("DELETE FROM points WHERE addition = ?", "DELETE FROM additions WHERE id = ?"):
         db.executemany(statement, [(key,) for key in stale.values()])
-    db.executemany("DELETE FROM series WHERE id = ?", [(key,) for key in {*ids.values()} - {keys[at] for at in used}])
+    unused = set(db.execute("SELECT id FROM series")) - {(keys[at],) for at in used}
+    db.executemany("DELETE FROM series WHERE id = ?", unused)
     db.execute("DELETE FROM anchors")
     for baseline in history.anchors:
         move_baseline(db, baseline)
@@ -176,14 +217,35 @@ def save(db: sqlite3.Connection, history: History) -> None:
 
 
 @contextmanager
-def editing(file: Path, create: bool = False) -> Iterator[History]:
+def editing(file: Path) -> Iterator[History]:
     """Yields the history in a file, and saves it when the block ends without an error."""
-    if not create:
-        _expect(file)
+    _expect(file)
     with changing(file) as db:
         history = load(db)
         yield history
         save(db, history)
+
+
+def add(file: Path, runs: set[str], edit: Callable[[History], Outcome]) -> tuple[History, Outcome]:
+    """Applies an edit that adds these runs, and saves the history. Creates the file if it does not exist.
+
+    The edit sees only the values of additions that share a run, so a long history costs little memory. It is repeated
+    on the whole history if it changed one of the others, or brought their values again.
+    """
+    with changing(file) as db:
+        history, unread = _load(db, _with_runs(db, runs))
+        outlines = [(addition, addition.values) for addition in history.additions if id(addition) in unread]
+        outcome = edit(history)
+        db.execute("SAVEPOINT trial")
+        keys = _series_keys(db, history)
+        digests = {_digest(identity, _points(addition, keys)) for addition in history.additions
+                   if id(addition) not in unread for identity in (addition.identity, [addition.label])}
+        if any(addition.values is not values for addition, values in outlines) or digests & set(unread.values()):
+            db.execute("ROLLBACK TO trial")
+            history, unread = _load(db, None)
+            outcome = edit(history)
+        save(db, history, unread)
+    return history, outcome
 
 
 def merge(db: sqlite3.Connection, other: History) -> int:

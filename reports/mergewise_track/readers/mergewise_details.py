@@ -6,7 +6,7 @@ from bisect import bisect_left
 from itertools import accumulate
 
 import msgspec
-from mergewise_report.result_types import Plan
+from mergewise_report.result_types import Plan, Workload
 from msgspec import Struct
 
 from mergewise_track.details import amounts
@@ -54,6 +54,7 @@ class Tensor(Struct):
 
 
 class Profile(Struct):
+    ranks: int | None = None
     tensors: list[Tensor] = []
     all_reduce: Cost | None = None
     all_gather: Cost | None = None
@@ -99,3 +100,13 @@ def costs_of(profile: Profile, plan: Plan, compressor_id: str, size: int) -> dic
             found[f"{name} latency"] = latency = model.time_of(1)
             found[f"{name} per MiB"] = (model.time_of(size) - latency) * _MIB / (size - 1) if size > 1 else None
     return amounts(found)
+
+
+def link_ns(profile: Profile, workload: Workload, ranks: int) -> float:
+    """Returns the time of one all-reduce of all gradients, without the waits of a slowed link, or 0 if unknown."""
+    if not profile.all_reduce or not workload.bytes or ranks < 2:
+        return 0
+    time = profile.all_reduce.time_of(workload.bytes)
+    if waits := workload.slowed_link:
+        time -= waits.latency_ns + 2 * (ranks - 1) / ranks * workload.bytes * waits.ns_per_byte
+    return amounts({"link": time}).get("link", 0)

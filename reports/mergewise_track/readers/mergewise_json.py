@@ -27,7 +27,7 @@ from mergewise_track.cases import (
 from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details, amounts, margin_between
 from mergewise_track.readers.case_identity import Config, dtype_field, fields_of
-from mergewise_track.readers.mergewise_details import Profile, costs_of, plan_id
+from mergewise_track.readers.mergewise_details import Profile, costs_of, link_ns, plan_id
 
 RESULT = "mergewise/result/1"
 CALIBRATION = "mergewise/calibration/1"
@@ -189,7 +189,7 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
     if beside_compute and result.environment.get("gpu") and case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority"):
         planner = max(planner, _gpu_load(result.method))
     sent = f"{plan_id(plan)}, {workload.bytes} B, {case.compressor}, {case.ranks} ranks" if plan else ""
-    link = workload.slowed_link
+    link, is_fitted = workload.slowed_link, workload.requested_comm_ratio and not result.repeats
     return Details(
         runs={result.run_id: value or 0} if result.run_id else {},
         collectives=amounts({sent: case.collectives_ns}) if sent else {},
@@ -199,6 +199,7 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
         earlier_name=_name_with_batch(fields, earlier_batch) if earlier_batch else "",
         ratio_batch=(workload.batch or 0) if workload.requested_comm_ratio else 0,
         waits=f"{link.latency_ns / 1e3:.6g} us + {link.ns_per_byte:.6g} ns/B" if link else "",
+        link_ns=link_ns(profile, workload, profile.ranks or case.ranks or 1) if profile and is_fitted else 0,
         scaled=workload.time_scale is not None,
         plans={plan_id(plan): 1} if plan else {},
         buckets={plan_id(plan): len(plan.groups)} if plan else {},
