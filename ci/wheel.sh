@@ -27,7 +27,7 @@ if [ "$portable" = yes ]; then
   # Flags from outside, such as -march=native, would make the wheel depend on this machine.
   unset CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH CMAKE_ARGS
   PATH=$environment/bin:$PATH source ci/support/compiler.sh
-  options=("-DMERGEWISE_CUDA=$gpu" -DMERGEWISE_ONE_GPU_TARGET=OFF)
+  options=("-DMERGEWISE_CUDA=$gpu" -DMERGEWISE_ONE_GPU_TARGET=OFF -DMERGEWISE_QUICK_BUILD=OFF)
   export MERGEWISE_REQUIRE_LICENSES=1
   build=build/portable python=(ci/conda.sh "$environment" -- python)
 else
