@@ -46,6 +46,8 @@ def write(out: Path, root: Path) -> None:
     pages = {"docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records),
              "docs/advice.md": _filled(root / "docs/advice.md", {"question": simulated_parts.question(PROGRAM)})}
     readme = {}
+    if "tutorial" in records:
+        readme["sweep"] = _sweep(records["tutorial"]["outputs"])
     if "examples" in records:
         readme["compare"] = cluster_tables.comparison(records["examples"])
     if record := records.get("standard"):
@@ -96,6 +98,12 @@ def _tutorial(page: Path, records: Json) -> str:
     if "tutorial" in records and (missing := {step.command for step in steps_of(text)} - {DEMO, *outputs}):
         raise RunRejected(f"the tutorial's command {min(missing)!r} was not run: repeat the step `tutorial`")
     return with_outputs(text, outputs)
+
+
+def _sweep(outputs: dict[str, str]) -> str:
+    """Shortens the output of the tutorial's sweep to its table and the code that it advises."""
+    printed = next(printed for command, printed in outputs.items() if "--bucket-cap-mb" in command)
+    return "```text\n" + "\n".join(re.findall(r"(?m)^(?:strategy |ddp |    model = ).*", printed)) + "\n```"
 
 
 def _filled(page: Path, blocks: dict[str, str]) -> str:

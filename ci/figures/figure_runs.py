@@ -126,7 +126,9 @@ def demo(existing: Path | None, record: Json) -> None:
 def tutorial(record: Json) -> None:
     with _users_directory() as (directory, environment):
         commands = [step.command for step in tutorial_page.steps_of(PAGE.read_text()) if step.command != DEMO]
-        record["outputs"] = {command: tutorial_page.run(command, directory, environment) for command in commands}
+        record["outputs"] = {command: re.sub(r"(?m)(?<=ranks on )\S+$", "localhost",
+                                             tutorial_page.run(command, directory, environment))
+                             for command in commands}
 
 
 def compressors(record: Json) -> None:

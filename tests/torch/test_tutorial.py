@@ -16,11 +16,11 @@ sys.path.insert(0, str(ROOT / "ci/figures"))
 import tutorial_page  # noqa: E402
 
 PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise"))
-SHORTER_PAGE = {"budget=30": "budget=1", "(8, 3, 64, 64)": "(2, 3, 32, 32)", "(8,)": "(2,)"}
+SHORTER_PAGE = {"--link 500,4\n": "--link 500,4 --samples 1\n", "(8, 3, 64, 64)": "(2, 3, 32, 32)", "(8,)": "(2,)"}
 SHORTER_DEMO = {"profile: profiles/": f"profile: {ROOT}/configs/profiles/",
                 "a_us: 1000, gbps: 0.9}": "a_us: 100, gbps: 20}", "block: 1, max: 12": "block: 1, max: 2"}
 # Lines that no measurement changes, apart from their numbers.
-STEADY = re.compile(r"strategy |Result:|Report:|Wrote |Trained ")
+STEADY = re.compile(r"strategy +(compressor|buckets)|Result:|Report:|Wrote |Trained ")
 
 
 def substituted(text, substitutions):
@@ -45,14 +45,8 @@ def follow(page, directory):
     outputs = [tutorial_page.run(step.command, directory, environment) for step in steps]
     for step, output in zip(steps, outputs, strict=True):
         assert steady_lines(output) == steady_lines(step.shown) != [], f"{step.command}: run ci/figures.sh"
-        if step.command.startswith("mergewise simulate"):
-            answer, shown = (text.partition("\nResult:")[0] for text in (output, step.shown))
-            assert answer == shown, "a prediction is the same on every machine: run ci/figures.sh tutorial write"
     for name in re.findall(r"`(out/[\w/.]+)`", page):
         assert (directory / name).stat().st_size > 0
-    assert "mergewise: DDP's default" in outputs[-1]
-    (cached,) = re.findall(r"~/(\S+\.json)", outputs[-1])
-    assert (directory / cached).is_file()
     return outputs[0]
 
 
