@@ -9,6 +9,7 @@ import pytest
 import sample_results
 import sample_simulation
 from mergewise_report.document import ResultError, parse
+from mergewise_report.results import load
 from test_reproduction import SAMPLE
 
 
@@ -46,3 +47,10 @@ def test_differences_seeds_and_rounding_errors_are_within_reason(read, document)
 def test_what_is_no_number_is_placed(constant):
     with pytest.raises(ResultError, match=f"result.json:2:6: .* contains {constant},"):
         parse(f'{{"name": "NaN",\n"a": {constant}}}', "result.json")
+
+
+def test_a_file_above_the_limit_is_refused_before_it_is_read(tmp_path):
+    with (tmp_path / "result.json").open("wb") as sparse:
+        sparse.truncate(3 << 30)
+    with pytest.raises(ResultError, match="1 GiB"):
+        load(tmp_path / "result.json")

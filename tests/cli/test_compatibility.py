@@ -104,3 +104,24 @@ def test_its_launches_are_pooled_by_the_page_and_by_rank(program: Any, tmp_path:
     assert [case["medians_ns"] for case in now["cases"]] == [case["medians_ns"] for case in then]
     ranked = {row["case"]: row["step_ns"] for ranking in now["verdict"]["rankings"] for row in ranking["rows"]}
     assert ranked == pytest.approx(dict(enumerate(steps)))
+
+
+def test_verdicts_ordered_plans_and_run_ids_are_read_as_stored(program: Any, tmp_path: Path) -> None:
+    stored = Path(shutil.copytree(RESULTS / "61b4e8d3", tmp_path / "stored"))
+    launches, then = stored / "launches", result_of(stored / "launches/launch-1")
+    assert "pool 3 launches" in page_of(launches / "launches.json")
+    assert program.json("report", launches / "launch-1", "--format", "json")["verdict"] == then["verdict"]
+    pooled = json.loads((launches / "launches.json").read_text())["verdict"]["rankings"][0]["rows"]
+    rows = program.json("rank", launches, "--json")["verdict"]["rankings"][0]["rows"]
+    assert [(row["label"], row["step_ns"]) for row in rows] == [(row["label"], row["step_ns"]) for row in pooled]
+
+    again = program.json("run", launches / "launch-1/result.json", "--samples", 1, "--out", tmp_path, "--json")
+    assert [case["plan"] for case in again["cases"]] == [case["plan"] for case in then["cases"]]
+    plan = program.json("plan", launches / "launch-1", "--strategy", "priority", "--json")
+    assert all(plan[key] == json.loads((stored / "plan.json").read_text())[key] for key in ("tensors", "sends"))
+
+    history = ("--db", tmp_path / "history.db")
+    assert program.run("history", "import", stored / "history.json", *history).returncode == 0
+    assert program.json("history", "export", *history) == json.loads((stored / "history.json").read_text())
+    added = program.run("history", "add", launches / "launch-1", "--label", "again", *history)
+    assert "holds only runs that were added as launch-1" in " ".join(added.stdout.split()), added.stderr

@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from processes import result_of
+from page_text import page_of
+from processes import ROOT, result_of
 
 STUDENT_2 = 4.302653  # This is Student's t for a 95 % interval with two degrees of freedom.
 
@@ -63,9 +64,47 @@ def test_what_is_no_launch_of_the_same_config_is_refused(program: Any, make_conf
     shutil.copytree(out / "launch-1", out / "launch-2")
     assert "has the samples of" in refusal()
     launched(program, make_config(strategies=["ddp", "single"]), out, 2)
-    assert "other cases" in refusal()
+    assert "case 1 is" in refusal()
     launched(program, make_config(strategies=["single", "ddp"], link={"a_us": 10, "gbps": 1}), out, 2)
-    assert "another `link`" in refusal()
+    assert "the config's `link`" in refusal()
     (out / "launch-2").mkdir()
     (out / "launch-2/result.json").write_text((out / "launch-1/result.json").read_text()[:500])
     assert "not a whole result" in refusal()
+
+
+@pytest.fixture
+def stored(tmp_path: Path) -> Path:
+    """Has three launches, of which the tests edit the last."""
+    return Path(shutil.copytree(ROOT / "tests/golden/old_results/61b4e8d3/launches", tmp_path / "launches"))
+
+
+def edit_last(stored: Path, path: tuple[Any, ...], value: object) -> None:
+    document = part = result_of(stored / "launch-3")
+    for key in path[:-1]:
+        part = part[key]
+    part[path[-1]] = value
+    del document["verdict"]
+    (stored / "launch-3/result.json").write_text(json.dumps(document))
+
+
+@pytest.mark.parametrize(("path", "value", "said"), [
+    (("setup", "networks", 0), "another", "the model"), (("setup", "machines", 0, "processor"), "another", "the CPU"),
+    (("environment", "mergewise", "version"), "9.9", "the version of Mergewise"),
+    (("config", "accumulation"), 4, "`accumulation`")])
+def test_a_stranger_is_refused_with_its_first_difference(program: Any, stored: Path, path: tuple[Any, ...],
+                                                         value: object, said: str) -> None:
+    edit_last(stored, path, value)
+    done = program.run("rank", stored)
+    assert done.returncode == 2 and said in done.stderr and "launch-3" in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize(("path", "value", "note"), [
+    (("environment", "host", "name"), "another", ""), (("complete",), False, "launch-3 is not finished"),
+    (("cases", 1, "status"), "failed", "launch-3")])
+def test_other_launches_are_pooled_with_a_note(program: Any, stored: Path, path: tuple[Any, ...], value: object,
+                                               note: str) -> None:
+    edit_last(stored, path, value)
+    program.run("rank", stored)
+    pooled = json.loads((stored / "launches.json").read_text())
+    assert pooled["launches"] == 3 and len(pooled["notes"]) == bool(note) and note in " ".join(pooled["notes"])
+    assert note in page_of(stored / "launches.json")

@@ -31,3 +31,10 @@ def test_a_plan_that_does_not_fit_is_refused_before_any_rank_starts(program, mak
     done = program.run("run", make_config(strategies=[{"plan": "p.yaml"}]), "--out", tmp_path)
     (line,) = done.stderr.splitlines()
     assert done.returncode == 2 and "p.yaml:1:" in line and said in line
+
+
+@pytest.mark.parametrize(("key", "is_noted"), [("ordr", True), ("orders", True), ("comment", False)])
+def test_a_key_that_resembles_a_known_one_gets_a_note(program, make_config, tmp_path, key, is_noted):
+    (tmp_path / "p.yaml").write_text(f"{{groups: [1, 3], {key}: [1, 0]}}")
+    done = program.run("run", make_config(strategies=[{"plan": "p.yaml"}]), "--dry-run")
+    assert done.returncode == 0 and (key in done.stderr and "order" in done.stderr) == is_noted, done.stderr

@@ -8,7 +8,7 @@ import signal
 from itertools import product
 
 import pytest
-from processes import end, kill_a_rank, lines_until, ranks_of
+from processes import ROOT, end, kill_a_rank, lines_until, ranks_of
 from strategy_ids import REPLAYABLE
 
 ENDLESS = {"block": 2, "max": 100000, "target": 1e-9}
@@ -157,3 +157,11 @@ def test_a_slowed_link_keeps_the_sums_of_a_repeated_run(machine):
     machine.call(machine.program, "run", "stored.json", "--out", ".", PTX_CALLS=".")
     assert machine.verified() == {("ddp", "none"), ("dear", "none"), ("ddp", "topk")}
     assert any("occupy" in name for _, name in machine.calls(0))
+
+
+def test_flags_alone_sweep_the_cap_on_all_gpus(machine):
+    machine.call(machine.program, "run", "--model", ROOT / "configs/models/tiny.yaml", "--bucket-cap-mb", "0.01,5",
+                 "--device", "cuda", "--samples", 1, "--out", ".", PTX_GPUS="2")
+    assert [(case["strategy"], case["ranks"], case["verified"]) for case in machine.result()["cases"]] == [
+        ("ddp", 2, True)] * 3
+    assert "cap_bytes 5 MiB" in machine.page()

@@ -104,6 +104,15 @@ def test_the_standard_rankings_measure_all_their_jobs_on_any_gpu(machine, name, 
         assert "host_bound" not in case["flags"] or case["strategy"] == "wfbp" or case["compressor"] != "none"
 
 
+@pytest.mark.nightly
+@pytest.mark.parametrize("gpu", ["h100", "t4"])
+def test_standard_runs_on_one_gpu(machine, gpu):
+    _, cases = run_shipped(machine, "standard", gpu, "--device", "cuda", "--budget", "15m")
+    assert len(cases) == len(machine.result()["cases"])
+    for job in (case["workload"] for case in cases):
+        assert job["comm_ratio"] == pytest.approx(job["requested_comm_ratio"], rel=0.05)
+
+
 @pytest.mark.parametrize(("gpu", "batch", "host_factor", "is_due"), [
     ("h100", 1, 1, True), ("h100", 512, 1, False), ("t4", 64, 1, False), ("t4", 64, 50, True)])
 def test_host_bound_appears_when_it_is_due(machine, gpu, batch, host_factor, is_due):
