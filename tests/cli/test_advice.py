@@ -178,7 +178,7 @@ def test_one_cap_is_preferred_to_a_list(program):
     ("--grad-dtype bf16", {"none", "int8"}), ("", {"none", "bf16", "int8"}),
     ("--arithmetic fp16", {"none", "fp16", "int8"})])
 def test_the_compressors_can_be_limited_and_the_baseline_stays_uncompressed(program, given, tried):
-    advice = ask(program, f"{BERT} --strategy single {given}")[1]
+    advice = ask(program, f"{BERT} --strategy robust {given}")[1]
     assert {row["compressor"] for row in advice["candidates"]} == tried
     assert advice["candidates"][advice["baseline"]]["label"] == "DDP's default"
 

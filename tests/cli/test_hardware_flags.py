@@ -83,7 +83,7 @@ def test_a_gpu_can_be_named_as_on_its_box(program, name):
     ("simulate --model gpt2 --cluster aws_p4d --nodes 2 --node-gbps 9", "has measured costs"),
     ("simulate --model gpt2 --nodes 2 --network-gbps 9 --node-gbps 9", "one GPU has no link inside"),
     (f"plan --model {ROOT}/configs/models/tiny.yaml --gpu t4 --ranks 2 --arithmetic fp16", "its own layer times"),
-    ("recommend --model none.yaml", "none.yaml"), ("run demo --model gpt2", "leave one")])
+    ("recommend --model none.yaml", "none.yaml"), ("run demo --model gpt2", "leave out --model")])
 def test_an_error_names_the_way_out(program, words, said):
     done = program.run(*words.split())
     assert done.returncode == 2 and said in done.stderr

@@ -104,7 +104,7 @@ def write_inputs(program, command):
     Path("logs/all_reduce.log").write_text(nccl_samples.log())
     for side in ("base", "new"):
         samples.results(f"out/{side}", {"ddp": 1, "wfbp": 2}, workload={"name": "resnet50", "batch": 8})
-    if command in ("diagnose", "report", "compare"):
+    if command in ("diagnose", "report", "compare", "plan"):
         flags = "--model vgg11 --cluster ethernet_10g --ranks 4 --strategy ddp -o out/demo"
         assert program.run("simulate", *flags.split()).returncode == 0
         for name in ("old.json", "new.json"):

@@ -11,6 +11,14 @@ from mergewise_report.document import read
 from mergewise_report.launches import result_or_launches
 
 
+def with_numbered_labels(verdict: Any) -> dict[str, Any]:
+    """A label only identifies a strategy across jobs, so its first case can stand for it."""
+    found, firsts = asdict(verdict), {}
+    for row in (row for table in (*found["rankings"], *found["scores"]) for row in table["rows"]):
+        row["label"] = firsts.setdefault(row["label"], row.get("case"))
+    return found
+
+
 def comparable(value: Any, skipped: tuple[str, ...], is_expected: bool) -> Any:
     if isinstance(value, dict):
         return {key: comparable(item, skipped, is_expected) for key, item in value.items() if key not in skipped}
@@ -27,7 +35,8 @@ def check_agreement(file: Path, *skipped: str) -> None:
     derived = result_or_launches(read(file)).verdict
     assert any(len(ranking.rows) > 1 for ranking in stored.rankings)
     skipped += ("hidden", "compression_ns", "latency_ns")  # These stand beside a score, and rank nothing.
-    assert comparable(asdict(derived), skipped, False) == comparable(asdict(stored), skipped, True)
+    assert comparable(with_numbered_labels(derived), skipped, False) == comparable(
+        with_numbered_labels(stored), skipped, True)
 
 
 @pytest.mark.parametrize("keys", [

@@ -197,7 +197,7 @@ def test_the_answer_begins_with_its_finding(program, tmp_path, more):
 
 
 def test_an_achieved_rate_is_kept_and_the_slowdown_is_fitted(ask):
-    job = f"{BERT} --ranks 4 --node-link host --node-gbps 100 --compute-ms 200 --strategy single"
+    job = f"{BERT} --ranks 4 --node-link host --node-gbps 100 --compute-ms 200 --strategy single,wfbp"
     plain, fitted = ask(job), ask(f"{job} --step-ms 225")
     assert plain["cases"][0]["predicted_ns"] == pytest.approx(fitted["cases"][0]["predicted_ns"])
     assert ms(first(fitted)) == pytest.approx(225) and 0 < next(iter(fitted["profiles"].values()))["slowdown"] < 0.7

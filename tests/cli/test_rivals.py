@@ -34,8 +34,8 @@ def test_a_tuned_case_records_its_value_and_keeps_its_name_over_jobs(program):
     rows = {row["label"]: row for row in result["verdict"]["scores"][0]["rows"]}
     assert {label: row["needs"] for label, row in rows.items()} == {
         "ddp": "ddp", "megatron": "other_runtime", "horovod": "other_runtime", "dear cap_bytes=tuned": "no_clipping",
-        "dear cap_bytes=26214400": "no_clipping"}
-    assert rows["dear cap_bytes=tuned"]["change"]["value"] < rows["dear cap_bytes=26214400"]["change"]["value"]
+        "dear cap_bytes=25MiB": "no_clipping"}
+    assert rows["dear cap_bytes=tuned"]["change"]["value"] < rows["dear cap_bytes=25MiB"]["change"]["value"]
 
 
 def test_a_run_shows_the_values_and_a_repetition_keeps_them(program, make_config):

@@ -205,7 +205,8 @@ TEST_F(MeasuredAdvice, ANoisySimpleSettingDoesNotDisplaceAProvenOne) {
   add({4}, 95, 0.9);
   add({1, 2, 4}, 90, 0);
   EXPECT_THAT(advice().code, HasSubstr("bucket_cap_mb_list=[1, 1, 3]"));
-  EXPECT_THAT(advice().headline, HasSubstr(" saves 10.0 % of the step (10.0 to 10.0 %)."));
+  EXPECT_THAT(advice().headline,
+              HasSubstr(" saves 10.0 % of the step (10.0 to 10.0 %) against DDP's default."));
 }
 
 TEST_F(MeasuredAdvice, OffersNoPlanThatDdpCannotRun) {
