@@ -85,6 +85,7 @@ ALLOWED = {
     "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],
     "bench/cli/help": "*",
     "bench/cli/options": "*",
+    "bench/cli/plan": "*",
     "bench/cli": "*",
     "bench/micro": "*",
     "bench/experiments": "*",

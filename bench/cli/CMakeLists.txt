@@ -19,12 +19,12 @@ mergewise_library(cli
     launches.cpp
     options/link_option.cpp
     list_command.cpp
-    measured_case.cpp
+    plan/measured_case.cpp
     options/model_options.cpp
     own_command.cpp
     plan_command.cpp
-    plan_document.cpp
-    plan_output.cpp
+    plan/plan_document.cpp
+    plan/plan_output.cpp
     python_commands.cpp
     options/job_flags.cpp options/job_options.cpp
     options/rank_options.cpp

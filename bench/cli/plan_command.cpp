@@ -2,12 +2,12 @@
 // `mergewise plan` buckets a model's gradients with one strategy, and predicts the iteration time
 // without measuring anything.
 #include "bench/cli/commands.hpp"
-#include "bench/cli/measured_case.hpp"
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/job_options.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
-#include "bench/cli/plan_output.hpp"
+#include "bench/cli/plan/measured_case.hpp"
+#include "bench/cli/plan/plan_output.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/terminal.hpp"

@@ -8,7 +8,7 @@
 #include "bench/cli/options/model_options.hpp"
 #include "bench/cli/options/rank_options.hpp"
 #include "bench/cli/options/report_option.hpp"
-#include "bench/cli/plan_document.hpp"
+#include "bench/cli/plan/plan_document.hpp"
 #include "bench/cli/run_advisor.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/plan_document.hpp"
+#include "bench/cli/plan/plan_document.hpp"
 
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/plan_output.hpp"
+#include "bench/cli/plan/plan_output.hpp"
 
-#include "bench/cli/plan_document.hpp"
+#include "bench/cli/plan/plan_document.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"

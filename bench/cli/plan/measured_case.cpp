@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/measured_case.hpp"
+#include "bench/cli/plan/measured_case.hpp"
 
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // This extends the plan's own JSON with the tensors, the options and the predicted times.
-#include "bench/cli/plan_document.hpp"
+#include "bench/cli/plan/plan_document.hpp"
 
 #include "bench/result/json_values.hpp"
 
