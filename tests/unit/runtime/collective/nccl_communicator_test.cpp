@@ -14,6 +14,7 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -268,7 +269,11 @@ TEST(NcclCommunicator, TellsWhenNcclCannotBeStopped) {
     std::promise<std::string> stuck;
     NcclOptions options;
     options.grace_ns = 1e6;
-    options.on_stuck = [&](const std::string& failure) { stuck.set_value(failure); };
+    // A real handler ends the process. After this one, closing can get stuck as well.
+    std::once_flag first;
+    options.on_stuck = [&](const std::string& failure) {
+      std::call_once(first, [&] { stuck.set_value(failure); });
+    };
     const auto communicator = make_nccl_communicator(control, 1, *device, options);
     const Trouble lost(Trouble::Kind::kLostPeer);
     const Trouble hanging(Trouble::Kind::kHangingAborts);
