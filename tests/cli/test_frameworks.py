@@ -39,6 +39,22 @@ def test_trainers_default_looks_for_unused_parameters(program, ask):
     assert (baseline["label"], baseline["step_ns"]) == ("Trainer's default", planned["iteration_ns"])
 
 
+@pytest.mark.parametrize("has_unused", [False, True])
+def test_the_cost_of_looking_for_unused_parameters_is_named(program, ask, tmp_path, has_unused):
+    # As in BART, a small tensor is registered late and ready last, so it holds back the buckets after it.
+    tensors = [{"name": f"{index}.weight", "shape": [2048, 2048], "backward_ms": 10, "registered": index}
+               for index in reversed(range(12))]
+    tensors.append({"name": "norm.weight", "shape": [2048], "backward_ms": 0.1, "registered": 12})
+    (tmp_path / "net.yaml").write_text(json.dumps({"schema": "mergewise/model/1", "name": "net", "forward_ms": 60,
+                                                   "find_unused_parameters": has_unused, "tensors": tensors}))
+    job = f"--model {tmp_path}/net.yaml --nodes 2 --network-gbps 15"
+    advice = ask(f"{job} --framework trainer --compressor none")
+    steps = [program.json("plan", *job.split(), "--strategy", "ddp", f"--option=find_unused_parameters={finds}",
+                          "--json")["iteration_ns"] for finds in ("true", "false")]
+    assert advice["baseline"]["step_ns"] == pytest.approx(steps[0])
+    assert (f"=False` alone would save {100 * (1 - steps[1] / steps[0]):.1f} %" in advice["said"]) != has_unused
+
+
 @pytest.mark.parametrize(("framework", "default"), [
     ("trainer", ("bf16", "last")), ("accelerate", ("bf16", "last")), ("lightning", ("fp32", "always"))])
 def test_a_sharded_job_is_compared_with_the_frameworks_default(ask, framework, default):

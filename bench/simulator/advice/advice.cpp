@@ -316,6 +316,27 @@ void keep_candidates(SettingAdvice& advice, const std::vector<std::size_t>& kept
   all = std::move(moved);
 }
 
+// Only the user knows whether every step reaches all parameters, so this gain is never advised.
+std::string unused_parameters_note(const Question& question) {
+  const Training& training = question.training;
+  if (!question.baseline || !training.rules().finds_unused || training.has_unused_parameters)
+    return "";
+  const Candidate& own = question.candidates[*question.baseline];
+  if (own.shards() || !own.ddp().find_unused) return "";
+  for (const Candidate& other : question.candidates) {
+    if (other.shards() || other.ddp().find_unused || other.ddp().caps != own.ddp().caps ||
+        other.compressor() != own.compressor() || other.checkpoints() != own.checkpoints())
+      continue;
+    if (const double gain = saving(other.step_ns, own.step_ns); gain >= kMinBucketGain) {
+      return fmt::format(
+          "If every parameter gets a gradient in every step, `ddp_find_unused_parameters=False` "
+          "alone would save {}, because DDP then sends in ready order.",
+          percent_text(gain));
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 SettingAdvice advise(Question question, RatioInterval ratio_interval) {
@@ -354,9 +375,11 @@ SettingAdvice decide(Question question) {
     advice.notes.push_back(throughput_note(asked, all[*choice.advised]));
   if (choice.advised && asked.sends) {
     add_hazard_notes(advice);
-    if (!may_not_fit)
+    if (!may_not_fit) {
+      advice.notes.push_back(unused_parameters_note(asked));
       advice.notes.push_back(
           plain_pytorch_note(all, asked.baseline, *choice.advised, asked.training, evidence));
+    }
     std::erase(advice.notes, "");
   }
   std::vector<std::size_t> settable;
