@@ -38,6 +38,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--caps", type=int, nargs="*", default=[], help="in MiB")
     parser.add_argument("--max-norm", type=float, help="every setting that can clips to this global norm")
+    parser.add_argument("--compared-steps", type=int, default=1, help="the weights are compared after so many steps")
     return parser.parse_args()
 
 
@@ -75,12 +76,13 @@ class Trainings:
     def weights(self, name: str) -> torch.Tensor:
         return torch.nn.utils.parameters_to_vector(self.models[name].parameters()).detach().double()
 
-    def warm_up(self) -> dict[str, float]:
-        """Returns the distance of each plan's first update from DDP's, as a share of its length. A plan that cannot
-        clip is left out where DDP clips."""
+    def warm_up(self, steps: int) -> dict[str, float]:
+        """Returns the distance of each plan's update in these steps from DDP's, as a share of its length. A plan that
+        cannot clip is left out where DDP clips."""
         starts = {name: self.weights(name) for name in self.followers}
         for name in self.models:
-            self.step(name)
+            for _ in range(steps):
+                self.step(name)
             if name in self.followers:
                 self.followers[name].finish()
         errors = {name: float(self.weights(name).dist(self.weights("ddp")) / start.dist(self.weights("ddp")))
@@ -113,7 +115,7 @@ def main() -> None:
     dist.init_process_group("gloo")
     torch.manual_seed(dist.get_rank())
     trainings = Trainings(options)
-    errors = trainings.warm_up()
+    errors = trainings.warm_up(options.compared_steps)
     rounds = [trainings.one_round() for _ in range(options.rounds)]
     if dist.get_rank() == 0:
         options.out.write_text(json.dumps({"times": {name: [times[name] for times in rounds] for name in rounds[0]},

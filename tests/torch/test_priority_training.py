@@ -38,7 +38,7 @@ def plan_as_documented(directory, strategy):
 
 
 @pytest.mark.parametrize(("strategy", "flags", "error"),
-                         [("priority", [], 0), ("deferred_gather", ["--max-norm=1"], 1e-3)])
+                         [("priority", ["--compared-steps=3"], 0), ("deferred_gather", ["--max-norm=1"], 1e-3)])
 def test_the_update_equals_that_of_ddp(python, tmp_path, strategy, flags, error):
     plan_as_documented(tmp_path, strategy)
     python(ROOT / "bench/experiments/real_priority.py", "resnet18", "plan.json", "--out=found.json", "--rounds=1",
