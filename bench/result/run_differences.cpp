@@ -20,6 +20,9 @@ using nlohmann::json;
 constexpr double kMemoryTolerance = 0.05;
 constexpr double kBandwidthFactor = 1.5;
 constexpr double kBandwidthFactorUnderLoad = 4;
+// On a busy host a rank waits a few time slices for a core, which is many times the duration of a
+// small all-reduce within that host.
+constexpr double kSchedulingDelayNs = 10e6;
 
 json value_at(const json& document, const char* path) {
   const json::json_pointer pointer(path);
@@ -158,6 +161,9 @@ std::optional<RunDifference> difference_of_bandwidths(const json& before, const 
     const double limit =
         between_hosts && bytes >= kMebibyte ? kBandwidthFactor : kBandwidthFactorUnderLoad;
     if (std::max(ratio, 1 / ratio) <= limit) continue;
+    if (!between_hosts && bytes < kMebibyte &&
+        std::abs(others.at(bytes) - largest->second) <= kSchedulingDelayNs)
+      continue;
     const auto gbps = [bytes](double ns) {
       return std::stod(fmt::format("{:.3g}", 8 * static_cast<double>(bytes) / ns));
     };

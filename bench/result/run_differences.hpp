@@ -46,7 +46,8 @@ struct RunDifference {
 
 /// Compares the all-reduce at the largest size that both runs calibrated on the same ranks. Between
 /// hosts and from 1 MiB on, it may differ by a factor of 1.5. Otherwise the load of a host decides
-/// much of its time, and the factor is 4.
+/// much of its time, and the factor is 4. Within one host and below 1 MiB, the times must also
+/// differ by more than 10 ms.
 [[nodiscard]] std::optional<RunDifference> difference_of_bandwidths(const nlohmann::json& before,
                                                                     const nlohmann::json& now);
 

@@ -108,3 +108,22 @@ def test_other_launches_are_pooled_with_a_note(program: Any, stored: Path, path:
     pooled = json.loads((stored / "launches.json").read_text())
     assert pooled["launches"] == 3 and len(pooled["notes"]) == bool(note) and note in " ".join(pooled["notes"])
     assert note in page_of(stored / "launches.json")
+
+
+@pytest.mark.parametrize(("ranks_per_host", "kib", "usual_ms", "last_ms", "is_pooled"), [
+    ([2], 43, 0.3, 1.4, True), ([2], 43, 0.3, 8, True), ([2], 43, 3, 30, False),
+    ([2], 8192, 1, 3.9, True), ([2], 8192, 1, 4.1, False),
+    ([1, 1], 43, 0.3, 1.1, True), ([1, 1], 43, 0.3, 1.4, False),
+    ([1, 1], 8192, 10, 14, True), ([1, 1], 8192, 10, 16, False), ([1, 1], 8192, 10, 6, False)])
+def test_another_network_is_refused_but_a_busy_host_is_not(program: Any, stored: Path, ranks_per_host: list[int],
+                                                           kib: int, usual_ms: float, last_ms: float,
+                                                           is_pooled: bool) -> None:
+    for number, ms in enumerate((usual_ms, usual_ms, last_ms), 1):
+        document = result_of(stored / f"launch-{number}")
+        document["setup"]["ranks_per_host"] = ranks_per_host
+        for calibration in document["calibrations"]:
+            calibration["points"][-1].update(bytes=kib * 1024, ns=ms * 1e6)
+            del calibration["points"][:-1]
+        (stored / f"launch-{number}/result.json").write_text(json.dumps(document))
+    done = program.run("rank", stored, "--no-report")
+    assert (done.returncode, "calibrated bandwidth" in done.stderr) == ((0, False) if is_pooled else (2, True))
