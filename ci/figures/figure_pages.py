@@ -24,7 +24,8 @@ from tutorial_page import steps_of, with_outputs
 MEASURING_STEPS = ("demo", "standard", "real_gemms", "tutorial", "compressors", "examples", "ddp", "step_times",
                    "time_to_loss", "predictions", "real_training", "papers")
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
-SIMULATED = ("mg_wfbp", "ddp", "wfbp", "single")
+PARTS_OUTSIDE_THE_RESULTS = {"docs/validation.md": ("diagnosed", "replayed"),
+                             "bench/micro/README.md": ("compressors", "blocks", "top-k")}
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
 # The tutorial leaves these lines out.
@@ -35,8 +36,7 @@ def write(out: Path, root: Path) -> None:
     """Rewrites the simulated parts, and those whose step has a record in `out`. The others stay as they are."""
     records = {step: json.loads(file.read_text()) for step in MEASURING_STEPS
                if (file := out / f"{step}.json").is_file()}
-    simulated = json.loads(simulated_parts.simulate(PROGRAM, "configs/simulate.yaml --json"))
-    results = {"simulated": _simulated(simulated), "expectations": simulated_parts.expectations(PROGRAM)}
+    results = {"expectations": simulated_parts.expectations(PROGRAM)}
     usual = re.findall(r"(?m)^Machine: .*", (root / "docs/results.md").read_text(encoding="utf-8"))[0]
     for name, (step, make) in _measured_parts().items():
         if step in records:
@@ -60,8 +60,8 @@ def write(out: Path, root: Path) -> None:
         result = records["demo"]["result"]
         check_undisturbed(result)
         pages |= demo_files.files(result, _setup(result))
-    validated: dict[str, str] = {name: results.pop(name) for name in ("diagnosed", "replayed") if name in results}
-    pages["docs/validation.md"] = _filled(root / "docs/validation.md", validated)
+    for page, names in PARTS_OUTSIDE_THE_RESULTS.items():
+        pages[page] = _filled(root / page, {name: results.pop(name) for name in names if name in results})
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
     pages["README.md"] = _filled(root / "README.md", readme)
     for name, text in pages.items():
@@ -118,15 +118,6 @@ def _filled(page: Path, blocks: dict[str, str]) -> str:
     return text
 
 
-def _ms(nanoseconds: float) -> str:
-    """Formats a time with four significant digits, as the bars of a report do."""
-    return f"{units.number(nanoseconds / 1e6, 4)}{units.NBSP}ms"
-
-
-def _relative(time: float, optimal: float) -> str:
-    return str(units.percent(time / optimal - 1, signed=True))
-
-
 def _machine(record: Json) -> str:
     machine = record["machine"]
     cores = units.plural(machine["cores"], "virtual core" if machine["virtual"] else "core")
@@ -139,21 +130,6 @@ def _setup(result: Json) -> str:
     link = case["link"]
     return (f"`{case['workload']['name']}` on {case['ranks']} ranks, over an emulated link of {link['gbps']:g}"
             f"{units.NBSP}Gbit/s with {link['a_us'] / 1000:g}{units.NBSP}ms of latency")
-
-
-def _predictions(simulated: Json) -> dict[tuple[str, int], dict[str, float]]:
-    times: dict[tuple[str, int], dict[str, float]] = {}
-    for case in simulated["cases"]:
-        model = case["workload"]["name"].split()[0]  # The rest of the name is the sequence length.
-        times.setdefault((model, case["ranks"]), {})[case["strategy"]] = case["predicted_ns"]
-    return times
-
-
-def _simulated(simulated: Json) -> str:
-    rows = [[f"`{model}`", str(ranks), _ms(times["optimal"]),
-             *(_relative(times[strategy], times["optimal"]) for strategy in SIMULATED)]
-            for (model, ranks), times in _predictions(simulated).items()]
-    return table(["model", "ranks", "`optimal`", *(f"`{strategy}`" for strategy in SIMULATED)], rows)
 
 
 def _compressors(measured: Json) -> str:

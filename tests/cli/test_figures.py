@@ -78,9 +78,10 @@ def test_what_the_results_say_of_powersgd_follows_from_the_tables():
 
 def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(program, tmp_path, monkeypatch):
     monkeypatch.setattr(figure_pages, "PROGRAM", program.path)
-    pages = ("README.md", "docs/results.md", "docs/validation.md", "docs/tutorial.md", "docs/advice.md")
-    (tmp_path / "docs").mkdir()
+    pages = ("README.md", "docs/results.md", "docs/validation.md", "docs/tutorial.md", "docs/advice.md",
+             "bench/micro/README.md")
     for name in pages:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
     (tmp_path / "ddp.json").write_text(json.dumps({
         "machine": {"cpu": "Z80", "cores": 1, "virtual": False}, "busy": True, "find_buckets": "A", "tune": "B"}))
@@ -106,15 +107,6 @@ def test_the_picture_is_todays(program, tmp_path):
     result = program.json(*picture.COMMAND.split(), "--out", tmp_path, "--format", "json")
     with Image.open(ROOT / "docs/report.png") as shown:
         assert shown.info["advised"] == picture.advised_step(result), "run ci/figures.sh picture"
-
-
-def test_the_simulated_figures_are_todays(program, tmp_path):
-    cases = program.json("simulate", ROOT / "configs/simulate.yaml", "--out", tmp_path, "--format", "json")["cases"]
-    rows = {(row["model"], int(row["ranks"])): row for row in table("model")}
-    for case in cases:
-        shown = number(rows[case["workload"]["name"].split()[0], case["ranks"]][case["strategy"]])
-        now = case["predicted_ns"] / 1e6 if case["strategy"] == "optimal" else 100 * case["gap"]
-        assert shown == pytest.approx(now, abs=0.51 if 10 <= shown < 100 else 0.051), "run ci/figures.sh"
 
 
 @pytest.mark.parametrize("fault", [{"flags": ["few_samples"]}, {"flags": ["machine_bound"]}, {"flags": ["unstable"]},

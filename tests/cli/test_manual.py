@@ -188,9 +188,10 @@ def test_a_simulation_reads_the_keys_that_the_page_says(program: Program, folder
     assert set(ignored.split(", ")) == set(re.findall(r"`(\w+)`", rows_of(CONFIG_PAGE, "read by")["run"]["keys"]))
 
 
-def test_the_page_has_the_commands_that_the_program_accepts(program: Program) -> None:
+def test_the_help_lists_the_commands_that_the_program_accepts(program: Program) -> None:
     accepted = valid_names(program.run("no_such_command").stderr)
-    assert set(rows_of(COMMANDS_PAGE, "command")) == accepted
+    listed = "".join(re.findall(r"(?m)^Commands.*:\n((?:.+\n)+)", program.run("--help").stdout))
+    assert set(re.findall(r"(?m)^  (\S+)  ", listed)) == accepted != set()
 
 
 def test_the_exit_codes_are_those_of_the_help(program: Program) -> None:
