@@ -71,45 +71,47 @@ std::string csv_number(std::optional<double> value) {
 RowCells csv_cells(const CaseRow& row, const StrategyVerdict& verdict) {
   const CaseRecord& record = row.record;
   const RankedCase* const ranked = row.ranking.row_of(row.index);
-  const std::optional<StepChange> change = ranked != nullptr ? ranked->change : std::nullopt;
+  const StepChange* const change = ranked != nullptr && ranked->change ? &*ranked->change : nullptr;
   const bool is_baseline = row.index == row.ranking.baseline;
   const auto ends = [](const std::optional<Interval>& interval) {
     return interval ? std::pair(csv_number(interval->low), csv_number(interval->high))
                     : std::pair<std::string, std::string>();
   };
   const auto steps = ends(row.interval_ns);
-  const auto changes = ends(change ? change->interval : std::nullopt);
+  const auto changes = ends(change != nullptr ? change->interval : std::nullopt);
   const double gbps = record.link ? record.link->gbps : record.gbps;
-  return {{"case", std::to_string(row.index)},
-          {"job", std::to_string(row.ranking.job)},
-          {"workload", csv_text(record.workload)},
-          {"batch", std::to_string(record.batch)},
-          {"requested_comm_ratio", csv_number(requested_ratio(record.ratio_fit))},
-          {"accelerator", csv_text(record.accelerator)},
-          {"cluster", csv_text(record.cluster)},
-          {"network_gbps", gbps > 0 ? csv_number(gbps) : ""},
-          {"ranks", std::to_string(record.ranks)},
-          {"compressor", csv_text(record.compressor)},
-          {"strategy", csv_text(record.strategy)},
-          {"label", csv_text(row.label)},
-          {"sweep", csv_text(record.sweep)},
-          {"simulated", verdict.basis == VerdictBasis::kPredicted ? "True" : "False"},
-          {"launches", std::to_string(verdict.launches)},
-          {"status", name_of(record.status)},
-          {"groups", record.plan.groups.empty() ? "" : std::to_string(record.plan.ends().size())},
-          {"place", ranked != nullptr ? std::to_string(ranked->place) : ""},
-          {"step_ns", csv_number(row.step_ns)},
-          {"step_low_ns", steps.first},
-          {"step_high_ns", steps.second},
-          {"change_fraction", change ? csv_number(change->value) : (is_baseline ? "0" : "")},
-          {"change_low_fraction", changes.first},
-          {"change_high_fraction", changes.second},
-          {"change_verdict", change ? name_of(change->ordering) : (is_baseline ? "baseline" : "")},
-          {"hidden_fraction", csv_number(row.hidden)},
-          {"predicted_ns", csv_number(row.predicted_ns)},
-          {"needs", name_of(record.needs)},
-          {"flags", csv_text(join(record.flags, " "))},
-          {"reason", csv_text(record.reason)}};
+  return {
+      {"case", std::to_string(row.index)},
+      {"job", std::to_string(row.ranking.job)},
+      {"workload", csv_text(record.workload)},
+      {"batch", std::to_string(record.batch)},
+      {"requested_comm_ratio", csv_number(requested_ratio(record.ratio_fit))},
+      {"accelerator", csv_text(record.accelerator)},
+      {"cluster", csv_text(record.cluster)},
+      {"network_gbps", gbps > 0 ? csv_number(gbps) : ""},
+      {"ranks", std::to_string(record.ranks)},
+      {"compressor", csv_text(record.compressor)},
+      {"strategy", csv_text(record.strategy)},
+      {"label", csv_text(row.label)},
+      {"sweep", csv_text(record.sweep)},
+      {"simulated", verdict.basis == VerdictBasis::kPredicted ? "True" : "False"},
+      {"launches", std::to_string(verdict.launches)},
+      {"status", name_of(record.status)},
+      {"groups", record.plan.groups.empty() ? "" : std::to_string(record.plan.ends().size())},
+      {"place", ranked != nullptr ? std::to_string(ranked->place) : ""},
+      {"step_ns", csv_number(row.step_ns)},
+      {"step_low_ns", steps.first},
+      {"step_high_ns", steps.second},
+      {"change_fraction", change != nullptr ? csv_number(change->value) : (is_baseline ? "0" : "")},
+      {"change_low_fraction", changes.first},
+      {"change_high_fraction", changes.second},
+      {"change_verdict",
+       change != nullptr ? name_of(change->ordering) : (is_baseline ? "baseline" : "")},
+      {"hidden_fraction", csv_number(row.hidden)},
+      {"predicted_ns", csv_number(row.predicted_ns)},
+      {"needs", name_of(record.needs)},
+      {"flags", csv_text(join(record.flags, " "))},
+      {"reason", csv_text(record.reason)}};
 }
 
 // An underscore inside a word starts no emphasis, so names stay readable as plain text.
