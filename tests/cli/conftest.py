@@ -15,6 +15,8 @@ import pytest
 # For processes.py and needs.py, whatever pytest's import mode.
 sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[1] / "support")]
 sys.path.append(str(Path(__file__).parents[2] / "examples"))  # for simulated_traces.py
+# The copy of our packages in .venv would not find this checkout's binary.
+sys.path.insert(0, str(Path(__file__).parents[2] / "reports"))
 
 from processes import ROOT  # noqa: E402
 
