@@ -75,6 +75,8 @@ def test_a_gpu_can_be_named_as_on_its_box(program, name):
 
 @pytest.mark.parametrize(("words", "said"), [
     ("simulate --model gpt2 --nodes 4 --gpus-per-node 8 --bandwidth 100", "--bandwidth, did you mean '--network-gbps'"),
+    ("run --model resnet18 --bucket_cap_mb 1,5", "did you mean '--bucket-cap-mb'"),
+    ("plan --model resnet18 --bucket_cap_mb 5", "did you mean '--option bucket_cap_mb=N'"),
     ("simulate --model gpt2 --nodes 4 --gpus-per-node 8", "--network-gbps is missing"),
     ("simulate --model gpt2 --gpu a100 --ranks 64", "--network-gbps is missing"),
     ("simulate --model gpt2 --nodes 2 --gpus-per-node 4 --ranks 6", "make 8: leave one"),

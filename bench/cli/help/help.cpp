@@ -172,6 +172,9 @@ std::string meant_flag(const CLI::App& command, const std::string& typed) {
     if (option->count() > 0) continue;
     names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
   }
+  for (const std::string& name : names) {
+    if (as_id(name) == as_id(typed)) return name;
+  }
   if (const auto other = kOtherNames.find(as_id(typed)); other != kOtherNames.end()) {
     const std::string& meant = other->second;
     if (std::ranges::count(names, meant.substr(0, meant.find(' '))) > 0) return meant;
@@ -184,11 +187,6 @@ std::string unknown_flag(const CLI::App& command) {
   for (const std::string& word : command.remaining()) {
     if (!word.starts_with("--") || word == "--") continue;
     const std::string flag = word.substr(0, word.find('='));
-    if (command.get_name() == "run" && (flag == "--model" || flag == "--file")) {
-      return fmt::format(
-          "run takes its models from a config: measure one model with `mergewise recommend {} ...`",
-          flag);
-    }
     const std::string meant = meant_flag(command, flag.substr(2));
     return fmt::format("not expected: {}{}", excerpt(flag),
                        meant.empty() ? "" : fmt::format(", did you mean '--{}'?", meant));
