@@ -16,6 +16,8 @@ target_compile_definitions(odd_calls_real PRIVATE MERGEWISE_REAL_NCCL)
 target_link_libraries(odd_calls_real PRIVATE mergewise_options mergewise_cuda_headers hollow_gpus ${MERGEWISE_NCCL})
 # The collectives resolve to the hollow library, but it looks NCCL's own up at run time.
 target_link_options(odd_calls_real PRIVATE LINKER:--no-as-needed)
+# conda's NCCL needs a newer libstdc++ than the compiler may have, and finds that next to itself at run time.
+target_link_options(odd_calls_real PRIVATE LINKER:--allow-shlib-undefined)
 add_executable(odd_calls_mock odd_calls.cpp)
 target_link_libraries(odd_calls_mock PRIVATE mergewise::fake_nccl)
 set_target_properties(odd_calls_real odd_calls_mock PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${directory})
