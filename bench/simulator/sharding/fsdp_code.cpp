@@ -273,8 +273,7 @@ std::vector<std::string> fsdp_code_notes(const ShardedModel& model, Framework fr
     notes = {"Call `trainer.evaluate()` only after `trainer.train()` has made the optimizer.",
              "To save, call `trainer.save_model()` on all ranks."};
   } else {
-    notes = {
-        "Make the optimizer before any evaluation, or it misses the sharded embedding and head."};
+    notes = {"Make the optimizer before any evaluation, or it misses the embedding and head."};
     notes.emplace_back(
         framework == Framework::kPytorch
             ? "To save, call `save(get_model_state_dict(model), checkpoint_id=DIR)` of "

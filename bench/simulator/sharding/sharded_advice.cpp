@@ -129,7 +129,7 @@ class ShardedWriter {
   void add_notes(const Candidate& best) {
     notes_.push_back(fmt::format("It needs {}.", parts_text(best.peak.value())));
     // The user may have run out of memory under that very stage of ZeRO.
-    if (baseline_.fits) notes_.push_back(zero_stage_text(best.sharding()));
+    if (baseline_.fits) notes_.back() += " " + zero_stage_text(best.sharding());
     if (baseline_.shards() && is_default(baseline_.setting, training_)) {
       if (const auto switches = switches_of(baseline_.fsdp(), training_); !switches.empty())
         notes_.push_back(fmt::format("The default is \"{}\".", switches_text(switches)));
