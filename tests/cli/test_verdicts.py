@@ -75,11 +75,12 @@ def test_the_demos_profile_is_its_model_and_promises_clear_gains(program: Any, t
 def test_the_demo_measures_the_plans_that_its_profile_predicts(program: Any, tmp_path: Path) -> None:
     _, predicted = simulated(program, tmp_path, workloads=[{"profile": str(DEMO_PROFILE)}],
                              strategies=["ddp", "wfbp", "single", "mg_wfbp", "omgs", "mergecomp", "optimal", "tuned",
-                                         "priority"],
+                                         "priority", "deferred_gather",
+                                         {"megatron": {"distributed_optimizer": True, "bucket_size": "tuned"}}],
                              compressors=PINNED_COMPRESSORS)
     done = program.run("run", "demo", "--no-report", "--out", tmp_path / "demo", timeout=240)
     assert done.returncode in (0, 3) and "pinned by the profile" in done.stdout, done.stderr
     measured = result_of(tmp_path / "demo")["cases"]
     plans = {(case["strategy"], case["compressor"]): case["plan"]["groups"] for case in predicted if case["plan"]}
-    assert len(measured) == 12
+    assert len(measured) == 14
     assert all(case["plan"]["groups"] == plans[case["strategy"], case["compressor"]] for case in measured)
