@@ -20,7 +20,7 @@ DESCRIPTIONS = {
     "optimal": "the best contiguous buckets under the performance model",
     "robust": "within 1 % of the optimum, and tolerant of wrong costs",
     "priority": "buckets in a fixed order, some deferred into the next forward pass",
-    "deferred_gather": "some all-gathers deferred into the next forward pass, after the global norm",
+    "deferred_gather": "some all-gathers deferred into the next forward pass",
     "plan": "the buckets of your own plan file",
     "megatron": "Megatron-LM's buckets of 40 million elements or more by default",
     "deepspeed": "DeepSpeed's buckets of up to 500 million elements by default",
@@ -35,7 +35,7 @@ def phrase(case: Case) -> str:
     if case.strategy in ("priority", "deferred_gather") and not case.options:
         return ""
     if case.strategy == "megatron" and case.options.get("distributed_optimizer") == "true":
-        return "Megatron-LM's distributed optimizer, which gathers the parameters in the next forward pass"
+        return "Megatron-LM's distributed optimizer, with overlapped all-gathers"
     return DESCRIPTIONS.get(case.strategy, "")
 
 
