@@ -107,10 +107,17 @@ def test_the_standard_rankings_measure_all_their_jobs_on_any_gpu(machine, name, 
 @pytest.mark.nightly
 @pytest.mark.parametrize("gpu", ["h100", "t4"])
 def test_standard_runs_on_one_gpu(machine, gpu):
-    _, cases = run_shipped(machine, "standard", gpu, "--device", "cuda", "--budget", "15m")
+    _, cases = run_shipped(machine, "standard", gpu, "--device", "cuda")
     assert len(cases) == len(machine.result()["cases"])
-    for job in (case["workload"] for case in cases):
-        assert job["comm_ratio"] == pytest.approx(job["requested_comm_ratio"], rel=0.05)
+    for case in cases:
+        job = case["workload"]
+        ratio = all_reduce_ns(case["link"], job["bytes"]) / job["backward_ns"]
+        assert job["comm_ratio"] == pytest.approx(ratio, rel=0.05)
+        if (gpu, job["name"], job["requested_comm_ratio"]) == ("h100", "bert_base", 1):
+            # Even the largest batch that fits is too fast for this link, so the job keeps the nearest ratio.
+            assert 1.05 < ratio < 1.3
+        else:
+            assert ratio == pytest.approx(job["requested_comm_ratio"], rel=0.05)
 
 
 @pytest.mark.parametrize(("gpu", "batch", "host_factor", "is_due"), [
