@@ -172,9 +172,7 @@ std::string meant_flag(const CLI::App& command, const std::string& typed) {
     if (option->count() > 0) continue;
     names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
   }
-  for (const std::string& name : names) {
-    if (as_id(name) == as_id(typed)) return name;
-  }
+  if (std::string spelled = spelled_as(typed, names); spelled != typed) return spelled;
   if (const auto other = kOtherNames.find(as_id(typed)); other != kOtherNames.end()) {
     const std::string& meant = other->second;
     if (std::ranges::count(names, meant.substr(0, meant.find(' '))) > 0) return meant;
