@@ -27,8 +27,11 @@ if [ ! -e reference/result.json ]; then
 fi
 # On two nodes, NCCL's trees send about half as much over the network as its ring, which can hide a slower link.
 # The run leaves the choice to NCCL, as a training does.
-launch env NCCL_ALGO=Ring mergewise calibrate --device "${DEVICE:-cuda}" --collectives all_reduce \
-  --variants back_to_back --largest "${LARGEST:-256MiB}" --budget 5m -o "$out/network.json"
+# A requeued job whose run has begun keeps its calibration, so that the history can complete that night's entry.
+if [ ! -e "$out/result.json" ]; then
+  launch env NCCL_ALGO=Ring mergewise calibrate --device "${DEVICE:-cuda}" --collectives all_reduce \
+    --variants back_to_back --largest "${LARGEST:-256MiB}" --budget 5m -o "$out/network.json"
+fi
 launch mergewise run reference/result.json --resume -o "$out" "$@"
 mergewise history add "$out" --label "$label" || failed
 mergewise history check --html history.html

@@ -88,8 +88,7 @@ def test_the_job_is_green_only_while_the_cluster_is_fine(site: Site) -> None:
         until squeue -h -j $job -t pending | grep -q .; do sleep 0.1; done
         scontrol update job=$job StartTime=now""") == 0, site.log
     assert "resuming after 1 finished" in site.log, site.log
-    # The killed job and its continuation each leave an entry, but no case has that night twice.
-    assert len(site.history("list")["entries"]) == 12
+    assert len(site.history("list")["entries"]) == 11
     for workload in ("first", "second"):
         (case,) = site.history(f"show 'wfbp on {workload}'")["cases"]
         assert sum(entry["value"] is not None for entry in case["entries"]) == 10
