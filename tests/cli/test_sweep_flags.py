@@ -71,6 +71,12 @@ def test_lists_multiply_the_cases(program: Any, tmp_path: Path, flags: tuple[str
     assert program.json("run", *flags, "--model", model_file(tmp_path), "--dry-run", "--json")["cases"] == cases
 
 
+def test_a_dry_run_names_a_swept_strategy_once(program: Any, tmp_path: Path) -> None:
+    done = program.run("run", "--model", model_file(tmp_path), "--bucket-cap-mb", "1,5", "--strategy", "ddp,wfbp",
+                       "--dry-run")
+    assert " ddp (3 plans), wfbp " in done.stdout, done.stdout + done.stderr
+
+
 @pytest.mark.parametrize(("flags", "said"), [
     (("--model", "resnet18", "--bucket-cap-mb", "1,1"), "--bucket-cap-mb"),
     (("--model", "resnet18", "--bucket-cap-mb", "-1"), "--bucket-cap-mb"),

@@ -154,19 +154,30 @@ std::string fitting_text(const RunSettings& settings, const DryRun& run) {
   return run.fitting_cases == run.cases ? text : text + ": raise --budget, or go on with --resume";
 }
 
+// A sweep of options has one strategy several times, as in "ddp (3 plans), wfbp".
+std::string strategies_text(const std::vector<std::string>& strategies) {
+  std::vector<std::string> names;
+  for (auto own = strategies.begin(); own != strategies.end(); ++own) {
+    if (std::find(strategies.begin(), own, *own) != own) continue;
+    const auto plans = std::ranges::count(strategies, *own);
+    names.push_back(plans == 1 ? *own : fmt::format("{} ({} plans)", *own, plans));
+  }
+  return join(names);
+}
+
 std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
   std::vector<std::vector<std::string>> rows;
   std::string skipped;
   for (const DrySet& set : run.sets) {
     const LoadedWorkload& job = *set.asked.job;
-    std::string strategies = join(set.strategies);
+    std::string strategies = strategies_text(set.strategies);
     if (!set.out_of_reach.empty()) {
       strategies = "(skipped)";
       const std::string line = fmt::format("Skipped:      {}, {}: {}\n", job.workload.name,
                                            counted(set.asked.ranks, "rank"), set.out_of_reach);
       if (!skipped.ends_with(line)) skipped += line;
     } else if (!set.skipped.empty()) {
-      strategies += " (skipped: " + join(set.skipped) + ")";
+      strategies += " (skipped: " + strategies_text(set.skipped) + ")";
     }
     const bool chosen = job.ratio && job.ratio->by_batch;
     const std::string batch = chosen ? "" : fmt::format(", batch {}", job.workload.batch);
