@@ -2,17 +2,19 @@
 """A directory of launches counts those that launches.json lists, and later ones of the same benchmark."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
 from mergewise_track.readers.files import files_of
+from samples import ROOT
 
 
-def launch(number, second, run_id=None, accumulation=1):
+def launch(number, second, run_id=None, config=None):
     Path(f"out/launch-{number}").mkdir(parents=True, exist_ok=True)
     Path(f"out/launch-{number}/result.json").write_text(json.dumps({
         "started": f"2026-01-01T00:00:{second:02}Z", "run_id": run_id or f"r{number}",
-        "config": {"accumulation": accumulation}, "cases": [{"summary": {"median_ns": 100 + second}}]}))
+        "config": config or {"accumulation": 1}, "cases": [{"summary": {"median_ns": 100 + second}}]}))
 
 
 def taken():
@@ -25,9 +27,23 @@ def test_listed_launches_count_in_any_order(tmp_path, monkeypatch, keys):
     monkeypatch.chdir(tmp_path)
     for number, second in enumerate([30, 10, 20, 5, 40], 1):
         launch(number, second)
-    launch(6, 50, accumulation=2)
+    launch(6, 50, config={"accumulation": 2})
     results = [f"launch-{number}/result.json" for number in (1, 2, 3)]
     Path("out/launches.json").write_text(json.dumps({"launches": 3, "results": results, **keys}))
     assert taken() == [1, 2, 3, 5]
     launch(1, 59, "of a newer run that was stopped")
     assert taken() == [1]
+
+
+def test_every_key_that_rank_compares_makes_another_benchmark(tmp_path, monkeypatch):
+    """Tracking works without the binary, so it has its own list of these keys."""
+    monkeypatch.chdir(tmp_path)
+    lists = re.findall(r"MeasuredKeys\[\] = \{([^}]*)\}", (ROOT / "bench/verdict/stored_launch.cpp").read_text())
+    config = dict.fromkeys(re.findall(r'"(\w+)"', "".join(lists)), 1)
+    assert {"accumulation", "link"} <= config.keys()
+    launch(1, 10, config=config)
+    Path("out/launches.json").write_text(json.dumps({"launches": 1, "results": ["launch-1/result.json"],
+                                                     "run_ids": ["r1"]}))
+    for key in [*config, "budget"]:
+        launch(2, 20, config=config | {key: 2})
+        assert taken() == ([1] if key in config else [1, 2]), key
