@@ -91,7 +91,7 @@ def test_the_job_is_green_only_while_the_cluster_is_fine(site: Site) -> None:
     assert len(site.history("list")["entries"]) == 11
     for workload in ("first", "second"):
         (case,) = site.history(f"show 'wfbp on {workload}'")["cases"]
-        assert sum(entry["value"] is not None for entry in case["entries"]) == 10
+        assert [entry["value"] is not None for entry in case["entries"]] == 10 * [True]
 
     assert site.night(SUBMIT_WITH_STRATEGY) == 0, site.log
     assert [verdict for name, verdict in site.verdicts(0).items() if name.startswith("horovod")] == 2 * ["unclear"]
