@@ -22,6 +22,12 @@ ip link set eth1 up
 cat
 "$0" down
 """
+# squeue asks over loopback, where it would delay the ranks on a shaped link. So it is not called while a job runs.
+AWAIT_JOBS = """
+while [ -n "$(squeue -h -t pending,running)" ]; do
+  sleep 0.1
+  while grep -qsx slurmstepd /proc/[0-9]*/comm; do sleep 0.1; done
+done"""
 
 
 class Sandbox:
@@ -40,7 +46,7 @@ class Sandbox:
     def run(self, script: str, folder: Path) -> subprocess.CompletedProcess[str]:
         """Runs a script of the shell inside, and waits for the batch jobs that it has submitted too."""
         spaces = f"/proc/{self.holder.pid}/ns"
-        script += '\nwhile [ -n "$(squeue -h -t pending,running)" ]; do sleep 0.1; done'
+        script += AWAIT_JOBS
         return subprocess.run(
             ["nsenter", f"--net={spaces}/net", f"--uts={spaces}/uts", f"--mount={spaces}/mnt",
              f"--pid={spaces}/pid_for_children", "env", "-C", folder, "bash", "-ec", script],
