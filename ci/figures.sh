@@ -5,6 +5,7 @@
 # Usage: ci/figures.sh [--demo DIR] [--busy] [--no-build] [STEP...]
 # The steps are demo, standard, real_gemms, tutorial, compressors, examples, ddp, step_times, time_to_loss, predictions,
 # real_training, papers, write and picture (default: all).
+# A virtual machine counts as disturbed if its host takes over 2 % of the cores' time.
 # --busy measures next to other work, and labels the figures so. --no-build takes build/release as it is.
 # --demo takes the result that `mergewise run demo` left in DIR (out/demo) instead of measuring it again.
 # The step `standard` keeps its finished launches in out/figures, so it can be stopped and continued.

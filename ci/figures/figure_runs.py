@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import tutorial_page
 from tutorial_page import PAGE, ROOT
@@ -25,6 +25,7 @@ TORCH_PYTHON = os.environ.get("MERGEWISE_NEW_TORCH_PYTHON", str(ROOT / ".venv-to
 DEMO = "mergewise run demo\n"
 DISTURBED = {"few_samples", "machine_bound", "drift", "unstable"}
 MOST_BUSY_CORES = 0.25  # before and after a step
+MOST_STOLEN_SHARE = 0.02  # of the cores' time during a step
 LEAST_CPU_SHARE = 0.9  # of the wall time of a benchmark with one thread
 
 
@@ -57,17 +58,45 @@ def machine() -> Json:
     return {"cpu": name, "cores": len(os.sched_getaffinity(0)), "virtual": "hypervisor" in text.split()}
 
 
-def check_idle() -> None:
-    def idle_ticks() -> int:
-        rows = [line.split() for line in Path("/proc/stat").read_text().splitlines()]
-        return sum(int(row[4]) + int(row[5]) for row in rows if row[0] in cores)
+class CoreTimes(NamedTuple):
+    """The seconds of this process's cores since the boot, summed over the cores."""
 
+    total: float
+    idle: float
+    stolen: float
+
+
+def core_times() -> CoreTimes:
     cores = {f"cpu{number}" for number in os.sched_getaffinity(0)}
-    begin, ticks = time.monotonic(), idle_ticks()
+    rows = [row for row in map(str.split, Path("/proc/stat").read_text().splitlines()) if row[0] in cores]
+    tick = 1 / os.sysconf("SC_CLK_TCK")
+    return CoreTimes(total=len(cores) * time.monotonic(), idle=tick * sum(int(row[4]) + int(row[5]) for row in rows),
+                     stolen=tick * sum(int(row[8]) for row in rows))
+
+
+def check_idle() -> None:
+    before = core_times()
     time.sleep(2)
-    busy = len(cores) - (idle_ticks() - ticks) / os.sysconf("SC_CLK_TCK") / (time.monotonic() - begin)
+    after = core_times()
+    busy = len(os.sched_getaffinity(0)) * (1 - (after.idle - before.idle) / (after.total - before.total))
     if busy > MOST_BUSY_CORES:
         raise RunRejected(f"other work keeps {busy:.1f} cores busy: run this on an idle machine")
+
+
+@contextmanager
+def idle_cores(busy: bool) -> Iterator[None]:
+    """A virtual machine can look idle while its host runs other guests, which delays every wake-up of a rank."""
+    if busy:
+        yield
+        return
+    check_idle()
+    before = core_times()
+    yield
+    after = core_times()
+    if (stolen := (after.stolen - before.stolen) / (after.total - before.total)) > MOST_STOLEN_SHARE:
+        raise RunRejected(f"the host of this virtual machine took {100 * stolen:.1f} % of the cores' time, expected "
+                          f"at most {100 * MOST_STOLEN_SHARE:.0f} %: measure again later, or pass --busy")
+    check_idle()
 
 
 def check_undisturbed(result: Json) -> None:
@@ -90,11 +119,8 @@ def recording(out: Path, step: str, busy: bool) -> Iterator[Json]:
     """An older record goes first, so that `write` cannot mistake it for the outcome of a step that was rejected."""
     (out / f"{step}.json").unlink(missing_ok=True)
     record = {"machine": machine(), "busy": busy}
-    if not busy:
-        check_idle()
-    yield record
-    if not busy:
-        check_idle()
+    with idle_cores(busy):
+        yield record
     (out / f"{step}.json").write_text(json.dumps(record, indent=1) + "\n")
 
 

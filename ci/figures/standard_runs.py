@@ -8,7 +8,7 @@ from pathlib import Path
 
 import standard_predictions
 from cluster_runs import on_hosts
-from figure_runs import DISTURBED, PROGRAM, Json, RunRejected, check_idle, output_of
+from figure_runs import DISTURBED, PROGRAM, Json, RunRejected, idle_cores, output_of
 
 CONFIGS = ("standard", "standard_compressed")
 LAUNCHES = 3
@@ -33,14 +33,11 @@ def _launch(config: str, directory: Path, busy: bool) -> None:
     """A launch gets its name only when it is whole, so that a stopped one is never taken for finished."""
     running = directory.with_name("running")
     shutil.rmtree(running, ignore_errors=True)
-    if not busy:
-        check_idle()
-    begin = time.monotonic()
-    on_hosts("ci/cluster.sh", 2, RATE, "--", PROGRAM, "run", config, "--interface", "eth0", "--no-report",
-             "--out", running)
-    (running / "conditions.json").write_text(json.dumps({"seconds": time.monotonic() - begin, "busy": busy}))
-    if not busy:
-        check_idle()
+    with idle_cores(busy):
+        begin = time.monotonic()
+        on_hosts("ci/cluster.sh", 2, RATE, "--", PROGRAM, "run", config, "--interface", "eth0", "--no-report",
+                 "--out", running)
+        (running / "conditions.json").write_text(json.dumps({"seconds": time.monotonic() - begin, "busy": busy}))
     running.rename(directory)
 
 

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The README, the tutorial and docs/results.md show the same run. ci/figures.sh rejects noisy runs."""
 
+import itertools
 import json
 import re
 import shutil
 import sys
+from contextlib import nullcontext
 from statistics import geometric_mean
 
 import pytest
@@ -133,6 +135,17 @@ def test_a_disturbed_demo_is_refused(fault):
     figure_runs.check_undisturbed({"cases": [healthy]})
     with pytest.raises(figure_runs.RunRejected, match="disturbed .wfbp"):
         figure_runs.check_undisturbed({"cases": [healthy, {**healthy, "strategy": "wfbp", **fault}]})
+
+
+@pytest.mark.parametrize(("stolen", "busy", "kept"), [(0.01, False, True), (0.07, False, False), (0.07, True, True)])
+def test_a_step_during_which_the_host_took_the_cores_is_refused(tmp_path, monkeypatch, stolen, busy, kept):
+    clock = itertools.count(step=100)
+    monkeypatch.setattr(figure_runs, "check_idle", lambda: None)
+    monkeypatch.setattr(figure_runs, "core_times", lambda: figure_runs.CoreTimes(now := next(clock), now, now * stolen))
+    refused = pytest.raises(figure_runs.RunRejected, match=r"took 7\.0 % of the cores' time")
+    with nullcontext() if kept else refused, figure_runs.recording(tmp_path, "demo", busy):
+        pass
+    assert (tmp_path / "demo.json").exists() == kept
 
 
 def test_a_benchmark_that_shared_its_core_is_refused():
