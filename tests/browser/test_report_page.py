@@ -124,15 +124,17 @@ def page_of_cases(cases: list[dict], directory: Path) -> Path:
 
 
 def test_so_has_a_run_of_the_size_of_the_demo_and_every_case_has_a_named_bar(browser, tmp_path):
-    strategies = {"none": "priority optimal tuned mg_wfbp ddp single wfbp", "topk": "ddp omgs mergecomp wfbp", "int8": "ddp"}
-    cases = [case(name, 300 + 50 * number, 2, compressor=compressor, breakdown=None, prediction_error=None,
-                  bound_ns=290e6 if compressor == "none" else None, flags=["link_emulated"] + ["drift"] * (number == 6),
+    strategies = {"none": "priority deferred_gather megatron optimal tuned mg_wfbp ddp single wfbp",
+                  "topk": "ddp omgs mergecomp wfbp", "int8": "ddp"}
+    # The first two tie, which gives the headline its second line.
+    cases = [case(name, 300 + 50 * max(number - 1, 0), 2, compressor=compressor, breakdown=None, prediction_error=None,
+                  bound_ns=290e6, flags=["link_emulated"] + ["drift"] * (number == 8),
                   updates_by_bucket=name == "priority", options={"unit": "tensor"})
              for compressor, names in strategies.items() for number, name in enumerate(names.split())]
     check_first_screen_and_height(browser, page_of_cases(cases, tmp_path), HEADLINE_AND_RANKING, 3500)
     rows = browser.evaluate("""[...document.querySelectorAll('.ranking tr:has(.bar i[style*=background])')].map(row =>
       [row.querySelector('.name').firstChild.textContent.trim(), row.querySelector('.bar i').offsetWidth > 20])""")
-    assert len(rows) == 12 and ["priority", True] in rows and all(name and has_bar for name, has_bar in rows)
+    assert len(rows) == 14 and ["priority", True] in rows and all(name and has_bar for name, has_bar in rows)
 
 
 @pytest.mark.parametrize("models", [["a"], ["a", "b"]], ids=["ranking", "matrix"])
