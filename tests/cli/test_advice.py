@@ -96,7 +96,8 @@ def check_setting(program, flags):
     for said in sentences + ["".join(row["cells"]) for row in advice["rows"]]:
         assert words(said) in words(page)
     for said in sentences + [cell for row in advice["rows"] for cell in row["cells"][1:]]:
-        assert words(said) in words(text)
+        # The terminal names a plan by its path from the current directory, and the result by its name.
+        assert words(said).replace('plan="', 'plan="out/') in words(text)
     answer = re.sub(r"\n\n(    .*\n+)+", "\n", text).partition("\nResult: ")[0]
     answer = re.sub(r"(?s)\n\nsetting +in PyTorch.*?\n\n- Tied.*?\n\n", "\n", answer)  # It stands for the code.
     # At 80 columns the names of FSDP's settings wrap, and the assumptions above them may then scroll out.
@@ -133,6 +134,11 @@ def check_setting(program, flags):
     for seed in range(300)])
 def test_a_drawn_setting_gets_one_advice_that_holds(program, seed):
     check_setting(program, draw_setting(seed))
+
+
+def test_a_lossy_advice_that_also_names_the_deferring_call_holds_too(program):
+    advice = check_setting(program, draw_setting(104))
+    assert advice["outcome"] == "compress" and "defer_updates" in advice["candidates"][advice["lossless"]]
 
 
 def test_a_slow_network_gets_int8_and_no_more_cases(program):

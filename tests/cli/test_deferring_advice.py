@@ -70,7 +70,8 @@ def test_a_lossy_setting_must_beat_the_call(program):
     lossy = min(candidate["step_ns"] for candidate in setting["candidates"] if candidate["lossy"])
     assert setting["outcome"] == "defer" and lossy < setting["candidates"][setting["advised"]]["step_ns"] <= 1.1 * lossy
     text, setting = ask(program, SLOW_JOB)
-    assert setting["outcome"] == "compress" and "The best lossless setting is `mergewise.defer_updates(" in text
+    assert setting["outcome"] == "compress" and "NCCL_LAUNCH_ORDER_IMPLICIT=1" in text
+    assert "The best lossless setting is the experimental `mergewise.defer_updates(" in text
     assert plan_named_in(text)["strategy"] == "deferred_gather"
 
 

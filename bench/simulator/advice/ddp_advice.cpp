@@ -196,7 +196,7 @@ class DdpAdviceWriter {
     if (!candidate.named_after.empty() && candidate.labels.size() == 1) return "";
     if (!candidate.labels.empty())
       return fmt::format("The buckets are those of {}.", strategy_names(candidate.labels));
-    if (candidate.derived_from.empty()) return "The cap comes from a search over caps.";
+    if (candidate.derived_from.empty()) return "";
     return fmt::format("The buckets are derived from {}.", strategy_name(candidate.derived_from));
   }
 
@@ -265,10 +265,18 @@ class DdpAdviceWriter {
       without = fmt::format("Without the call, {} is {}", advised().lossy() ? "it" : "the advice",
                             described(other));
     }
-    if (!advised().lossy()) return without + " " + deferring_requirements(call, training_);
-    return fmt::format("The best lossless setting is `{}`, which saves {}. {} {}",
-                       deferring_call(call, training_), saved(call), without,
-                       deferring_requirements(call, training_));
+    const std::string requirements = deferring_requirements(call, training_);
+    if (!advised().lossy()) {
+      return fmt::format("{} The call is experimental, and no GPU has run it. {}{}", without,
+                         requirements,
+                         call.plan_file.empty() ? "" : " Its plan is beside the result.");
+    }
+    // Beside another advice the note is shorter, so that the whole answer fits on a screen.
+    return fmt::format(
+        "The best lossless setting is the experimental `{}`, which saves {}.{} No GPU has run the "
+        "call. {}",
+        deferring_call(call, training_), saved(call),
+        &other == &baseline() && !has_only_own_buckets() ? "" : " " + without, requirements);
   }
 
   // Returns the end of a sentence.

@@ -142,10 +142,10 @@ std::string deferring_code(const Candidate& candidate, const Training& training)
 
 std::string deferring_requirements(const Candidate& candidate, const Training& training) {
   std::string text = fmt::format(
-      "The call is experimental, and no GPU has run it. It needs up to {} more memory{}.",
+      "It needs up to {} more memory{}.",
       human_bytes(static_cast<Bytes>(candidate.deferring_bytes)),
       training.uses_nccl ? ", and NCCL 2.26 with `NCCL_LAUNCH_ORDER_IMPLICIT=1` on all ranks" : "");
-  if (!candidate.plan_file.empty()) return text + " Its plan is beside the result.";
+  if (!candidate.plan_file.empty()) return text;
   return text +
          fmt::format(" To get its plan, give this job to `mergewise plan --strategy {} -o {}`.",
                      kDeferredGatherStrategy, kUnstoredPlan);

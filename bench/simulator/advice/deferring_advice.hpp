@@ -41,7 +41,7 @@ void add_predicted_deferring(Question& question, const Profile& profile, bool de
 /// Returns that call with the lines that it needs, without a final newline.
 [[nodiscard]] std::string deferring_code(const Candidate& candidate, const Training& training);
 
-/// Returns sentences on where the plan is, and on what the call needs.
+/// Returns sentences on what the call needs, and on how to get a plan that was not stored.
 [[nodiscard]] std::string deferring_requirements(const Candidate& candidate,
                                                  const Training& training);
 
