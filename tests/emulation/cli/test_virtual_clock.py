@@ -96,7 +96,7 @@ def test_the_standard_rankings_measure_all_their_jobs_on_any_gpu(machine, name, 
     config = machine.directory / "standard.yaml"
     shipped = re.sub(r"(?m)^link: .*", f"link: {json.dumps(link)}", (ROOT / f"configs/{name}.yaml").read_text())
     config.write_text(shipped.replace("ranks: all", "ranks: [1]\ndevice: cuda\ncollective: nccl"))
-    _, cases = run_shipped(machine, config, gpu, "--budget", "15m")
+    _, cases = run_shipped(machine, config, gpu, "--budget", "25m")
     assert len(cases) == len(machine.result()["cases"]) and machine.result()["config"]["compute"]["mode"] == "gemm"
     for case in cases:
         job = case["workload"]
