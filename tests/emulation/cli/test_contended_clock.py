@@ -5,26 +5,20 @@ All times here are modeled. They test the benchmark's logic, and predict no GPU.
 """
 
 import json
-import re
 
 import pytest
 from hollow import OTHER_NCCL, clock_variables
 from needs import BUILD
-from processes import ROOT
 
 ONE_JOB = ("--model", "resnet50", "--comm-ratio", 2)
 
 
 @pytest.fixture
 def run(version, machine):
-    """Returns the output and the result of a shipped config, whose `iterations` may be replaced."""
+    """Returns the output and the result of a shipped config, or of the repetition of a result."""
     assert (BUILD / "hollow/libnvidia-ml.so.1").exists(), "run ci/build.sh release emulated"
 
-    def on_gpus(gpus, model, config, *arguments, iterations=None, **variables):
-        if iterations:
-            shipped = (ROOT / f"configs/{config}.yaml").read_text()
-            config = machine.directory / "changed.yaml"
-            config.write_text(re.sub(r"(?m)^iterations:.*", f"iterations: {json.dumps(iterations)}", shipped))
+    def on_gpus(gpus, model, config, *arguments, **variables):
         variables |= clock_variables(BUILD, machine.directory, gpus, model) | OTHER_NCCL
         output = machine.call(BUILD / "bin/mergewise", "run", config, "--device", "cuda", "--out", ".", *arguments,
                               timeout=1500, **variables)
@@ -34,6 +28,20 @@ def run(version, machine):
         return output, result
 
     return on_gpus
+
+
+@pytest.fixture
+def repeat(run, machine):
+    """Measures a result's plans again. A new calibration would break the ties between plans differently."""
+
+    def on_two_gpus(model, planned, block=1, **variables):
+        config = planned["config"] | {"iterations": planned["config"]["iterations"] | {"block": block}}
+        (machine.directory / "planned.json").write_text(json.dumps(planned | {"config": config}))
+        _, result = run(2, model, "planned.json", **variables)
+        assert {size for case in result["cases"] for size in case["rounds"]} == {block}
+        return result
+
+    return on_two_gpus
 
 
 def steps(result):
@@ -46,16 +54,17 @@ def changes(result):
 
 
 @pytest.mark.parametrize("slower", ["1", "2"], ids=["equal", "unequal"])
-def test_blocks_of_one_step_give_what_consecutive_steps_give(run, slower):
-    _, shipped = run(2, "h100", "standard", *ONE_JOB, HOLLOW_SLOWER=slower)
-    _, series = run(2, "h100", "standard", *ONE_JOB, iterations={"block": 5, "max": 10}, HOLLOW_SLOWER=slower)
+def test_blocks_of_one_step_give_what_consecutive_steps_give(run, repeat, slower):
+    _, planned = run(2, "h100", "standard", *ONE_JOB, HOLLOW_SLOWER=slower)
+    shipped, series = (repeat("h100", planned, block, HOLLOW_SLOWER=slower) for block in (1, 5))
     assert steps(shipped) == pytest.approx(steps(series), rel=0.01)
     assert changes(shipped)["priority"] < -0.1 < 0.1 < changes(shipped)["single"]
 
 
 @pytest.mark.parametrize("model", ["h100", "t4"])
-def test_a_slowed_link_ranks_as_a_slow_network_would(run, model):
-    slowed, network = (changes(run(2, model, "standard", *ONE_JOB, HOLLOW_AS_NETWORK=mode)[1]) for mode in "01")
+def test_a_slowed_link_ranks_as_a_slow_network_would(run, repeat, model):
+    _, planned = run(2, model, "standard", *ONE_JOB)
+    slowed, network = (changes(repeat(model, planned, HOLLOW_AS_NETWORK=mode)) for mode in "01")
     # Its waits are often shorter than the layer behind which they queue.
     del slowed["wfbp"], network["wfbp"]
     assert slowed == pytest.approx(network, abs=0.01)
