@@ -8,7 +8,7 @@
 # A virtual machine counts as disturbed if its host takes over 2 % of the cores' time.
 # --busy measures next to other work, and labels the figures so. --no-build takes build/release as it is.
 # --demo takes the result that `mergewise run demo` left in DIR (out/demo) instead of measuring it again.
-# The step `standard` keeps its finished launches in out/figures, so it can be stopped and continued.
+# The step `standard` keeps its finished launches in out/figures, so it can be stopped and continued with the same build.
 # Needs root, an idle machine for about five hours, TCP BBR, what `ci/setup.sh --nightly` installs, and the published
 # layer times that ci/beside_ddp.sh names.
 # The measurements stay in out/figures, so a step that was rejected can be repeated alone, followed by `write`.

@@ -16,6 +16,7 @@ RATE = "4gbit"
 
 
 def measure(out: Path, record: Json) -> None:
+    check_kept_launches(out, json.loads(output_of(PROGRAM, "version", "--json"))["git_revision"])
     for launch in range(1, LAUNCHES + 1):
         for config in CONFIGS:
             directory = out / config / f"launch-{launch}"
@@ -27,6 +28,14 @@ def measure(out: Path, record: Json) -> None:
         record[config] = _pooled(out / config)
     record["busy"] = any(record[config]["busy"] for config in CONFIGS)
     record["predicted"] = standard_predictions.predict(PROGRAM)
+
+
+def check_kept_launches(out: Path, commit: str) -> None:
+    """`mergewise rank` pools only the launches of one commit, which it would say only after hours of measuring."""
+    for file in (file for config in CONFIGS for file in sorted(out.glob(f"{config}/launch-*/result.json"))):
+        if (kept := json.loads(file.read_text())["environment"]["mergewise"]["git_revision"]) != commit:
+            raise RunRejected(f"{file.parent} was measured with the commit {kept}, expected the built {commit}: "
+                              "remove that launch, or build its commit and pass --no-build")
 
 
 def _launch(config: str, directory: Path, busy: bool) -> None:

@@ -18,6 +18,7 @@ sys.path.insert(0, str(ROOT / "ci/figures"))
 import figure_pages  # noqa: E402
 import figure_runs  # noqa: E402
 import picture  # noqa: E402
+import standard_runs  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
 
 FIGURES = "\n".join((ROOT / page).read_text(encoding="utf-8")
@@ -146,6 +147,15 @@ def test_a_step_during_which_the_host_took_the_cores_is_refused(tmp_path, monkey
     with nullcontext() if kept else refused, figure_runs.recording(tmp_path, "demo", busy):
         pass
     assert (tmp_path / "demo.json").exists() == kept
+
+
+def test_a_kept_launch_of_another_commit_is_refused(tmp_path):
+    launch = tmp_path / "standard_compressed/launch-2"
+    launch.mkdir(parents=True)
+    (launch / "result.json").write_text(json.dumps({"environment": {"mergewise": {"git_revision": "old"}}}))
+    standard_runs.check_kept_launches(tmp_path, "old")
+    with pytest.raises(figure_runs.RunRejected, match="launch-2 was measured with the commit old, expected .* new"):
+        standard_runs.check_kept_launches(tmp_path, "new")
 
 
 def test_a_benchmark_that_shared_its_core_is_refused():
