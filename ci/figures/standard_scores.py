@@ -65,10 +65,12 @@ def _slowed(pooled: Json) -> str:
         if job["slowed"]:
             where = f"a ratio of {job['ratio']:g}" + (f" with {name}" if (name := _compressor(ranking)) else "")
             some = f" (in {job['slowed']} of {pooled['launches']} launches)" * (job["slowed"] < pooled["launches"])
-            jobs.setdefault(f"`{job['model']}`", []).append(where + some)
-    if all(job["slowed"] == pooled["launches"] for job in pooled["jobs"]):
+            jobs.setdefault(job["model"], []).append(where + some)
+    not_always = {job["model"] for job in pooled["jobs"] if job["slowed"] < pooled["launches"]}
+    if not not_always:
         return "The link of every job was slowed."
-    named = "; ".join(f"{model} at {' and '.join(ratios)}" for model, ratios in jobs.items())
+    named = "; ".join(f"`{model}` at {' and '.join(ratios) if model in not_always else 'every ratio'}"
+                      for model, ratios in jobs.items())
     return f"The link was slowed for {named}." if named else "No link was slowed."
 
 
@@ -138,7 +140,7 @@ def with_intervals(config: str, record: Json) -> str:
         f"{_slowed(pooled)} The smallest collective took {latency}{units.NBSP}µs. A launch took up to "
         f"{max(pooled['seconds']) / 60:.0f} minutes. The median error of the predictions is "
         f"{units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. Of the {len(errors)} "
-        f"cases, {pooled['disturbed']} were flagged as disturbed.")])
+        f"cases, {pooled['disturbed']} {'was' if pooled['disturbed'] == 1 else 'were'} flagged as disturbed.")])
 
 
 def by_latency(record: Json) -> str:
