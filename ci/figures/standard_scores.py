@@ -66,10 +66,10 @@ def _slowed(pooled: Json) -> str:
             where = f"a ratio of {job['ratio']:g}" + (f" with {name}" if (name := _compressor(ranking)) else "")
             some = f" (in {job['slowed']} of {pooled['launches']} launches)" * (job["slowed"] < pooled["launches"])
             jobs.setdefault(job["model"], []).append(where + some)
-    not_always = {job["model"] for job in pooled["jobs"] if job["slowed"] < pooled["launches"]}
-    if not not_always:
+    ever_unslowed = {job["model"] for job in pooled["jobs"] if job["slowed"] < pooled["launches"]}
+    if not ever_unslowed:
         return "The link of every job was slowed."
-    named = "; ".join(f"`{model}` at {' and '.join(ratios) if model in not_always else 'every ratio'}"
+    named = "; ".join(f"`{model}` at {' and '.join(ratios) if model in ever_unslowed else 'every ratio'}"
                       for model, ratios in jobs.items())
     return f"The link was slowed for {named}." if named else "No link was slowed."
 
