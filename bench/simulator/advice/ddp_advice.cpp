@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 namespace mergewise {
@@ -232,7 +233,8 @@ class DdpAdviceWriter {
           "This compares with {}, which is lossy, since uncompressed DDP has no time here.",
           baseline().compressor());
     }
-    if (choice_.without_deferring) return deferring_note();
+    if (choice_.without_deferring)
+      return advised().lossy() ? lossless_deferring_note() : advised_deferring_note();
     if (!advised().lossy())
       return advised().predicted || &advised() == &baseline() ? "" : preference_note(advised());
     const Candidate& candidate = all_[choice_.lossless.value()];
@@ -249,34 +251,39 @@ class DdpAdviceWriter {
                                     }) == 1;
   }
 
-  [[nodiscard]] std::string deferring_note() const {
-    const Candidate& call = all_[choice_.lossless.value()];
+  [[nodiscard]] std::string saved_by(const Candidate& candidate) const {
+    return percent_text(saving(candidate.step_ns, baseline().step_ns));
+  }
+
+  [[nodiscard]] std::string without_deferring_note(std::string_view best) const {
     const Candidate& other = all_[choice_.without_deferring.value()];
-    const auto saved = [&](const Candidate& candidate) {
-      return percent_text(saving(candidate.step_ns, baseline().step_ns));
-    };
-    std::string without;
     if (other.lossy()) {
-      without = fmt::format("Without the call, the advice is the lossy {}, which saves {}.",
-                            candidate_name(other, training_), saved(other));
-    } else if (has_only_own_buckets()) {
-      without = "No other lossless setting of DDP was measured.";
-    } else {
-      without = fmt::format("Without the call, {} is {}", advised().lossy() ? "it" : "the advice",
-                            described(other));
+      return fmt::format("Without the call, the advice is the lossy {}, which saves {}.",
+                         candidate_name(other, training_), saved_by(other));
     }
-    const std::string requirements = deferring_requirements(call, training_);
-    if (!advised().lossy()) {
-      return fmt::format("{} The call is experimental, and no GPU has run it. {}{}", without,
-                         requirements,
-                         call.plan_file.empty() ? "" : " Its plan is beside the result.");
-    }
-    // Beside another advice the note is shorter, so that the whole answer fits on a screen.
+    if (has_only_own_buckets()) return "No other lossless setting of DDP was measured.";
+    return fmt::format("Without the call, {} is {}", best, described(other));
+  }
+
+  [[nodiscard]] std::string advised_deferring_note() const {
+    const Candidate& call = all_[choice_.lossless.value()];
+    return fmt::format("{} The call is experimental, and no GPU has run it. {}{}",
+                       without_deferring_note("the advice"),
+                       deferring_requirements(call, training_),
+                       call.plan_file.empty() ? "" : " Its plan is beside the result.");
+  }
+
+  // Beside a lossy advice the note is shorter, so that the whole answer fits on a screen.
+  [[nodiscard]] std::string lossless_deferring_note() const {
+    const Candidate& call = all_[choice_.lossless.value()];
+    const bool is_only_gain =
+        &all_[choice_.without_deferring.value()] == &baseline() && !has_only_own_buckets();
     return fmt::format(
         "The best lossless setting is the experimental `{}`, which saves {}.{} No GPU has run the "
         "call. {}",
-        deferring_call(call, training_), saved(call),
-        &other == &baseline() && !has_only_own_buckets() ? "" : " " + without, requirements);
+        deferring_call(call, training_), saved_by(call),
+        is_only_gain ? "" : " " + without_deferring_note("it"),
+        deferring_requirements(call, training_));
   }
 
   // Returns the end of a sentence.
@@ -284,8 +291,7 @@ class DdpAdviceWriter {
     const std::size_t caps = candidate.shards() ? 0 : candidate.ddp().caps.size();
     if (!candidate.named_after.empty()) {
       return fmt::format(
-          "{}, which saves {}{}.", subject(candidate),
-          percent_text(saving(candidate.step_ns, baseline().step_ns)),
+          "{}, which saves {}{}.", subject(candidate), saved_by(candidate),
           caps > 0 && caps <= kMaxPastedCaps ? " with " + caps_argument(candidate.ddp().caps) : "");
     }
     return fmt::format("{}{}.",
