@@ -26,6 +26,8 @@ MEASURING_STEPS = ("demo", "standard", "real_gemms", "tutorial", "compressors", 
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
 PARTS_OUTSIDE_THE_RESULTS = {"docs/validation.md": ("diagnosed", "replayed"), "configs/README.md": ("compressed jobs",),
                              "bench/micro/README.md": ("compressors", "blocks", "top-k")}
+# These parts are the same on every machine, so they name none.
+PREDICTED_PARTS = ("not ranked", "latencies")
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
 # The tutorial leaves these lines out.
@@ -43,7 +45,7 @@ def write(out: Path, root: Path) -> None:
         if step in records:
             machine = _machine(records[step])
             is_usual = set(machine.replace(units.NBSP, " ").split(", ")) <= set(usual.split(", "))
-            results[name] = make(records[step]) + ("" if is_usual else f"\n\n{machine}")
+            results[name] = make(records[step]) + ("" if is_usual or name in PREDICTED_PARTS else f"\n\n{machine}")
     pages = {"docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records),
              "docs/advice.md": _filled(root / "docs/advice.md", {"question": simulated_parts.question(PROGRAM)})}
     readme = {}

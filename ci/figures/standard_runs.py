@@ -16,7 +16,8 @@ RATE = "4gbit"
 
 
 def measure(out: Path, record: Json) -> None:
-    check_kept_launches(out, json.loads(output_of(PROGRAM, "version", "--json"))["git_revision"])
+    commit = json.loads(output_of(PROGRAM, "version", "--json"))["git_revision"]
+    check_kept_launches(out, commit, record["machine"]["cpu"])
     for launch in range(1, LAUNCHES + 1):
         for config in CONFIGS:
             directory = out / config / f"launch-{launch}"
@@ -30,12 +31,19 @@ def measure(out: Path, record: Json) -> None:
     record["predicted"] = standard_predictions.predict(PROGRAM)
 
 
-def check_kept_launches(out: Path, commit: str) -> None:
-    """`mergewise rank` pools only the launches of one commit, which it would say only after hours of measuring."""
+def check_kept_launches(out: Path, commit: str, cpu: str) -> None:
+    """`mergewise rank` pools only the launches of one commit, which it would say only after hours of measuring.
+
+    The pages name this machine's processor for all launches.
+    """
     for file in (file for config in CONFIGS for file in sorted(out.glob(f"{config}/launch-*/result.json"))):
-        if (kept := json.loads(file.read_text())["environment"]["mergewise"]["git_revision"]) != commit:
+        environment = json.loads(file.read_text())["environment"]
+        if (kept := environment["mergewise"]["git_revision"]) != commit:
             raise RunRejected(f"{file.parent} was measured with the commit {kept}, expected the built {commit}: "
                               "remove that launch, or build its commit and pass --no-build")
+        if (kept := environment["processor"]["model"]) and not cpu.startswith(kept):
+            raise RunRejected(f"{file.parent} was measured on {kept}, expected this machine's {cpu}: "
+                              "remove that launch")
 
 
 def _launch(config: str, directory: Path, busy: bool) -> None:

@@ -89,13 +89,13 @@ def dense(record: Json) -> str:
              ("DDP" if own[0]["for_ddp"] else RUNTIMES[label]) + " \N{CHECK MARK}" * (label in CHECKED)]
             for own in _strategies(scores)]
     bf16 = [f"{BF16_MEGATRON}, predicted", *_percents(record["predicted"]["not_ranked"][BF16_MEGATRON]), "", "Megatron"]
-    return table(["against DDP's default", *map(_head, scores), "hidden", "what runs it today"],
+    return table(["against DDP's default", *map(_head, scores), "comm. hidden", "what runs it today"],
                  [[*_bound(scores), "", ""], bf16, *rows])
 
 
 def compressed(record: Json) -> str:
     scores = by_ratio(record["standard_compressed"])
-    shown = [score for score in scores if score["comm_ratio"] >= 1]
+    shown = [score for score in scores if score["comm_ratio"] == 1]
     return table(["against DDP's buckets", *map(_head, shown)],
                  ([_name(own[0]), *map(_change, own)] for own in _strategies(shown) if own[0]["label"] in HEADLINE))
 

@@ -56,7 +56,7 @@ def change(cell):
 
 
 @pytest.mark.parametrize(("score", "job", "counts"), [
-    ("score; hidden", "model, ratio", (12, 8)), ("score; hidden, compression", "model, compressor, ratio", (8, 16))])
+    ("score; hidden", "model, ratio", (13, 12)), ("score; hidden, compression", "model, compressor, ratio", (9, 24))])
 def test_the_scores_follow_from_the_jobs(score, job, counts):
     scores, jobs = [row for row in table(score) if row[score] in table(job)[0]], table(job)
     assert (len(scores), len(jobs)) == counts
@@ -79,6 +79,27 @@ def test_the_readme_has_the_scores_of_the_results():
             name = next(iter(row.values())).removesuffix(", predicted")
             for column in (column for column in row if "ratio" in column and name != "the bound"):
                 assert row[column] == change(results[name][column]), (name, column)
+
+
+def test_the_readmes_conclusions_follow_from_the_jobs():
+    def best(job, names):
+        return min(number(job[name].rstrip("\\*?")) for name in names)
+
+    def span(ratios, figure):
+        figures = [figure(job) for job in table("model, ratio") if job["model, ratio"].split()[-1] in ratios]
+        assert len(figures) == 4 * len(ratios)
+        return f"{round(min(figures))} to {round(max(figures))}"
+
+    def behind(job):
+        return best(job, ["megatron"]) - best(job, overlapping + buckets)
+
+    buckets, overlapping = ["optimal", "robust", "mg_wfbp", "tuned"], ["priority", "deferred_gather"]
+    assert f"better buckets gain {span(['1'], lambda job: -best(job, buckets))} % at a ratio of 1" in README
+    assert f"runs gains {span(['2'], lambda job: -best(job, ['deferred_gather']))} %" in README
+    assert (f"{span(['1', '2'], behind)} points behind the best plan at the ratios 1 and 2, "
+            f"and {span(['1.5'], behind)} at 1.5") in README
+    assert f"boundaries gain {span(['2'], lambda job: -best(job, buckets))} % at a ratio of 2" in README
+    assert f"forward pass gains {span(['2'], lambda job: -best(job, overlapping))} %" in README
 
 
 def test_the_readme_has_the_accuracy_on_unseen_runs():
@@ -149,13 +170,17 @@ def test_a_step_during_which_the_host_took_the_cores_is_refused(tmp_path, monkey
     assert (tmp_path / "demo.json").exists() == kept
 
 
-def test_a_kept_launch_of_another_commit_is_refused(tmp_path):
+@pytest.mark.parametrize(("commit", "cpu", "refusal"), [
+    ("new", "Z80", "launch-2 was measured with the commit old, expected .* new"),
+    ("old", "6502", "launch-2 was measured on Z80, expected this machine's 6502")])
+def test_a_kept_launch_of_another_commit_or_processor_is_refused(tmp_path, commit, cpu, refusal):
     launch = tmp_path / "standard_compressed/launch-2"
     launch.mkdir(parents=True)
-    (launch / "result.json").write_text(json.dumps({"environment": {"mergewise": {"git_revision": "old"}}}))
-    standard_runs.check_kept_launches(tmp_path, "old")
-    with pytest.raises(figure_runs.RunRejected, match="launch-2 was measured with the commit old, expected .* new"):
-        standard_runs.check_kept_launches(tmp_path, "new")
+    (launch / "result.json").write_text(json.dumps({
+        "environment": {"mergewise": {"git_revision": "old"}, "processor": {"model": "Z80"}}}))
+    standard_runs.check_kept_launches(tmp_path, "old", "Z80 (family 1, model 1)")
+    with pytest.raises(figure_runs.RunRejected, match=refusal):
+        standard_runs.check_kept_launches(tmp_path, commit, cpu)
 
 
 def test_a_benchmark_that_shared_its_core_is_refused():
