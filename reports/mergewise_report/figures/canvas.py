@@ -18,6 +18,7 @@ from xml.etree import ElementTree
 import matplotlib
 import numpy as np
 from markupsafe import Markup
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import PathPatch
 from matplotlib.path import Path
@@ -177,6 +178,12 @@ def within(ax, fraction, y, text, align="left", colour="ink", **style):
     )
 
 
+def _add_straight_patch(ax: Axes, patch: PathPatch) -> None:
+    """`add_patch` searches each segment for the extremes of a curve, which doubles the time of a large page."""
+    ax.add_artist(patch)
+    ax.update_datalim(patch.get_path().vertices)
+
+
 def boxes(ax, rectangles, colour, outline=None, width=1.0):
     """Many (x0, x1, y0, y1) as one path: small files, whatever the number of spans."""
     if not rectangles:
@@ -192,7 +199,7 @@ def boxes(ax, rectangles, colour, outline=None, width=1.0):
         linewidth=width if outline else 0,
         clip_on=False,
     )
-    ax.add_patch(patch)
+    _add_straight_patch(ax, patch)
 
 
 def is_for_a_page() -> bool:
@@ -222,7 +229,7 @@ def strokes(ax, lines, colour, width=1.0, round_ends=False, zorder=3):
         clip_on=False,
         zorder=zorder,
     )
-    ax.add_patch(patch)
+    _add_straight_patch(ax, patch)
 
 
 def whisker(ax, y, low, high, half=4.0, colour="ink", width=1.4):
