@@ -219,7 +219,10 @@ asan_commands() { # PART PYTEST_ARGUMENT...
   built "$1" ci/build.sh asan mergewise || return
   asan_python_tests "$@" tests/cli --ignore-glob='*/test_diagnose*'
 }
-asan_cli_part() { asan_commands asan_cli -m first_tier -n "$jobs" --dist loadfile; }
+# Under ASan the first tier takes an hour of CPU time, so two parts divide its files by their names.
+asan_first_tier() { asan_commands "$1" -m first_tier -n "$jobs" --dist loadfile --ignore-glob="tests/cli/test_$2*"; }
+asan_cli_part() { asan_first_tier asan_cli '[!a-m]'; }
+asan_cli_rest_part() { asan_first_tier asan_cli_rest '[a-m]'; }
 asan_slow_part() { asan_commands asan_slow -m 'slow and not extended and not nightly' -n "$jobs" --dist loadfile; }
 asan_extended_part() { asan_commands asan_extended -m 'extended and not nightly'; }
 asan_diagnose_part() {
@@ -314,8 +317,9 @@ quick_part() {
 }
 
 extended=(slow gpu integration asan tsan headers)
-nightly=(commands kernels contended training models sequences cuda_torch newest_torch asan_cli asan_slow asan_extended
-         asan_diagnose asan_rates asan_long fuzz cuda12 nccl_versions oldest newest arm no_cuda portable_wheel)
+nightly=(commands kernels contended training models sequences cuda_torch newest_torch asan_cli asan_cli_rest asan_slow
+         asan_extended asan_diagnose asan_rates asan_long fuzz cuda12 nccl_versions oldest newest arm no_cuda
+         portable_wheel)
 if [ "${1:-}" = changed ]; then
   selection=$(python3 ci/changed.py "${@:2}") || exit
   if [ -z "$selection" ]; then

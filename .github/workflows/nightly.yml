@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [commands, kernels, contended, training, models, sequences, cuda_torch, newest_torch, asan_cli, asan_slow, asan_extended, asan_diagnose, asan_rates, asan_long, fuzz, cuda12, nccl_versions, oldest, newest, arm, no_cuda, portable_wheel]
+        part: [commands, kernels, contended, training, models, sequences, cuda_torch, newest_torch, asan_cli, asan_cli_rest, asan_slow, asan_extended, asan_diagnose, asan_rates, asan_long, fuzz, cuda12, nccl_versions, oldest, newest, arm, no_cuda, portable_wheel]
         # These parts have tests that need nvcc or NVTX.
         include:
           - {part: commands, wrapper: ci/with_cuda.sh}
