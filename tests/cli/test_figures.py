@@ -32,7 +32,7 @@ def table(first_column):
 
 
 def number(cell):
-    return float(cell.split()[0].replace(",", "").replace("\N{MINUS SIGN}", "-"))
+    return float(cell.split()[0].rstrip("\\*?").replace(",", "").replace("\N{MINUS SIGN}", "-"))
 
 
 def demo_steps():
@@ -63,7 +63,7 @@ def test_the_scores_follow_from_the_jobs(score, job, counts):
     for row in scores:
         name = row.pop(score)
         for column, cell in row.items() if name != "DDP's default" else ():
-            steps = [1 + number(one[name].rstrip("\\*?")) / 100
+            steps = [1 + number(one[name]) / 100
                      for one in jobs if one[job].endswith(f", {column.replace('ratio ', '')}")]
             assert len(steps) == 4 and number(cell) == pytest.approx(100 * (geometric_mean(steps) - 1), abs=0.11)
 
@@ -83,7 +83,7 @@ def test_the_readme_has_the_scores_of_the_results():
 
 def test_the_readmes_conclusions_follow_from_the_jobs():
     def best(job, names):
-        return min(number(job[name].rstrip("\\*?")) for name in names)
+        return min(number(job[name]) for name in names)
 
     def span(ratios, figure):
         figures = [figure(job) for job in table("model, ratio") if job["model, ratio"].split()[-1] in ratios]

@@ -157,8 +157,7 @@ class DdpAdviceWriter {
     const Candidate& best = advised();
     advice_.headline = fmt::format("{} {} {} of the step{}{}.", subject(best),
                                    best.predicted ? "is predicted to save" : "saves",
-                                   percent_text(saving(best.step_ns, baseline().step_ns)),
-                                   interval_text(), baseline_text());
+                                   saved_by(best), interval_text(), baseline_text());
     if (!baseline().fits && baseline().peak) {
       advice_.headline =
           fmt::format("{} {}; with {}, the step is predicted to take {}.", subject(baseline()),
