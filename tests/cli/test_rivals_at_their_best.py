@@ -8,6 +8,7 @@ import pytest
 
 pytestmark = pytest.mark.slow
 
+CONFIGS = ["standard", "standard_compressed"]
 MIB = 2**20
 SIZES = [size * MIB for size in (1, 4, 16, 64, 256)]
 GRIDS = {
@@ -25,6 +26,7 @@ EXCEPTIONS = {
     ("megatron", "param_dtype"): SAME_TYPE,
     ("fsdp", "param_dtype"): SAME_TYPE,
     ("fsdp", "reduce_dtype"): SAME_TYPE,
+    ("fsdp", "checkpointing"): "It saves memory by computing more, and is refused beside a tuned size of the units.",
     ("megatron", "distributed_optimizer"): "Without it, Megatron all-reduces buckets of one size, which `tuned` ranks. "
                                            "That gains 1.5 points at a ratio of 1, and loses over 10 at the others.",
     ("mergecomp", "min_gain"): "The paper's search stops at a small gain, so this option is part of its rule.",
@@ -56,17 +58,20 @@ def scores_of(program, config, strategy, options):
             if result["cases"][row["cases"][0]]["strategy"] == strategy}
 
 
-def gains_of(program, config, strategy, entered):
-    """Returns the most points that each other value of one option gains in any score."""
+def options_of(program, strategy):
+    """Returns the strategy's options that are no exception."""
     entries = program.json("list", "strategies", "--json")["strategies"]
     (listed,) = [entry for entry in entries if entry["id"] == strategy]
+    return [option for option in listed["options"] if (strategy, option["name"]) not in EXCEPTIONS]
+
+
+def gains_of(program, config, strategy, entered):
+    """Returns the most points that each other value of one option gains in any score."""
     own = scores_of(program, config, strategy, entered)
     assert own, f"{strategy} has no score"
     gains = {}
-    for option in listed["options"]:
+    for option in options_of(program, strategy):
         name = option["name"]
-        if (strategy, name) in EXCEPTIONS:
-            continue
         present = str(entered.get(name, option["default"]))
         values = [value for value in [*option["choices"], *GRIDS.get(name, [])] if str(value) != present]
         assert values, f"GRIDS has no numbers for {name} of {strategy}"
@@ -76,13 +81,28 @@ def gains_of(program, config, strategy, entered):
     return gains
 
 
-@pytest.mark.parametrize("name", ["standard", "standard_compressed"])
+def rivals_of(config):
+    return {strategy: entered for strategy, entered in entries_of(config).items() if strategy not in NO_RIVALS}
+
+
+@pytest.mark.parametrize("name", CONFIGS)
 def test_no_other_value_of_an_option_gains_a_point(program, name):
+    if program.sanitized:
+        pytest.skip("all jobs take too long under ASan, so another test tries every value on two jobs")
     config = program.json("simulate", name, "--json")["config"]
-    gains = {(strategy, *variant): gain for strategy, entered in entries_of(config).items() if strategy not in NO_RIVALS
+    gains = {(strategy, *variant): gain for strategy, entered in rivals_of(config).items()
              for variant, gain in gains_of(program, config, strategy, entered).items()}
     print(*(f"{variant}: {gain:+.2f}" for variant, gain in gains.items()), sep="\n")
     assert {variant: gain for variant, gain in gains.items() if gain > 1} == {}
+
+
+@pytest.mark.parametrize("name", CONFIGS)
+def test_no_option_escapes_because_its_values_are_refused(program, name):
+    config = program.json("simulate", name, "--model", "resnet50", "--json")["config"]
+    config["workloads"] = [{"model": "resnet50", "batch": 64, "comm_ratio": [1, 1.5]}]  # One job has no scores.
+    for strategy, entered in rivals_of(config).items():
+        compared = {option for option, _ in gains_of(program, config, strategy, entered)}
+        assert compared == {option["name"] for option in options_of(program, strategy)}, strategy
 
 
 def test_a_rival_below_its_best_is_found(program):
