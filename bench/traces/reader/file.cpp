@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 #include <zlib.h>
 
-#include <cstring>
 #include <system_error>
 
 namespace mergewise::detail {
@@ -23,9 +22,12 @@ TraceFile::TraceFile(const std::filesystem::path& path)
 void TraceFile::skip_blanks() {
   while (peek() != kEnd) {
     const char* const begin = &window_[at_];
-    const char* const end = begin + std::strspn(begin, " \t\r\n");
+    // The window's final null ends this loop. Under ASan, strspn would read the whole window.
+    const char* end = begin;
+    for (; *end == ' ' || *end == '\n' || *end == '\t' || *end == '\r'; ++end) {
+      line_ += *end == '\n' ? 1 : 0;
+    }
     if (begin == end) return;
-    for (const char* at = begin; at != end; ++at) line_ += *at == '\n' ? 1 : 0;
     at_ += static_cast<std::size_t>(end - begin);
   }
 }
