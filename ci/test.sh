@@ -219,7 +219,7 @@ asan_commands() { # PART PYTEST_ARGUMENT...
   built "$1" ci/build.sh asan mergewise || return
   asan_python_tests "$@" tests/cli --ignore-glob='*/test_diagnose*'
 }
-# Under ASan the first tier takes an hour of CPU time, so two parts divide its files by their names.
+# Under ASan the first tier takes over an hour of CPU time, so two parts divide its files by their names.
 asan_first_tier() { asan_commands "$1" -m first_tier -n "$jobs" --dist loadfile --ignore-glob="tests/cli/test_$2*"; }
 asan_cli_part() { asan_first_tier asan_cli '[!a-m]'; }
 asan_cli_rest_part() { asan_first_tier asan_cli_rest '[a-m]'; }

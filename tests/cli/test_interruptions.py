@@ -22,6 +22,9 @@ def test_six_seeded_faults_end_all_ranks_and_are_named(program):
     if os.geteuid() != 0:
         skip_or_fail("emulated hosts and a small file system need root")
     command = [sys.executable, ROOT / "tests/cli/faults/inject.py", "6", "--program", program.path]
+    if program.sanitized:
+        # The time limit includes the work before a fault is noticed, and 18 sanitized ranks slow each other down.
+        command += ["--at-once", "1"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
     assert done.returncode == 0 and "0 of 6 failed" in done.stdout, done.stderr
 
