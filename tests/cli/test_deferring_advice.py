@@ -128,6 +128,8 @@ def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
 
 @pytest.mark.extended
 def test_recommend_offers_the_call_and_still_writes_buckets_for_ddp(program):
-    text, setting = ask(program, write_model() + " --budget 30s", "recommend")
+    # In 30 s the sanitized program gets only four samples of some plans, which is too few for an advice.
+    budget = "90s" if program.sanitized else "30s"
+    text, setting = ask(program, f"{write_model()} --budget {budget}", "recommend")
     assert setting["outcome"] == "defer" and plan_named_in(text)["strategy"] == "deferred_gather"
     assert json.loads(Path("out/plan.json").read_text())["needs"] == "ddp"
