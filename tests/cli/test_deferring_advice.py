@@ -128,8 +128,7 @@ def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
 
 @pytest.mark.extended
 def test_recommend_offers_the_call_and_still_writes_buckets_for_ddp(program):
-    # In 30 s the sanitized program gets only four samples of some plans, which is too few for an advice.
-    budget = "90s" if program.sanitized else "30s"
-    text, setting = ask(program, f"{write_model()} --budget {budget}", "recommend")
+    # Half of this budget gives each plan four to six samples, which can be too few for an advice.
+    text, setting = ask(program, write_model() + " --budget 60s", "recommend")
     assert setting["outcome"] == "defer" and plan_named_in(text)["strategy"] == "deferred_gather"
     assert json.loads(Path("out/plan.json").read_text())["needs"] == "ddp"
