@@ -20,7 +20,7 @@ _RESULT_KEYS = ("schema", "name", "started", "run_id", "method", "simulated", "c
 _CASE_KEYS = ("workload", "strategy", "options", "named_options", "compressor", "compression", "ranks", "status",
               "reason", "accelerator", "cluster", "gbps", "sweep", "topology", "communicator", "link", "flags",
               "summary", "probes", "compute", "hosts", "profile", "plan", "compute_alone_ns",
-              "collectives_ns", "slowed_by_ns", "trust", "predicted_ns", "optimal_ns")
+              "collectives_ns", "slowed_by_ns", "trust", "predicted_ns", "optimal_ns", "breakdown")
 _Case: Any = msgspec.defstruct("Case", [*((key, Any, None) for key in _CASE_KEYS), ("samples_ns", list[float], [])])
 _Calibration: Any = msgspec.defstruct("Calibration", [("profile", Any, None)])
 _Document: Any = msgspec.defstruct("Document", [

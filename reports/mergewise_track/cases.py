@@ -182,6 +182,8 @@ def size_text(count: int) -> str:
 def value_text(value: float | None, unit: str) -> str:
     if value is None:
         return "-"
+    if not unit:
+        return f"{value:.3f}"
     if unit == "ns":
         return str(units.duration(value, 4)).replace(units.NBSP, " ").replace("µ", "u")
     prefix, size = next((pair for pair in (("G", 1e9), ("M", 1e6), ("k", 1e3)) if value >= pair[1]), ("", 1))

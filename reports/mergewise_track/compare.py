@@ -9,7 +9,7 @@ from statistics import median
 
 from mergewise_report.lists import listed
 
-from mergewise_track import causes, collectives, details, fitted_jobs, inference, release_changes
+from mergewise_track import causes, collectives, details, fitted_jobs, inference, release_changes, step_parts
 from mergewise_track.cases import (
     Measurement,
     MessageSize,
@@ -22,7 +22,7 @@ from mergewise_track.cases import (
 )
 from mergewise_track.differences import changes
 from mergewise_track.excluded_runs import Note, note_on
-from mergewise_track.matching import match
+from mergewise_track.matching import changes_work, match
 from mergewise_track.problems import TOO_SHORT, all_skipped
 from mergewise_track.software_changes import software_changes
 from mergewise_track.verdicts import Row
@@ -242,8 +242,28 @@ def _collectives_of(case: _Case) -> Row | None:
     return next(filter(None, rows), None)
 
 
-def _with_other_figures(cases: list[_Case], compared: list[_Case], threshold: float, alpha: float) -> list[Row]:
-    """Judges the collectives, and the cases that each run fitted anew.
+def _judged_parts(cases: list[_Case], threshold: float, alpha: float) -> dict[str, list[Row]]:
+    """Returns the verdicts on the compute, the compressor and the plan, by the name of their case."""
+    tests: dict[step_parts.Test, list[tuple[_Case, step_parts.Part, Row]]] = {}
+    for case in cases:
+        step, (old, new) = case
+        for part in step_parts.parts_of(_details(old), _details(new), step.refitted):
+            values = [[value for run in side if run.value and (value := part.value(run.details, run.value))]
+                      for side in (old, new)]
+            if row := _with_enough_runs(part.test.name, values, part.test.unit):
+                tests.setdefault(part.test, []).append((case, part, row))
+    found: dict[str, list[Row]] = {}
+    for test, members in tests.items():
+        _judge_times([row for *_, row in members], max(threshold, test.least_threshold), alpha * test.alpha_share)
+        for (step, (old, new)), part, row in members:
+            if checked := part.checked(row, _details(old), _details(new)):
+                found.setdefault(step.name, []).append(checked)
+    return found
+
+
+def _with_other_figures(cases: list[_Case], compared: list[_Case], threshold: float, alpha: float,
+                        has_other_work: bool) -> list[Row]:
+    """Judges the collectives, the other parts of the steps, and the cases that each run fitted anew.
 
     Returns the rows of all cases, and then those of the collectives that are slower while their step is not.
     """
@@ -260,6 +280,9 @@ def _with_other_figures(cases: list[_Case], compared: list[_Case], threshold: fl
     steps = [fitted_jobs.judged(step, relative.get(step.name), links.get(step.name), sent.get(step.name),
                                 len({run.ratio_batch for run in _details(old + new)}) == 1) if step.refitted else step
              for step, (old, new) in cases]
+    # Cases that differ on purpose may trade one part for another, so their steps decide wherever they can.
+    parts = _judged_parts(refitted if has_other_work else compared + refitted, threshold, alpha)
+    steps = [step_parts.judged(step, parts.get(step.name, [])) for step in steps]
     return steps + [slower for step in steps if step.name in sent
                     for slower in collectives.attach(step, sent[step.name])]
 
@@ -301,4 +324,4 @@ def compare(base: list[Measurement], new: list[Measurement], threshold: float, r
         _finish(row, *measurements)
     _advise_match([row for row, (_, now) in cases if not now],
                   [row for row, (old, now) in cases if not old and pooled_measurement(now).value])
-    return _with_other_figures(cases, to_test, threshold, alpha)
+    return _with_other_figures(cases, to_test, threshold, alpha, changes_work(rules))

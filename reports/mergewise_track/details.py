@@ -46,6 +46,16 @@ class Details(Struct, frozen=True, omit_defaults=True):
     # The step of a job with a ratio, divided by each reference that its run has: DDP's step and its own prediction.
     relative: dict[str, Amount] = {}
     predicted: dict[str, Amount] = {}  # What the predictions give for its step against DDP's.
+    # A job with a ratio has one of these two, which undo its fit.
+    sample_ns: Amount = 0  # Both passes of real layers, divided by the batch.
+    unscaled_ns: Amount = 0  # Both passes of simulated layers, before they were scaled.
+    against_optimal: Amount = 0  # The predicted step of such a job, divided by that of `optimal`.
+    # The time that a step spent in a real compressor whose costs are pinned. The key names what was sent.
+    compressing: dict[str, Amount] = {}
+
+    @property
+    def passes_ns(self) -> float:
+        return self.layers.get("forward", 0) + self.layers.get("backward", 0)
 
 
 NO_DETAILS = Details()
@@ -54,6 +64,11 @@ NO_DETAILS = Details()
 def amounts(values: dict[str, float | None]) -> dict[str, float]:
     """Keeps the values that were measured, with six digits, because a history stores them for every case and entry."""
     return {key: float(f"{value:.6g}") for key, value in values.items() if value is not None and 0 <= value < 1e29}
+
+
+def quotient(value: float | None, by: float | None) -> float:
+    """Returns an amount for the details, which is 0 if either number is unknown."""
+    return amounts({"": value / by}).get("", 0) if value and by else 0
 
 
 def margin_between(low: float | None, high: float | None) -> float | None:
@@ -72,6 +87,10 @@ def _medians(tables: Iterable[dict[str, float]]) -> dict[str, float]:
     return {key: median(values) for key, values in by_key(tables).items()}
 
 
+def _known_median(values: Iterable[float]) -> float:
+    return median([value for value in values if value] or [0])
+
+
 def run_ids(runs: Sequence[Details]) -> dict[str, float]:
     """Returns the ids of all runs, or none if one of them lacks its id and may therefore be new."""
     return dict(sorted(pair for run in runs for pair in run.runs.items())) if all(run.runs for run in runs) else {}
@@ -86,7 +105,6 @@ def pooled(runs: Sequence[Details]) -> Details:
     if len(runs) == 1:
         return runs[0]
     computes = [run.compute_ns for run in runs if run.compute_ns is not None]
-    links = [run.link_ns for run in runs if run.link_ns]
     return Details(dict(sum((Counter(run.plans) for run in runs), Counter())),
                    _medians(run.layers for run in runs), _medians(run.costs for run in runs),
                    any(run.pinned for run in runs), median(computes) if computes else None,
@@ -100,4 +118,9 @@ def pooled(runs: Sequence[Details]) -> Details:
                    predicted=_medians(run.predicted for run in runs),
                    runs=run_ids(runs), buckets=buckets_by_plan(runs),
                    earlier_name=max(run.earlier_name for run in runs),
-                   waits=" and ".join(sorted({run.waits for run in runs} - {""})), link_ns=median(links or [0]))
+                   waits=" and ".join(sorted({run.waits for run in runs} - {""})),
+                   link_ns=_known_median(run.link_ns for run in runs),
+                   sample_ns=_known_median(run.sample_ns for run in runs),
+                   unscaled_ns=_known_median(run.unscaled_ns for run in runs),
+                   against_optimal=_known_median(run.against_optimal for run in runs),
+                   compressing=_medians(run.compressing for run in runs))

@@ -4,6 +4,7 @@
 The fit changes the batch, the layer times or the waits until the ratio is right, so the steps follow the noise of each
 calibration. Such a case is judged twice instead. Its strategy is judged by its step against a reference of the same
 run. Its link is judged by what no fit changes: the calibrated all-reduce, and the collectives without their waits.
+What cancels out of both is left to step_parts.py.
 """
 
 import math
@@ -11,7 +12,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from statistics import median
 
-from mergewise_track.cases import value_text
 from mergewise_track.details import Details, by_key
 from mergewise_track.excluded_runs import FAR_SLOWER
 from mergewise_track.verdicts import Row
@@ -45,10 +45,9 @@ def with_worse_plan(step: Row, usual: Sequence[Details], newest: Details, thresh
     for name in newest.relative.keys() & newest.predicted.keys() & steps.keys() & predicted.keys():
         base, new = median(steps[name]), newest.relative[name]
         if stands_out(new, steps[name]) and stands_out(newest.predicted[name], predicted[name]):
-            own = Row(RELATIVE_PREFIX + name, "slower", "", True, "", base, new, new / base, threshold=threshold)
-            advice = (f"its {own.name} went from {base:.3f} to {new:.3f}, and its new plan is predicted to be slower: "
-                      "fix it, or accept it by moving the baseline")
-            return replace(step, verdict="slower", fails=True, advice=advice, relative=own, low_power=False, due=True)
+            advice = "its new plan is predicted to be slower: fix it, or accept it by moving the baseline"
+            own = Row(RELATIVE_PREFIX + name, "slower", advice, True, "", base, new, new / base, threshold=threshold)
+            return replace(step, relative=own).judged_as(own)
     return step
 
 
@@ -57,7 +56,7 @@ def _looks_changed(link: Row) -> bool:
 
 
 def judged(step: Row, relative: Row | None, link: Row | None, collectives: Row | None, has_one_batch: bool) -> Row:
-    """Returns the step's row with the verdict of its relative step or of its link. Its values stay the steps'.
+    """Returns the step's row with the verdict of its relative step or of its link.
 
     It keeps its own verdict if nothing failed, and the link is unknown or does not explain a far slower step.
     """
@@ -66,13 +65,4 @@ def judged(step: Row, relative: Row | None, link: Row | None, collectives: Row |
         if not network or (has_one_batch and step.apparent_slowdown - max(network.slowdown, 0) >= FAR_SLOWER):
             return step
         decisive = link if not relative or (link and relative.verdict == "same" and _looks_changed(link)) else relative
-    if not decisive:
-        return step
-    what = f"its calibrated all-reduce, {value_text(decisive.base, 'ns')} -> {value_text(decisive.new, 'ns')}"
-    if decisive is relative:
-        what = f"its {decisive.name}, {decisive.base:.3f} -> {decisive.new:.3f}"
-    said = "; ".join(filter(None, [f"each run fitted its own job, so the verdict is that of {what}", decisive.advice]))
-    return replace(step, verdict=decisive.verdict, fails=decisive.fails, advice=said,
-                   ratio=step.new / step.base if step.base and step.new else None, low=None, high=None,
-                   threshold=decisive.threshold, more_launches=decisive.more_launches, began=decisive.began,
-                   due=decisive.due, low_power=decisive.low_power, why_not_comparable="")
+    return step.judged_as(decisive) if decisive else step

@@ -65,6 +65,11 @@ def _rename(side: list[tuple[Fields, Fields]], key: str, own: str, other: str, b
                 del fields[option]
 
 
+def changes_work(rules: list[str]) -> bool:
+    """Whether the rules pair cases whose compute or compressor is meant to differ."""
+    return any(rule.partition("=")[0] in ("workload", "batch", "grad_dtype", "compressor", "ranks") for rule in rules)
+
+
 def match(rules: list[str], base: list[tuple[Fields, Fields]], new: list[tuple[Fields, Fields]]) -> None:
     """Rewrites the fields and machines of both sides in place.
 

@@ -32,4 +32,6 @@ def completed(details: Details, case_name: str) -> Details:
     if details.ratio_batch and not (details.link_ns or details.pinned or details.waits):
         latency, per_mib = (details.costs.get(f"all_reduce {part}", 0) for part in ("latency", "per MiB"))
         details = structs.replace(details, link_ns=latency + per_mib * details.layers.get(GRADIENTS, 0) / 2**20)
+    if details.ratio_batch and not (details.scaled or details.sample_ns):
+        details = structs.replace(details, sample_ns=details.passes_ns / details.ratio_batch)
     return details

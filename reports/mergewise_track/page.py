@@ -35,7 +35,7 @@ class Axis:
 def _dots(row: Row) -> list[list[float]]:
     """Returns the positions of the base runs and of the new runs, on a scale per case that spans at least 10 %."""
     sides = [[direction(row.unit) * math.log(value) for value in side]
-             for side in (row.base_launches, row.new_launches)]
+             for side in (row.shown.base_launches, row.shown.new_launches)]
     low, high = min(sides[0] + sides[1], default=0), max(sides[0] + sides[1], default=0)
     axis = Axis(max(0.05, (high - low) / 2))
     return [sorted({axis.place(value - (low + high) / 2) for value in side}) for side in sides]
@@ -47,7 +47,8 @@ def _worst(comparison: Comparison) -> str:
     if row is None or (comparison.exit_code and not row.fails):
         return ""
     _, name, base, new, *_ = texts.cells(row)
-    return f"{name}: {texts.change(row.ratio)}, from {base} to {new}." if row.ratio else f"{name}: {row.verdict}."
+    change = texts.change(row.ratio) + texts.judged_figure(row)
+    return f"{name}: {change}, from {base} to {new}." if row.ratio else f"{name}: {row.verdict}."
 
 
 def build(comparison: Comparison) -> str:

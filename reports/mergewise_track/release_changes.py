@@ -8,7 +8,6 @@ from mergewise_track.cases import Fields, option_key, value_text
 from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details
 
-_PASSES = ("forward", "backward")
 _MAX_RESCALING = 1.03
 _ROUNDING = 1e-4  # Details keep six digits.
 
@@ -40,15 +39,11 @@ def ratio_change(old: Details, new: Details) -> Change | None:
     if old.waits != new.waits:
         return Change(f"the waits of its slowed link went from {old.waits or 'none'} to {new.waits or 'none'}",
                       remedy=remedy, refitted=True)
-    before, after = _passes_ns(old), _passes_ns(new)
+    before, after = old.passes_ns, new.passes_ns
     if (old.scaled or new.scaled) and max(before, after) > _MAX_RESCALING * min(before, after):
         return Change(f"its scaled layer times went from {value_text(before, 'ns')} to {value_text(after, 'ns')}",
                       remedy=remedy, refitted=True)
     return None
-
-
-def _passes_ns(details: Details) -> float:
-    return sum(details.layers.get(name, 0) for name in _PASSES)
 
 
 def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> Change | None:
@@ -66,13 +61,13 @@ def change_between(old: Details, old_software: Fields, new: Details, new_softwar
 def _layer_times(old: Details, old_software: Fields, new: Details, new_software: Fields) -> str:
     """Returns "" if the modeled times are the same, or if the user chose another GPU, mode or model."""
     # The histories of earlier releases do not say whether the times were modeled, so one side suffices.
-    if not (old.modeled or new.modeled) or old.layers == new.layers or new.scaled:
+    if not (old.modeled or new.modeled):
         return ""
     differing = {key for key in old_software | new_software if old_software.get(key) != new_software.get(key)}
     if (differing.isdisjoint({"mergewise", "revision"}) or differing & {"accelerator", "mode"}
             or old.layers.get(GRADIENTS) != new.layers.get(GRADIENTS)):
         return ""
-    before, after = _passes_ns(old), _passes_ns(new)
+    before, after = (run.unscaled_ns if new.scaled else run.passes_ns for run in (old, new))
     if not before or not after or math.isclose(before, after, rel_tol=_ROUNDING):
         return ""
     return (f"the modeled layer times changed between releases of Mergewise, from {value_text(before, 'ns')} to "

@@ -21,7 +21,8 @@ _MAX_ANNOTATIONS = 10  # GitHub shows no more than these per step.
 
 
 def cells(row: Row) -> list[str]:
-    return [row.verdict, row.name, value_text(row.base, row.unit), value_text(row.new, row.unit),
+    shown = row.shown
+    return [row.verdict, row.name, value_text(shown.base, shown.unit), value_text(shown.new, shown.unit),
             f"{row.ratio:.3f}" if row.ratio else "-", f"{row.low:.3f} to {row.high:.3f}" if row.low else "-",
             row.advice]
 
@@ -49,10 +50,15 @@ def cause_lines(comparison: Comparison) -> list[str]:
     return [f"Cause for {listed(cases, 1)}: {text}" for text, cases in names.items()]
 
 
+def judged_figure(row: Row) -> str:
+    """Names what a row's values are, for a text that leaves out its advice."""
+    return f" in its {row.name_of(row.shown)}" if row.judged_by else ""
+
+
 def finding(row: Row) -> str:
     """Describes what happened to a case, without advice."""
     _, name, base, new, ratio, *_ = cells(row)
-    figures = f", {base} -> {new}, ratio {ratio}" if row.ratio else ""
+    figures = f"{judged_figure(row)}, {base} -> {new}, ratio {ratio}" if row.ratio else ""
     return f"{name}: {row.verdict}{figures}" + (f", since {row.began}" if row.began else
                                                 f" ({row.why_not_comparable})" * bool(row.why_not_comparable))
 

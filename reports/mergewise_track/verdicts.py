@@ -4,12 +4,12 @@
 import math
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from mergewise_report.lists import listed
 
 from mergewise_track import trust
-from mergewise_track.cases import MessageSize, direction
+from mergewise_track.cases import MessageSize, direction, value_text
 from mergewise_track.causes import Cause
 from mergewise_track.differences import Difference
 from mergewise_track.excluded_runs import FAR_SLOWER, SLOW_HOSTS, Note, counted
@@ -52,6 +52,30 @@ class Row:
     # Such a case takes one of these two verdicts as its own.
     link: "Row | None" = None  # on the calibrated all-reduce
     relative: "Row | None" = None  # on the step, divided by that of its run's DDP or by its prediction
+    parts: "list[Row]" = field(default_factory=list)  # The verdicts on its compute, compressor and plan.
+    # The name of the link, relative step or part that gave the verdict and the ratio. `base` and `new` stay the steps.
+    judged_by: str = ""
+    confounded: bool = False  # Its compute looks slower, but another batch may explain that.
+
+    @property
+    def shown(self) -> "Row":
+        """The row whose values the verdict is about."""
+        return next((own for own in (self.link, self.relative, *self.parts) if own and own.name == self.judged_by),
+                    self)
+
+    def name_of(self, figure: "Row") -> str:
+        return "calibrated all-reduce" if figure is self.link else figure.name
+
+    def judged_as(self, figure: "Row") -> "Row":
+        """Returns this row with the verdict of its link, its relative step or one of its parts."""
+        what = self.name_of(figure)
+        steps = f"{value_text(self.base, self.unit)} -> {value_text(self.new, self.unit)}"
+        fitted = ", as each run fitted its own job" * self.refitted
+        advice = "; ".join(filter(None, [f"this row shows its {what}{fitted} (step: {steps})", figure.advice]))
+        return replace(self, judged_by=figure.name, verdict=figure.verdict, fails=figure.fails, advice=advice,
+                       ratio=figure.ratio, low=figure.low, high=figure.high, threshold=figure.threshold,
+                       more_launches=figure.more_launches, began=figure.began, due=figure.due,
+                       low_power=figure.low_power, confounded=figure.confounded, why_not_comparable="")
 
     @property
     def slowdown(self) -> float:
@@ -64,11 +88,12 @@ class Row:
         return direction(self.unit) * math.log(self.new / self.base) if self.base and self.new else 0
 
     def looks_slower(self, by: float) -> bool:
-        return self.verdict in ("unclear", "not comparable") and self.apparent_slowdown >= by - 1e-12
+        return self.verdict in ("unclear", "not comparable") and self.shown.apparent_slowdown >= by - 1e-12
 
     def is_judged(self, too_wide: float) -> bool:
-        if taken := [own for own in (self.relative, self.link) if own and own.verdict == self.verdict]:
-            return all(own.is_judged(too_wide) for own in taken)
+        if any(own and own.verdict == self.verdict and not own.is_judged(too_wide)
+               for own in (self.relative, self.link)):
+            return False
         if self.verdict == "unclear" and self.low and self.high:
             return max(direction(self.unit) * math.log(end) for end in (self.low, self.high)) < too_wide
         return self.verdict in _DECIDED or self.fails
@@ -117,12 +142,14 @@ class Comparison:
         # A slowdown between two machines is mentioned only if the comparison would pass otherwise.
         if far := [row for row in self.rows if row.looks_slower(max(FAR_SLOWER, accepted))
                    and (row.ratio or self.decided)]:
-            worst = max(far, key=lambda row: row.apparent_slowdown)
+            worst = max(far, key=lambda row: row.shown.apparent_slowdown)
             others = f", and {len(far) - 1} more by half or more" * (len(far) > 1)
-            doubts.append(f"Undecided, but {worst.name} looks {math.exp(worst.apparent_slowdown):.1f} times as "
+            doubts.append(f"Undecided, but {worst.name} looks {math.exp(worst.shown.apparent_slowdown):.1f} times as "
                           f"slow{others}.")
         if refitted := [row.name for row in self.rows if row.refitted and row.verdict == "not comparable"]:
             doubts.append(f"Fitted to the ratio anew, which may hide a slower network: {listed(refitted, 1)}.")
+        if confounded := [row.name for row in self.rows if row.confounded]:
+            doubts.append(f"Another batch may hide slower compute: {listed(confounded, 1)}.")
         due = [row for row in self.rows if row.due]
         unjudged = sum(not row.is_judged(max(_TOO_WIDE, accepted)) for row in due)
         if 2 * unjudged > len(due) and self.decided:

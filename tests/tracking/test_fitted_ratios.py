@@ -24,7 +24,7 @@ def run(file, ns_per_byte, fit="scaled", repeats=False, step_factor=1):
     document = json.loads(result({"ddp": 1}, profile="net"))
     (case,) = document["cases"]
     case["workload"] |= {"batch": 8, "bytes": BYTES, "forward_ns": all_reduce_ns, "backward_ns": all_reduce_ns,
-                         "requested_comm_ratio": 1, "time_scale": None if waits else 2, "slowed_link": waits}
+                         "requested_comm_ratio": 1, "time_scale": None if waits else ns_per_byte, "slowed_link": waits}
     case |= {"ranks": RANKS, "plan": {"groups": [1], "group_bytes": [BYTES], "hash": "", "collective": "all_reduce"},
              "samples_ns": [3 * all_reduce_ns * step_factor * random.Random(f"step {file}").gauss(1, 0.005)]}
     document |= {"profiles": {"net": {"all_reduce": {"b_ns_per_byte": all_reduce_ns / BYTES}}},

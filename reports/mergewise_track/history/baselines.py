@@ -14,6 +14,8 @@ from mergewise_track.verdicts import Row
 def _is_accepted(before: Row, after: Row | None, threshold: float) -> bool:
     if before.fails and not (after and after.fails):
         return True
+    if before.confounded:
+        return not (after and after.confounded)
     if before.verdict == "not comparable":
         return not after or after.verdict != before.verdict
     # The first of two steps, or a step that is too recent for a verdict, is accepted too: the baseline gets slower.

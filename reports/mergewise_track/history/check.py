@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from mergewise_track import causes, collectives, fitted_jobs, release_changes
+from mergewise_track import causes, collectives, fitted_jobs, release_changes, step_parts
 from mergewise_track.cases import direction, printable
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS
@@ -231,14 +231,33 @@ class _Check:
         fits = line.since_changed_work(by_fits=False)[0]
         if not (relative := fits.of_relative_steps(self.baseline_of(line))):
             return row
-        judged = fitted_jobs.with_worse_plan(row, fits.window(0, fits.at(self.baseline_of(relative)) + 1), newest,
-                                             threshold)
-        if judged.fails and judged.base:  # The row may show a level in which the newest entry does not stand out.
-            return replace(judged, new=line.values[-1], ratio=line.values[-1] / judged.base, low=None, high=None)
-        return judged
+        usual = fits.window(0, fits.at(self.baseline_of(relative)) + 1)
+        # The row may show a level in which the newest entry does not stand out.
+        judged = fitted_jobs.with_worse_plan(replace(row, new=line.values[-1]), usual, newest, threshold)
+        return judged if judged.fails else row
+
+    def _with_parts(self, lines: list[Line], rows: list[Row], threshold: float) -> list[Row]:
+        """Judges the compute, the compressor and the plan of each case."""
+        tests: dict[step_parts.Test, dict[int, step_parts.Part]] = {}
+        fits = [line.since_changed_work(by_fits=False)[0] for line in lines]
+        baselines = list(map(self.baseline_of, lines))
+        olds = [line.window(0, line.at(baseline) + 1) for line, baseline in zip(fits, baselines, strict=True)]
+        news = [[line.details.get(line.entries[-1], NO_DETAILS)] for line in lines]
+        for index, row in enumerate(rows):
+            if row.refitted or row.verdict != "not comparable":
+                for part in step_parts.parts_of(olds[index], news[index], row.refitted):
+                    tests.setdefault(part.test, {})[index] = part
+        found: list[list[Row]] = [[] for _ in rows]
+        for test, parts in tests.items():
+            values = {index: fits[index].of_part(baselines[index], part) for index, part in parts.items()}
+            care = changepoints.Care(test.alpha_share)
+            for index, own in self._tested_apart(values, max(threshold, test.least_threshold), care).items():
+                if checked := parts[index].checked(own, olds[index], news[index]):
+                    found[index].append(checked)
+        return list(map(step_parts.judged, rows, found))
 
     def with_other_figures(self, steps: list[tuple[Line, Row]], threshold: float) -> tuple[list[Row], list[Line]]:
-        """Judges the collectives, and the cases that each night fitted anew.
+        """Judges the collectives, the other parts of the steps, and the cases that each night fitted anew.
 
         Returns the rows of all cases, and the rows and lines of collectives that are slower while their step is not.
         """
@@ -263,6 +282,7 @@ class _Check:
                 of_links.get(index), of_sent.get(index),
                 len({line.details[line.entries[own]].ratio_batch for own in (at, -1)}) == 1)
         rows = [self._with_worse_plan(line, row, threshold) for (line, _), row in zip(steps, rows, strict=True)]
+        rows = self._with_parts([line for line, _ in steps], rows, threshold)
         slower = {index: row for index, own in of_sent.items() for row in collectives.attach(rows[index], own)}
         return [*rows, *slower.values()], [own for index in slower if (own := sent[index])]
 

@@ -9,7 +9,7 @@ from statistics import median
 
 from msgspec import structs
 
-from mergewise_track import collectives, fitted_jobs, older_records, release_changes
+from mergewise_track import collectives, fitted_jobs, older_records, release_changes, step_parts
 from mergewise_track.cases import Fields, direction, merge_fields, printable
 from mergewise_track.details import NO_DETAILS, Details
 from mergewise_track.history import changepoints, known_runs, slow_nodes
@@ -119,6 +119,16 @@ class Line:
                 return Line(structs.replace(self.series, unit=""), fitted_jobs.RELATIVE_PREFIX + name, list(steps),
                             list(steps.values()), software=self.software, own_baseline=accepted)
         return None
+
+    def of_part(self, baseline: int, part: step_parts.Part) -> "Line | None":
+        """Returns the values of one part of the steps, if enough entries have them."""
+        values, accepted = self._with_baseline(
+            {entry: value for entry, step in zip(self.entries, self.values, strict=True)
+             if (value := part.value(self.details.get(entry, NO_DETAILS), step))}, baseline)
+        if not values:
+            return None
+        return Line(structs.replace(self.series, unit=part.test.unit), part.test.name, list(values),
+                    list(values.values()), software=self.software, own_baseline=accepted)
 
     def of_collectives(self, baseline: int, figure: collectives.Figure,
                        least: int = changepoints.MIN_ENTRIES) -> "Line | None":

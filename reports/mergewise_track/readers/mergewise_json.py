@@ -28,7 +28,7 @@ from mergewise_track.cases import (
     size_text,
 )
 from mergewise_track.causes import GRADIENTS
-from mergewise_track.details import Details, amounts, margin_between
+from mergewise_track.details import Details, amounts, margin_between, quotient
 from mergewise_track.readers.case_identity import Config, dtype_field, fields_of
 from mergewise_track.readers.mergewise_details import Profile, costs_of, link_ns, plan_id
 
@@ -241,6 +241,12 @@ def _with_relative_steps(cases: Sequence[Case], found: list[Measurement]) -> lis
     return related
 
 
+def _compressing_ns(case: Case, config: Config) -> float | None:
+    """Returns the time of a real compressor in the recorded step. A simulated one takes what its costs say."""
+    is_real = case.compressor != "none" and config.compute.get("compressors") != "simulated"
+    return case.breakdown.labels_ns.get("pack") if is_real and case.breakdown else None
+
+
 def _details(case: Case, fields: Fields, result: Result, config: Config, profile: Profile | None,
              value: float | None) -> Details:
     workload, plan, earlier_batch = case.workload, case.plan, _earlier_batch(case, result, config)
@@ -253,6 +259,8 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
         planner = max(planner, _gpu_load(result.method))
     sent = f"{plan_id(plan)}, {workload.bytes} B, {case.compressor}, {case.ranks} ranks" if plan else ""
     link, is_fitted = workload.slowed_link, workload.requested_comm_ratio and not result.repeats
+    passes_ns = (workload.forward_ns or 0) + (workload.backward_ns or 0)
+    ratio_batch = (workload.batch or 0) if workload.requested_comm_ratio else 0
     return Details(
         runs={result.run_id: value or 0} if result.run_id else {},
         collectives=amounts({sent: case.collectives_ns}) if sent else {},
@@ -261,7 +269,11 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
         work=_work_of(case, result, config, profile),
         earlier_batch=earlier_batch,
         earlier_name=_name_with_batch(fields, earlier_batch) if earlier_batch else "",
-        ratio_batch=(workload.batch or 0) if workload.requested_comm_ratio else 0,
+        ratio_batch=ratio_batch,
+        sample_ns=0 if workload.time_scale else quotient(passes_ns, ratio_batch),
+        unscaled_ns=quotient(passes_ns, workload.time_scale),
+        against_optimal=quotient(case.predicted_ns, case.optimal_ns) if ratio_batch else 0,
+        compressing=amounts({sent: _compressing_ns(case, config)}) if sent and not calibrated else {},
         waits=f"{link.latency_ns / 1e3:.6g} us + {link.ns_per_byte:.6g} ns/B" if link else "",
         link_ns=link_ns(profile, workload, profile.ranks or case.ranks or 1) if profile and is_fitted else 0,
         scaled=workload.time_scale is not None,
