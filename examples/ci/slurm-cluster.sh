@@ -1,13 +1,20 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Detects: a slower network or slower GPUs in THE CLUSTER, or one slow node among those that Slurm picks.
-# Submit it every night from cron, in a directory that the nodes share. Slurm sends an email when the job fails.
+# Submit it every night from cron or scrontab, in a directory that the nodes share. Slurm sends an email if it fails.
 # Ask for all GPUs of a node, with one task each, so that the data cross every network adapter.
 #SBATCH --nodes=2 --ntasks-per-node=8 --gpus-per-node=8 --cpus-per-task=2 --exclusive --time=60 --mail-type=FAIL
 set -e
 # A requeued job keeps its id, so it resumes in its own directory.
 out=out/$SLURM_JOB_ID
 label=$(date +%F)-$SLURM_JOB_ID
+is_incomplete() { grep -qs '"complete": *false' "$out/result.json"; }
+# Under scrontab all nights have one id. A night that is finished, or cannot be resumed, moves to out/ID.1 and so on.
+if [ -e "$out/refused" ] || { [ -e "$out/result.json" ] && ! is_incomplete; }; then
+  number=1
+  while [ -e "$out.$number" ]; do number=$((number + 1)); done
+  mv -T "$out" "$out.$number"
+fi
 mkdir -p "$out"
 
 # Prints the job's time limit for %l, and the time that is left for %L.
@@ -16,7 +23,10 @@ limit=$(job_time %l)
 signaled=
 
 failed() {
-  if [ -n "$signaled" ] || grep -qs '"complete": *false' "$out/result.json"; then
+  # Exit code 2 means that the input was refused, as the unfinished night of other hardware or software is.
+  if [ $? = 2 ]; then
+    mkdir -p "$out/refused"
+  elif [ -n "$signaled" ] || is_incomplete; then
     echo "This night is incomplete. If its time ran out, raise Slurm's time limit${limit:+ of $limit} with --time." >&2
   fi
   # The history keeps what the night has measured.

@@ -155,6 +155,20 @@ def test_a_failed_launcher_turns_the_slurm_job_red(mergewise):
     assert mergewise("history check").code == 3 and not Path("reference").exists()
 
 
+@pytest.mark.parametrize(("complete", "code", "resumes"), [("true", 0, False), ("true", 3, False), ("false", 3, True),
+                                                           ("false", 2, False)])
+def test_the_next_night_with_the_same_job_id_resumes_only_what_can_be_finished(complete, code, resumes):
+    script("reference/result.json", "")
+    script("tools/mergewise", "touch history.html")
+    script("tools/srun", f"""[ "$4" != env ] || exit 0
+        echo '{{"complete": {complete}}}' >>out/7/result.json
+        exit {code}""")
+    for _ in range(3):
+        assert run("slurm-cluster.sh", SLURM_JOB_ID="7").returncode == (3 if code else 0)
+    runs = {file.parent.name: len(file.read_text().splitlines()) for file in Path("out").glob("*/result.json")}
+    assert runs == ({"7": 3} if resumes else {"7": 1, "7.1": 1, "7.2": 1})
+
+
 @pytest.mark.slow
 def test_a_night_outlasts_the_budget_of_its_reference_and_names_a_time_limit_that_is_too_short(mergewise):
     Path("net.json").write_text(json.dumps({
