@@ -105,7 +105,7 @@ def _add(options: argparse.Namespace) -> int:
         head = f"{head} Its job failed." if addition.values else f"Recorded that {name} has no result."
     first = [head, str(doubts["text"]), excluded_runs.counted(notes),
              _position(history, name) * (name != history.labels[-1]),
-             "" if history.anchors or why or options.failed else outcome.no_baseline(options.db, label)]
+             "" if history.anchors or why or options.failed else outcome.no_baseline(options.db, history)]
     return _print_result(
         options,
         "\n".join([" ".join(filter(None, first)), *texts.note_lines(notes), *said]),

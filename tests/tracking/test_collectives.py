@@ -100,7 +100,7 @@ def test_a_baseline_with_another_plan_accepts_what_came_before(mergewise, nights
     assert nights(2, collectives=2).code == 0
 
 
-def test_in_an_older_history_their_first_eight_entries_are_the_baseline(nights):
+def test_in_an_older_history_their_first_entry_may_be_an_outlier(nights):
     nights(9, collectives=None)
     assert {nights(1, collectives=factor).code for factor in (0.5, 1, 1, 1, 1, 1, 1, 1, 1)} == {0}
     assert nights(2, collectives=2).verdicts[COLLECTIVES] == "slower"

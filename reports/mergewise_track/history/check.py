@@ -231,7 +231,10 @@ class _Check:
         fits = line.since_changed_work(by_fits=False)[0]
         if not (relative := fits.of_relative_steps(self.baseline_of(line))):
             return row
-        usual = fits.window(0, fits.at(self.baseline_of(relative)) + 1)
+        last = self.baseline_of(relative)
+        if last > self.baseline_of(line):  # A case's first entry alone does not show how much its plans vary.
+            last = relative.entries[changepoints.MIN_ENTRIES - 2]
+        usual = fits.window(0, fits.at(last) + 1)
         # The row may show a level in which the newest entry does not stand out.
         judged = fitted_jobs.with_worse_plan(replace(row, new=line.values[-1]), usual, newest, threshold)
         return judged if judged.fails else row

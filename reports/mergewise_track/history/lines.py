@@ -98,27 +98,32 @@ class Line:
         return Line(self.series, fitted_jobs.LINK_PREFIX + self.name, list(times), list(times.values()),
                     software=self.software)
 
-    def _with_baseline(self, times: dict[int, float], baseline: int,
-                       least: int = changepoints.MIN_ENTRIES) -> tuple[dict[int, float], int]:
+    def _with_baseline(self, times: dict[int, float], baseline: int, least: int = changepoints.MIN_ENTRIES,
+                       spared: int = 0) -> tuple[dict[int, float], int]:
         """Returns the values of another figure and its baseline's entry, or no values if they are fewer than `least`.
 
-        If the baseline's entry lacks the figure, the first eight after it take its place.
+        If the baseline's entry lacks the figure, the first one after it takes its place, as it does for the steps of a
+        new case. A later one accepts every loss before it, so only the first `spared` entries are passed over.
         """
         if (accepted := self.entries[self.at(baseline)]) > baseline or accepted not in times:
             times = {entry: time for entry, time in times.items() if entry > baseline}
-            accepted = max(list(times)[:changepoints.MIN_ENTRIES], default=0)
+            accepted = max(list(times)[:spared + 1], default=0)
         return times if self.entries[-1] in times and len(times) >= least else {}, accepted
 
     def of_relative_steps(self, baseline: int) -> "Line | None":
-        """Returns the steps against the best reference that enough entries have."""
+        """Returns the steps against the best of the references that enough entries have, and that reach back furthest.
+
+        A reference that came later would hide the losses before it.
+        """
+        lines = []
         for name in fitted_jobs.by_preference(self.details.get(self.entries[-1], NO_DETAILS).relative):
             steps, accepted = self._with_baseline(
                 {entry: step for entry in self.entries
                  if (step := self.details.get(entry, NO_DETAILS).relative.get(name))}, baseline)
             if steps:
-                return Line(structs.replace(self.series, unit=""), fitted_jobs.RELATIVE_PREFIX + name, list(steps),
-                            list(steps.values()), software=self.software, own_baseline=accepted)
-        return None
+                lines.append(Line(structs.replace(self.series, unit=""), fitted_jobs.RELATIVE_PREFIX + name,
+                                  list(steps), list(steps.values()), software=self.software, own_baseline=accepted))
+        return min(lines, key=lambda line: line.own_baseline or 0, default=None)
 
     def of_part(self, baseline: int, part: step_parts.Part) -> "Line | None":
         """Returns the values of one part of the steps, if enough entries have them."""
@@ -136,8 +141,9 @@ class Line:
         all_details = [self.details.get(entry, NO_DETAILS) for entry in self.entries]
         plan = max(figure(all_details[-1]), key=lambda own: len(collectives.durations(all_details, own, figure)),
                    default="")
+        # They are timed so briefly that a single first entry is often an outlier.
         times, accepted = self._with_baseline({entry: time for entry, own in zip(self.entries, all_details, strict=True)
-                                               if (time := figure(own).get(plan))}, baseline, least)
+                                               if (time := figure(own).get(plan))}, baseline, least, spared=1)
         if not times:
             return None
         # The other details describe the step.

@@ -11,13 +11,17 @@ from mergewise_report.lists import listed
 from mergewise_track.cases import direction, printable
 from mergewise_track.excluded_runs import FAR_SLOWER, NO_RESULT, Note
 from mergewise_track.history import check, known_runs
+from mergewise_track.history.changepoints import MIN_ENTRIES
 from mergewise_track.history.lines import Line
 from mergewise_track.history.records import Addition, History
 from mergewise_track.verdicts import Comparison
 
 
-def no_baseline(file: Path, label: str) -> str:
-    command = shlex.join(["mergewise", "history", "baseline", label, "--db", str(file)])
+def no_baseline(file: Path, history: History) -> str:
+    """Offers no command while few entries have a result, because it would choose one of the first."""
+    if len(set(known_runs.with_result(history)) - known_runs.failed(history)) < MIN_ENTRIES:
+        return f"There is no baseline yet: set it once the history has {MIN_ENTRIES} entries with a result."
+    command = shlex.join(["mergewise", "history", "baseline", "--latest", "--db", str(file)])
     return printable(f"There is no baseline yet: set it once, with `{command}`")
 
 
@@ -71,7 +75,7 @@ def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison,
         # The failure explains a case without a value, which is thus no regression.
         rows = [replace(row, fails=False) if row.verdict == "missing" else row for row in rows]
     elif not has_baseline:
-        obstacle = no_baseline(file, first)
+        obstacle = no_baseline(file, history)
     remarks = [remark] * bool(remark) + _bad_nodes(lines)
     if own := [f"{name} at {label}" for name, label in history.case_anchors.items()]:
         remarks.append(printable(f"Cases with their own baseline: {listed(own)}."))
