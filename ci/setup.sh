@@ -153,7 +153,7 @@ install_new_torch() {
   rm -rf "$directory"
   if command -v micromamba >/dev/null; then
     micromamba create --yes --quiet --prefix "$directory" --override-channels --channel conda-forge \
-      'pytorch-cpu>=2.11' 'torchvision=*=cpu*' numpy pip >/dev/null
+      'python>=3.12' 'pytorch-cpu>=2.11' 'torchvision=*=cpu*' numpy pip >/dev/null
   else
     /usr/bin/python3 -m venv "$directory"
     "$directory/bin/python" -m pip --quiet --disable-pip-version-check install \
@@ -175,7 +175,8 @@ install_rivals() {
   local list=tests/torch/rivals.txt directory=.venv-torch/rivals
   if [ -n "${MERGEWISE_NEW_TORCH_PYTHON:-}" ] || ! [ -f "$list" ] || cmp -s "$list" "$directory/rivals.txt"; then return; fi
   if ! .venv-torch/bin/python -c 'import sys; sys.exit(sys.version_info < (3, 12))'; then
-    say "megatron-core needs Python 3.12, so the tests against the real frameworks cannot run in .venv-torch"
+    say "megatron-core needs Python 3.12, so the tests against the real frameworks cannot run in .venv-torch:" \
+      "install micromamba, remove .venv-torch, and run this again"
     return
   fi
   say "installing $list into $directory"

@@ -61,6 +61,19 @@ report() {
   if [ "$2" -ne 0 ]; then failed=yes; fi
 }
 
+# check_skips PART LOG LINE: fails a part that skipped the tests for which it exists. LINE is pytest's summary.
+check_skips() {
+  local skipped=0 allowed=0 lack_data
+  if [[ $3 =~ ([0-9]+)\ skipped ]]; then skipped=${BASH_REMATCH[1]}; fi
+  # These parts have nothing but tests of one toolchain or library. The others may skip as many tests as they pass.
+  if [[ $1 != @(arm|contended|cuda12|cuda_torch|nccl_versions) && $3 =~ ([0-9]+)\ passed ]]; then allowed=${BASH_REMATCH[1]}; fi
+  # No clone has the reference data.
+  lack_data=$(awk -F '[][]' '/^SKIPPED .*MERGEWISE_REFERENCE/ { count += $2 } END { print count + 0 }' "$2")
+  if ((skipped - lack_data > allowed)); then
+    report "$1" 1 "FAILED: $((skipped - lack_data)) tests were skipped, expected at most $allowed: install what they need"
+  fi
+}
+
 # run PART PATTERN COMMAND...: runs it, shows its output but for ctest's lines about tests that start and pass, reports
 # its last line that matches PATTERN. COMMAND may be `await NAME`, which cannot stand in a pipeline.
 run() {
@@ -79,6 +92,7 @@ run() {
   if [ -n "$selection" ] && [ "$pattern" = "$pytest_verdict" ] && [ "$status" -eq 5 ]; then return; fi
   line=$(grep -E "$pattern" "$log" | tail -n 1)
   report "$part" "$status" "${line:-FAILED: $*}"
+  if [ -n "${CI:-}" ] && [ -z "$selection" ] && [ "$pattern" = "$pytest_verdict" ]; then check_skips "$part" "$log" "$line"; fi
 }
 
 python_tests() { run "$1" "$pytest_verdict" "${pytest[@]}" "${@:2}"; }

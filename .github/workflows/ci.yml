@@ -51,13 +51,14 @@ jobs:
           path: /var/cache/ccache
           key: ${{ matrix.name }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: ${{ matrix.name }}-
+      # Megatron Core needs a newer Python than Debian's, which the set-up takes from conda-forge.
       # The first tier must do with what it installs itself.
-      - run: ci/setup.sh --tests
-        if: matrix.name != 'cpu'
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-        if: contains(matrix.command, 'cuda')
+        if: matrix.name != 'cpu'
         with:
           init-shell: none
+      - run: ci/setup.sh --tests
+        if: matrix.name != 'cpu'
       - run: ${{ matrix.command }}
       - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         if: always() # A job that fails keeps what it compiled.

@@ -16,7 +16,7 @@ jobs:
   wheel:
     needs: tests
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 150 # The wheel takes about an hour of CPU time.
     permissions:
       contents: write
     steps:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Compares the microbenchmarks of planners and kernels with those of an older commit, using `mergewise ab`.
 # Usage: bench/micro/compare_commits.sh [COMMIT]     (default: this branch a week ago). Leaves out/nightly/report.html.
+# To accept a slowdown, give a commit's message the line "Accept-Slowdown: REASON". That commit is then the default.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -10,6 +11,11 @@ if [ -z "$old" ]; then
   echo "compare_commits: no commit is a week old: fetch the whole history, or name a commit" >&2
   exit 3
 fi
+if [ -z "${1:-}" ]; then
+  accepted=$(git rev-list -1 --grep='^Accept-Slowdown:' "$old..HEAD")
+  old=${accepted:-$old}
+fi
+echo "compare_commits: the base is $old; a commit with the line 'Accept-Slowdown: REASON' in its message replaces it"
 OLD_TREE=$(mktemp -d)
 trap 'rm -rf "$OLD_TREE"' EXIT
 export OLD_TREE MERGEWISE_ONE_GPU_TARGET=ON

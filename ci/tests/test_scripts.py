@@ -34,10 +34,10 @@ def stubbed(repository):
     return repository
 
 
-def run_tests(repository, *parts):
+def run_tests(repository, *parts, ci=""):
     path = f"{repository.root}/bin:{os.environ['PATH']}"
     return subprocess.run(["ci/test.sh", *parts], cwd=repository.root, capture_output=True, text=True,
-                          env={**os.environ, "PATH": path})
+                          env={**os.environ, "PATH": path, "CI": ci})
 
 
 def summary(done):
@@ -103,6 +103,15 @@ def test_a_command_runs_without_the_toolkit_in_a_build_of_its_own_or_not_at_all(
     assert done.returncode == found and ("still finds /usr/bin/nvcc" in done.stderr) == found
     assert (repository.root / "build/without-cuda/made").exists() != found
     assert not any((repository.root / "build/release").iterdir())
+
+
+@pytest.mark.parametrize("part, passed, reason, ci, code", [
+    ("nccl_versions", 1, "no nvcc", "true", 1), ("nccl_versions", 1, "no nvcc", "", 0), ("cuda12", 90, "no V100", "true", 1),
+    ("gpu", 1, "no nvcc", "true", 1), ("gpu", 90, "no V100", "true", 0), ("slow", 1, "set MERGEWISE_REFERENCE", "true", 0)])
+def test_in_ci_a_part_fails_if_it_skips_the_tests_for_which_it_exists(stubbed, part, passed, reason, ci, code):
+    stubbed.write(".venv/bin/python", f'{RUNNER}echo "SKIPPED [25] a.py:7: {reason}"; echo "{passed} passed, 25 skipped in 1s"\n')
+    done = run_tests(stubbed, part, ci=ci)
+    assert done.returncode == code == ("FAILED: 25 tests were skipped" in done.stdout)
 
 
 def test_skipped_tests_are_counted_by_reason(stubbed):

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """GitHub's workflows run every part of the tiers, and cannot pass by skipping the GPU's tests."""
 
+import json
+import os
 import re
+import subprocess
 
 import pytest
 import yaml
@@ -29,7 +32,53 @@ def test_a_pull_request_runs_both_tiers_and_all_of_lint():
 
 def test_the_jobs_for_the_emulated_gpu_and_nvtx_have_nvcc():
     assert {"cpu", "sample", "gpu"} <= parts_after("ci/with_cuda.sh ci/test.sh")
-    assert {"part": "kernels", "wrapper": "ci/with_cuda.sh"} in NIGHTLY["strategy"]["matrix"]["include"]
+    wrapped = re.search(r"(.*)\) ci/with_cuda.sh ci/test.sh", NIGHTLY["steps"][-2]["run"])[1]
+    assert {"kernels", "contended", "nccl_versions"} <= set(wrapped.split())
+
+
+@pytest.mark.parametrize("job", [CHECK, NIGHTLY], ids=["ci", "nightly"])
+def test_micromamba_is_there_whenever_the_set_up_begins(job):
+    mamba, setup = (next(step for step in job["steps"] if text in str(step)) for text in ("setup-micromamba", "ci/"))
+    assert job["steps"].index(mamba) < job["steps"].index(setup) and mamba.get("if") == setup.get("if")
+
+
+PARTS = NIGHTLY["strategy"]["matrix"]["part"]
+ALL_JOBS = {*PARTS, *workflow("nightly")["jobs"]} - {"due", "tests"}
+PASSED = [f"2\tsuccess\t{name}" for name in (*ALL_JOBS, "lint")]
+
+
+@pytest.mark.parametrize(("event", "weekly", "checks", "due"), [
+    ("schedule", "", [], ALL_JOBS), ("workflow_dispatch", "", PASSED, ALL_JOBS),
+    ("schedule", "", ["\t\tdue", "3\tskipped\tmicro", *PASSED, "1\tfailure\tarm"], set()),
+    ("schedule", "", ["3\tfailure\tnewest", "3\tcancelled\tmicro", *PASSED], {"newest", "micro"}),
+    ("schedule", "--weekly", PASSED, {"newest", "newest_torch", "cuda_torch", "aarch64"})])
+def test_a_night_runs_only_the_jobs_that_have_not_passed_on_its_commit(tmp_path, event, weekly, checks, due):
+    script = 'gh() { printf %s "$CHECKS"; }\n' + workflow("nightly")["jobs"]["due"]["steps"][-1]["run"]
+    subprocess.run(["bash", "-ec", script], cwd=SOURCE, check=True, env=os.environ | {
+        "CHECKS": "\n".join(checks), "GITHUB_EVENT_NAME": event, "WEEKLY": weekly, "RUNNER_TEMP": str(tmp_path),
+        "GITHUB_OUTPUT": str(tmp_path / "output")})
+    output = {name: json.loads(text) for name, text in re.findall(r"(\w+)=(.*)", (tmp_path / "output").read_text())}
+    parts = set(PARTS) ^ {row["part"] for row in output["passed_parts"]}
+    assert parts | (set(output["jobs"]) - {"tests"}) == due
+    assert ("tests" in output["jobs"]) == bool(parts), "GitHub rejects an empty matrix"
+
+
+@pytest.mark.parametrize(("message", "base"), [("Slower.", "HEAD~2"), ("Accept-Slowdown: it is exact now", "HEAD~1")])
+def test_a_commit_can_accept_slower_microbenchmarks(tmp_path, message, base):
+    def git(*words, **variables):
+        return subprocess.check_output(["git", "-c", "user.name=ci", "-c", "user.email=ci@example.com", *words],
+                                       cwd=tmp_path, text=True, env=os.environ | variables).strip()
+
+    script = tmp_path / "bench/micro/compare_commits.sh"
+    script.parent.mkdir(parents=True)
+    script.symlink_to(SOURCE / "bench/micro/compare_commits.sh")
+    git("init", "-q")
+    git("commit", "--allow-empty", "-m", "old", GIT_COMMITTER_DATE="2020-01-01T00:00:00Z")
+    git("commit", "--allow-empty", "-m", "change", "-m", message)
+    git("commit", "--allow-empty", "-m", "later")
+    # The script ends where it would build, because this repository has no sources.
+    said = subprocess.run([script], capture_output=True, text=True, check=False).stdout
+    assert f"the base is {git('rev-parse', base)};" in said
 
 
 @pytest.mark.parametrize("job", [CHECK, NIGHTLY], ids=["ci", "nightly"])
