@@ -93,6 +93,19 @@ def test_a_benchmark_that_went_wrong_has_no_value(text):
     assert set(values_of(text).values()) == {None}
 
 
+@pytest.mark.parametrize(("factor", "exit_code", "unit", "version", "code", "said"), [
+    (1, 0, "second", 2, 0, "1 same"), (2, 0, "second", 2, 1, "1 slower"), (1, 7, "second", 2, 1, "exit code was 7"),
+    (1, 0, "minute", 2, 2, "minute"), (1, 0, "second", 3, 2, "version is 3")])
+def test_hyperfine_2_pairs_with_hyperfine_1(mergewise, factor, exit_code, unit, version, code, said):
+    runs = [{"time_wall_clock": {"value": factor * time, "unit": unit}, "time_cpu": {"value": 9, "unit": "second"},
+             "exit_code": exit_code} for time in (1, 1.01, 0.99)]
+    Path("a").write_text(hyperfine().replace('"times', '"parameters": {"n": "4"}, "times'))
+    Path("b").write_text(json.dumps({"schema_version": version, "results": [
+        {"command": "bin/sort", "name": "sort", "parameters": {"n": {"value": "4"}}, "measurements": runs}]}))
+    done = mergewise("compare a b")
+    assert done.code == code and said in " ".join((done.out + done.err).split())
+
+
 def test_the_runs_of_one_hyperfine_file_are_launches(mergewise):
     Path("a").write_text(hyperfine(1, "old/sort"))
     Path("b").write_text(hyperfine(2, "new/sort"))
