@@ -254,7 +254,8 @@ def _judged_parts(cases: list[_Case], threshold: float, alpha: float) -> dict[st
                 tests.setdefault(part.test, []).append((case, part, row))
     found: dict[str, list[Row]] = {}
     for test, members in tests.items():
-        _judge_times([row for *_, row in members], max(threshold, test.least_threshold), alpha * test.alpha_share)
+        level = alpha * collectives.ALPHA_SHARE if test.is_beside_step else alpha
+        _judge_times([row for *_, row in members], max(threshold, test.least_threshold), level)
         for (step, (old, new)), part, row in members:
             if checked := part.checked(row, _details(old), _details(new)):
                 found.setdefault(step.name, []).append(checked)

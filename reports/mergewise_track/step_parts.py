@@ -25,7 +25,7 @@ class Test(NamedTuple):
 
     name: str
     least_threshold: float = 0
-    alpha_share: float = 1
+    is_beside_step: bool = False  # It is tested with the care of the collectives.
     unit: str = "ns"
 
 
@@ -42,11 +42,16 @@ class Part:
 
 def _beside_step(name: str) -> Test:
     """Where the steps are compared too, a part must add as few false alarms as the collectives do."""
-    return Test(name, collectives.MIN_THRESHOLD, collectives.ALPHA_SHARE)
+    return Test(name, collectives.MIN_THRESHOLD, is_beside_step=True)
 
 
 def _divided(time: float, by: float) -> float:
     return time / by if by else 0
+
+
+def _undisturbed_ns(run: Details) -> float:
+    """A run times its compute twice. A loss lengthens both times, and a disturbance mostly one."""
+    return min(run.passes_ns, run.compute_ns or math.inf)
 
 
 def _compute(old: Sequence[Details], newest: Details, refitted: bool) -> Iterator[Part]:
@@ -59,9 +64,10 @@ def _compute(old: Sequence[Details], newest: Details, refitted: bool) -> Iterato
     elif refitted:
         yield Part(Test("compute per sample"), lambda run, _: run.sample_ns, follows_batch=True)
     elif newest.ratio_batch:
-        yield Part(_beside_step("compute per sample"), lambda run, _: run.sample_ns, follows_batch=True)
+        yield Part(_beside_step("compute per sample"), lambda run, _: _divided(_undisturbed_ns(run), run.ratio_batch),
+                   follows_batch=True)
     elif newest.passes_ns:
-        yield Part(_beside_step("compute"), lambda run, _: run.passes_ns)
+        yield Part(_beside_step("compute"), lambda run, _: _undisturbed_ns(run))
 
 
 def _compressor_ns(run: Details, buckets: int) -> float:
@@ -71,7 +77,7 @@ def _compressor_ns(run: Details, buckets: int) -> float:
 
 
 def _compressor(old: Sequence[Details], newest: Details, refitted: bool) -> Iterator[Part]:
-    if newest.compressing:
+    if newest.compressing and newest.pinned:
         plan = min(newest.compressing)
         yield Part(_beside_step("compression time"), lambda run, _: run.compressing.get(plan, 0))
         if not newest.link_ns:  # Pinned costs were not measured, and matter only if the job was fitted to them.

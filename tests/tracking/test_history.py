@@ -82,7 +82,8 @@ def test_without_a_baseline_it_ends_with_3_and_names_the_command(mergewise):
     for night in range(8):
         mergewise("history add r --label", night)
         done = mergewise("history check")
-        assert done.code == 3 and "`mergewise history baseline 0 --db" in done.out
+        assert done.code == 3 and "There is no baseline yet" in done.out
+    assert "`mergewise history baseline --latest --db" in done.out
 
 
 def test_the_help_of_check_has_the_exit_codes(mergewise, capsys):

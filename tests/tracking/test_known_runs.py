@@ -154,6 +154,6 @@ def test_a_history_may_begin_with_a_failure(mergewise):
     assert add(mergewise, "--failed --label n1") == mergewise("history baseline --latest").code == 3
     assert mergewise("history html").code == 0
     add(mergewise, "--label n2", night("r2"))
-    assert "history baseline n2" in mergewise("history check").out
+    assert "Base: n2." in mergewise("history check").out
     for words in ("add --label n3", "baseline"):
         assert mergewise(f"history {words}").code == 2

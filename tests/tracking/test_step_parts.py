@@ -83,6 +83,14 @@ def test_entries_without_the_factor_of_their_layers_still_show_a_slower_forward_
     assert checked(history).exit_code == code
 
 
+def test_one_disturbed_recording_of_a_compressor_fails_no_night():
+    history = history_of([Site("fixed batch", repeats=True)] * 11, random.Random(1))
+    times = history.additions[-1].details[0].compressing
+    times[min(times)] *= 3
+    outcome = checked(history)
+    assert outcome.exit_code == 0 and any("its compression time looks" in row.advice for row in outcome.rows)
+
+
 def write_sides(old, new, edit=lambda result, side: result):
     dice = random.Random(1)
     for side, site in (("base", old), ("new", new)):

@@ -158,7 +158,8 @@ class _Check:
         advice = f"it has {count} of the {changepoints.MIN_ENTRIES} entries needed to estimate its noise"
         base, new = line.values[line.at(self.baseline_of(line))], line.values[-1]
         return Row(line.name, "unclear", advice, unit=line.series.unit, base=base, new=new, ratio=new / base,
-                   due=False, low_power=len(line.entries) > 1)
+                   due=False, low_power=len(line.entries) > 1,
+                   changed=entry_changes(self.software[self.baseline_of(line)], self.software[-1]))
 
     def judged(self, line: Line, trend: changepoints.Trend) -> Row:
         row = Row(line.name, "", unit=line.series.unit, base=math.exp(direction(line.series.unit) * trend.reference))
@@ -253,7 +254,7 @@ class _Check:
         found: list[list[Row]] = [[] for _ in rows]
         for test, parts in tests.items():
             values = {index: fits[index].of_part(baselines[index], part) for index, part in parts.items()}
-            care = changepoints.Care(test.alpha_share)
+            care = COLLECTIVES_CARE if test.is_beside_step else changepoints.USUAL_CARE
             for index, own in self._tested_apart(values, max(threshold, test.least_threshold), care).items():
                 if checked := parts[index].checked(own, olds[index], news[index]):
                     found[index].append(checked)
