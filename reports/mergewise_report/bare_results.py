@@ -14,6 +14,7 @@ import msgspec
 from mergewise_report import results
 from mergewise_report.document import Node, ResultError
 from mergewise_report.result_types import Case, Result
+from mergewise_report.rows import CaseRow
 
 _RESULT_KEYS = ("schema", "name", "started", "run_id", "method", "simulated", "complete", "environment", "config",
                 "setup", "facts")
@@ -23,9 +24,11 @@ _CASE_KEYS = ("workload", "strategy", "options", "named_options", "compressor", 
               "collectives_ns", "slowed_by_ns", "trust", "predicted_ns", "optimal_ns", "breakdown")
 _Case: Any = msgspec.defstruct("Case", [*((key, Any, None) for key in _CASE_KEYS), ("samples_ns", list[float], [])])
 _Calibration: Any = msgspec.defstruct("Calibration", [("profile", Any, None)])
+_Row: Any = msgspec.defstruct("Row", [("label", str, "")])
+_Verdict: Any = msgspec.defstruct("Verdict", [("rows", list[_Row], [])])
 _Document: Any = msgspec.defstruct("Document", [
     ("cases", list[_Case]), *((key, Any, None) for key in _RESULT_KEYS), ("profiles", dict[str, dict[str, Any]], {}),
-    ("calibrations", list[_Calibration], [])])
+    ("calibrations", list[_Calibration], []), ("verdict", _Verdict | None, None)])
 
 
 class _Lenient(Node):
@@ -59,6 +62,13 @@ def _with_stored_trust(case: Case, trust: Node) -> Case:
     return case if causes == case.distrust else replace(case, distrust=causes)
 
 
+def _with_labels(cases: tuple[Case, ...], verdict: Any) -> tuple[Case, ...]:
+    """Older results have no rows, and a script that removes cases leaves rows that belong to others."""
+    if not verdict or len(verdict.rows) != len(cases):
+        return cases
+    return tuple(replace(case, row=CaseRow(row.label)) for case, row in zip(cases, verdict.rows, strict=True))
+
+
 def _result(decoded: Any) -> Result:
     for case in decoded.cases:
         _check_samples(case.strategy, case.samples_ns)
@@ -69,7 +79,8 @@ def _result(decoded: Any) -> Result:
     try:
         result = results.unranked_from(root, profiles=decoded.profiles)
         trusts = (node["trust"] for node in root["cases"].items())
-        return replace(result, cases=tuple(map(_with_stored_trust, result.cases, trusts)),
+        cases = tuple(map(_with_stored_trust, result.cases, trusts))
+        return replace(result, cases=_with_labels(cases, decoded.verdict),
                        repeats="" if root["setup"].is_null() else root["setup"]["repeats"].text())
     except ResultError as error:
         raise ValueError(str(error)) from None

@@ -31,14 +31,19 @@ _COPIED = {
 _IDLE_BEGINNINGS = ("CUDA_CACHE_", "CUDA_MPS_", "CUDA_PATH", "CUDA_VISIBLE_", "FI_LOG_", "NCCL_COMM_ID", "NCCL_DEBUG",
                     "NCCL_HOSTID", "NCCL_PROFILER_", "OMP_PLACES", "SLURM_", "UCX_LOG_")
 _IDLE_ENDINGS = ("_DIR", "_FILE", "_HOME", "_ROOT", "_VERSION", "_VNI")
+# These look like those, but choose NCCL's routes and settings, or a process's share of a GPU.
+_STEERING = ("CUDA_MPS_ACTIVE_THREAD_PERCENTAGE", "NCCL_CONF_FILE", "NCCL_GRAPH_FILE", "NCCL_TOPO_FILE")
 
 
 def facts_of(document: Mapping[str, Any]) -> Facts:
     """What the result does not record is left out, and so are the keys that its config does not set."""
+    variables = _of_variables(_at(document, "environment/settings"))
     if isinstance(stored := document.get("facts"), dict):
-        return stored
+        # The first release with facts left some variables out.
+        return stored | {group: own | stored[group] for group, own in variables.items()
+                         if isinstance(stored.get(group), dict)}
     copied = {name: value for name, path in _COPIED.items() if (value := _at(document, path)) is not None}
-    return _of_setup(document) | copied | _of_config(document) | _of_variables(_at(document, "environment/settings"))
+    return _of_setup(document) | copied | _of_config(document) | variables
 
 
 def flattened(facts: Facts, prefix: str = "") -> Iterator[tuple[str, str]]:
@@ -94,6 +99,6 @@ def _of_variables(settings: object) -> Facts:
         return {}
     facts: Facts = {"variables": {}, "interfaces": {}}
     for name, value in settings.items():
-        if not name.startswith(_IDLE_BEGINNINGS) and not name.endswith(_IDLE_ENDINGS):
+        if name in _STEERING or not (name.startswith(_IDLE_BEGINNINGS) or name.endswith(_IDLE_ENDINGS)):
             facts["interfaces" if name.endswith(("_IFNAME", "_IFACE")) else "variables"][name] = value
     return facts

@@ -155,7 +155,7 @@ class Case:
     topology: str = ""  # It is "flat" or "hierarchical" for int8 and int4.
     host_records: HostRecords = HostRecords()
     diagnosis: causes.Diagnosis | None = None
-    row: CaseRow = field(default_factory=CaseRow)  # Regression tracking reads none.
+    row: CaseRow = field(default_factory=CaseRow)  # Regression tracking reads only its label.
     distrust: tuple[str, ...] = ()  # The times are not trusted for these causes.
     other_plan: judgements.OtherPlan | None = None
     memory: judgements.Shortfall | None = None

@@ -21,6 +21,9 @@ _MAX_FACTS = 3
 _LONGEST = 60
 _SETTINGS = ("variables.", "interfaces.", "commands.", "config.")
 _NAMED_ELSEWHERE = ("config.link.a_us", "config.link.gbps", *CHOOSING_CASES)
+# These come last, because a more telling fact often differs with them.
+_DETAILS = ("machine.link_gbps", "machine.cores", "scripts.", "plan_files.", "version.nccl", "version.cu",
+            "version.commit", "version.method", "ranks", "machine.memory_bytes", "models", "repeats")
 _AXES = ("ranks", "accelerator", "cluster", "gbps")
 
 
@@ -82,7 +85,10 @@ def _facts(result: Result) -> dict[str, str]:
         "hosts": listing([len(set(case.host_records.hosts)) for case in cases], "hosts: {}"),
         "driver": listing(facts.get("version.driver"), "driver {}"),
         "version": listing(facts.get("version.mergewise"), "Mergewise {}"),
-        "name": result.name, "host": of_machine("host", "host", "name")}
+        "name": result.name,
+        **{name: shorten(f"{name}={value}", _LONGEST) for group in _DETAILS * (not result.simulated)
+           for name, value in flattened(facts) if name.startswith(group) and value},
+        "host": of_machine("host", "host", "name")}
 
 
 def _columns(results: Sequence[Result]) -> list[list[str]]:

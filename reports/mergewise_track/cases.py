@@ -29,6 +29,7 @@ GPU_NUMBERS = "GPU numbers"  # The key of the software that lists the devices of
 # Some logs and the history entries of earlier releases lack these keys, which does not mean that they changed.
 NOT_ALWAYS_RECORDED = ("hosts", "CUDA driver", "NCCL's network", GPU_NUMBERS)
 COMMAND, SCRIPT = "command", "script"  # They are stored like the options of a user's strategy.
+RUN = "the run"  # It owns the facts that earlier releases did not list, and that older results may lack.
 _OWNS = "'s "
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff\ufffe\uffff]")
 
@@ -136,9 +137,13 @@ def option_key(strategy: str, option: str) -> str:
     return f"{strategy}{_OWNS}{option}"
 
 
+def is_of_run(key: str) -> bool:
+    return key.startswith(RUN + _OWNS)
+
+
 def may_be_unrecorded(key: str) -> bool:
     """Whether the absence of a key says nothing. A repetition, for example, has a rule's plan without its command."""
-    return key in NOT_ALWAYS_RECORDED or key.endswith((_OWNS + COMMAND, _OWNS + SCRIPT))
+    return key in NOT_ALWAYS_RECORDED or key.endswith((_OWNS + COMMAND, _OWNS + SCRIPT)) or is_of_run(key)
 
 
 def lacks_strategy_of(key: str, software: Fields) -> bool:

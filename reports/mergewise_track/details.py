@@ -50,8 +50,9 @@ class Details(Struct, frozen=True, omit_defaults=True):
     sample_ns: Amount = 0  # Both passes of real layers, divided by the batch.
     unscaled_ns: Amount = 0  # Both passes of simulated layers, before they were scaled.
     against_optimal: Amount = 0  # The predicted step of such a job, divided by that of `optimal`.
-    # The time that a step spent in a real compressor whose costs are pinned. The key names what was sent.
+    # The time that a step spent in a real compressor. The key names what was sent.
     compressing: dict[str, Amount] = {}
+    label: str = ""  # What `run` calls the case's strategy, if that is more than its id.
 
     @property
     def passes_ns(self) -> float:
@@ -123,4 +124,4 @@ def pooled(runs: Sequence[Details]) -> Details:
                    sample_ns=_known_median(run.sample_ns for run in runs),
                    unscaled_ns=_known_median(run.unscaled_ns for run in runs),
                    against_optimal=_known_median(run.against_optimal for run in runs),
-                   compressing=_medians(run.compressing for run in runs))
+                   compressing=_medians(run.compressing for run in runs), label=runs[-1].label)

@@ -150,9 +150,9 @@ def _show(options: argparse.Namespace) -> int:
         lines = list(filter(None, (line.of_collectives(-1, collectives.without_waits, 1)
                                    or line.of_collectives(-1, collectives.as_timed, 1)
                                    for line in lines if line.entries)))
-    words = options.case.lower().split()
+    words = lookup.label_words(history)
     found = [line for line in lines if options.case in (line.name, line.series.name)] or [
-        line for line in lines if all(word in line.name.lower() for word in words)]
+        line for line in lines if lookup.has_words(options.case, line.name, words[(line.step or line.series).name])]
     if not found:
         raise lookup.no_case(history, options.case)
     changed = [list(map(str, entry_changes(software[max(at - 1, 0)], software[at]))) for at in range(len(labels))]

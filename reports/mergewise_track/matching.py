@@ -3,6 +3,7 @@
 
 import re
 
+from mergewise_track import bucket_caps
 from mergewise_track.cases import PARTS, USUAL_DTYPE, Fields, name_of
 from mergewise_track.errors import BadInput
 
@@ -76,6 +77,9 @@ def match(rules: list[str], base: list[tuple[Fields, Fields]], new: list[tuple[F
     A case whose partner is now paired with another case loses all its fields, which excludes it from the comparison.
     """
     for rule in rules:
+        if rule.partition("=")[0] == bucket_caps.NAME:
+            for fields, _ in base + new:
+                bucket_caps.respell(fields)
         olds, news = ([fields | machine for fields, machine in side if fields] for side in (base, new))
         key, old, now = _split(rule, olds, news)
         if key not in PARTS and key not in ("gpu", "processor", "network", "machine"):

@@ -11,7 +11,7 @@ from itertools import pairwise
 
 from mergewise_report.lists import listed
 
-from mergewise_track.cases import GPU_NUMBERS, NOT_ALWAYS_RECORDED, Fields, lacks_strategy_of
+from mergewise_track.cases import GPU_NUMBERS, NOT_ALWAYS_RECORDED, Fields, is_of_run, lacks_strategy_of
 from mergewise_track.differences import Difference
 
 _HOSTS, _NCCL_SETTINGS, _OPTIONS = "hosts", "NCCL_* settings", "the test's options"
@@ -82,6 +82,8 @@ def software_changes(old: Sequence[Fields], new: Sequence[Fields], in_order: boo
         is_optional = key in (*NOT_ALWAYS_RECORDED, "driver", "host", "NCCL")
         sides = [[run for run in side if is_optional or not (in_order and lacks_strategy_of(key, run))]
                  for side in (old, new)]
+        if is_of_run(key):
+            sides = [[run for run in side if key in run] for side in sides]
         if old and new and not all(sides):
             continue
         before, after = ([run.get(key, "none") for run in side if key in run or (run and not is_optional)]

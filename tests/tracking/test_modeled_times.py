@@ -35,7 +35,8 @@ def runs(name, result, count, factor=1):
 
 def test_compare_excuses_only_another_release(mergewise, results):
     old, new = results
-    runs("old", old, 4), runs("new", new, 4), runs("edited", new | {"environment": old["environment"]}, 4)
+    edited = new | {"environment": old["environment"], "facts": None}
+    runs("old", old, 4), runs("new", new, 4), runs("edited", edited, 4)
     done = mergewise("compare old new --json")
     assert (done.code, *done.verdicts.values()) == (3, "not comparable") and SAID in done.out
     assert SAID in " ".join(mergewise("compare old new").out.split())

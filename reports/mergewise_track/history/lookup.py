@@ -64,13 +64,27 @@ def no_case(history: History, text: str) -> BadInput:
     return BadInput(f"the history has no case '{text}'; the nearest are: {'; '.join(nearest) or 'none'}")
 
 
+def label_words(history: History) -> dict[str, set[str]]:
+    """Returns the words of the labels that `run` printed for each case, such as `bucket_cap_mb=5`."""
+    words: dict[str, set[str]] = {name: set() for name in names_of(history)}
+    for addition in history.additions:
+        for index, details in addition.details.items():
+            words[history.series[index].name].update(details.label.lower().split())
+    return words
+
+
+def has_words(text: str, name: str, label: set[str]) -> bool:
+    """A value in a label counts only as a whole, so that a cap of 1 does not also choose the cap of 10."""
+    known = label | {word.partition("=")[0] for word in label}
+    return all(word in name.lower() or word in known for word in text.lower().split())
+
+
 def cases(history: History, text: str, several: bool) -> list[str]:
     """Finds cases by name, or else by words of the name. Words may match more than one case only if `several` is set.
     """
     if found := family(history, text):
         return found
-    words = text.lower().split()
-    found = [name for name in names_of(history) if words and all(word in name.lower() for word in words)]
+    found = [name for name, label in label_words(history).items() if text.strip() and has_words(text, name, label)]
     if not found:
         raise no_case(history, text)
     if len(found) > 1 and not several:

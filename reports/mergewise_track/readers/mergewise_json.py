@@ -15,8 +15,6 @@ from msgspec import Struct, structs
 
 from mergewise_track import fitted_jobs, problems
 from mergewise_track.cases import (
-    COMMAND,
-    SCRIPT,
     USUAL_DTYPE,
     Fields,
     LegacyKey,
@@ -31,15 +29,13 @@ from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details, amounts, margin_between, quotient
 from mergewise_track.readers.case_identity import Config, dtype_field, fields_of
 from mergewise_track.readers.mergewise_details import Profile, costs_of, link_ns, plan_id
+from mergewise_track.readers.mergewise_software import rule_of, software_of
 
 RESULT = "mergewise/result/1"
 CALIBRATION = "mergewise/calibration/1"
 # The batches of the config `cluster`, before and since method 3.
 _CLUSTER_BATCHES = {"resnet50": (32, 256), "inception_v3": (32, 448), "densenet121": (32, 384), "bert_base": (16, 288),
                     "gpt2": (4, 56)}
-_SHORT_NAMES = ("config.accumulation", "config.buffers", *(
-    f"config.compute.{key}" for key in ("mode", "accelerator", "precision", "priority", "convolutions", "compressors")))
-_UNLISTED = (*facts.CHOOSING_CASES, "config.link.a_us", "config.link.gbps", "config.link.ranks")
 _JOB_FIELDS = ("workload", "batch", "comm_ratio", "ratio_of", "grad_dtype", "compressor", "sweep", "ranks")
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
 
@@ -122,41 +118,6 @@ def _arithmetic(case: Case, config: Config, environment: Environment) -> Fields:
         return {}
     cudnn = f"{case.cudnn_convolutions} of {convolutions}"
     return {"precision": precision} | ({"cudnn_convolutions": cudnn} if case.cudnn_convolutions else {})
-
-
-def _software(environment: Environment, communicator: Communicator) -> Fields:
-    build, host, gpu = environment.mergewise or {}, environment.host or {}, environment.gpu or {}
-    libraries = gpu["libraries"] if isinstance(gpu.get("libraries"), dict) else {}
-    return nonempty_fields({**(environment.settings or {}), "SLURM_JOB_ID": None, "host": host.get("name"),
-                  "kernel": host.get("kernel"), "libc": host.get("libc"), "driver": gpu.get("driver"),
-                  "clock": "virtual" if gpu.get("virtual_clock") else None,
-                  "cuBLAS": libraries.get("cublas"), "cuDNN": libraries.get("cudnn"),
-                  "NCCL": communicator.nccl_version, "mergewise": build.get("version"),
-                  "compiler": build.get("compiler"),
-                  "NCCL's network": (environment.nccl_transport or {}).get("network"),
-                  "build": build.get("build_type"), "revision": str(build.get("git_revision") or "")[:10]})
-
-
-def _settings(result: Result) -> Fields:
-    """Returns the keys of the config that neither choose the cases nor identify the machine.
-
-    Histories have the first ones under their short names. The others get an owner, so that an entry of an earlier
-    release, which has none of them, does not count as changed.
-    """
-    found = {}
-    for name, value in facts.flattened(result.facts):
-        if name in _SHORT_NAMES:
-            found[name.rpartition(".")[2]] = value
-        elif name.startswith(facts.CONFIG) and not name.startswith(_UNLISTED):
-            found[option_key("the config", name.removeprefix(facts.CONFIG))] = value
-    return nonempty_fields(found)
-
-
-def _own_rule(case: Case, result: Result) -> Fields:
-    """Returns the command of a user's strategy, and the digest of its script."""
-    return nonempty_fields({option_key(case.strategy, key): own.get(case.strategy)
-                            for key, name in ((COMMAND, "commands"), (SCRIPT, "scripts"))
-                            if isinstance(own := result.facts.get(name), dict)})
 
 
 def _measured(case: Case) -> tuple[float | None, problems.Problem | None]:
@@ -265,6 +226,7 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
         runs={result.run_id: value or 0} if result.run_id else {},
         collectives=amounts({sent: case.collectives_ns}) if sent else {},
         unslowed=amounts({sent: (case.collectives_ns or 0) - case.slowed_by_ns}) if sent and case.slowed_by_ns else {},
+        label="" if case.row.label == case.strategy else case.row.label,
         planner=planner,
         work=_work_of(case, result, config, profile),
         earlier_batch=earlier_batch,
@@ -273,7 +235,7 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
         sample_ns=0 if workload.time_scale else quotient(passes_ns, ratio_batch),
         unscaled_ns=quotient(passes_ns, workload.time_scale),
         against_optimal=quotient(case.predicted_ns, case.optimal_ns) if ratio_batch else 0,
-        compressing=amounts({sent: _compressing_ns(case, config)}) if sent and not calibrated else {},
+        compressing=amounts({sent: _compressing_ns(case, config)}) if sent else {},
         waits=f"{link.latency_ns / 1e3:.6g} us + {link.ns_per_byte:.6g} ns/B" if link else "",
         link_ns=link_ns(profile, workload, profile.ranks or case.ranks or 1) if profile and is_fitted else 0,
         scaled=workload.time_scale is not None,
@@ -293,8 +255,7 @@ def measurements(result: Result) -> list[Measurement]:
         raise ValueError("this is a simulation, expected a measurement: give it to `mergewise compare --exact`")
     config, environment = msgspec.convert(result.config, Config), msgspec.convert(result.environment, Environment)
     profiles, found = msgspec.convert(result.profiles, dict[str, Profile]), []
-    settings = _settings(result)
-    software = {communicator: _software(environment, communicator) | settings
+    software = {communicator: software_of(result.facts, result.environment, communicator)
                 for communicator in {case.communicator for case in result.cases}}
     for case, (fields, earlier) in zip(result.cases, fields_of(result.cases, config), strict=True):
         value, problem = _measured(case)
@@ -308,7 +269,7 @@ def measurements(result: Result) -> list[Measurement]:
         options = nonempty_fields(
             {option_key(case.strategy, key): seen for key, seen in case.options.items() if key not in fields}
         )
-        options |= _own_rule(case, result)
+        options |= rule_of(result.facts, case.strategy)
         if len(hosts := sorted(set(case.host_records.hosts))) > 1:  # The key "host" names only the host of rank 0.
             options["hosts"] = " ".join(hosts)
         if "throttled" in case.flags:
@@ -323,7 +284,8 @@ def measurements(result: Result) -> list[Measurement]:
 def _points(record: Record) -> list[Measurement]:
     communicator = communicator_from(record.communicator or "")
     machine = _machine(record.environment, record.ranks, record.link, communicator)
-    software = _software(record.environment, communicator)
+    environment = structs.asdict(record.environment)
+    software = software_of(facts.facts_of({"environment": environment}), environment, communicator)
     if len(hosts := sorted(set(record.hosts or []))) > 1:
         software["hosts"] = " ".join(hosts)
     # A calibration cannot be resumed, so its start and its times identify it.
