@@ -283,7 +283,7 @@ def _with_other_figures(cases: list[_Case], compared: list[_Case], threshold: fl
              for step, (old, new) in cases]
     # Cases that differ on purpose may trade one part for another, so their steps decide wherever they can.
     parts = _judged_parts(refitted if has_other_work else compared + refitted, threshold, alpha)
-    steps = [step_parts.judged(step, parts.get(step.name, [])) for step in steps]
+    steps = [step_parts.judged(step, parts.get(step.name, []), threshold) for step in steps]
     return steps + [slower for step in steps if step.name in sent
                     for slower in collectives.attach(step, sent[step.name])]
 

@@ -7,7 +7,7 @@ A fit to a ratio cancels their losses out of the step, and a step that is nearly
 import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from statistics import median_low
+from statistics import median, median_low
 from typing import NamedTuple
 
 from mergewise_track import collectives, fitted_batches, fitted_jobs
@@ -90,8 +90,12 @@ def _compressor(old: Sequence[Details], newest: Details, refitted: bool) -> Iter
         yield Part(test, lambda run, _: _compressor_ns(run, buckets))
 
 
-def _plan(old: Sequence[Details], new: Sequence[Details]) -> Iterator[Part]:
-    """A prediction follows the plan, so a case that has no other reference needs one of these."""
+def _predicted_against_compute(run: Details, step: float) -> float:
+    return _divided(step, run.relative.get(fitted_jobs.PREDICTION, 0) * run.passes_ns)
+
+
+def _prediction(old: Sequence[Details], new: Sequence[Details]) -> Iterator[Part]:
+    """A prediction follows the plan and every cost, so it is judged itself where it is the only reference."""
     has_new_plan = bool(plan_change("", old, new))
     references = old[-1].relative.keys() & new[-1].relative.keys()
     if references - {fitted_jobs.PREDICTION}:
@@ -101,6 +105,11 @@ def _plan(old: Sequence[Details], new: Sequence[Details]) -> Iterator[Part]:
     elif has_new_plan or (new[-1].relative and not references):
         yield Part(Test("step against its compute", fitted_jobs.MIN_THRESHOLD, unit=""),
                    lambda run, step: _divided(step, run.passes_ns))
+    # This covers the remaining costs, such as the update's. They would also weigh more beside shorter passes.
+    before, after = (median(run.passes_ns for run in side) for side in (old, new))
+    if old[-1].ratio_batch == new[-1].ratio_batch and after * (1 + fitted_jobs.MIN_THRESHOLD) >= before:
+        yield Part(Test("predicted step against its compute", collectives.MIN_THRESHOLD, unit=""),
+                   _predicted_against_compute)
 
 
 def parts_of(old: Sequence[Details], new: Sequence[Details], refitted: bool) -> Iterator[Part]:
@@ -108,17 +117,20 @@ def parts_of(old: Sequence[Details], new: Sequence[Details], refitted: bool) -> 
     yield from _compute(old, new[-1], refitted)
     yield from _compressor(old, new[-1], refitted)
     if refitted:
-        yield from _plan(old, new)
+        yield from _prediction(old, new)
 
 
-def judged(step: Row, parts: Sequence[Row]) -> Row:
+def judged(step: Row, parts: Sequence[Row], threshold: float) -> Row:
     """Returns the case's row, which takes the verdict of a part that is worse than its own."""
     step = replace(step, parts=list(parts))
     failing = [part for part in parts if part.fails]
     # A relative step also moves with a slower part, and the part tells the user more.
     if failing and (not step.fails or step.shown is step.relative):
         return step.judged_as(failing[0])
-    suspects = [part for part in parts if part.confounded or part.looks_slower(math.log1p(part.threshold or 0))]
+    # Noise raises a part's threshold, but must not make a large increase pass for none.
+    large = collectives.threshold_for(threshold)
+    suspects = [part for part in parts
+                if part.confounded or part.looks_slower(math.log1p(min(part.threshold or 0, large)))]
     if step.fails or step.verdict == "not comparable" or not suspects:
         return step
     worst = max(suspects, key=lambda part: (part.confounded, part.slowdown))

@@ -118,6 +118,28 @@ def test_a_row_that_is_the_same_as_ddp_does_not_show_the_loss_of_ddp():
     assert list(map(float, mine[2:5])) == pytest.approx([1, 1, 1], abs=0.01)
 
 
+def test_a_loss_outside_the_four_parts_fails_although_it_is_predicted(mergewise):
+    def with_slower_update(result, side):
+        for case in result["cases"] if side == "new" else []:
+            case |= {"predicted_ns": case["predicted_ns"] + 3e8, "samples_ns": [case["samples_ns"][0] + 3e8]}
+        return result
+
+    write_sides(Site("scaled layers, slowed link"), Site("scaled layers, slowed link"), with_slower_update)
+    assert mergewise("compare base new").code == 1
+
+
+def test_a_part_that_looks_far_slower_but_is_too_noisy_to_tell_is_unclear(mergewise):
+    noise = iter([0.7, 0.8, 1, 1.2, 1.4] * 2)
+
+    def with_noisy_compute(result, _):
+        result["cases"][0]["workload"]["time_scale"] *= next(noise)
+        return result
+
+    write_sides(Site("scaled layers, slowed link"), Site("scaled layers, slowed link", compute=1.3), with_noisy_compute)
+    done = mergewise("compare base new --format json")
+    assert (done.code, set(done.verdicts.values())) == (3, {"unclear"})
+
+
 def test_layer_times_that_a_release_models_differently_are_no_regression(mergewise):
     def released(result, side):
         result["cases"][0]["workload"]["times"] = "modelled"

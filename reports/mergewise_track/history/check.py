@@ -258,7 +258,7 @@ class _Check:
             for index, own in self._tested_apart(values, max(threshold, test.least_threshold), care).items():
                 if checked := parts[index].checked(own, olds[index], news[index]):
                     found[index].append(checked)
-        return list(map(step_parts.judged, rows, found))
+        return [step_parts.judged(row, own, threshold) for row, own in zip(rows, found, strict=True)]
 
     def with_other_figures(self, steps: list[tuple[Line, Row]], threshold: float) -> tuple[list[Row], list[Line]]:
         """Judges the collectives, the other parts of the steps, and the cases that each night fitted anew.
