@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Attaches buckets and a compression hook to a model, and keeps them in each wrapper that trains it.
 
-    attachment.py    is the state machine of one model; start reading there
+    attachment.py    follows one model into its DDPs; start reading there
+    installer.py     is the state machine that puts a setup into the current DDP
     policy.py        is the base of a call of the user, which decides what is attached
     calls.py         lets all ranks make the same calls, and keeps the objects that they returned up to date
     setup.py         describes what is asked for, and what is attached

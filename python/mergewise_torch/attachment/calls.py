@@ -132,7 +132,7 @@ class Calls:
         old, new = policy.request.compress, request.compress
         if old and new and (new.scaler is not old.scaler or new.group is not old.group):
             policy.request = replace(policy.request, compress=new)
-            self.attachment.renew(new)
+            self.attachment.installer.renew(new)
 
     def _wait_for_a_step(self, policy: Policy, problem: str) -> None:
         model = self.attachment.model()
@@ -276,7 +276,7 @@ class Calls:
         in_trial = current is not None and not current.done and attachment.compressor.hook is not None
         # Under torch.compile, DDP would also split the graph by such a list, and the buckets would not be the same.
         is_compiled = attachment.is_compiled or bool(current and current.outcome and current.outcome.compiled)
-        caps = [] if is_compiled else attachment.running.caps
+        caps = [] if is_compiled else attachment.installer.running.caps
         for tuning in self._results:
             tuning.compressed = attachment.compresses or (in_trial and attachment.traffic.was_lossy)
             tuning.buckets = {"bucket_cap_mb_list": list(caps)} if caps else {}

@@ -204,7 +204,7 @@ class Replicas:
         self._attachment.calls.refresh()
 
     def _take_calls(self) -> None:
-        if self._attachment.calls.pending or (self.progress is None and self._attachment.wanted):
+        if self._attachment.calls.pending or (self.progress is None and self._attachment.installer.wanted):
             members, group, device = self._participants()
             self._attachment.before_all_reduce(Voters(members), group, device)
 

@@ -48,7 +48,7 @@ class AlwaysCompress(WithoutSearch):
 
     def take_effect(self, ddp: DistributedDataParallel, saved: Saved | MergewiseError | None, should_log: bool) -> None:
         """Installs the hook. Buckets that tune() has found stay."""
-        caps = self._attachment.wanted.caps
+        caps = self._attachment.installer.wanted.caps
         if isinstance(saved, MergewiseError):
             self._attachment.compressor.discard()
         outcome = self._begin("", saved, should_log)
@@ -56,7 +56,7 @@ class AlwaysCompress(WithoutSearch):
             self.outcome = replace(outcome, buckets=saved.outcome.buckets)
         else:
             self.outcome = replace(outcome, buckets={"bucket_cap_mb_list": caps} if caps else {})
-        self._attachment.install(ddp, self.outcome.setup(self.request), self,
+        self._attachment.installer.install(ddp, self.outcome.setup(self.request), self,
                                  saved if isinstance(saved, Saved) else None)
 
     def take_effect_in_fsdp(self, saved: Saved | MergewiseError | None, should_log: bool) -> None:

@@ -109,7 +109,7 @@ class Deferral:
         for hook in list(self.hooks):
             hook.stop()
         calls = tuning._calls  # type: ignore[attr-defined]
-        is_attached = calls.attachment.model() is not None and (calls.pending or calls.attachment.wanted)
+        is_attached = calls.attachment.model() is not None and (calls.pending or calls.attachment.installer.wanted)
         if is_attached and calls.latest.request.defer is self:
             calls.call(Defer, Request(0, None, defer=Deferral([], None)), None)
 
@@ -131,7 +131,7 @@ class Defer(WithoutSearch):
             text = "only sets the plan's buckets, since the plan defers nothing."
         self.outcome = Outcome({}, text)
         self.end(f"{self.name} {text}")
-        self._attachment.install(ddp, Setup() if deferral.is_removal else Setup(defer=deferral), self)
+        self._attachment.installer.install(ddp, Setup() if deferral.is_removal else Setup(defer=deferral), self)
 
     def confirmed(self, should_log: bool) -> None:
         if should_log:

@@ -50,7 +50,7 @@ def start_tuning(model: nn.Module, steps: int, strategy: str | None, compress: s
     attachment = arguments.attachment_with(model, hook_arguments["scaler"])
     calls, latest = attachment.calls, attachment.calls.latest
     if (latest is None or latest.request.searches or latest.request.compress is None
-            or (latest.done and latest.outcome is None and not attachment.wanted.compress)):
+            or (latest.done and latest.outcome is None and not attachment.installer.wanted.compress)):
         return calls.call(Search, request, source, no_kernels)
     if compress is None:  # This call must not switch off compress_gradients().
         calls.warn_once(arguments.NO_SEARCH)
@@ -113,7 +113,8 @@ class Search(Policy):
             self.request = replace(self.request, steps_before=saved.state["steps"])
             if saved.outcome is not None:
                 self._conclude(saved.outcome, f" Resumed from {saved.source}.")
-        self._attachment.install(ddp, self.outcome.setup(self.request) if self.outcome else Setup(), self, saved)
+        setup = self.outcome.setup(self.request) if self.outcome else Setup()
+        self._attachment.installer.install(ddp, setup, self, saved)
 
     def confirmed(self, should_log: bool) -> None:
         if self.outcome is not None and should_log:
@@ -154,7 +155,7 @@ class Search(Policy):
         self._has_announced = True
 
     def found(self, ddp: DistributedDataParallel, outcome: Outcome, guard: Guard | None, should_log: bool) -> None:
-        self._attachment.adopt(ddp, outcome.setup(self.request), guard)
+        self._attachment.installer.adopt(ddp, outcome.setup(self.request), guard)
         self._conclude(outcome)
         self.confirmed(should_log)
 
