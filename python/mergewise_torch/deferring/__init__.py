@@ -1,14 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the schedule of `deferred_gather` under a stock DDP, with the training's own optimizers and loop.
 
-DDP's hook starts every collective, so all ranks have one order whatever the loop does. Only the waiting is lazy, so a
-loop that this package does not understand loses the gain, and never the update.
+A deferred bucket goes through one step like this:
 
-    hook.py     sends the buckets of one reducer; start reading there
-    link.py     runs its collectives in their order
-    bucket.py   holds one bucket's mean, and what the loop has done to it before it arrived
-    late.py     makes tensors wait for their bucket when they are used
-    steps.py    takes the late buckets out of an optimizer's step, and updates them later
-    gain.py     counts the deferred steps, and warns if the loop waits too early
-    plan.py     reads a plan, and compares it with a model
+1. In the backward pass, DDP offers it to `hook.py`, which starts a reduce-scatter on the `link.py` of the group.
+2. When that pass ends, each rank has a share of the mean. The ranks sum the squared norms of their shares, and start
+   the all-gather. The bucket (`bucket.py`) is now PENDING, and its gradients are *late*: they have a class of ours,
+   which waits for their values when they are used (`late.py`).
+3. clip_grad_norm_() gets the summed norms, and its scaling is only recorded (`gradients.py`).
+4. optimizer.step() does not see the late gradients (`steps.py`). Their update is recorded too (`update.py`), so the
+   weights and their optimizer state become late.
+5. The next forward pass reaches one of these weights, which *settles* the bucket. It waits for the all-gather, replays
+   the scaling and the update, and gives the weights their own class again.
+
+DDP's hook starts every collective, so all ranks have one order whatever the loop does. Only the waiting is lazy. A loop
+that uses a late tensor before step 5 settles its bucket early, and `gain.py` notes that with one of the `causes.py`.
+
+Compiled code does not look at a tensor's class. `readers.py` finds the weights that it reads, which are never late.
+`plan.py` reads which buckets to defer.
 """

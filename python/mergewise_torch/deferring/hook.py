@@ -18,49 +18,35 @@ from torch.nn.parallel import DistributedDataParallel
 from mergewise_torch import deferring_internals as private
 from mergewise_torch import internals, output, reduced
 from mergewise_torch.deferring import late
-from mergewise_torch.deferring.bucket import Bucket
+from mergewise_torch.deferring.bucket import Bucket, State
+from mergewise_torch.deferring.causes import Cause, Loss
 from mergewise_torch.deferring.gain import Gain
 from mergewise_torch.deferring.link import THREAD, Link
+from mergewise_torch.deferring.readers import Readers
 from mergewise_torch.deferring.steps import Steps
 from mergewise_torch.errors import BucketError
 from mergewise_torch.kernels.streams import is_capturing
 
 _SECOND = "for a second communicator, export NCCL_LAUNCH_ORDER_IMPLICIT=1 with NCCL 2.26 or later"
 SHARED = f"defer_updates uses DDP's process group, so your own collectives wait behind its all-gathers: {_SECOND}."
-BUFFERS = f"DDP's broadcast of the buffers would wait behind the all-gathers in DDP's process group: {_SECOND}"
-
-
-class _Probe(late.Owner):
-    """Finds out, before any update is deferred, whether the passes ask for a weight, and on the expected stream."""
-
-    def __init__(self, weight: nn.Parameter, hooks: list[late.Hooks], hidden: set[int]) -> None:
-        super().__init__()
-        self._stream = partial(torch.cuda.current_stream, weight.device) if weight.is_cuda else lambda: None
-        self._expected, self._on_time = self._stream(), partial(hidden.discard, id(weight))
-        hidden.add(id(weight))
-        self.mark([weight], [], hooks)
-
-    @internals.uncompiled
-    def settle(self, cause: str | None = None) -> None:
-        if self._stream() == self._expected:
-            self._on_time()
-        self.unmark()
 
 
 class DeferringHook:
-    """`defers` gets the offset of a bucket's middle in the bytes of all gradients, and whether it is the last one."""
+    """Takes the place of DDP's all-reduce in one reducer.
+
+    `defers` tells whether to defer a bucket. It gets the offset of the bucket's middle in the bytes of all gradients,
+    and whether the bucket is the last one.
+    """
 
     def __init__(self, ddp: DistributedDataParallel, link: Link, defers: Callable[[float, bool], bool],
                  optimizers: Sequence[weakref.ref[torch.optim.Optimizer]], gain: Gain) -> None:
-        self.link, self._defers, self._optimizers, self._gain = link, defers, optimizers, gain
-        self.weights, self._in_buckets = reduced.parameters_of(ddp), bool(ddp.gradient_as_bucket_view)
-        self._hooks: dict[int, list[late.Hooks]] = {id(weight): [] for weight in self.weights}
-        # The hook of a module with children would run long before a weight that it uses last.
-        for leaf in (module for module in ddp.modules() if next(module.children(), None) is None):
-            for weight in leaf.parameters():
-                self._hooks.get(id(weight), []).append(private.forward_hooks_of(leaf))
-        self._hidden: set[int] = set()
-        self._probes: list[_Probe] = []
+        self.link = link
+        self.weights = reduced.parameters_of(ddp)
+        self._defers = defers
+        self._optimizers = optimizers
+        self._gain = gain
+        self._has_bucket_views = bool(ddp.gradient_as_bucket_view)
+        self._readers = Readers(ddp)
         self._buckets: list[Bucket] = []
         self._buffers: list[torch.Tensor] = []  # DDP's, of this pass
         self._handles: list[torch.utils.hooks.RemovableHandle] = []
@@ -72,27 +58,30 @@ class DeferringHook:
         if not internals.has_rebuilt_buckets(ddp):
             self._drop_buckets()
         if not self._has_started:
-            self._has_started = True
-            if self.link.is_shared and self._gain.should_log and not self._obstacle(ddp, self.weights[0]):
-                output.info(SHARED)
-            late.finish()
-            private.before_compiling(late.finish)
-            self._handles = [handle for reference in self._optimizers if (optimizer := reference()) is not None
-                             for handle in Steps(optimizer, self._buckets, self._hooks, self._hidden).handles]
-            self._probes = [_Probe(weight, self._hooks[id(weight)], self._hidden) for weight in self.weights
-                            if type(weight) is nn.Parameter and not private.is_traced(weight)]
+            self._start(ddp)
+
+    def _start(self, ddp: DistributedDataParallel) -> None:
+        self._has_started = True
+        if self.link.is_shared and self._gain.should_log and self._obstacle(ddp, self.weights[0]) is None:
+            output.info(SHARED)
+        late.finish()
+        private.before_compiling(late.finish)
+        for reference in self._optimizers:
+            if (optimizer := reference()) is not None:
+                self._handles += Steps(optimizer, self._buckets, self._readers).handles
+        self._readers.start_probes(self.weights)
 
     def send(self, ddp: DistributedDataParallel, given: dist.GradBucket) -> bool:
-        """Returns False if the caller must all-reduce the bucket as DDP does. All ranks decide alike."""
-        cause = self._obstacle(ddp, given.buffer())
+        """Starts to reduce a bucket, or returns False if the caller must all-reduce it. All ranks decide alike."""
+        obstacle = self._obstacle(ddp, given.buffer())
         if given.index() == 0:
             self._buffers = []
         if given.is_last():
-            self._end_probes()
-            if cause:
+            self._readers.end_probes()
+            if obstacle is not None:
                 self._gain.begin_step()
-                self._gain.lose(cause)
-        if cause or not internals.has_rebuilt_buckets(ddp):
+                self._gain.lose(Loss(obstacle))
+        if obstacle is not None or not internals.has_rebuilt_buckets(ddp):
             return False
         self._buffers.append(given.buffer())
         if given.index() == len(self._buckets):
@@ -105,71 +94,94 @@ class DeferringHook:
             internals.after_backward(self._end_backward)
         return True
 
-    def _obstacle(self, ddp: DistributedDataParallel, buffer: torch.Tensor) -> str:
-        found = {"DDP runs under join()": internals.is_joining(ddp), "DDP has a static graph": ddp.static_graph,
-                 "backward() is compiled or captured": internals.uses_compiled_autograd() or is_capturing(buffer),
-                 BUFFERS: self.link.is_shared and ddp.broadcast_buffers and ddp.modules_buffers}
-        return next((cause for cause, applies in found.items() if applies), "")
+    def _obstacle(self, ddp: DistributedDataParallel, buffer: torch.Tensor) -> Cause | None:
+        if internals.is_joining(ddp):
+            return Cause.JOIN
+        if ddp.static_graph:
+            return Cause.STATIC_GRAPH
+        if internals.uses_compiled_autograd() or is_capturing(buffer):
+            return Cause.COMPILED_BACKWARD
+        if self.link.is_shared and ddp.broadcast_buffers and ddp.modules_buffers:
+            return Cause.BUFFERS
+        return None
 
     def _add_bucket(self, given: dist.GradBucket) -> None:
         middle = sum(buffer.nbytes for buffer in self._buffers) - given.buffer().nbytes / 2
         weights: list[nn.Parameter] = given.parameters()  # type: ignore[assignment]
-        self._buckets.append(bucket := Bucket(weights, self.link, self._defers(middle, given.is_last()), self._gain))
+        bucket = Bucket(weights, self.link, self._defers(middle, given.is_last()), self._gain)
+        self._buckets.append(bucket)
         with torch.enable_grad(), reduced.thawed(weights):
-            self._handles += [torch.autograd.graph.get_gradient_edge(weight).node.register_prehook(
-                partial(_before_accumulation, weakref.ref(bucket), place)) for place, weight in enumerate(weights)]
+            for place, weight in enumerate(weights):
+                accumulator = torch.autograd.graph.get_gradient_edge(weight).node
+                handle = accumulator.register_prehook(partial(_before_accumulation, weakref.ref(bucket), place))
+                self._handles.append(handle)
 
     def _end_backward(self) -> None:
-        """DDP would wait here for its all-reduces, and we wait for the first halves."""
-        self._buffers, sizes = [], [len(bucket.weights) for bucket in self._buckets]
+        """Makes the gradients late, at the point where DDP would have waited for its all-reduces."""
+        self._buffers = []
         self._gain.begin_step()
+        is_viewed = self._has_viewed_gradient()
         with torch.no_grad():
-            squares = torch.zeros(sum(sizes), dtype=torch.float64, device=self.weights[0].device)
-            for bucket, own in zip(self._buckets, parts := squares.split(sizes), strict=True):
-                bucket.write_norms(own)
-            summed = self.link.all_reduce(squares.square_())
-            gradients = [gradient for weight in self.weights if (gradient := weight.grad) is not None]
-            is_viewed = private.viewed(gradients, self._in_buckets) or any(one.requires_grad for one in gradients)
-            for bucket, own in reversed(list(zip(self._buckets, parts, strict=True))):
-                bucket.gather(own, summed)
+            self._gather()
         if any(map(private.is_traced, self.weights)):
-            self.finish("torch.compile reads the weights")
+            self.finish(Cause.COMPILED_WEIGHTS)
         elif is_viewed:
-            self.finish("a view of a gradient is kept")
+            self.finish(Cause.GRADIENT_VIEWED)
 
-    def finish(self, cause: str) -> None:
+    def _has_viewed_gradient(self) -> bool:
+        gradients = [gradient for weight in self.weights if (gradient := weight.grad) is not None]
+        is_in_graph = any(gradient.requires_grad for gradient in gradients)
+        return is_in_graph or bool(private.viewed(gradients, self._has_bucket_views))
+
+    def _gather(self) -> None:
+        """Waits for the first halves, and starts the sum of their norms and the second halves."""
+        sizes = [len(bucket.weights) for bucket in self._buckets]
+        norms = torch.zeros(sum(sizes), dtype=torch.float64, device=self.weights[0].device)
+        parts = list(zip(self._buckets, norms.split(sizes), strict=True))
+        for bucket, part in parts:
+            bucket.write_norms(part)
+        norms.square_()
+        wait_for_squares = self.link.all_reduce(norms)
+        for bucket, part in reversed(parts):
+            bucket.gather(part, wait_for_squares)
+
+    def finish(self, cause: Cause) -> None:
         for bucket in reversed(self._buckets):
-            bucket.settle(cause)
+            bucket.settle_early(Loss(cause))
 
     def stop(self) -> None:
         """Applies what is due, and takes our classes and the optimizers' hooks away. send() still works."""
         self._has_started = True
-        self._end_probes()
-        while self._handles:
-            self._handles.pop().remove()
+        self._readers.end_probes()
+        for handle in self._handles:
+            handle.remove()
+        self._handles = []
         self._drop_buckets()
-
-    def _end_probes(self) -> None:
-        while self._probes:
-            self._probes.pop().unmark()
 
     def _drop_buckets(self) -> None:
         with contextlib.ExitStack() as all_of_them:  # One may raise, if another rank has ended.
-            while self._buckets:
-                all_of_them.callback(self._buckets.pop(0).reset)
+            for bucket in self._buckets:
+                all_of_them.callback(bucket.close)
+            self._buckets.clear()
 
 
 def _before_accumulation(reference: weakref.ref[Bucket], place: int, _gradients: object) -> None:
-    """Autograd adds to a gradient without asking for its class."""
-    if (bucket := reference()) is not None and (bucket.arrival is not None or bucket.places):
-        if type(bucket.weights[place]) is late.LateWeight:
-            raise BucketError("a weight was used before its deferred update, by a compiled extension or by a forward "
-                              "pass before the optimizer's step: train without defer_updates")
-        bucket.reset("" if bucket.gain.has_forward else "a second backward pass adds to the gradients")
+    """Settles a bucket before autograd adds to one of its gradients, which it does without asking for the class."""
+    bucket = reference()
+    if bucket is None or (bucket.state is State.SETTLED and not bucket.places):
+        return
+    if type(bucket.weights[place]) is late.LateWeight:
+        raise BucketError("a weight was used before its deferred update, by a compiled extension or by a forward "
+                          "pass before the optimizer's step: train without defer_updates")
+    if bucket.gain.has_forward:
+        bucket.settle()
+    else:
+        bucket.settle_early(Loss(Cause.SECOND_BACKWARD))
+    bucket.release(list(bucket.places))
 
 
 def _stop_if_alive(reference: weakref.ref[DeferringHook]) -> None:
-    """The garbage collector may call this on the link's own thread, which cannot wait for itself."""
+    """Stops the hook of a deleted DDP, unless the collector runs on the link's thread, which cannot wait for itself."""
     if (hook := reference()) is not None and not threading.current_thread().name.startswith(THREAD):
         hook.stop()
         hook.weights.clear()  # The result of the call may outlive the model.

@@ -13,6 +13,7 @@ from torch import nn
 
 from mergewise_torch import deferring_internals as private
 from mergewise_torch import internals
+from mergewise_torch.deferring.causes import Cause, Loss
 
 Hooks = dict[Any, Any]  # that run before a module's forward pass
 _METADATA = {getattr(torch.Tensor, name) for name in (
@@ -24,11 +25,13 @@ owners: dict[int, Owner] = {}  # by the id of each late tensor
 
 
 class Late:
-    plain: ClassVar[type[torch.Tensor]] = torch.Tensor
-    noun: ClassVar[str]
+    """Makes a tensor wait for its values in each function of PyTorch that needs more than its metadata."""
+
+    plain: ClassVar[type[torch.Tensor]] = torch.Tensor  # the tensor's own class
+    cause: ClassVar[Cause]  # of the loss, if it is used early
 
     def __new__(cls, *arguments: Any, **options: Any) -> Any:
-        """Code such as deepcopy() makes a tensor of another one's class."""
+        """Makes a plain tensor for code such as deepcopy(), which calls the class of another tensor."""
         return cls.plain(*arguments, **options)
 
     @classmethod
@@ -44,11 +47,14 @@ class Late:
 
 
 class LateWeight(Late, nn.Parameter):
-    plain, noun = nn.Parameter, "the weights before the next forward pass"
+    """A weight whose update is due."""
+
+    plain = nn.Parameter
+    cause = Cause.WEIGHTS_USED
 
     @property
     def grad(self) -> Any:
-        """This is faster than the way through __torch_function__, and each step reads and writes it."""
+        """The gradient, without the slow way through __torch_function__, since each step reads and writes it."""
         with private.ignoring_classes():
             return _GRAD.__get__(self)
 
@@ -63,21 +69,31 @@ class LateWeight(Late, nn.Parameter):
 
 
 class LateState(Late, torch.Tensor):
-    noun = "the optimizer's state before the next forward pass"
+    """A tensor of an optimizer's state whose update is due."""
+
+    cause = Cause.STATE_USED
 
 
 class Owner(abc.ABC):
-    """It is also a hook of the modules that have its weights, since a compiled extension does not ask for a class."""
+    """Makes tensors late, and gives them their values on demand.
+
+    It is also a hook of the modules that have its weights, since a compiled extension does not ask for a class.
+    """
 
     def __init__(self) -> None:
         self._tensors: list[Any] = []
         self._hooks: list[Hooks] = []
 
     @abc.abstractmethod
-    def settle(self, cause: str | None = None) -> None:
-        """Gives the tensors their values. `cause` says why that is too early, if no forward pass has begun."""
+    def settle(self) -> None:
+        """Gives the tensors their values."""
+
+    def settle_early(self, loss: Loss) -> None:
+        """Settles for a reason that costs the step its gain, unless the next forward pass has begun."""
+        self.settle()
 
     def __call__(self, *_: object) -> None:
+        """Settles because a forward pass has reached a module with one of the weights."""
         self.settle()
 
     @property
@@ -85,9 +101,11 @@ class Owner(abc.ABC):
         raise AttributeError("call finish() on the result of defer_updates before torch.jit.script() reads the model")
 
     def mark(self, weights: list[nn.Parameter], state: list[torch.Tensor], hooks: list[Hooks]) -> None:
+        """Makes these tensors late, and adds this owner to the hooks of the weights' modules."""
         for kind, tensors in ((LateWeight, weights), (LateState, state)):
             for tensor in tensors:
-                owners[id(tensor)], tensor.__class__ = self, kind
+                owners[id(tensor)] = self
+                tensor.__class__ = kind
             self._tensors += tensors
         for of_module in hooks:
             of_module[self] = self
@@ -95,11 +113,13 @@ class Owner(abc.ABC):
 
     def unmark(self) -> None:
         for tensor in self._tensors:
-            if owners.pop(id(tensor), None):
+            owner = owners.pop(id(tensor), None)
+            if owner is not None:
                 tensor.__class__ = tensor.plain
         for of_module in self._hooks:
             of_module.pop(self, None)
-        self._tensors, self._hooks = [], []
+        self._tensors = []
+        self._hooks = []
 
 
 @internals.uncompiled
@@ -110,7 +130,7 @@ def use(function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
     late: list[Any] = list(_late_in((*args, *kwargs.values())))
     for tensor in late:
         if isinstance(tensor, Late) and (owner := owners.get(id(tensor))):
-            owner.settle(f"{user} uses {tensor.noun}")
+            owner.settle_early(Loss(tensor.cause, user))
     # A gradient keeps its class after it has arrived, but must not show it to the function.
     kept: list[Any] = [(tensor, type(tensor)) for tensor in late if isinstance(tensor, Late)]
     try:
@@ -132,8 +152,9 @@ def _late_in(values: Iterable[object]) -> Iterator[Late]:
 
 
 def finish(*_: object) -> None:
+    """Settles all late tensors of this process."""
     for owner in dict.fromkeys(list(owners.values())):
-        owner.settle("")
+        owner.settle()
 
 
 os.register_at_fork(before=finish)  # The child would wait forever, since it lacks the thread of the link.

@@ -30,26 +30,37 @@ Wait = Callable[[], object]
 
 
 class Link:
-    """Each collective works in place, on a tensor with a row for each rank. On a GPU, only the current stream waits."""
+    """Starts the collectives of the buckets, each of which returns a function that waits for it.
+
+    A collective works in place, on a tensor with a row for each rank. On a GPU, only the current stream waits.
+    """
 
     def __init__(self, group: Any, is_shared: bool = False) -> None:
-        self.rank, self.size, self.is_shared, self._group = group.rank(), group.size(), is_shared, group
+        self.rank: int = group.rank()
+        self.size: int = group.size()
+        self.is_shared = is_shared
+        self._group = group
 
     def all_reduce(self, rows: torch.Tensor) -> Wait:
         return self._group.allreduce([rows]).wait  # type: ignore[no-any-return]
 
     def reduce_scatter(self, rows: torch.Tensor) -> Wait:
-        return private.halves_of(self._group)[0](rows[self.rank], rows.view(-1)).wait
+        reduce_scatter, _ = private.halves_of(self._group)
+        return reduce_scatter(rows[self.rank], rows.view(-1)).wait
 
     def all_gather(self, rows: torch.Tensor) -> Wait:
-        return private.halves_of(self._group)[1](rows.view(-1), rows[self.rank]).wait
+        _, all_gather = private.halves_of(self._group)
+        return all_gather(rows.view(-1), rows[self.rank]).wait
 
     def disconnect(self) -> None:
         """Wakes the ranks that wait for this one, which only Gloo can do."""
 
 
 class GlooLink(Link):
-    """Gloo's own halves each cost a whole all-reduce, so these are exchanges of segments."""
+    """Runs the collectives of CPUs on a thread and on connections of its own.
+
+    Gloo's own halves each cost a whole all-reduce, so these are exchanges of segments.
+    """
 
     def __init__(self, gloo: dist.ProcessGroupGloo) -> None:
         super().__init__(gloo)
@@ -61,7 +72,8 @@ class GlooLink(Link):
 
     def reduce_scatter(self, rows: torch.Tensor) -> Wait:
         def run() -> None:
-            self._exchange(received := torch.empty_like(rows), rows)
+            received = torch.empty_like(rows)
+            self._exchange(received, rows)
             received[self.rank] = rows[self.rank]
             torch.sum(received, 0, out=rows[self.rank])
 
@@ -74,21 +86,32 @@ class GlooLink(Link):
         failure.close_gloo_connections(self._group)
 
     def _exchange(self, received: torch.Tensor, sent: torch.Tensor | None) -> None:
-        """Without `sent`, all ranks get this one's row. In its k-th turn, a rank sends to the k-th after it."""
-        started: deque[list[dist.Work]] = deque()
-        gloo, length = self._group, SEGMENT_BYTES // received.element_size()
+        """Receives a row from each rank, and sends it its row of `sent`, or else this rank's row of `received`."""
+        in_flight: deque[list[dist.Work]] = deque()
+        length = SEGMENT_BYTES // received.element_size()
         for turn in range(1, self.size):
-            source, target = (self.rank - turn) % self.size, (self.rank + turn) % self.size
+            source = (self.rank - turn) % self.size
+            target = (self.rank + turn) % self.size
             row = received[self.rank] if sent is None else sent[target]
-            for place, segment in zip(received[source].split(length), row.split(length), strict=True):
-                started.append([gloo.recv([place], source, 0), gloo.send([segment], target, 0)])
-                # Gloo does not wake a receive whose sender dies in the middle of it, but one that has not begun.
-                if segment.nbytes > PACKET_BYTES:
-                    started[-1][:0] = gloo.recv([row.new_empty(1)], source, 0), gloo.send([row[:1]], target, 0)
-                for work in started.popleft() if len(started) == IN_FLIGHT else ():
-                    work.wait()
-        for work in (work for works in started for work in works):
-            work.wait()
+            for incoming, outgoing in zip(received[source].split(length), row.split(length), strict=True):
+                in_flight.append(self._start_segment(incoming, source, outgoing, target))
+                if len(in_flight) == IN_FLIGHT:
+                    for work in in_flight.popleft():
+                        work.wait()
+        for works in in_flight:
+            for work in works:
+                work.wait()
+
+    def _start_segment(self, incoming: torch.Tensor, source: int, outgoing: torch.Tensor,
+                       target: int) -> list[dist.Work]:
+        """Starts the transfers of one segment, and returns them in the order in which to wait for them."""
+        gloo = self._group
+        segment = [gloo.recv([incoming], source, 0), gloo.send([outgoing], target, 0)]
+        if outgoing.nbytes <= PACKET_BYTES:
+            return segment
+        # Gloo does not wake a receive whose sender dies in the middle of it, but one that has not begun.
+        trailer = [gloo.recv([incoming.new_empty(1)], source, 0), gloo.send([outgoing[:1]], target, 0)]
+        return trailer + segment
 
     def _start(self, run: Wait) -> Wait:
         def run_or_disconnect() -> None:
@@ -109,7 +132,7 @@ os.register_at_fork(after_in_child=lambda: _inherited.extend(_links.values()))
 
 
 def link_for(group: dist.ProcessGroup, device: torch.device) -> Link:
-    """It is a collective of the group's ranks, and of no others."""
+    """Returns the link for a DDP of this group. It is a collective of the group's ranks, and of no others."""
     links, backends = _links.setdefault(group, {}), failure.backends_of(group)
     is_gloo = device.type == "cpu" and "cpu:gloo" in backends
     # NCCL documents two communicators as free of deadlocks only from this release on, and with this variable.

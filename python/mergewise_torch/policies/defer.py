@@ -19,6 +19,7 @@ from mergewise_torch.attachment.attachment import attachment_of
 from mergewise_torch.attachment.checkpoint import Saved
 from mergewise_torch.attachment.setup import Outcome, Request, Setup
 from mergewise_torch.deferred_updates import DeferredUpdates
+from mergewise_torch.deferring.causes import Cause
 from mergewise_torch.deferring.gain import Gain
 from mergewise_torch.deferring.plan import DeferringPlan
 from mergewise_torch.errors import BucketError, MergewiseError
@@ -39,22 +40,28 @@ def start_deferring(model: nn.Module, optimizer: Any, plan: object) -> DeferredU
         given = list(optimizer) if isinstance(optimizer, list | tuple) else [optimizer]
         if not given or not all(isinstance(one, torch.optim.Optimizer) for one in given):
             raise TypeError(f"optimizer is a {type(optimizer).__name__}, expected an optimizer or a list of optimizers")
-        inner = [one.optimizer if {kind.__name__ for kind in type(one).__mro__} & {*WRAPPERS} else one for one in given]
-        deferral = Deferral(inner, None if plan is None else DeferringPlan(plan))
+        deferral = Deferral(list(map(_unwrapped, given)), None if plan is None else DeferringPlan(plan))
     calls = attachment_of(model).calls
     if (latest := calls.latest) is not None and latest.request.defer is None and (
             calls.attachment.is_in_use or (not latest.done and (latest.request.searches or latest.request.compress))):
-        calls.warn_once(text := f"{Defer.name} has no effect: {latest.name} was called for this model.")
+        text = f"{Defer.name} has no effect: {latest.name} was called for this model."
+        calls.warn_once(text)
         return DeferredUpdates(Tuning(True, text))
     tuning = calls.call(Defer, Request(0, None, defer=deferral), None)
     return DeferredUpdates(tuning, calls.latest.request.defer if calls.latest else None)  # An equal earlier call stays.
+
+
+def _unwrapped(optimizer: Any) -> Any:
+    is_wrapper = any(kind.__name__ in WRAPPERS for kind in type(optimizer).__mro__)
+    return optimizer.optimizer if is_wrapper else optimizer
 
 
 class Deferral:
     """The arguments of one call, which keep no optimizer alive. Without optimizers, it ends the earlier call."""
 
     def __init__(self, optimizers: list[torch.optim.Optimizer], plan: DeferringPlan | None) -> None:
-        self.plan, self.gain = plan, Gain()
+        self.plan = plan
+        self.gain = Gain()
         self.is_removal = not optimizers
         self.has_hook = bool(optimizers) and (plan is None or any(plan.deferred))
         self._optimizers = tuple(map(weakref.ref, dict.fromkeys(optimizers)))
@@ -81,30 +88,36 @@ class Deferral:
         return [max(size, 1) / 2**20 for size in self._sizes]
 
     def connect(self, ddp: DistributedDataParallel) -> DeferringHook:
-        """It is a collective. Its modules need names that an old PyTorch lacks, with which the call only declines."""
+        """Makes the hook for a DDP, which is a collective."""
+        # These modules need names that an old PyTorch lacks, with which the call only declines.
         from mergewise_torch.deferring.hook import DeferringHook
         from mergewise_torch.deferring.link import link_for
 
         weights = reduced.parameters_of(ddp)
-        gpu, size = weights[0].device, sum(weight.nbytes for weight in weights)
+        gpu = weights[0].device
+        size = sum(weight.nbytes for weight in weights)
         link = link_for(ddp.process_group, gpu)
         if gpu.type == "cuda":
             try:  # The second copy is that of the old buckets, while DDP builds the new ones.
                 gpu_memory.require_room(gpu, gpu_memory.expected_peak(gpu), 2 * size, 0, "it")
             except MemoryError as error:
                 raise BucketError(f"on rank {torch.distributed.get_rank()}, {error}") from None
-        plan, borders = self.plan, list(itertools.accumulate(self._sizes))[:-1]
-        self.hooks.add(hook := DeferringHook(
-            ddp, link, lambda middle, is_last: plan.deferred[bisect.bisect(borders, middle)] if plan else not is_last,
-            self._optimizers, self.gain))
+        plan = self.plan
+        boundaries = list(itertools.accumulate(self._sizes))[:-1]
+
+        def defers(middle: float, is_last: bool) -> bool:
+            return plan.deferred[bisect.bisect(boundaries, middle)] if plan else not is_last
+
+        hook = DeferringHook(ddp, link, defers, self._optimizers, self.gain)
+        self.hooks.add(hook)
         return hook
 
     def finish(self) -> None:
         for hook in list(self.hooks):
-            hook.finish("the loop calls finish()")
+            hook.finish(Cause.FINISHED)
 
     def remove(self, tuning: Tuning) -> None:
-        """The collectives stay until all ranks have ended the call, in their next step."""
+        """Ends the call. Its collectives stay until all ranks have ended it, in their next step."""
         self.gain.should_log = False
         for hook in list(self.hooks):
             hook.stop()
@@ -120,7 +133,8 @@ class Defer(WithoutSearch):
     def take_effect(self, ddp: DistributedDataParallel, saved: Saved | MergewiseError | None, should_log: bool) -> None:
         deferral = self.request.defer
         assert isinstance(deferral, Deferral)
-        plan, deferral.gain.should_log = deferral.plan, should_log
+        plan = deferral.plan
+        deferral.gain.should_log = should_log
         if deferral.is_removal:
             text = "was removed, and DDP gets its own buckets again."
         elif plan is None:

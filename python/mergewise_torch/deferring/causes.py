@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Names the reasons for which a step loses the gain of deferring."""
+
+import enum
+from typing import NamedTuple
+
+
+class Cause(enum.Enum):
+    """Why a bucket could not wait for the next forward pass. Each value follows "because" in a warning."""
+
+    GRADIENTS_USED = "{user} uses the gradients before their update"
+    WEIGHTS_USED = "{user} uses the weights before the next forward pass"
+    STATE_USED = "{user} uses the optimizer's state before the next forward pass"
+    FINISHED = "the loop calls finish()"
+    SECOND_BACKWARD = "a second backward pass adds to the gradients"
+    SECOND_STEP = "the optimizer makes two steps in a row"
+    OPTIMIZER_SAVED = "the optimizer is saved"
+    GRADIENT_VIEWED = "a view of a gradient is kept"
+    WEIGHT_VIEWED = "a view of a weight or of its state is kept, as in a state_dict() that you have not deleted"
+    UNSEEN_READER = "a compiled extension, TorchScript or a second stream uses a weight"
+    NEW_STATE = "the optimizer's state is made anew"
+    UNUSUAL_UPDATE = "the optimizer is differentiable, or a weight has another class"
+    COMPILED_WEIGHTS = "torch.compile reads the weights"
+    COMPILED_BACKWARD = "backward() is compiled or captured"
+    JOIN = "DDP runs under join()"
+    STATIC_GRAPH = "DDP has a static graph"
+    BUFFERS = ("DDP's broadcast of the buffers would wait behind the all-gathers in DDP's process group: for a second "
+               "communicator, export NCCL_LAUNCH_ORDER_IMPLICIT=1 with NCCL 2.26 or later")
+
+
+class Loss(NamedTuple):
+    """Tells the user why a step has lost the gain. `user` is the code that has used a late tensor."""
+
+    cause: Cause
+    user: str = "the loop"
+
+    def __str__(self) -> str:
+        return self.cause.value.format(user=self.user)
