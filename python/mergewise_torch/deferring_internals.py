@@ -16,6 +16,7 @@ from torch.utils import _foreach_utils, _python_dispatch
 
 ignoring_classes = torch._C.DisableTorchFunctionSubclass
 dispatch_modes = torch._C._len_torch_dispatch_stack
+next_node_number = torch.autograd._get_sequence_nr  # Each thread numbers the nodes that it adds to a graph.
 foreach_copy, foreach_norm, foreach_zero = torch._foreach_copy_, torch._foreach_norm, torch._foreach_zero_
 foreach_scalings = torch._foreach_mul_, torch._foreach_div_
 
@@ -48,6 +49,34 @@ def viewed(tensors: Sequence[torch.Tensor], in_buckets: bool = False) -> set[int
     shared = {storage for storage, ours in Counter(storages).items()  # Python's object of the storage counts too.
               if torch._C._storage_Use_Count(storage) > (1 + in_buckets) * (ours + 1)}
     return {id(tensor) for tensor, storage in zip(tensors, storages, strict=True) if storage in shared}
+
+
+def reference_counts(tensors: Sequence[Any]) -> list[int]:
+    """Returns how often C++ refers to each tensor, as a view of it does, or a graph that has saved it."""
+    with ignoring_classes():
+        return [tensor._use_count() for tensor in tensors]
+
+
+def leaves_read(outputs: list[torch.Tensor], first_node: int) -> Iterator[tuple[torch.Tensor, int]]:
+    """Yields each leaf that a node of the outputs' graph has read, with that node's number, from `first_node` on."""
+    accumulator = vars(torch._C._functions)["AccumulateGrad"]
+    seen: set[Any] = {output.grad_fn for output in outputs} - {None}
+    unvisited = list(seen)
+    while unvisited:
+        node = unvisited.pop()
+        number = node._sequence_nr()
+        if number < first_node:
+            continue
+        for source, _ in node.next_functions:
+            if type(source) is accumulator:
+                yield source.variable, number
+            elif source is not None and source not in seen:
+                seen.add(source)
+                unvisited.append(source)
+
+
+def is_in_backward() -> bool:
+    return torch._C._current_graph_task_id() != -1
 
 
 def is_traced(weight: torch.Tensor) -> bool:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""defer_updates() gives DDP's update in every model and loop. It defers in the plain ones, and else says why not."""
+"""defer_updates() gives DDP's update in these models and loops. It defers in the plain ones, or says why not."""
 
 import subprocess
 
@@ -34,6 +34,11 @@ gradients_are_deleted
 plan plan_in_a_file plan_from_a_trace bad_arguments call_before_ddp called_twice_alike called_with_another_plan
 new_optimizer_with_a_call new_ddp removed_and_called_again finished two_models_with_one_optimizer gan
 forked_child_reads_the_weights deleted_model_is_freed second_ddp_now_and_then scripting_needs_finish
+
+encoder_is_validated encoder_with_an_early_layer_is_validated encoder_layers_are_validated frozen_encoder_is_validated
+attention_gets_a_nested_tensor weights_are_neighbors_in_one_vector extension_only_in_validation
+extension_then_its_layer_later extension_before_the_pass out_of_memory_in_a_layer out_of_memory_in_an_update
+extension_in_a_penalty_before_the_pass callback_after_ddp
 """.split()  # noqa: SIM905
 
 
@@ -47,14 +52,19 @@ LOST = by_case({
         clipping_twice clipping_by_the_largest clipping_by_value clipping_by_hand a_layers_norm_is_logged
         first_rank_logs_gradients gradients_are_saved gradients_are_clamped_through_data gradients_are_replaced
         gradients_are_clamped_by_assignment gradients_are_summed_again optimizer_gets_hooks_later
-        new_optimizer_without_a_call""",
+        new_optimizer_without_a_call gradient_gets_other_memory""",
     "uses the weights before the next forward pass": """
         weights_are_swapped_by_copies weights_are_swapped_by_assignment weights_are_clamped model_is_copied
-        model_is_pickled ddp_is_pickled optimizer_is_copied averaged_model ema_of_state_dict""",
+        model_is_pickled ddp_is_pickled optimizer_is_copied averaged_model ema_of_state_dict
+        weight_becomes_a_new_parameter weight_gets_a_subclass""",
     "uses the optimizer's state": "moments_are_logged moments_are_kept",
     "a view of a weight": "ema_of_kept_state_dict ema_of_kept_state_dict_on_one_rank views_of_moments_are_kept",
     "a view of a gradient": "views_of_gradients_are_kept views_of_bucket_views_are_kept",
-    "a compiled extension, TorchScript": "extension_in_a_parent torchscript",
+    "a compiled extension, TorchScript": """
+        extension_in_a_parent torchscript torchscript_then_penalty extension_with_python_backward extension_then_penalty
+        extension_then_its_layer""",
+    "shares its memory": """weights_share_memory weights_share_memory_later weights_overlap_in_an_array
+                            weights_are_shared_with_processes""",
     "torch.compile": """compiled_later compiled_layer_later compiled_step compiled_function_evaluates
                         optimizer_is_compiled""",
     "two steps in a row": "two_optimizers_for_all two_steps_with_one_gradient",

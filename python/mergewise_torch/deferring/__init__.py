@@ -16,6 +16,7 @@ A deferred bucket goes through one step like this:
 DDP's hook starts every collective, so all ranks have one order whatever the loop does. Only the waiting is lazy. A loop
 that uses a late tensor before step 5 settles its bucket early, and `gain.py` notes that with one of the `causes.py`.
 
-Compiled code does not look at a tensor's class. `readers.py` finds the weights that it reads, which are never late.
-`plan.py` reads which buckets to defer.
+Three files deal with code that reaches a weight past its class. `modules.py` settles a weight before its module runs.
+`readers.py` finds the weights that compiled code reads during their `delay.py`, and `aliases.py` those that share their
+memory. Their buckets are updated in the optimizer's own step. `plan.py` reads which buckets to defer.
 """

@@ -24,6 +24,9 @@ from mergewise_torch.deferring.link import Link, Wait
 from mergewise_torch.errors import BucketError
 
 ALIGNMENT = 16  # A rank's share has a multiple of so many elements.
+# It does not quote the cause, since a loop that finds "out of memory" in an error would try again.
+INTERRUPTED = ("an error has interrupted a deferred update, which leaves this rank with half a step: restart from a "
+               "checkpoint, and train without defer_updates if memory is short")
 OnGradients = Callable[[list[torch.Tensor]], object]
 
 
@@ -33,6 +36,7 @@ class State(enum.Enum):
     SETTLED = enum.auto()  # Its tensors have their values.
     PENDING = enum.auto()  # The mean may still be on its way, so changes are only recorded.
     APPLYING = enum.auto()  # The mean has arrived, and the changes are being replayed.
+    BROKEN = enum.auto()  # An error has interrupted that. An optimizer's step can be neither undone nor resumed.
 
 
 class _Change(NamedTuple):
@@ -121,8 +125,7 @@ class Bucket(late.Owner):
         self.changed.update(places)
         self._changes.append(_Change(places, apply, is_elementwise))
 
-    @internals.uncompiled
-    def __call__(self, *_: object) -> None:
+    def settle_for_layer(self) -> None:
         if self.is_pending:
             self.gain.begin_forward()
         self.settle()
@@ -136,6 +139,8 @@ class Bucket(late.Owner):
     @internals.uncompiled
     def settle(self) -> None:
         with self.lock:
+            if self.state is State.BROKEN:
+                raise BucketError(INTERRUPTED)
             if self.is_pending:
                 self._wait()
             if self.is_pending:  # A signal's handler may have settled it during the wait.
@@ -150,11 +155,15 @@ class Bucket(late.Owner):
                               f"rank has ended: return to a checkpoint ({error})") from error
 
     def _apply(self) -> None:
-        self.state = State.APPLYING
         try:
+            self.state = State.APPLYING
             self._replay_in_context()
-        finally:
             self._become_settled()
+        except Exception as error:
+            raise BucketError(INTERRUPTED) from error
+        finally:
+            if self.state is State.APPLYING:
+                self.state = State.BROKEN  # The tensors stay late, so each later use raises too.
 
     def _replay_in_context(self) -> None:
         on_stream = torch.cuda.stream(self._stream) if self._stream else contextlib.nullcontext()

@@ -18,7 +18,7 @@ from torch.nn.parallel import DistributedDataParallel
 from mergewise_torch import deferring_internals as private
 from mergewise_torch import internals, output, reduced
 from mergewise_torch.deferring import late
-from mergewise_torch.deferring.bucket import Bucket, State
+from mergewise_torch.deferring.bucket import INTERRUPTED, Bucket, State
 from mergewise_torch.deferring.causes import Cause, Loss
 from mergewise_torch.deferring.gain import Gain
 from mergewise_torch.deferring.link import THREAD, Link
@@ -49,7 +49,7 @@ class DeferringHook:
         self._readers = Readers(ddp)
         self._buckets: list[Bucket] = []
         self._buffers: list[torch.Tensor] = []  # DDP's, of this pass
-        self._handles: list[torch.utils.hooks.RemovableHandle] = []
+        self._hooks = contextlib.ExitStack()  # Closing it removes them.
         self._has_started = False
         weakref.finalize(ddp, _stop_if_alive, weakref.ref(self)).atexit = False
 
@@ -59,6 +59,7 @@ class DeferringHook:
             self._drop_buckets()
         if not self._has_started:
             self._start(ddp)
+        self._readers.before_forward(ddp, self._buckets)
 
     def _start(self, ddp: DistributedDataParallel) -> None:
         self._has_started = True
@@ -68,7 +69,9 @@ class DeferringHook:
         private.before_compiling(late.finish)
         for reference in self._optimizers:
             if (optimizer := reference()) is not None:
-                self._handles += Steps(optimizer, self._buckets, self._readers).handles
+                for handle in Steps(optimizer, self._buckets, self._readers).handles:
+                    self._hooks.callback(handle.remove)
+        self._hooks.callback(internals.hook_forward(ddp, self._readers.after_forward, after=True))
         self._readers.start_probes(self.weights)
 
     def send(self, ddp: DistributedDataParallel, given: dist.GradBucket) -> bool:
@@ -114,15 +117,19 @@ class DeferringHook:
             for place, weight in enumerate(weights):
                 accumulator = torch.autograd.graph.get_gradient_edge(weight).node
                 handle = accumulator.register_prehook(partial(_before_accumulation, weakref.ref(bucket), place))
-                self._handles.append(handle)
+                self._hooks.callback(handle.remove)
 
     def _end_backward(self) -> None:
         """Makes the gradients late, at the point where DDP would have waited for its all-reduces."""
         self._buffers = []
         self._gain.begin_step()
         is_viewed = self._has_viewed_gradient()
-        with torch.no_grad():
-            self._gather()
+        try:
+            with torch.no_grad():
+                self._gather()
+        except torch.OutOfMemoryError as error:  # A loop that skipped this batch would mismatch the ranks' collectives.
+            self.link.disconnect()
+            raise BucketError(INTERRUPTED) from error
         if any(map(private.is_traced, self.weights)):
             self.finish(Cause.COMPILED_WEIGHTS)
         elif is_viewed:
@@ -153,9 +160,7 @@ class DeferringHook:
         """Applies what is due, and takes our classes and the optimizers' hooks away. send() still works."""
         self._has_started = True
         self._readers.end_probes()
-        for handle in self._handles:
-            handle.remove()
-        self._handles = []
+        self._hooks.close()
         self._drop_buckets()
 
     def _drop_buckets(self) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import abc
 import os
+import sys
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, ClassVar
 
@@ -13,9 +14,10 @@ from torch import nn
 
 from mergewise_torch import deferring_internals as private
 from mergewise_torch import internals
+from mergewise_torch.deferring import modules
 from mergewise_torch.deferring.causes import Cause, Loss
+from mergewise_torch.deferring.delay import Delay
 
-Hooks = dict[Any, Any]  # that run before a module's forward pass
 _METADATA = {getattr(torch.Tensor, name) for name in (
     "grad", "grad_fn", "requires_grad", "requires_grad_", "is_leaf", "shape", "size", "stride", "ndim", "dim", "numel",
     "element_size", "nbytes", "dtype", "is_floating_point", "is_complex", "device", "is_cuda", "layout", "is_sparse")}
@@ -45,6 +47,14 @@ class Late:
     def _use(cls, function: Any, args: Any, kwargs: Any) -> Any:
         return use(function, args, kwargs)
 
+    # PyTorch does not call __torch_function__ for these two methods.
+
+    def as_subclass(self, *args: Any, **kwargs: Any) -> Any:
+        return use(torch.Tensor.as_subclass, (self, *args), kwargs)
+
+    def set_(self, *args: Any, **kwargs: Any) -> Any:
+        return use(torch.Tensor.set_, (self, *args), kwargs)
+
 
 class LateWeight(Late, nn.Parameter):
     """A weight whose update is due."""
@@ -67,6 +77,14 @@ class LateWeight(Late, nn.Parameter):
     def grad(self) -> None:
         self.grad = None
 
+    def detach(self) -> Any:
+        """Also serves nn.Parameter(weight), which calls this for a subclass, and insists on the weight's class."""
+        detached = torch.Tensor.detach(self)
+        caller = sys._getframe(1)
+        if caller.f_code is nn.Parameter.__new__.__code__ and caller.f_locals["cls"] is nn.Parameter:
+            return nn.Parameter(detached)
+        return detached
+
 
 class LateState(Late, torch.Tensor):
     """A tensor of an optimizer's state whose update is due."""
@@ -74,15 +92,13 @@ class LateState(Late, torch.Tensor):
     cause = Cause.STATE_USED
 
 
-class Owner(abc.ABC):
-    """Makes tensors late, and gives them their values on demand.
-
-    It is also a hook of the modules that have its weights, since a compiled extension does not ask for a class.
-    """
+class Owner(modules.Hook, abc.ABC):
+    """Makes tensors late, and gives them their values when they are used or when their module runs."""
 
     def __init__(self) -> None:
+        super().__init__()
+        self.delay = Delay()
         self._tensors: list[Any] = []
-        self._hooks: list[Hooks] = []
 
     @abc.abstractmethod
     def settle(self) -> None:
@@ -92,34 +108,40 @@ class Owner(abc.ABC):
         """Settles for a reason that costs the step its gain, unless the next forward pass has begun."""
         self.settle()
 
-    def __call__(self, *_: object) -> None:
-        """Settles because a forward pass has reached a module with one of the weights."""
+    def settle_for_layer(self) -> None:
+        """Settles because a forward pass has reached the layer of one of the weights."""
         self.settle()
 
-    @property
-    def __name__(self) -> str:
-        raise AttributeError("call finish() on the result of defer_updates before torch.jit.script() reads the model")
+    def settle_for_inference(self) -> None:
+        """Settles because a module around one of the weights is about to run without training it."""
+        self.settle_for_layer()
 
-    def mark(self, weights: list[nn.Parameter], state: list[torch.Tensor], hooks: list[Hooks]) -> None:
+    @internals.uncompiled
+    def __call__(self, module: nn.Module, *_: object) -> None:
+        if modules.is_leaf(module):
+            self.settle_for_layer()
+        elif modules.may_infer(module, self.delay.weights):
+            self.settle_for_inference()
+
+    def mark(self, weights: list[nn.Parameter], state: list[torch.Tensor], hooks: list[modules.Hooks]) -> None:
         """Makes these tensors late, and adds this owner to the hooks of the weights' modules."""
+        self.delay.add(weights)
         for kind, tensors in ((LateWeight, weights), (LateState, state)):
             for tensor in tensors:
                 owners[id(tensor)] = self
                 tensor.__class__ = kind
             self._tensors += tensors
-        for of_module in hooks:
-            of_module[self] = self
-        self._hooks += hooks
+        self._hook(hooks)
 
     def unmark(self) -> None:
         for tensor in self._tensors:
             owner = owners.pop(id(tensor), None)
             if owner is not None:
                 tensor.__class__ = tensor.plain
-        for of_module in self._hooks:
-            of_module.pop(self, None)
         self._tensors = []
-        self._hooks = []
+        self._unhook()
+        self.delay.end()
+        self.delay = Delay()
 
 
 @internals.uncompiled

@@ -13,6 +13,7 @@ from torch.optim import Optimizer
 from mergewise_torch import deferring_internals as private
 from mergewise_torch import internals
 from mergewise_torch.deferring import late
+from mergewise_torch.deferring.aliases import sharing_memory
 from mergewise_torch.deferring.bucket import Bucket
 from mergewise_torch.deferring.causes import Cause, Loss
 from mergewise_torch.deferring.gradients import LateGradient, bucket_of
@@ -83,6 +84,7 @@ class Steps:
         state = [value for update in updates for value in update.state if isinstance(value, torch.Tensor)]
         return {
             Cause.UNSEEN_READER: self._readers.read_unseen,
+            Cause.SHARED_MEMORY: sharing_memory(weights),
             Cause.WEIGHT_VIEWED: private.viewed([*weights, *state]),
         }
 
@@ -92,7 +94,7 @@ class Steps:
         for weight in update.weights:
             weight.grad = None
         self._taken.append((update.weights, gradients))
-        bucket.mark(update.weights, update.state, self._readers.hooks_of(update.weights))
+        bucket.mark(update.weights, update.state, self._readers.hooks.of(update.weights))
         bucket.gain.has_updates = True
 
     @internals.uncompiled

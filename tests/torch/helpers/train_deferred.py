@@ -9,16 +9,17 @@ import io
 import sys
 import warnings
 
-import deferred_life  # noqa: F401 (These three modules add their cases.)
+import deferred_life  # noqa: F401 (These four modules add their cases.)
 import deferred_loops  # noqa: F401
 import deferred_models  # noqa: F401
+import deferred_readers  # noqa: F401
 import torch
 import torch.distributed as dist
 import transformers as hf
 from deferred_training import CASES, Training, flat
 from forked_ranks import connect, report
 
-WITH_TORCHSCRIPT = ("torchscript", "scripting_needs_finish", "model_is_traced")
+WITH_TORCHSCRIPT = ("torchscript", "torchscript_then_penalty", "scripting_needs_finish", "model_is_traced")
 
 
 def warm_up():
