@@ -6,7 +6,7 @@
 
 tune() searches for the fastest buckets during the first steps of a training run, and find_buckets() does so before it.
 compress_gradients(model, "int8") compresses the gradients under DDP or HSDP, and compression() makes a DDP
-communication hook for that. defer_updates(model, optimizer) overlaps DDP's communication with the next forward pass.
+communication hook for that. defer_updates() overlaps DDP's communication with the next forward pass.
 Importing this package does not import PyTorch.
 
 Messages are printed to standard output, unless you configure the logger "mergewise". Give that logger a handler to

@@ -151,7 +151,9 @@ def defer_updates(model: torch.nn.Module, optimizer: torch.optim.Optimizer | Seq
                   plan: str | os.PathLike[str] | dict[str, Any] | None = None) -> DeferredUpdates:
     """Overlaps half of DistributedDataParallel's (DDP's) communication with the next forward pass. It is experimental.
 
-        mergewise.defer_updates(model, optimizer, plan="plan.json")
+        deferred = mergewise.defer_updates(model, optimizer, plan="plan.json")
+        train(model, optimizer)
+        deferred.finish()
 
     Call it on all ranks, anywhere before training, and train as before, also with clip_grad_norm_(). From the third
     step on, a deferred bucket is only reduce-scattered in the backward pass. Its all-gather follows, and its update
@@ -160,14 +162,17 @@ def defer_updates(model: torch.nn.Module, optimizer: torch.optim.Optimizer | Seq
     DDP gets one list of caps for all types, so a model of mixed types has other buckets than its plan.
 
     If the call cannot defer, the first step gives a warning and training continues as it is. If a loop makes it wait
-    early in three steps in a row, rank 0 warns once. docs/pytorch-limits.md lists both cases. The call follows the
-    model into each later DDP. Call it again for a new optimizer. A later tune() or compress_gradients() replaces it.
+    early in three steps in a row, rank 0 warns once. If that lasts on any rank, all ranks return to DDP's own buckets
+    and all-reduce within 30 steps. docs/pytorch-limits.md lists these cases, and the loops that were tested. The call
+    follows the model into each later DDP. Call it again for a new optimizer. A later tune() or compress_gradients()
+    replaces it.
 
     Args:
         model: The bare module or its DDP. A DDP that wraps the module later is found too.
         optimizer: The model's optimizer, or a list of them.
         plan: The file or dict that `mergewise plan -o` wrote, for `deferred_gather` or a strategy that DDP can follow.
-            Without it, there are about 16 equal buckets, and all but the last are deferred.
+            Without it, there are about 16 equal buckets, and all but the last are deferred. That can be much slower
+            than DDP, and gives a warning on NCCL.
 
     Returns:
         An object that counts the deferred steps, and has finish() and remove().

@@ -6,7 +6,6 @@ from __future__ import annotations
 import contextlib
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from datetime import timedelta
 from typing import Any
 
 import torch
@@ -105,15 +104,20 @@ def forward_hooks_of(module: torch.nn.Module) -> dict[Any, Any]:
     return module._forward_pre_hooks
 
 
-def new_nccl(store: dist.Store, group: dist.ProcessGroup, timeout: timedelta, gpu: torch.device) -> Any:
-    kind: Any = dist.ProcessGroupNCCL
-    (options := kind.Options())._timeout = timeout
-    # The older class takes the GPU of its first tensor, and the newer one would guess it from the rank.
-    return kind(store, group.rank(), group.size(), options, *[gpu] * (kind.__name__ != "ProcessGroupNCCL"))
+def collective_counter(group: Any, device: torch.device) -> Callable[[], int] | None:
+    """Returns a function that counts the collectives that this rank has issued in a group, if the group counts them."""
+    with contextlib.suppress(RuntimeError):  # A group that is written in Python has no backends.
+        group = group._get_backend(device)  # The group itself would ask its default backend, which may be the CPU's.
+    try:
+        count: Callable[[], int] = group._get_sequence_number_for_group
+        count()
+    except (AttributeError, RuntimeError):
+        return None
+    return count
 
 
 def halves_of(group: Any) -> tuple[Callable[..., dist.Work], Callable[..., dist.Work]]:
-    """Returns the reduce-scatter and the all-gather of flat tensors, of a process group or a backend."""
+    """Returns the reduce-scatter and the all-gather of flat tensors, whose names depend on the release."""
     if hasattr(group, "all_gather_single"):
         return group.reduce_scatter_single, group.all_gather_single
     return group._reduce_scatter_base, group._allgather_base

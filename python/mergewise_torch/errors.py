@@ -7,7 +7,10 @@ class MergewiseError(Exception):
 
 
 class BucketError(MergewiseError, RuntimeError):
-    """The bucket search failed. All ranks raise this with the same message, which is one sentence for the user."""
+    """The bucket search or a deferred update failed. The message is one sentence for the user.
+
+    After a search, all ranks raise this with the same message.
+    """
 
 
 class CompressionError(MergewiseError, RuntimeError):

@@ -39,6 +39,8 @@ encoder_is_validated encoder_with_an_early_layer_is_validated encoder_layers_are
 attention_gets_a_nested_tensor weights_are_neighbors_in_one_vector extension_only_in_validation
 extension_then_its_layer_later extension_before_the_pass out_of_memory_in_a_layer out_of_memory_in_an_update
 extension_in_a_penalty_before_the_pass callback_after_ddp
+
+collective_after_the_last_layer collective_beside_the_link_of_gloo saved_and_validated_now_and_then
 """.split()  # noqa: SIM905
 
 
@@ -71,6 +73,15 @@ LOST = by_case({
     "a second backward pass": "second_backward_pass_without_ddp",
     "state is made anew": "state_is_cleared",
     "join()": "join_later",
+})
+GIVEN_UP = by_case({
+    "uses the weights": "weights_are_always_read weights_are_mostly_read called_again_after_giving_up",
+    "rank 1 keeps losing the gain, because the loop uses the weights": "second_rank_always_reads",
+    "before it computes": "forward_begins_with_a_read",
+    "forward_sync_buffers=False": "buffers_on_the_group_of_ddp",
+    "evaluation mode": "always_validated",
+    "torch.compile": "compiled_for_good",
+    "a collective": "collective_between_steps collective_in_the_first_layer",
 })
 DECLINED = by_case({
     "find_unused_parameters": """bert_unused_pooler branch_skipped_on_one_rank each_rank_its_expert later_other_experts
@@ -112,7 +123,7 @@ def warns_once(first, *parts):
 
 
 def test_every_case_is_listed():
-    listed = [*DEFERRED, *dict(LOST + DECLINED + ENDED + SAID)]
+    listed = [*DEFERRED, *dict(LOST + GIVEN_UP + DECLINED + ENDED + SAID), "no_plan_on_the_group_of_ddp"]
     assert sorted(scenarios_of("train_deferred.py")("names")[0]) == sorted(listed)
 
 
@@ -127,6 +138,19 @@ def test_it_defers(name, ranks):
 @on_two_and_three_ranks
 def test_it_loses_only_the_gain(name, cause, ranks):
     warns_once(right(name, ranks), "loses its gain", cause)
+
+
+@pytest.mark.parametrize(("name", "cause"), GIVEN_UP)
+@on_two_and_three_ranks
+def test_all_ranks_give_up_a_lost_gain(name, cause, ranks):
+    *earlier, last = right(name, ranks)["warned"]
+    assert "returns to DDP's all-reduce" in last and cause in last, last
+    assert ["loses its gain" in text for text in earlier] in ([], [True]), earlier
+
+
+def test_it_asks_for_a_plan_where_the_halves_can_be_slow():
+    warns_once(first := right("no_plan_on_the_group_of_ddp", 2), "without a plan")
+    assert first["deferred_steps"] == [4]
 
 
 @pytest.mark.parametrize(("name", "reason"), DECLINED)

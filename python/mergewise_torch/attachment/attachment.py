@@ -130,7 +130,10 @@ class Attachment:
         if self.calls.pending:
             self.calls.take_effect(Voters.of(ddp), ddp.process_group, self.device, ddp)
         if (guard := self.installer.guard) is not None and guard.deferring is not None:
-            guard.deferring.before_forward(ddp)
+            if guard.deferring.has_given_up:
+                self.installer.install(ddp, Setup(), None)  # The plan's buckets need not suit an all-reduce.
+            else:
+                guard.deferring.before_forward(ddp)
         try:  # Nothing below decides about a collective, except in a search, which reports its own failures.
             if self.compressor.has_residuals:
                 self._check_weights(ddp, is_new)

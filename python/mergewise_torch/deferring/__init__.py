@@ -15,6 +15,7 @@ A deferred bucket goes through one step like this:
 
 DDP's hook starts every collective, so all ranks have one order whatever the loop does. Only the waiting is lazy. A loop
 that uses a late tensor before step 5 settles its bucket early, and `gain.py` notes that with one of the `causes.py`.
+`overlap.py` notices other waits. If a loss lasts on any rank, `poll.py` tells all ranks to return to DDP's all-reduce.
 
 Three files deal with code that reaches a weight past its class. `modules.py` settles a weight before its module runs.
 `readers.py` finds the weights that compiled code reads during their `delay.py`, and `aliases.py` those that share their

@@ -17,10 +17,10 @@ from torch import nn
 from mergewise_torch import deferring_internals as private
 from mergewise_torch import internals
 from mergewise_torch.deferring import late
-from mergewise_torch.deferring.causes import Loss
-from mergewise_torch.deferring.gain import Gain
+from mergewise_torch.deferring.causes import Cause, Loss
 from mergewise_torch.deferring.gradients import LateGradient
 from mergewise_torch.deferring.link import Link, Wait
+from mergewise_torch.deferring.overlap import Overlap
 from mergewise_torch.errors import BucketError
 
 ALIGNMENT = 16  # A rank's share has a multiple of so many elements.
@@ -53,16 +53,17 @@ class Bucket(late.Owner):
     A *place* is an index into `weights`. The mean of a late gradient stays unchanged until the next backward pass.
     """
 
-    def __init__(self, weights: list[nn.Parameter], link: Link, is_deferred: bool, gain: Gain) -> None:
+    def __init__(self, weights: list[nn.Parameter], link: Link, is_deferred: bool, overlap: Overlap) -> None:
         super().__init__()
         self.weights = weights
         self.is_deferred = is_deferred
-        self.gain = gain
+        self.gain = overlap.gain
         self.state = State.SETTLED
         self.places: dict[int, int] = {}  # of the late gradients, by their ids
         self.changed: set[int] = set()  # the places whose gradients are no longer the mean
         self.lock = threading.RLock()  # Another thread may be the first to use a weight.
         self._link = link
+        self._overlap = overlap
         self._gradients: dict[int, weakref.ref[torch.Tensor]] = {}  # zero_grad() must free them as it always does.
         self._changes: list[_Change] = []
 
@@ -127,13 +128,19 @@ class Bucket(late.Owner):
 
     def settle_for_layer(self) -> None:
         if self.is_pending:
-            self.gain.begin_forward()
+            self._overlap.before_layer()
+        self.settle()
+
+    def settle_for_inference(self) -> None:
+        if self.is_pending:
+            self._overlap.before_layer()
+            self.gain.lose_in_forward(Loss(Cause.INFERENCE))
         self.settle()
 
     @internals.uncompiled
     def settle_early(self, loss: Loss) -> None:
         if self.is_pending and self.is_deferred:
-            self.gain.lose(loss)
+            self._overlap.before_use(loss)
         self.settle()
 
     @internals.uncompiled
@@ -148,6 +155,8 @@ class Bucket(late.Owner):
 
     def _wait(self) -> None:
         """Waits for the mean. If that fails or is interrupted, the tensors stay late, so nobody saves half a step."""
+        if self.is_deferred:
+            self._overlap.before_wait()
         try:
             self._wait_for_mean()
         except RuntimeError as error:

@@ -25,8 +25,11 @@ class Cause(enum.Enum):
     COMPILED_BACKWARD = "backward() is compiled or captured"
     JOIN = "DDP runs under join()"
     STATIC_GRAPH = "DDP has a static graph"
-    BUFFERS = ("DDP's broadcast of the buffers would wait behind the all-gathers in DDP's process group: for a second "
-               "communicator, export NCCL_LAUNCH_ORDER_IMPLICIT=1 with NCCL 2.26 or later")
+    INFERENCE = "a module in evaluation mode needs all its weights at once"
+    READ_AT_ONCE = "the forward pass reads all deferred weights before it computes with them"
+    COLLECTIVE = "a collective in DDP's process group, of your code or its framework, waits behind the all-gathers"
+    BUFFERS = ("DDP's broadcast of the buffers would wait behind the all-gathers: pass forward_sync_buffers=False to "
+               "DDP, or broadcast_buffers=False if your PyTorch lacks that argument")
 
 
 class Loss(NamedTuple):

@@ -16,19 +16,18 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 from mergewise_torch import deferring_internals as private
-from mergewise_torch import internals, output, reduced
+from mergewise_torch import internals, reduced
 from mergewise_torch.deferring import late
 from mergewise_torch.deferring.bucket import INTERRUPTED, Bucket, State
 from mergewise_torch.deferring.causes import Cause, Loss
 from mergewise_torch.deferring.gain import Gain
 from mergewise_torch.deferring.link import THREAD, Link
+from mergewise_torch.deferring.overlap import Overlap
+from mergewise_torch.deferring.poll import PASSES_PER_VOTE, Poll
 from mergewise_torch.deferring.readers import Readers
 from mergewise_torch.deferring.steps import Steps
 from mergewise_torch.errors import BucketError
 from mergewise_torch.kernels.streams import is_capturing
-
-_SECOND = "for a second communicator, export NCCL_LAUNCH_ORDER_IMPLICIT=1 with NCCL 2.26 or later"
-SHARED = f"defer_updates uses DDP's process group, so your own collectives wait behind its all-gathers: {_SECOND}."
 
 
 class DeferringHook:
@@ -46,15 +45,25 @@ class DeferringHook:
         self._optimizers = optimizers
         self._gain = gain
         self._has_bucket_views = bool(ddp.gradient_as_bucket_view)
+        device = self.weights[0].device
+        counter = private.collective_counter(ddp.process_group, device) if link.is_shared else None
+        self._overlap = Overlap(gain, counter)
+        self._poll = Poll(link, device)
         self._readers = Readers(ddp)
         self._buckets: list[Bucket] = []
         self._buffers: list[torch.Tensor] = []  # DDP's, of this pass
         self._hooks = contextlib.ExitStack()  # Closing it removes them.
         self._has_started = False
+        self._passes_with_buffers = 0
         weakref.finalize(ddp, _stop_if_alive, weakref.ref(self)).atexit = False
 
+    @property
+    def has_given_up(self) -> bool:
+        """Whether the ranks have agreed to return to DDP's all-reduce."""
+        return self._gain.is_given_up
+
     def before_forward(self, ddp: DistributedDataParallel) -> None:
-        self._gain.begin_forward()
+        self._overlap.before_training_pass()
         if not internals.has_rebuilt_buckets(ddp):
             self._drop_buckets()
         if not self._has_started:
@@ -63,8 +72,6 @@ class DeferringHook:
 
     def _start(self, ddp: DistributedDataParallel) -> None:
         self._has_started = True
-        if self.link.is_shared and self._gain.should_log and self._obstacle(ddp, self.weights[0]) is None:
-            output.info(SHARED)
         late.finish()
         private.before_compiling(late.finish)
         for reference in self._optimizers:
@@ -76,14 +83,15 @@ class DeferringHook:
 
     def send(self, ddp: DistributedDataParallel, given: dist.GradBucket) -> bool:
         """Starts to reduce a bucket, or returns False if the caller must all-reduce it. All ranks decide alike."""
-        obstacle = self._obstacle(ddp, given.buffer())
+        if self.has_given_up:
+            return False
+        obstacle = self.obstacle(ddp, given.buffer())
         if given.index() == 0:
             self._buffers = []
         if given.is_last():
             self._readers.end_probes()
             if obstacle is not None:
-                self._gain.begin_step()
-                self._gain.lose(Loss(obstacle))
+                self._lose_pass(obstacle)
         if obstacle is not None or not internals.has_rebuilt_buckets(ddp):
             return False
         self._buffers.append(given.buffer())
@@ -97,7 +105,8 @@ class DeferringHook:
             internals.after_backward(self._end_backward)
         return True
 
-    def _obstacle(self, ddp: DistributedDataParallel, buffer: torch.Tensor) -> Cause | None:
+    def obstacle(self, ddp: DistributedDataParallel, buffer: torch.Tensor) -> Cause | None:
+        """Returns why no rank can send this pass in halves, if so."""
         if internals.is_joining(ddp):
             return Cause.JOIN
         if ddp.static_graph:
@@ -108,10 +117,18 @@ class DeferringHook:
             return Cause.BUFFERS
         return None
 
+    def _lose_pass(self, obstacle: Cause) -> None:
+        self._gain.begin_step()
+        self._gain.lose(Loss(obstacle))
+        if obstacle is Cause.BUFFERS:  # This one stays, and all ranks have it, so they need no vote.
+            self._passes_with_buffers += 1
+            if self._passes_with_buffers == PASSES_PER_VOTE:
+                self._gain.give_up(0, Loss(obstacle))
+
     def _add_bucket(self, given: dist.GradBucket) -> None:
         middle = sum(buffer.nbytes for buffer in self._buffers) - given.buffer().nbytes / 2
         weights: list[nn.Parameter] = given.parameters()  # type: ignore[assignment]
-        bucket = Bucket(weights, self.link, self._defers(middle, given.is_last()), self._gain)
+        bucket = Bucket(weights, self.link, self._defers(middle, given.is_last()), self._overlap)
         self._buckets.append(bucket)
         with torch.enable_grad(), reduced.thawed(weights):
             for place, weight in enumerate(weights):
@@ -149,8 +166,16 @@ class DeferringHook:
             bucket.write_norms(part)
         norms.square_()
         wait_for_squares = self.link.all_reduce(norms)
+        self._vote()  # Any later, it would wait behind the all-gathers.
         for bucket, part in reversed(parts):
             bucket.gather(part, wait_for_squares)
+        self._overlap.after_gathers(sum(bucket.is_deferred for bucket in self._buckets))
+
+    def _vote(self) -> None:
+        losses = self._poll.after_pass(self._gain.lasting_loss())
+        if losses:
+            first = min(losses)
+            self._gain.give_up(first, losses[first])
 
     def finish(self, cause: Cause) -> None:
         for bucket in reversed(self._buckets):

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs collectives one after another, if possible outside DDP's process group.
+"""Runs the collectives of the buckets one after another: on connections of their own for Gloo, and else in DDP's group.
 
-In that group, DDP's broadcast of the buffers and the loop's all-reduce of its loss would wait behind all all-gathers.
+In that group, any other collective waits behind all all-gathers. A second communicator would not help on NCCL, where
+two are free of deadlocks only if their kernels start in one order.
 """
 
 from __future__ import annotations
@@ -35,10 +36,11 @@ class Link:
     A collective works in place, on a tensor with a row for each rank. On a GPU, only the current stream waits.
     """
 
-    def __init__(self, group: Any, is_shared: bool = False) -> None:
+    is_shared = True  # whether DDP's and the loop's collectives queue up behind these
+
+    def __init__(self, group: Any) -> None:
         self.rank: int = group.rank()
         self.size: int = group.size()
-        self.is_shared = is_shared
         self._group = group
 
     def all_reduce(self, rows: torch.Tensor) -> Wait:
@@ -61,6 +63,8 @@ class GlooLink(Link):
 
     Gloo's own halves each cost a whole all-reduce, so these are exchanges of segments.
     """
+
+    is_shared = False
 
     def __init__(self, gloo: dist.ProcessGroupGloo) -> None:
         super().__init__(gloo)
@@ -125,7 +129,7 @@ class GlooLink(Link):
 
 
 # The models of a process group share its link, since closing a communicator is a collective too.
-_links: weakref.WeakKeyDictionary[dist.ProcessGroup, dict[torch.device, Link]] = weakref.WeakKeyDictionary()
+_links: weakref.WeakKeyDictionary[dist.ProcessGroup, GlooLink] = weakref.WeakKeyDictionary()
 # A forked process, such as a worker of a DataLoader, lacks the threads for which Gloo's destructor would wait.
 _inherited: list[object] = []
 os.register_at_fork(after_in_child=lambda: _inherited.extend(_links.values()))
@@ -133,24 +137,14 @@ os.register_at_fork(after_in_child=lambda: _inherited.extend(_links.values()))
 
 def link_for(group: dist.ProcessGroup, device: torch.device) -> Link:
     """Returns the link for a DDP of this group. It is a collective of the group's ranks, and of no others."""
-    links, backends = _links.setdefault(group, {}), failure.backends_of(group)
-    is_gloo = device.type == "cpu" and "cpu:gloo" in backends
-    # NCCL documents two communicators as free of deadlocks only from this release on, and with this variable.
-    is_safe = is_gloo or (device.type == "cuda" and "nccl" in backends and torch.cuda.nccl.version() >= (2, 26)
-                          and os.environ.get("NCCL_LAUNCH_ORDER_IMPLICIT") == "1")
-    vote = agreement.Vote(offer={"safe": "1" * is_safe, "has": "1" * (device in links)})
+    is_gloo = device.type == "cpu" and "cpu:gloo" in failure.backends_of(group)
+    vote = agreement.Vote(offer={"gloo": "1" * is_gloo, "has": "1" * (group in _links)})
     votes = agreement.agree(vote, group, device)
-    if not all(one.offer["safe"] for one in votes):
-        return Link(group, is_shared=True)
+    if not all(one.offer["gloo"] for one in votes):
+        return Link(group)
     if not all(one.offer["has"] for one in votes):
         # new_group() would be a collective of the whole job, or else change the names of the user's later groups.
         store = dist.PrefixStore(f"mergewise/{votes[0].name}", internals.default_store())
         timeout = timedelta(seconds=internals.timeout_of(group, device))
-        if is_gloo:
-            links[device] = GlooLink(dist.ProcessGroupGloo(store, group.rank(), group.size(), timeout))
-        else:
-            link = Link(nccl := private.new_nccl(store, group, timeout, device))
-            weakref.finalize(group, nccl.shutdown)
-            link.all_reduce(torch.zeros(1, device=device))()  # The host waits for the connections now, and not later.
-            links[device] = link
-    return links[device]
+        _links[group] = GlooLink(dist.ProcessGroupGloo(store, group.rank(), group.size(), timeout))
+    return _links[group]

@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 
 BUCKETS = 16  # without a plan
 WRAPPERS = ("AcceleratedOptimizer", "LightningOptimizer")
+NO_PLAN = ("defer_updates without a plan can be much slower than DDP on NCCL, above all with several GPUs in a node: "
+           "pass the file of `mergewise plan --strategy deferred_gather -o plan.json` as plan=.")
 
 
 def start_deferring(model: nn.Module, optimizer: Any, plan: object) -> DeferredUpdates:
@@ -67,8 +69,12 @@ class Deferral:
         self._optimizers = tuple(map(weakref.ref, dict.fromkeys(optimizers)))
         shared = self.has_hook, plan and (plan.buckets.groups, plan.deferred)
         self.digest = hashlib.sha256(repr(shared).encode()).hexdigest()
-        self.arguments = self.digest, self._optimizers
         self.hooks: weakref.WeakSet[DeferringHook] = weakref.WeakSet()
+
+    @property
+    def arguments(self) -> tuple[object, ...]:
+        """What makes two calls equal. A new call is never equal to one that has given up, so it tries again."""
+        return self.digest, self._optimizers, self.gain.is_given_up
 
     @property
     def optimizers(self) -> list[torch.optim.Optimizer]:
@@ -110,6 +116,8 @@ class Deferral:
 
         hook = DeferringHook(ddp, link, defers, self._optimizers, self.gain)
         self.hooks.add(hook)
+        if plan is None and link.is_shared and self.gain.should_log and hook.obstacle(ddp, weights[0]) is None:
+            output.warn(NO_PLAN)
         return hook
 
     def finish(self) -> None:

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """defer_updates() on GPUs."""
 
-import os
 import warnings
 
 import gpus
@@ -13,27 +12,35 @@ from torch.nn.parallel import DistributedDataParallel
 STEPS = 14  # DDP itself waits for the GPU in its first ten steps.
 
 
-def _join(rank, implicit_order):
+def _join(rank, *backend):
     """The mock's link is so slow that an all-reduce of the gradients takes twice as long as the backward pass."""
     rank.need_two_gpus()
-    os.environ["NCCL_LAUNCH_ORDER_IMPLICIT"] = str(int(implicit_order))
-    rank.join()
+    rank.join(*backend)
     gpus.slow_link(2e6)
 
 
-def _train(rank, defers, build=lambda: gpus.Chain(8, 25_000, 0.0125), has_buffer=False, logs=False, steps=STEPS):
+def _plan_for(model):
+    """Each tensor is a bucket, and all but the last are deferred."""
+    names = [name for name, _ in model.named_parameters()][::-1]
+    ends = list(range(1, len(names) + 1))
+    sends = [{"end": end, "collective": "reduce_scatter"} for end in ends[:-1]]
+    return {"schema": "mergewise/plan/1", "tensors": names, "groups": ends, "sends": [*sends, {"norm": True}]}
+
+
+def _train(rank, defers, build=lambda: gpus.Chain(8, 25_000, 0.0125), has_buffer=False, logs=False, steps=STEPS,
+           has_plan=True, **options):
     """Returns the weights, a step's milliseconds, whether the host has run ahead, the result and the warnings."""
     model = build().to(rank.gpu)
     if has_buffer:
         model.register_buffer("mean", torch.zeros(4, device=rank.gpu))
-    ddp = DistributedDataParallel(model, bucket_cap_mb=0.09)
+    ddp = DistributedDataParallel(model, bucket_cap_mb=0.09, **options)
     optimizer, stamps = torch.optim.SGD(model.parameters(), 10.0, momentum=0.9), []
     inputs = torch.full((4,), 1.0 + rank.index, device=rank.gpu)
     with warnings.catch_warnings(record=True) as warned:
         warnings.simplefilter("always")
-        result = defers and defer_updates(ddp, optimizer)
+        result = defers and defer_updates(ddp, optimizer, _plan_for(model) if has_plan else None)
         for step in range(steps):
-            if step == STEPS - 3:
+            if steps == STEPS and step == STEPS - 3:
                 gpus.work(5)  # The GPU is still at this when the host has ended the training, however slow that is.
             stamps.append(gpus.stamp())
             optimizer.zero_grad()
@@ -59,24 +66,34 @@ def _compare(rank, **options):
     return step_ms / plain_ms, result.deferred_steps, texts
 
 
-def overlaps_on_a_second_communicator(rank):
-    _join(rank, implicit_order=True)
-    share, steps, texts = _compare(rank, has_buffer=True, logs=True)
-    assert steps == STEPS - 3 and not texts and (share < 0.9 or not gpus.MOCK_CUDA)
+def gives_up_behind_a_collective_of_the_loop(rank):
+    _join(rank, "cpu:gloo,cuda:nccl")
+    expected, *_ = _train(rank, False, lambda: gpus.Chain(4, 100, 0), logs=True, steps=22)
+    weights, *_, result, texts = _train(rank, True, lambda: gpus.Chain(4, 100, 0), logs=True, steps=22)
+    assert result.deferred_steps == 0
+    torch.testing.assert_close(weights, expected)
+    assert ["a collective" in text for text in texts] == [True, True] * (rank.index == 0), texts
+    assert rank.index or "returns to DDP's all-reduce" in texts[-1]
+
+
+def warns_without_a_plan(rank):
+    _join(rank)
+    *_, result, texts = _train(rank, True, lambda: gpus.Chain(4, 100, 0), steps=22, has_plan=False)
+    assert result.deferred_steps == 19 and ["without a plan" in text for text in texts] == [True] * (rank.index == 0)
 
 
 def overlaps_on_the_communicator_of_ddp(rank):
-    _join(rank, implicit_order=rank.index == 0)
+    _join(rank)
     dist.all_reduce(torch.zeros(1, device=rank.gpu))
     with gpus.expect_peers([]):
-        share, steps, texts = _compare(rank)
+        share, steps, texts = _compare(rank, has_buffer=True, broadcast_buffers=False)
     assert steps == STEPS - 3 and not texts and (share < 0.9 or not gpus.MOCK_CUDA)
 
 
 def only_sets_buckets_where_the_buffers_would_wait(rank):
-    _join(rank, implicit_order=False)
+    _join(rank)
     share, steps, texts = _compare(rank, has_buffer=True)
-    assert steps == 0 and ["NCCL_LAUNCH_ORDER_IMPLICIT=1" in text for text in texts] == [True] * (rank.index == 0)
+    assert steps == 0 and ["forward_sync_buffers=False" in text for text in texts] == [True] * (rank.index == 0)
     assert share < 1.05 or not gpus.MOCK_CUDA
 
 
@@ -95,7 +112,7 @@ class _Branches(gpus.Chain):
 
 
 def updates_a_weight_of_a_second_stream_in_the_step(rank):
-    _join(rank, implicit_order=False)
+    _join(rank)
     *_, result, texts = _train(rank, True, _Branches, steps=6)
     assert result.deferred_steps == 0 and ["a second stream" in text for text in texts] == [True] * (rank.index == 0)
 

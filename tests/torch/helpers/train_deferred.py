@@ -9,8 +9,9 @@ import io
 import sys
 import warnings
 
-import deferred_life  # noqa: F401 (These four modules add their cases.)
+import deferred_life  # noqa: F401 (These modules add their cases.)
 import deferred_loops  # noqa: F401
+import deferred_losses  # noqa: F401
 import deferred_models  # noqa: F401
 import deferred_readers  # noqa: F401
 import torch
