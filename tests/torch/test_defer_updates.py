@@ -68,7 +68,7 @@ LOST = by_case({
     "shares its memory": """weights_share_memory weights_share_memory_later weights_overlap_in_an_array
                             weights_are_shared_with_processes""",
     "torch.compile": """compiled_later compiled_layer_later compiled_step compiled_function_evaluates
-                        optimizer_is_compiled""",
+                        optimizer_is_compiled compiled_clipping""",
     "two steps in a row": "two_optimizers_for_all two_steps_with_one_gradient",
     "a second backward pass": "second_backward_pass_without_ddp",
     "state is made anew": "state_is_cleared",

@@ -38,7 +38,8 @@ class Late:
 
     @classmethod
     def __torch_function__(cls, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        if getattr(function, "__self__", function) in _METADATA:
+        # torch.compile cannot guard on that set, so it gets the uncompiled way.
+        if not torch.compiler.is_dynamo_compiling() and getattr(function, "__self__", function) in _METADATA:
             with private.ignoring_classes():
                 return function(*args, **kwargs or {})
         return cls._use(function, args, kwargs or {})

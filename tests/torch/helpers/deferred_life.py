@@ -215,6 +215,13 @@ def compiled_step(t):
     return t.run()
 
 
+@case
+def compiled_clipping(t):
+    model = t.start(mlp())
+    clip = torch.compile(nn.utils.clip_grad_norm_, backend="eager")
+    return t.run(lambda: clip(list(model.parameters()), 0.05), max_norm=None)
+
+
 def joins(t, before):
     t.start(mlp())
     t.run(steps=range(before))
