@@ -13,7 +13,7 @@ import torch.distributed as dist
 from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
-from mergewise_torch import internals, output, reduced
+from mergewise_torch import internals, output, reduced, reducer_internals
 from mergewise_torch.attachment import spawning, support
 from mergewise_torch.attachment.calls import Arguments, Calls, own_rank
 from mergewise_torch.attachment.compressor import Compressor
@@ -105,7 +105,7 @@ class Attachment:
     def before_forward(self, ddp: DistributedDataParallel, _inputs: object) -> None:
         if torch.is_grad_enabled():
             self._begin_pass(ddp)
-            if ddp is self.ddp():
+            if ddp is self.ddp() and (self.installer.change or self.installer.rebuild_watch):
                 self.installer.before_forward(ddp)
 
     def before_joined_pass(self, ddp: DistributedDataParallel) -> None:
@@ -118,18 +118,23 @@ class Attachment:
             self.installer.after_joined_step(ddp)
 
     def _begin_pass(self, ddp: DistributedDataParallel) -> None:
+        """Makes the transitions that are due. It runs in every step, so it calls nothing that has no work."""
         is_new = self.installer.phase is Phase.DETACHED or ddp is not self.ddp()
         if is_new and not self._takes_over(ddp):
             return
         if self.traffic.watch is not None:
             self.traffic.release()
-        self.installer.retire_failed_hook()
+        if self.compressor.hook is not None and self.compressor.hook.failure and self.installer.running.compress:
+            self.installer.stop_compressing()
         if is_new:
             self._move_to(ddp)
-        self.installer.advance(ddp)
+        if ddp.process_group is not self.installer.reducer.group():
+            self.installer.leave_group(ddp)
+        if self.installer.phase is Phase.SWAPPING and reducer_internals.can_change_reducer(ddp):
+            self.installer.swap(ddp)
         if self.calls.pending:
             self.calls.take_effect(Voters.of(ddp), ddp.process_group, self.device, ddp)
-        if (guard := self.installer.guard) is not None and guard.deferring is not None:
+        if (guard := self.installer.reducer.guard) is not None and guard.deferring is not None:
             if guard.deferring.has_given_up:
                 self.installer.install(ddp, Setup(), None)  # The plan's buckets need not suit an all-reduce.
             else:
@@ -139,7 +144,7 @@ class Attachment:
                 self._check_weights(ddp, is_new)
             if self.installer.phase in (Phase.REBUILDING, Phase.RUNNING) and self.calls.current is not None:
                 self.calls.current.before_forward(ddp)
-            if self.installer.guard is None:
+            if self.installer.reducer.guard is None:
                 self.traffic.begin_pass(ddp, is_new)
         except Exception as error:
             self.calls.end_latest(error)

@@ -76,60 +76,44 @@ class Installer:
         self._calls = attachment.calls
         self._compressor = attachment.compressor
         self._traffic = attachment.traffic
-        self._reducer = _Reducer({}, [])  # of the current DDP
+        self.reducer = _Reducer({}, [])  # of the current DDP
         self._reducers: weakref.WeakKeyDictionary[DistributedDataParallel, _Reducer] = weakref.WeakKeyDictionary()
-        self._change: _Change | None = None
-        self._rebuild_watch: StepWatch | None = None  # It outlasts its change if a new call ends that early.
+        self.change: _Change | None = None
+        self.rebuild_watch: StepWatch | None = None  # It outlasts its change if a new call ends that early.
         self._searches = False  # whether the setup is that of tune()
-
-    @property
-    def guard(self) -> Guard | None:
-        """Our communication hook in the current DDP."""
-        return self._reducer.guard
 
     @property
     def compresses(self) -> bool:
         state = self._compressor.state
         in_ddp = self.running.compress and state and state.steps >= state.start and not self._compressor.failure
-        return bool(in_ddp and not (self._change and self._change.is_confirmed is False))
+        return bool(in_ddp and not (self.change and self.change.is_confirmed is False))
 
     def knows(self, ddp: DistributedDataParallel) -> bool:
         return ddp in self._reducers
 
     # The events of the current DDP
 
-    def retire_failed_hook(self) -> None:
-        if self._compressor.hook is not None and self._compressor.hook.failure and self.running.compress is not None:
-            self._stop_compressing()
-
-    def advance(self, ddp: DistributedDataParallel) -> None:
-        """Makes the transitions that are due at the start of a pass."""
-        if ddp.process_group is not self._reducer.group():
-            self._leave_group(ddp)
-        if self.phase is Phase.SWAPPING and reducer_internals.can_change_reducer(ddp):
-            self._swap(ddp)
-
     def before_forward(self, ddp: DistributedDataParallel) -> None:
-        if self._rebuild_watch is not None:
-            self._rebuild_watch.before_forward(ddp)
-        if (change := self._change) is not None:
+        if self.rebuild_watch is not None:
+            self.rebuild_watch.before_forward(ddp)
+        if (change := self.change) is not None:
             change.confirmation.is_idle = False
             if change.watch is not None:
                 change.watch.before_forward(ddp)
 
     def before_joined_pass(self) -> None:
-        if self.phase is Phase.CONFIRMING and self._change is not None:
-            self._change.confirmation.cast()
+        if self.phase is Phase.CONFIRMING and self.change is not None:
+            self.change.confirmation.cast()
 
     def after_joined_step(self, ddp: DistributedDataParallel) -> None:
-        if self._change is not None and self._change.watch is not None:
+        if self.change is not None and self.change.watch is not None:
             self._after_step(ddp)
         else:
             self._rebuild(ddp)
 
     def _after_step(self, ddp: DistributedDataParallel) -> None:
         self._rebuild(ddp)  # Its collective comes first, whichever of two watches ends the step first.
-        if self.phase is Phase.CONFIRMING and (change := self._change) is not None:
+        if self.phase is Phase.CONFIRMING and (change := self.change) is not None:
             if not self._confirm():
                 change.is_confirmed = None
             elif self._needs_reducer():
@@ -137,7 +121,7 @@ class Installer:
 
     def on_ddp_deleted(self) -> None:
         self._close_rebuild_watch()
-        if (change := self._change) is not None and change.confirmation.problem:
+        if (change := self.change) is not None and change.confirmation.problem:
             self._reject(change, change.confirmation.problem, change.confirmation.is_first)
         self._leave_wrapper()
 
@@ -155,14 +139,14 @@ class Installer:
         if not (keeps_deferring := self._has_deferring(setup)):
             self._stop_deferring()
         self.wanted = self.running = setup
-        self._reducer.group, problem = weakref.ref(ddp.process_group), ""
+        self.reducer.group, problem = weakref.ref(ddp.process_group), ""
         if policy is not None:
             self._searches = policy.request.searches
         needs_vote = bool(setup.compress or (setup.defer and not keeps_deferring) or self._needs_reducer())
         try:
             with reduced.as_constructed(ddp):
                 if needs_vote:
-                    support.check_ddp(ddp, setup.compress, self._reducer.guard is not None)
+                    support.check_ddp(ddp, setup.compress, self.reducer.guard is not None)
                 self._prepare(ddp, setup, saved)
         except Exception as error:
             problem = agreement.problem_of(error)
@@ -178,12 +162,12 @@ class Installer:
         if setup.defer is not None:
             if self._attachment.is_compiled and setup.defer.has_hook:
                 raise support.Unsupported(support.COMPILED)
-            caps = setup.defer.caps_for(ddp, self._attachment.model(), self._reducer.guard is not None)
+            caps = setup.defer.caps_for(ddp, self._attachment.model(), self.reducer.guard is not None)
             self.wanted = self.running = replace(setup, caps=caps)
-        if setup.compress is not None and self._reducer.guard is None:
+        if setup.compress is not None and self.reducer.guard is None:
             guard = Guard(ddp, self._traffic, None, internals.is_learning_graph(ddp))
             reducer_internals.register_unlisted_hook(ddp, *guard.comm_hook)
-            self._note_reducer(ddp, self._reducer.caps, guard)
+            self._note_reducer(ddp, self.reducer.caps, guard)
         if saved is None:
             self._compressor.move_to(ddp, setup)
         else:
@@ -193,7 +177,7 @@ class Installer:
             self._compressor.hook.wrappers.pin(ddp, setup.caps if self._needs_reducer() else None)
 
     def _await_votes(self, ddp: DistributedDataParallel, change: _Change) -> None:
-        self.phase, self._change, guard = Phase.CONFIRMING, change, self._reducer.guard
+        self.phase, self.change, guard = Phase.CONFIRMING, change, self.reducer.guard
         if guard is not None:
             guard.hook, guard.confirm = self._compressor.hook, self._confirm
         # Our hook alone sees too little if another reducer is due, or if it must vote before its first bucket.
@@ -207,12 +191,12 @@ class Installer:
                     self._reject(change, change.confirmation.problem, ddp.process_group.rank() == 0)
 
     def _cast(self) -> None:
-        if self._change is not None and self._change.is_confirmed is None:
-            self._change.confirmation.cast()
+        if self.change is not None and self.change.is_confirmed is None:
+            self.change.confirmation.cast()
 
     def _confirm(self) -> bool:
         """Returns whether all ranks use the setup in this step. It waits until they have begun the backward pass."""
-        change = self._change
+        change = self.change
         if change is None or change.is_confirmed is not None:
             return change is not None and bool(change.is_confirmed)
         try:
@@ -231,17 +215,17 @@ class Installer:
 
     def _needs_reducer(self) -> bool:
         """Without a compressor our hook sends as DDP does, so it is only in the way of a search."""
-        has_needless_hook = self._reducer.guard is not None and self.running.compress is None and self._searches
+        has_needless_hook = self.reducer.guard is not None and self.running.compress is None and self._searches
         lacks_hook = self.running.defer and self.running.defer.has_hook and not self._has_deferring(self.running)
-        return self.running.caps != self._reducer.caps or has_needless_hook or bool(lacks_hook)
+        return self.running.caps != self.reducer.caps or has_needless_hook or bool(lacks_hook)
 
     def _has_deferring(self, setup: Setup) -> bool:
-        guard = self._reducer.guard
+        guard = self.reducer.guard
         return setup.defer is not None and guard is not None and guard.deferring in setup.defer.hooks
 
     def _stop_deferring(self) -> None:
-        if self._reducer.guard is not None:
-            self._reducer.guard.stop_deferring()
+        if self.reducer.guard is not None:
+            self.reducer.guard.stop_deferring()
 
     def _build_reducer(self, ddp: DistributedDataParallel, change: _Change) -> None:
         """All ranks have just ended the same step, so they can vote with a collective."""
@@ -253,7 +237,7 @@ class Installer:
                 deferring = setup.defer.connect(ddp)  # It begins with a collective, which no rank may miss.
                 change.guard = Guard(ddp, self._traffic, None, False)
                 change.guard.deferring = deferring
-            change.spare = SpareReducer(ddp, setup.caps or self._reducer.own_buckets,
+            change.spare = SpareReducer(ddp, setup.caps or self.reducer.own_buckets,
                                         change.guard.comm_hook if change.guard else None)
         except Exception as error:
             problem = agreement.problem_of(error)
@@ -263,8 +247,8 @@ class Installer:
             return self._reject(change, str(error), error.should_log)
         self.phase = Phase.SWAPPING
 
-    def _swap(self, ddp: DistributedDataParallel) -> None:
-        change = self._change
+    def swap(self, ddp: DistributedDataParallel) -> None:
+        change = self.change
         assert change is not None and change.spare is not None
         change.spare.forget_used(ddp)
         change.spare.keep(ddp)
@@ -274,18 +258,18 @@ class Installer:
             hook.state.keep_buckets()
         # DDP would rebuild in a forward pass, with a collective that plain DDP does not have there.
         self._close_rebuild_watch()
-        self.phase, self._rebuild_watch, change.watch = Phase.REBUILDING, change.watch, None
-        assert self._rebuild_watch is not None
-        self._rebuild_watch.call_only(self._rebuild)
+        self.phase, self.rebuild_watch, change.watch = Phase.REBUILDING, change.watch, None
+        assert self.rebuild_watch is not None
+        self.rebuild_watch.call_only(self._rebuild)
 
     def _rebuild(self, ddp: DistributedDataParallel) -> None:
-        if self._rebuild_watch is not None and reducer_internals.rebuild_buckets(ddp):
+        if self.rebuild_watch is not None and reducer_internals.rebuild_buckets(ddp):
             self._close_rebuild_watch()
             if self.phase is Phase.REBUILDING:
                 self._end_change()
 
     def _close_rebuild_watch(self) -> None:
-        watch, self._rebuild_watch = self._rebuild_watch, None
+        watch, self.rebuild_watch = self.rebuild_watch, None
         if watch is not None:
             watch.close()
 
@@ -303,18 +287,18 @@ class Installer:
     def _reject(self, change: _Change, reason: str, should_log: bool) -> None:
         """The DDP keeps its reducer, and a later DDP gets the wanted setup again."""
         self._end_change()
-        self.running = Setup(self._reducer.caps)
+        self.running = Setup(self.reducer.caps)
         if change.has_resumed and not change.is_confirmed:
             self._compressor.discard()
         if change.policy is None:
             return self.give_up(reason, should_log)
-        self._stop_compressing()
+        self.stop_compressing()
         change.policy.not_confirmed(reason, should_log)
 
     def _end_change(self) -> None:
-        change, self._change, self.phase = self._change, None, Phase.RUNNING
-        if self._reducer.guard is not None:
-            self._reducer.guard.confirm = None
+        change, self.change, self.phase = self.change, None, Phase.RUNNING
+        if self.reducer.guard is not None:
+            self.reducer.guard.confirm = None
         if change is not None and change.watch is not None:
             change.watch.close()
         if change is not None and change.spare is not None:
@@ -322,20 +306,20 @@ class Installer:
 
     def leave_for(self, ddp: DistributedDataParallel) -> Policy | None:
         """Leaves the current DDP. Returns the call that is still waiting for its confirmation, if there is one."""
-        policy = self._change.policy if self._change is not None and not self._change.is_confirmed else None
+        policy = self.change.policy if self.change is not None and not self.change.is_confirmed else None
         is_settled = self.phase is Phase.RUNNING and self.running == self.wanted
-        self._reducer.left_at = self._position() if is_settled else None
+        self.reducer.left_at = self._position() if is_settled else None
         self._leave_wrapper()
         if ddp is not self._attachment.ddp():
             self._close_rebuild_watch()
         if ddp not in self._reducers:
             self._reducers[ddp] = _Reducer(reducer_internals.bucket_settings(ddp), [])
-        self._reducer = self._reducers[ddp]
+        self.reducer = self._reducers[ddp]
         return policy
 
     def enter(self, ddp: DistributedDataParallel, policy: Policy | None) -> None:
         """Gives the wanted setup to the DDP that has just become the current one."""
-        if self._reducer.left_at != self._position():
+        if self.reducer.left_at != self._position():
             return self.install(ddp, self.wanted, policy)
         # Only forward passes were made in between, perhaps by this rank alone, so the others may expect no vote.
         self.phase, self.running = Phase.RUNNING, self.wanted
@@ -351,13 +335,13 @@ class Installer:
         if self._calls.current is not None:
             self._calls.current.leave_wrapper()
 
-    def _leave_group(self, ddp: DistributedDataParallel) -> None:
+    def leave_group(self, ddp: DistributedDataParallel) -> None:
         """The compressor, an open vote and a spare reducer all belong to the ranks of the DDP's earlier group."""
         self._end_change()
         self._close_rebuild_watch()
-        self._reducer.group, self._attachment.ranks = weakref.ref(ddp.process_group), ddp.process_group.size()
-        if self.running != Setup(self._reducer.caps):
-            self.running = Setup(self._reducer.caps)
+        self.reducer.group, self._attachment.ranks = weakref.ref(ddp.process_group), ddp.process_group.size()
+        if self.running != Setup(self.reducer.caps):
+            self.running = Setup(self.reducer.caps)
             self.give_up(support.NEW_GROUP, ddp.process_group.rank() == 0)
 
     def _note_reducer(self, ddp: DistributedDataParallel, caps: list[float], guard: Guard | None) -> None:
@@ -379,13 +363,13 @@ class Installer:
         self._note_reducer(ddp, [], None)
 
     def give_up(self, reason: str, should_log: bool) -> None:
-        self._stop_compressing()
+        self.stop_compressing()
         if self.wanted and should_log:
             loss = "is no longer compressed" if self.wanted.compress else "continues with DDP's own buckets"
             loss = "no longer defers its updates" if self.wanted.defer else loss
             output.warn(f"the training {loss}: {reason}.")
 
-    def _stop_compressing(self) -> None:
+    def stop_compressing(self) -> None:
         self.running = replace(self.running, compress=None, defer=None)
         self._stop_deferring()
         self._compressor.use(None)
