@@ -8,6 +8,7 @@
 #include "bench/measure/cluster_check/link_survey.hpp"
 #include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
+#include "bench/measure/cluster_check/rdma_ports.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/result/utc_now.hpp"
@@ -136,6 +137,7 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     }
     add_findings(record, socket_fallback(record.ranks, record.hosts));
     add_findings(record, missing_gpu_direct(record.ranks, record.hosts));
+    add_findings(record, weaker_ports(record.ranks, record.hosts));
     add_findings(record, below_line_rate(record.links, record.ranks, record.hosts));
   }
   add_findings(record, paths.wrong_interfaces);

@@ -75,13 +75,15 @@ LineRate line_rate(const json& facts, const HostTransport& transport) {
 json rdma_devices(const std::filesystem::path& sys) {
   json devices = json::array();
   for (const auto& device : entries_of(sys / "infiniband")) {
-    double gbps = 0;
+    std::vector<double> rates;
     for (const auto& port : entries_of(device / "ports")) {
       // The files contain "4: ACTIVE" and "400 Gb/sec (4X NDR)".
-      if (!read_line(port / "state").value_or("").ends_with("ACTIVE")) continue;
-      gbps = std::max(gbps, std::strtod(read_line(port / "rate").value_or("").c_str(), nullptr));
+      const bool is_active = read_line(port / "state").value_or("").ends_with("ACTIVE");
+      rates.push_back(
+          is_active ? std::strtod(read_line(port / "rate").value_or("").c_str(), nullptr) : 0);
     }
-    devices.push_back(device_json(device, gbps));
+    devices.push_back(device_json(device, rates.empty() ? 0 : std::ranges::max(rates)));
+    if (rates.size() > 1) devices.back()["ports_gbps"] = rates;
   }
   // A Slingshot card is also an Ethernet interface, whose speed is in Mbit/s.
   for (const auto& device : entries_of(sys / "cxi")) {

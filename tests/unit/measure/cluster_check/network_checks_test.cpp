@@ -4,6 +4,7 @@
 #include "bench/measure/cluster_check/check.hpp"
 #include "bench/measure/cluster_check/gpu_pairs.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
+#include "bench/measure/cluster_check/rdma_ports.hpp"
 
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
@@ -106,6 +107,39 @@ TEST(GpuPairs, ASlowGpuIsANoteAboutItsHost) {
           HasSubstr("9 pairs of GPUs"), HasSubstr(" 2000 (100) Gbit/s"),
           HasSubstr(
               "Note: rank 3 on b exchanges data at 0.05 of the others' rate (100 against 2000 ")));
+}
+
+// Each of three hosts has one device for each rate. 0 is a port that is down.
+std::vector<Finding> port_notes(const std::vector<std::vector<double>>& rates_by_host) {
+  std::vector<json> ranks;
+  for (const std::vector<double>& rates : rates_by_host) {
+    json& devices = ranks.emplace_back()["rdma_devices"] = json::array();
+    for (const double rate : rates) devices.push_back({{"gbps", rate > 0 ? json(rate) : json()}});
+  }
+  return weaker_ports(ranks, on_hosts({"a", "b", "c"}));
+}
+
+TEST(RdmaPorts, AHostWithFewerOrSlowerOnesIsNamed) {
+  for (const std::vector<double>& weak : {std::vector<double>{400, 0}, {100, 400}, {400}, {}}) {
+    EXPECT_THAT(port_notes({weak, {400, 400}, {400, 400}}),
+                ElementsAre(testing::Field(&Finding::hosts, ElementsAre("a"))));
+  }
+  EXPECT_EQ(port_notes({{400, 400}, {400, 100}, {400, 400}}).at(0).text,
+            "the active RDMA ports are 1 x 400 Gbit/s and 1 x 100 Gbit/s on b, but 2 x 400 Gbit/s "
+            "on a and c");
+}
+
+TEST(RdmaPorts, ThoseThatAreDownEverywhereOrExtraAreNoFinding) {
+  EXPECT_THAT(port_notes({{400, 0, 100}, {0, 100, 400}, {100, 400, 0}}), IsEmpty());
+  EXPECT_THAT(port_notes({{400, 100}, {400}, {400}}), IsEmpty());
+}
+
+TEST(RdmaPorts, EachPortOfADeviceCounts) {
+  json healthy = rank_with(10);
+  json broken = healthy;
+  healthy["rdma_devices"][0]["ports_gbps"] = {400, 400};
+  broken["rdma_devices"][0]["ports_gbps"] = {400, 0};
+  EXPECT_THAT(weaker_ports({healthy, broken}, on_hosts({"a", "b"})).at(0).hosts, ElementsAre("b"));
 }
 
 }  // namespace
