@@ -5,9 +5,10 @@
 #include "bench/loaders/data_directory.hpp"
 #include "bench/measure/selftest/in_child.hpp"
 #include "bench/result/result.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
+#include "bench/runtime/collective/nccl_conf.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include <cstdio>
@@ -21,6 +22,9 @@ using nlohmann::json;
 
 // They cover sums of each type, gathers of fixed and of varying size, and an all-to-all.
 constexpr std::array kSummedWith{"none", "fp16", "bf16", "topk", "dgc", "int8"};
+
+// NCCL hangs unless the GPU has room for the thread blocks of all ranks.
+constexpr int kCtasOnSharedGpu = 2;
 
 // It is a file, so that Python imports nothing from the current directory.
 constexpr const char* kStartTraining = R"(import importlib.util, runpy, sys
@@ -77,6 +81,31 @@ std::filesystem::path own_packages(const std::filesystem::path& scratch) {
   return {};
 }
 
+// NCCL_ALGO=Tree leaves NCCL no all-gather. A benchmark skips the cases that need one, and goes on.
+json without_refused_cases(json result) {
+  if (nccl_setting("NCCL_ALGO").value_or("").empty()) return result;
+  json::array_t cases = result.at("cases");
+  std::erase_if(cases, [](const json& one) { return one.at("status") == "skipped"; });
+  if (!cases.empty()) result["cases"] = cases;
+  return result;
+}
+
+std::string summed_compressors(const json& result) {
+  std::vector<std::string> verified;
+  std::vector<std::string> skipped;
+  std::string reason;
+  for (const json& one : result.at("cases")) {
+    const bool is_skipped = one.at("status") == "skipped";
+    std::vector<std::string>& names = is_skipped ? skipped : verified;
+    const std::string name = one.at("compressor");
+    if (std::ranges::count(names, name) == 0) names.push_back(name);
+    if (is_skipped) reason = one.at("reason");
+  }
+  if (skipped.empty()) return join(verified);
+  return fmt::format("{}; {} could not be tested: {}", join(verified), join_with_and(skipped),
+                     reason);
+}
+
 }  // namespace
 
 Outcome judge_result(const json& result, bool overlap) {
@@ -112,6 +141,7 @@ Steps::Steps(const Settings& options)
       variables_{{"TMPDIR", scratch_.path()},
                  {"GLOO_SOCKET_IFNAME", "lo"},
                  {"NCCL_SOCKET_IFNAME", "=lo"},
+                 {"NCCL_SOCKET_FAMILY", "AF_INET"},
                  {"NCCL_NET", "Socket"}} {}
 
 void Steps::begin(const std::string& name, Stamp deadline) {
@@ -181,18 +211,34 @@ void Steps::read_machine(const json& facts) {
   machine_.cublas = version("cublas");
 }
 
+// If the search fails, the usual NCCL is tested. A link keeps its neighbours out of the path.
+bool Steps::use_newer_nccl() {
+  const Outcome found = in_child("libraries");
+  if (found.verdict != Verdict::kPassed || found.detail.empty()) return false;
+  std::filesystem::create_symlink(found.detail, scratch_.path() / "libnccl.so.2");
+  own_variables_["LD_LIBRARY_PATH"] = appended_to("LD_LIBRARY_PATH", scratch_.path());
+  machine_.other_nccl = true;
+  return true;
+}
+
 Outcome Steps::devices() {
-  // If the search fails, the usual NCCL is tested. A link keeps its neighbours out of the path.
-  if (const Outcome found = in_child("libraries");
-      found.verdict == Verdict::kPassed && !found.detail.empty()) {
-    std::filesystem::create_symlink(found.detail, scratch_.path() / "libnccl.so.2");
-    own_variables_["LD_LIBRARY_PATH"] = appended_to("LD_LIBRARY_PATH", scratch_.path());
-    machine_.other_nccl = true;
-  }
+  const bool has_newer = use_newer_nccl();
   Outcome outcome = in_child("devices");
   if (outcome.verdict != Verdict::kPassed) return outcome;
+  // Only a single GPU needs the newer NCCL for its sums. Several must work with the one of a run.
+  if (has_newer && json::parse(outcome.detail).at("uuids").size() > 1) {
+    own_variables_.erase("LD_LIBRARY_PATH");
+    machine_.other_nccl = false;
+    outcome = in_child("devices");
+    if (outcome.verdict != Verdict::kPassed) return {Verdict::kFailed, outcome.detail};
+  }
   read_machine(json::parse(outcome.detail));
-  if (gpus() == 1) own_variables_["NCCL_MULTI_RANK_GPU_ENABLE"] = "1";
+  if (gpus() == 1) {
+    own_variables_["NCCL_MULTI_RANK_GPU_ENABLE"] = "1";
+    // NCCL ignores an empty variable, and then also its line in nccl.conf.
+    for (const std::string& name : variables_that_override({.max_ctas = kCtasOnSharedGpu}))
+      own_variables_[name] = "";
+  }
   return {Verdict::kPassed, counted(gpus(), "GPU") + " can be used"};
 }
 
@@ -235,7 +281,7 @@ Outcome Steps::run_config(json config, bool overlap) const {
   const json result = json::parse(std::ifstream(directory / "result.json"), nullptr, false);
   if (result.is_discarded()) return failure(ending);
   write_file(out_ / (name_ + ".json"), result.dump());
-  Outcome outcome = judge_result(result, overlap);
+  Outcome outcome = judge_result(without_refused_cases(result), overlap);
   if (ending.kind == ChildResult::Kind::kExited &&
       (ending.code == 0 || (result.at("complete") == true && outcome.verdict == Verdict::kFailed)))
     return outcome;
@@ -248,15 +294,15 @@ Outcome Steps::sums(int ranks) const {
               {"compressors", kSummedWith},
               {"ranks", {ranks}},
               {"iterations", {{"block", 1}, {"max", 1}}}};
-  // NCCL hangs unless the GPU has room for the thread blocks of all ranks.
   const bool shared = gpus() == 1 && ranks > 1;
-  if (shared) config["nccl"] = {{"max_ctas", 2}};
+  if (shared) config["nccl"] = {{"max_ctas", kCtasOnSharedGpu}};
   if (gpus() > 1) config["nccl_sweep"] = json::array({{{"register_buffers", true}}});
   if (machine_.emulated) config["strategies"] = {"single"};
   Outcome outcome = run_config(config, false);
   if (outcome.verdict != Verdict::kPassed) return outcome;
+  const json result = json::parse(std::ifstream(out_ / (name_ + ".json")));
   return {Verdict::kPassed, fmt::format("{}{} get the right sums with {}", counted(ranks, "rank"),
-                                        shared ? " on one GPU" : "", fmt::join(kSummedWith, ", "))};
+                                        shared ? " on one GPU" : "", summed_compressors(result))};
 }
 
 Outcome Steps::nccl() {

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <strings.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <optional>
@@ -99,7 +100,12 @@ const char* overridden_key(const ListedVariable& variable, const std::string& va
   if (config.link || variable.effect == VariableEffect::kVoids ||
       variable.effect == VariableEffect::kDisturbs)
     return nullptr;
-  if (!config.nccl_sweep.empty()) return "nccl_sweep";
+  const RunConfig::Nccl base = config.nccl.value_or(RunConfig::Nccl{});
+  const auto changes_ctas = [&](const RunConfig::Nccl& swept) {
+    return swept.min_ctas != base.min_ctas || swept.max_ctas != base.max_ctas ||
+           swept.cta_policy != base.cta_policy;
+  };
+  if (std::ranges::any_of(config.nccl_sweep, changes_ctas)) return "nccl_sweep";
   return config.nccl ? overridden_key(variable.effect, value, *config.nccl) : nullptr;
 }
 
@@ -144,6 +150,15 @@ void check_variables(const std::string& device) {
 
 std::string variable_warnings(const std::string& device) {
   return is_gpu(device) ? warning_lines(variable_findings(own_gpu_variables())) : "";
+}
+
+std::vector<std::string> variables_that_override(const RunConfig::Nccl& nccl) {
+  std::vector<std::string> names;
+  for (const auto& [name, value] : own_gpu_variables()) {
+    const auto* const listed = std::ranges::find(kListedVariables, name, &ListedVariable::name);
+    if (overridden_key(listed->effect, value, nccl) != nullptr) names.push_back(name);
+  }
+  return names;
 }
 
 void check_overrides(const RunConfig& config, const GpuVariables& variables) {

@@ -27,6 +27,9 @@ void check_variables(const std::string& device);
 /// Returns a line "Warning: ..." for each of this process's variables that only disturbs it.
 [[nodiscard]] std::string variable_warnings(const std::string& device);
 
+/// Returns the names of this process's variables that contradict these settings.
+[[nodiscard]] std::vector<std::string> variables_that_override(const RunConfig::Nccl& nccl);
+
 /// Throws InputError if a variable would override a setting of the config, so that its result would
 /// claim a setting that was not in effect.
 void check_overrides(const RunConfig& config, const GpuVariables& variables = own_gpu_variables());

@@ -45,3 +45,41 @@ def test_what_cannot_run_is_skipped_with_its_reason(machine: Any) -> None:
     steps = selftest(machine, "nccl,convolution", PTX_NCCL_VERSION="22501", PTX_TROUBLE="refused_gpu")
     assert steps["nccl"].startswith("skipped") and "NCCL 2.30" in steps["nccl"]
     assert steps["convolution"].startswith("skipped") and "ARCH_MISMATCH" in steps["convolution"]
+
+
+SITE = {"NCCL_MIN_NCHANNELS": "4", "NCCL_MAX_NCHANNELS": "16", "NCCL_MIN_CTAS": "24", "NCCL_DEBUG": "INFO",
+        "NCCL_DEBUG_SUBSYS": "ALL", "NCCL_PROTO": "Simple", "NCCL_IB_DISABLE": "1", "NCCL_P2P_DISABLE": "1",
+        "NCCL_SOCKET_IFNAME": "ib0", "NCCL_NET": "IB", "NCCL_NVLS_ENABLE": "0", "NCCL_CUMEM_ENABLE": "0",
+        "NCCL_BUFFSIZE": "8388608", "CUDA_DEVICE_MAX_CONNECTIONS": "1", "CUDA_DEVICE_ORDER": "PCI_BUS_ID"}
+
+
+@pytest.mark.parametrize("gpus", ["1", "2"])
+def test_the_variables_of_a_site_fail_no_healthy_gpu(machine: Any, gpus: str) -> None:
+    steps = selftest(machine, "streams,nccl,replay", PTX_GPUS=gpus, PTX_NCCL_VERSION="23007", **SITE)
+    assert steps["nccl"].endswith("get the right sums with none, fp16, bf16, topk, dgc, int8")
+
+
+def test_the_sums_that_an_algorithm_leaves_are_tested_and_the_others_named(machine: Any) -> None:
+    outcome = selftest(machine, "nccl", PTX_GPUS="2", NCCL_ALGO="Tree")["nccl"]
+    assert outcome.startswith("passed") and "with none, fp16, bf16; topk" in outcome and "NCCL_ALGO=Tree" in outcome
+    outcome = selftest(machine, "nccl", status=3, PTX_GPUS="2", NCCL_ALGO="Tree", PTX_TROUBLE="wrong_sums")["nccl"]
+    assert "loses gradients" in outcome
+
+
+@pytest.mark.parametrize(("gpus", "takes_it"), [("1", True), ("2", False)])
+def test_only_a_single_gpu_takes_the_newer_nccl_of_python(machine: Any, gpus: str, takes_it: bool) -> None:
+    library = machine.directory / "python/lib/python3.12/site-packages/nvidia/nccl/lib/libnccl.so.2"
+    library.parent.mkdir(parents=True)
+    (machine.directory / "nccl.c").write_text("int ncclGetVersion(int* version) { *version = 29900; return 0; }")
+    machine.call("cc", "-shared", "-fPIC", "-Wl,-soname,libnccl.so.2", "nccl.c", "-o", library)
+    said = machine.call(machine.program, "selftest", "--only", "devices", PTX_GPUS=gpus,
+                        VIRTUAL_ENV=str(machine.directory / "python"))
+    assert ("of Python's packages" in " ".join(said.split())) == takes_it
+
+
+@pytest.mark.parametrize(("capability", "version", "hinted"), [("120", "22501", True), ("120", "22602", False),
+                                                               ("90", "22501", False)])
+def test_an_old_nccl_that_fails_on_an_rtx_5090_is_named(machine: Any, capability: str, version: str, hinted: bool) -> None:
+    outcome = selftest(machine, "nccl", status=3, PTX_GPUS="2", PTX_CAPABILITY=capability, PTX_NCCL_VERSION=version,
+                       PTX_TROUBLE="failing_launches")["nccl"]
+    assert ("need NCCL 2.26" in outcome) == hinted

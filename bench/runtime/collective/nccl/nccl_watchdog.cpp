@@ -43,6 +43,19 @@ std::string reason_of(ncclResult_t result) {
                      ncclGetLastError(nullptr), shared_memory_hint(result));
 }
 
+// An older NCCL cannot launch its kernels on these GPUs, and reports only an error of CUDA.
+std::string old_version_hint(int capability) {
+  constexpr int kCapabilityOfRtx5090 = 120;
+  constexpr int kFirstVersionForIt = 22600;
+  int version = 0;
+  (void)ncclGetVersion(&version);
+  if (capability < kCapabilityOfRtx5090 || version >= kFirstVersionForIt) return "";
+  return fmt::format(
+      "GPUs such as the RTX 5090 need NCCL 2.26 or later, but this is {}.{}, so put a newer one "
+      "into LD_LIBRARY_PATH; ",
+      version / 10000, version / 100 % 100);
+}
+
 }  // namespace
 
 NcclWatchdog::NcclWatchdog(const CudaDevice& device, int rank, int ranks, NcclOptions options)
@@ -143,8 +156,9 @@ void NcclWatchdog::mark_end(Pending& pending, Stream& stream) {
 
 void NcclWatchdog::fail(const NcclTask& task, const std::string& reason) {
   if (!failure_.empty()) return;
-  failure_ = fmt::format("rank {}: NCCL's {} of {} {} between {} ranks failed: {}", rank_,
-                         task.name, task.count, task.unit, ranks_, reason);
+  failure_ = fmt::format("rank {}: NCCL's {} of {} {} between {} ranks failed: {}{}", rank_,
+                         task.name, task.count, task.unit, ranks_,
+                         old_version_hint(device_.gpu().capability), reason);
   for (const Pending& pending : pending_) {
     if (pending.stream != nullptr) pending.stream->set(failure_);
   }
