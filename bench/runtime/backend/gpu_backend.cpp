@@ -172,9 +172,7 @@ class GpuBackend final : public Backend {
   }
   [[nodiscard]] std::unique_ptr<Communicator> slow_down(Communicator& inner,
                                                         const LinkWaits& waits) override {
-    static_cast<void>(take_launched_channels());  // These belong to earlier collectives.
-    return make_slowed_link(inner, waits,
-                            gpu_wait(*device_, take_launched_channels, usual_blocks(inner.size())));
+    return make_slowed_link(inner, waits, gpu_wait(*device_));
   }
   void set_nccl_options(const RunConfig::Nccl& nccl) override { nccl_ = nccl_options(nccl); }
   // There is no hook, because it would be measured with the stream's work. NCCL's errors name the
@@ -222,15 +220,6 @@ class GpuBackend final : public Backend {
  private:
   [[nodiscard]] int link_blocks() const {
     return nccl_.max_ctas > 0 ? nccl_.max_ctas : kLinkBlocks;
-  }
-  // NCCL reports no channels of an all-to-all, so those of its other collectives stand in.
-  [[nodiscard]] int usual_blocks(int ranks) const {
-    int most = 0;
-    for (const NcclChoice& choice : nccl_choices()) {
-      if (choice.ranks == ranks) most = std::max(most, choice.channels);
-    }
-    if (most == 0) return link_blocks();
-    return nccl_.max_ctas > 0 ? std::min(most, nccl_.max_ctas) : most;
   }
 
   std::unique_ptr<CudaDevice> device_;

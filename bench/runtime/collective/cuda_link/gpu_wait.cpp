@@ -5,18 +5,18 @@
 #include "bench/device/cuda/timer_kernels.hpp"
 #include "bench/runtime/collective/cuda_link/occupy.hpp"
 
-#include <map>
-#include <utility>
+#include <memory>
 
 namespace mergewise {
 namespace {
 
+// NCCL takes two channels on a network that is as slow as a slowed link, and each holds an SM.
+constexpr unsigned kSlowNetworkBlocks = 2;
+
 class GpuWait {
  public:
-  GpuWait(CudaDevice& device, CollectiveBlocks collective_blocks, int usual_blocks)
+  explicit GpuWait(CudaDevice& device)
       : device_(device),
-        collective_blocks_(std::move(collective_blocks)),
-        usual_blocks_(usual_blocks),
         counts_(device.allocate(sizeof(OccupationCounts))),
         stamp_(device.allocate(sizeof(std::uint64_t))),
         shared_bytes_(reserve_shared_memory(device.gpu().capability)),
@@ -34,7 +34,7 @@ class GpuWait {
     order(urgent_.get(), stamped_, stream);
     occupy({nullptr, 0, 0, static_cast<std::uint64_t>(wait.time_for(wait.sent_bytes)),
             reinterpret_cast<OccupationCounts*>(counts_->data()), shared_bytes_, stamp},
-           static_cast<unsigned>(blocks_for(wait.sent_bytes)), stream);
+           kSlowNetworkBlocks, stream);
   }
 
  private:
@@ -43,18 +43,8 @@ class GpuWait {
     check_call(cudaStreamWaitEvent(second, event.get()), "cudaStreamWaitEvent", where_);
   }
 
-  // NCCL reports nothing while a graph is captured, but the same plan has run before.
-  int blocks_for(double bytes) {
-    int& blocks = known_blocks_.try_emplace(bytes, usual_blocks_).first->second;
-    if (const int reported = collective_blocks_(); reported > 0) blocks = reported;
-    return blocks;
-  }
-
   CudaDevice& device_;
   const GpuRank where_ = device_.gpu_rank();
-  const CollectiveBlocks collective_blocks_;
-  const int usual_blocks_;
-  std::map<double, int> known_blocks_;  // by the bytes that a rank sends
   const std::unique_ptr<Buffer> counts_;
   const std::unique_ptr<Buffer> stamp_;
   const std::size_t shared_bytes_;
@@ -65,9 +55,10 @@ class GpuWait {
 
 }  // namespace
 
-EnqueueWait gpu_wait(CudaDevice& device, CollectiveBlocks collective_blocks, int usual_blocks) {
-  return [own = std::make_shared<GpuWait>(device, std::move(collective_blocks), usual_blocks)](
-             Stream& stream, const CollectiveWait& wait) { own->enqueue(as_cuda(stream), wait); };
+EnqueueWait gpu_wait(CudaDevice& device) {
+  return [own = std::make_shared<GpuWait>(device)](Stream& stream, const CollectiveWait& wait) {
+    own->enqueue(as_cuda(stream), wait);
+  };
 }
 
 }  // namespace mergewise

@@ -50,10 +50,11 @@ __device__ void rewrite(std::uint64_t* words, std::uint64_t count, std::uint64_t
   }
 }
 
-__global__ void MERGEWISE_WHOLE_SM occupy_kernel(std::uint64_t* words, std::uint64_t count,
-                                                 std::uint64_t moved, std::uint64_t duration,
-                                                 OccupationCounts* counts, std::uint64_t zero,
-                                                 const std::uint64_t* since) {
+// Nsight Systems counts a kernel as communication only if its name starts with "nccl". NCCL's own
+// have "Kernel" with a capital in their names, by which `mergewise diagnose` knows them.
+__global__ void MERGEWISE_WHOLE_SM nccl_mergewise_occupy_kernel(
+    std::uint64_t* words, std::uint64_t count, std::uint64_t moved, std::uint64_t duration,
+    OccupationCounts* counts, std::uint64_t zero, const std::uint64_t* since) {
   const std::uint64_t end = (since != nullptr ? *since : global_timer()) + duration;
   for (; count > 0 && moved > count; moved -= count) rewrite(words, count, zero);
   rewrite(words, moved < count ? moved : count, zero);
@@ -76,7 +77,7 @@ std::size_t reserve_shared_memory(int capability) {
   // NCCL's kernel has about 89 KB from the A100 on, and about 48 KB on older GPUs.
   const int bytes = capability >= 80 ? 89'000 : 48 << 10;
   const cudaError_t error =
-      cudaFuncSetAttribute(reinterpret_cast<const void*>(&occupy_kernel),
+      cudaFuncSetAttribute(reinterpret_cast<const void*>(&nccl_mergewise_occupy_kernel),
                            cudaFuncAttributeMaxDynamicSharedMemorySize, bytes);
   if (error == cudaSuccess) return static_cast<std::size_t>(bytes);
   static_cast<void>(cudaGetLastError());
@@ -92,8 +93,9 @@ void occupy(const Occupation& occupation, unsigned blocks, cudaStream_t stream) 
   const std::uintptr_t first = (begin + kWord - 1) / kWord;
   const std::uintptr_t last = (begin + occupation.size) / kWord;
   auto* const words = reinterpret_cast<std::uint64_t*>(first * kWord);
-  launch(Kernel{"occupy", &occupy_kernel}, {blocks, kThreads, occupation.shared_bytes}, stream,
-         words, last > first ? last - first : 0, occupation.moved / kWord, occupation.duration,
+  launch(Kernel{"occupy", &nccl_mergewise_occupy_kernel},
+         {blocks, kThreads, occupation.shared_bytes}, stream, words,
+         last > first ? last - first : 0, occupation.moved / kWord, occupation.duration,
          occupation.counts, 0, occupation.since);
 }
 

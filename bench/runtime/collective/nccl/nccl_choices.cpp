@@ -5,13 +5,11 @@
 
 #include <dlfcn.h>
 
-#include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 #include <mutex>
 #include <set>
 #include <tuple>
-#include <utility>
 
 namespace mergewise {
 namespace {
@@ -45,11 +43,6 @@ Choices& choices() {
   return found;
 }
 
-int& launched_channels() {
-  static thread_local int most = 0;
-  return most;
-}
-
 ncclResult_t begin(void** context, std::uint64_t /*communicator*/, int* wanted, const char*,
                    int /*nodes*/, int ranks, int /*rank*/, NcclLog*) {
   *wanted = kNcclCollectiveEvent;
@@ -62,7 +55,6 @@ ncclResult_t note(void* context, void** event, const NcclEvent* told) {
   *event = nullptr;  // its end is of no interest
   if (told->kind != kNcclCollectiveEvent) return ncclSuccess;
   const NcclEvent::Collective& collective = told->collective;
-  launched_channels() = std::max<int>(launched_channels(), collective.channels);
   const std::lock_guard lock(choices().mutex);
   choices().all.insert({*static_cast<const int*>(context), collective.function, collective.count,
                         collective.type, collective.algorithm, collective.protocol,
@@ -96,8 +88,6 @@ bool record_nccl_choices() {
   }
   return setenv(kNcclProfilerVariable, here.dli_fname, 1) == 0;
 }
-
-int take_launched_channels() { return std::exchange(launched_channels(), 0); }
 
 std::vector<NcclChoice> nccl_choices() {
   std::vector<NcclChoice> result;

@@ -29,9 +29,5 @@ inline constexpr const char* kNcclProfilerVariable = "NCCL_PROFILER_PLUGIN";
 bool record_nccl_choices();
 /// Returns the distinct choices of this process so far. The list is empty before NCCL 2.28.
 [[nodiscard]] std::vector<NcclChoice> nccl_choices();
-/// Returns the most channels, which are thread blocks, of the collectives that NCCL has reported to
-/// the calling thread since its last call, or 0. NCCL reports one while it launches it, except in
-/// and beside graphs.
-[[nodiscard]] int take_launched_channels();
 
 }  // namespace mergewise
